@@ -27,8 +27,8 @@ import {
 import type { CsiPlugins } from '../rpc/index.js';
 import {
   abilityLabels,
-  COMPOSE_ABILITY,
-  FOLDERS_ABILITY,
+  SINCE_0_11,
+  SINCE_0_12,
   HOOKS_ABILITY,
   LABELS_ABILITY,
   RUN_ONCE_ABILITY,
@@ -402,7 +402,7 @@ export class Agent implements Component {
       const csiInfo = await this.#worker.volumes.describe(signal);
       const { engine } = described;
       const own = {
-        ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, COMPOSE_ABILITY, FOLDERS_ABILITY, HOOKS_ABILITY]),
+        ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, SINCE_0_11, SINCE_0_12, HOOKS_ABILITY]),
         ...(await this.features.labels(signal)),
       };
       return {

@@ -17,9 +17,9 @@ import {
   type PlannedRollback,
   type Submission,
 } from '../features/deployments/client/index.js';
-import { restoredIds } from '../features/deployments/client/roll-back.js';
+import { rolledBackIds } from '../features/deployments/client/roll-back.js';
 import { newOrder } from '../features/deployments/client/submit.js';
-import { readStack, rollbackTarget, type RestorePlan } from '../features/deployments/manager/index.js';
+import { readStack, rollbackTarget, type RollbackChanges } from '../features/deployments/manager/index.js';
 import { readFindings } from '../features/findings/manager/index.js';
 import { swarmctlFor, withContextFlag, type ManagerAddress } from '../features/manager-address.js';
 import { SystemClock } from '../platform/clock.js';
@@ -222,9 +222,9 @@ export class SwarmClient implements Client {
     if (!(await confirm(plan))) throw new ClientError('declined', 'the plan was declined, so no service was changed');
   }
 
-  async #followServices(changes: RestorePlan, timeoutMs: number | undefined): Promise<void> {
+  async #followServices(changes: RollbackChanges, timeoutMs: number | undefined): Promise<void> {
     let told = '';
-    for await (const id of restoredIds(this.#connection, changes)) {
+    for await (const id of rolledBackIds(this.#connection, changes)) {
       await awaitService(this.#connection, id, { aim: 'forward', timeoutMs }, async ({ name, headline, reasons }) => {
         const text = oneLine([`${name}: ${headline}`, ...reasons].join('; '));
         if (text !== told) await this.#writer.note(text);

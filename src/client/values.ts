@@ -15,7 +15,7 @@ import type { PlannedRollback } from '../features/deployments/client/index.js';
 import { shownSteps, type PlanView } from '../features/deployments/client/plan-view.js';
 import { refusalOf } from '../features/deployments/manager/index.js';
 import { deployPlanText } from './text/deploy-plan.js';
-import { restoreText } from './text/rollback-plan.js';
+import { rollbackChangesText } from './text/rollback-plan.js';
 import { ClientError, type Deployment, type ErrorCode, type Finding, type Plan, type PlanStep } from './types.js';
 
 const DEPLOYMENT_STATES: Partial<Record<Deployment_State, Deployment['state']>> = {
@@ -72,7 +72,7 @@ export function rollbackPlanOf(
       ...changes.kept.map((service) => step(nameOf(service), prune ? 'remove' : 'keep')),
     ],
     warnings: volumeSwitches,
-    text: restoreText(stack.names, target, changes, { prune }),
+    text: rollbackChangesText(stack.names, target, changes, { prune }),
   };
 }
 

@@ -2,7 +2,7 @@ import { hasOwnLabels, withLabels, type Service, type ServiceSpec } from '../api
 import type { Component } from '../base/index.js';
 import { backupHooks } from '../features/backups/manager/cron-hooks.js';
 import type { JudgeEntry } from '../features/backups/model/job-author.js';
-import type { RestoreDeps } from '../features/deployments/manager/deps.js';
+import type { RollbackDeps } from '../features/deployments/manager/deps.js';
 import { goBackIfWanted } from '../features/deployments/manager/index.js';
 import type { CronDeps } from '../features/jobs/manager/cron-hooks.js';
 import { STACK_ROLLBACK_LABEL } from '../features/stacks/model/index.js';
@@ -48,7 +48,7 @@ export class Automation {
     this.acts = new Acts(this.#deps.log);
   }
 
-  get restoring(): AutomationDeps & RestoreDeps {
+  get rollbackDeps(): AutomationDeps & RollbackDeps {
     return { ...this.#deps, prepare: (spec, old) => this.#written(spec, old) };
   }
 
@@ -106,7 +106,7 @@ export class Automation {
     if (!hasOwnLabels(requested?.annotations)) return;
     beginRecord(tx, change.after, this.#deps.random, this.#deps.clock.nowMs());
     startWanted(tx, requested, change, this.#deps);
-    goBackIfWanted(tx, requested, change.before, this.restoring);
+    goBackIfWanted(tx, requested, change.before, this.rollbackDeps);
   }
 
   beforeRemoval(tx: WriteTransaction, service: Service): void {

@@ -4,11 +4,10 @@ import { ABILITY_LABEL_PREFIX, type Node } from '../api/index.js';
 export const LABELS_ABILITY = 'labels';
 /** What every agent after 0.9.0 announces: its program knows the label `com.swarmkit.restart`. */
 export const RUN_ONCE_ABILITY = 'run-once';
-/** What every agent after 0.10.0 announces: its program knows the labels with which services behave as under Compose. */
-export const COMPOSE_ABILITY = 'compose';
-/** What every agent after 0.11.0 announces: its program keeps what services have written to a project's folders. */
-export const FOLDERS_ABILITY = 'folders';
-/** What every agent after 0.11.0 announces: its program knows hooks. */
+/** Every agent announces these from that release on, so each stands for all that the release has added. */
+export const SINCE_0_11 = 'compose';
+export const SINCE_0_12 = 'folders';
+/** What tasks with hooks need. It has its own name because users see it in placement constraints. */
 export const HOOKS_ABILITY = 'hooks';
 /** What every agent announces that runs tasks on a Docker Engine. */
 export const CONTAINERS_ABILITY = 'containers';

@@ -3,7 +3,7 @@ import { rightsOf } from '../features/devices/model/index.js';
 import { allowsPrivilegedHooks, POST_START_LABEL } from '../features/hooks/model/index.js';
 import { needsClientIp, privatePortsOf } from '../features/ports/model/index.js';
 import {
-  COMPOSE_ABILITY,
+  SINCE_0_11,
   CONTAINERS_ABILITY,
   deviceAbility,
   GPUS_ABILITY,
@@ -94,20 +94,18 @@ function hookNeeds(spec: TaskSpec): readonly Need[] {
 function networkModeNeeds(spec: TaskSpec): readonly Need[] {
   if (networkModeOf(spec) === undefined) return NONE;
   return [
-    { ability: COMPOSE_ABILITY, lack: 'does not support network modes', remedy: 'upgrade swarmd' },
+    { ability: SINCE_0_11, lack: 'does not support network modes', remedy: 'upgrade swarmd' },
     { ability: CONTAINERS_ABILITY, lack: 'runs no containers', remedy: 'start swarmd with --executor docker' },
   ];
 }
 
 function folderNeeds(spec: TaskSpec): readonly Need[] {
   if (containerLabelsOf(spec)[FOLDERS_LABEL] === undefined) return NONE;
-  return [{ ability: COMPOSE_ABILITY, lack: "cannot keep a project's folders", remedy: 'upgrade swarmd' }];
+  return [{ ability: SINCE_0_11, lack: "cannot keep a project's folders", remedy: 'upgrade swarmd' }];
 }
 
 function proxyNeeds(spec: TaskSpec): readonly Need[] {
-  return isProxyTask(spec)
-    ? [{ ability: COMPOSE_ABILITY, lack: 'cannot run the proxy', remedy: 'upgrade swarmd' }]
-    : NONE;
+  return isProxyTask(spec) ? [{ ability: SINCE_0_11, lack: 'cannot run the proxy', remedy: 'upgrade swarmd' }] : NONE;
 }
 
 function portNeeds(spec: TaskSpec): readonly Need[] {

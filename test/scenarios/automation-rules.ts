@@ -9,7 +9,7 @@ import {
   type Task,
 } from '../../src/api/index.js';
 import { sameBytes } from '../../src/base/index.js';
-import { planRestore } from '../../src/features/deployments/manager/index.js';
+import { rollbackChanges } from '../../src/features/deployments/manager/index.js';
 import { CRON_TIME_LABEL } from '../../src/features/jobs/model/labels.js';
 import { REVISION_KIND, sortedRevisions } from '../../src/features/stacks/model/index.js';
 import { automaticChange } from '../../src/features/automation/model/index.js';
@@ -161,7 +161,7 @@ export class AutomationRules implements StoreWatcher {
     const target = this.#revisions(stack).find(({ number }) => number === wanted);
     if (target === undefined) throw new Error(`stack ${stack} went back to revision ${wanted}, which is not there`);
     const services = [...this.#tables.service.values()].filter(({ spec }) => stackOf(spec) === stack);
-    const { changed, created } = planRestore(target, services);
+    const { changed, created } = rollbackChanges(target, services);
     const missing = [...changed.map(({ now }) => now), ...created].map(nameOf);
     if (missing.length > 0) throw new Error(`stack ${stack} went back without ${missing.join(', ')}`);
   }

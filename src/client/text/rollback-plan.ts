@@ -1,15 +1,15 @@
 import { nameOf } from '../../api/index.js';
 import { printable } from '../../base/index.js';
-import { serviceChanges, type RestorePlan } from '../../features/deployments/manager/index.js';
+import { serviceChanges, type RollbackChanges } from '../../features/deployments/manager/index.js';
 import { changeLine } from '../../features/explain/manager/index.js';
 import type { Names } from '../../features/secret-versions/manager/index.js';
 import type { StackRevision } from '../../features/stacks/model/index.js';
 
 /** Describes the effect of going back to a revision, with one line per change. */
-export function restoreText(
+export function rollbackChangesText(
   names: Names,
   target: StackRevision,
-  { changed, created, kept }: RestorePlan,
+  { changed, created, kept }: RollbackChanges,
   { prune = false, showValues = false }: { readonly prune?: boolean; readonly showValues?: boolean },
 ): string {
   const lines = [

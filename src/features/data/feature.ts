@@ -1,5 +1,5 @@
 import { Data, VolumeChecks, parseSwitch } from '../../api/index.js';
-import { COMPOSE_ABILITY } from '../../specs/abilities.js';
+import { SINCE_0_11 } from '../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
 import {
@@ -23,7 +23,7 @@ export const data: Feature = {
     },
     [DATA_SHARED_LABEL]: { deploy: 'free', place: 'service', check: (value) => parseSwitch(DATA_SHARED_LABEL, value) },
     [IMAGE_VOLUME_LABEL]: { deploy: 'free' },
-    [FOLDERS_LABEL]: { deploy: 'free', place: 'container', check: checkFoldersLabel, ability: COMPOSE_ABILITY },
+    [FOLDERS_LABEL]: { deploy: 'free', place: 'container', check: checkFoldersLabel, ability: SINCE_0_11 },
     [COPY_LABEL]: { deploy: 'free' },
     [DIRECTORY_LABEL]: { deploy: 'admin' },
     [DATA_MOVE_LABEL]: { deploy: 'admin' },

@@ -1,4 +1,4 @@
-import { COMPOSE_ABILITY } from '../../specs/abilities.js';
+import { SINCE_0_11 } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
 import {
   ADDRESS_LABEL,
@@ -33,9 +33,9 @@ export const ports: Feature = {
       place: 'container',
       check: checkAddress,
       loss: 'new tasks get other addresses, behind a load balancer',
-      ability: COMPOSE_ABILITY,
+      ability: SINCE_0_11,
     },
-    [IPV6_LABEL]: { deploy: 'free', place: 'container', check: checkIpv6, ability: COMPOSE_ABILITY },
+    [IPV6_LABEL]: { deploy: 'free', place: 'container', check: checkIpv6, ability: SINCE_0_11 },
     [LISTEN_LABEL]: { deploy: 'free', place: 'container', check: checkListen },
     [RESERVED_LABEL]: { deploy: 'free' },
   },

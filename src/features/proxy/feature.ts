@@ -1,5 +1,5 @@
 import { parseSwitch, SiteCertificates, SwarmProxy } from '../../api/index.js';
-import { COMPOSE_ABILITY, FOLDERS_ABILITY } from '../../specs/abilities.js';
+import { SINCE_0_11, SINCE_0_12 } from '../../specs/abilities.js';
 import { PROXY_LABEL } from '../../specs/labels.js';
 import type { Feature, Label } from '../feature.js';
 import { parseCheck, parseCheckTimeoutMs } from './model/check-labels.js';
@@ -22,7 +22,7 @@ export const proxy: Feature = {
       place: 'service',
       check: (_value, spec) => checkedHosts(spec).length > 0,
       loss: 'the proxy gets no new routes and certificates, and its new tasks do not start',
-      ability: COMPOSE_ABILITY,
+      ability: SINCE_0_11,
     },
     [HTTPS_LABEL]: { deploy: 'free', place: 'service', check: (value) => !parseSwitch(HTTPS_LABEL, value) },
     ...addition(REDIRECT_LABEL, 'checked', 'its redirects may answer 404'),
@@ -48,5 +48,5 @@ export const proxy: Feature = {
 
 function addition(label: string, deploy: Label['deploy'], loss: string): Record<string, Label> {
   const check: Label['check'] = (value, spec) => checkAddition(label, value, spec);
-  return { [label]: { deploy, place: 'service', check, loss, ability: FOLDERS_ABILITY } };
+  return { [label]: { deploy, place: 'service', check, loss, ability: SINCE_0_12 } };
 }

@@ -1,4 +1,4 @@
-import { COMPOSE_ABILITY, RUN_ONCE_ABILITY } from '../../specs/abilities.js';
+import { SINCE_0_11, RUN_ONCE_ABILITY } from '../../specs/abilities.js';
 import { checkRestartLabel } from '../../specs/completion.js';
 import { RESTART_LABEL, WAITS_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
@@ -16,9 +16,9 @@ export const startOrder: Feature = {
       deploy: 'free',
       place: 'service',
       check: (value) => parseAfter(value, AFTER_START_LABEL).length > 0,
-      ability: COMPOSE_ABILITY,
+      ability: SINCE_0_11,
     },
-    [FIRST_START_LABEL]: { deploy: 'free', place: 'container', check: checkFirstStartLabel, ability: COMPOSE_ABILITY },
+    [FIRST_START_LABEL]: { deploy: 'free', place: 'container', check: checkFirstStartLabel, ability: SINCE_0_11 },
     [RESTART_LABEL]: {
       deploy: 'free',
       place: 'service',

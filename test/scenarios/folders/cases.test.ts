@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 
 import { beforeEach, describe, expect, it } from 'vitest';
 
-import { FOLDERS_ABILITY } from '../../../src/specs/abilities.js';
+import { SINCE_0_12 } from '../../../src/specs/abilities.js';
 import { IS_ROOT } from './disk-node.js';
 import { MemoryStage } from './memory-stage.js';
 import type { Project } from './stage.js';
@@ -169,7 +169,7 @@ describe.runIf(IS_ROOT)('a deployment', () => {
     const ignored = { 'site/key': 'k', 'certs/key': 'k' };
     await stage.announce([]);
     await stage.deploy(project(mounts, tracked, ignored));
-    await stage.announce([FOLDERS_ABILITY]);
+    await stage.announce([SINCE_0_12]);
     for (const own of [{}, ignored]) await stage.deploy(project(mounts, tracked, own));
     expect(stage.starts).toHaveLength(1);
     await stage.deploy(project(mounts, { ...tracked, 'conf/a': '2', 'site/b': '2' }));

@@ -42,9 +42,9 @@ import { bindService, createClient, LocalChannel, type PeerIdentity } from '../.
 import { SeededRandom } from '../../../src/sim/index.js';
 import {
   abilityLabels,
-  COMPOSE_ABILITY,
+  SINCE_0_11,
   CONTAINERS_ABILITY,
-  FOLDERS_ABILITY,
+  SINCE_0_12,
   LABELS_ABILITY,
   RUN_ONCE_ABILITY,
 } from '../../../src/specs/abilities.js';
@@ -54,7 +54,7 @@ import { simulatedTools } from '../data/docker.js';
 import { DiskNode } from './disk-node.js';
 import { composeFile, writeCheckout, type Files, type Project, type Stage } from './stage.js';
 
-const ABILITIES = [LABELS_ABILITY, RUN_ONCE_ABILITY, COMPOSE_ABILITY, CONTAINERS_ABILITY];
+const ABILITIES = [LABELS_ABILITY, RUN_ONCE_ABILITY, SINCE_0_11, CONTAINERS_ABILITY];
 
 /**
  * The real swarmctl, the leader's deployments and the node's work on real directories. Git, Compose and the orchestrator
@@ -75,7 +75,7 @@ export class MemoryStage implements Stage, Disposable {
   static async open(): Promise<MemoryStage> {
     const stage = new MemoryStage();
     await stage.#world.putCluster();
-    await stage.announce([FOLDERS_ABILITY]);
+    await stage.announce([SINCE_0_12]);
     stage.#serveFolders();
     return stage;
   }

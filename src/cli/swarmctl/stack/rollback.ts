@@ -1,5 +1,5 @@
 import { oneLine, printable, refusal } from '../../../base/index.js';
-import { restoreText } from '../../../client/text/rollback-plan.js';
+import { rollbackChangesText } from '../../../client/text/rollback-plan.js';
 import { submitNotes } from '../../../client/text/submit-notes.js';
 import {
   awaitRollbackPlan,
@@ -7,9 +7,9 @@ import {
   submitRollback,
   type PlannedRollback,
 } from '../../../features/deployments/client/index.js';
-import { restoredIds } from '../../../features/deployments/client/roll-back.js';
+import { rolledBackIds } from '../../../features/deployments/client/roll-back.js';
 import { newOrder, type OrderDeps } from '../../../features/deployments/client/submit.js';
-import type { RestorePlan } from '../../../features/deployments/manager/index.js';
+import type { RollbackChanges } from '../../../features/deployments/manager/index.js';
 import { rollbackChanges } from '../../../features/folders/client/sent-files.js';
 import { fileChangeLines } from '../../../features/folders/model/changes.js';
 import { confirm } from '../confirm.js';
@@ -53,13 +53,14 @@ export async function rollBack(
 /** Throws if the leader would refuse it. */
 async function show(session: Session, plan: PlannedRollback, flags: RollbackFlags): Promise<void> {
   const { stack, target, changes, obstacle, volumeSwitches } = plan;
-  await session.print(restoreText(stack.names, target, changes, flags));
+  await session.print(rollbackChangesText(stack.names, target, changes, flags));
   if (obstacle !== '') throw refusal(`nothing was changed: ${obstacle}`);
   for (const line of fileChangeLines(await rollbackChanges(session, stack, target.number)))
     await session.print(printable(line));
   for (const text of volumeSwitches) await session.note(oneLine(`warning: ${text}`));
 }
 
-async function followServices(session: Session, changes: RestorePlan, timeoutMs?: number): Promise<void> {
-  for await (const id of restoredIds(session, changes)) await followService(session, id, { aim: 'forward', timeoutMs });
+async function followServices(session: Session, changes: RollbackChanges, timeoutMs?: number): Promise<void> {
+  for await (const id of rolledBackIds(session, changes))
+    await followService(session, id, { aim: 'forward', timeoutMs });
 }

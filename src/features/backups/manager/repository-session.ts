@@ -9,7 +9,7 @@ import {
 } from '../../../api/index.js';
 import { oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
-import { COMPOSE_ABILITY, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { SESSION_NAME } from '../model/index.js';
@@ -72,7 +72,7 @@ export function sessionNode(tx: ReadTransaction, leaderId: string): Node | undef
       ({ status, spec }) =>
         status?.state === NodeStatus_State.READY && spec?.availability === NodeSpec_Availability.ACTIVE,
     )
-    .filter((node) => hasAbility(node, COMPOSE_ABILITY))
+    .filter((node) => hasAbility(node, SINCE_0_11))
     .sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1))[0];
 }
 

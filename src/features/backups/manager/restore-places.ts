@@ -8,7 +8,7 @@ import {
   type RestoreRequest,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, compareTexts, listOf, refusal, SwarmError } from '../../../base/index.js';
-import { COMPOSE_ABILITY, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isNodeLost, nodeName, whatMovesWith, type Replacer } from '../../data/manager/index.js';
 import {
@@ -131,8 +131,7 @@ function nodeFor(tx: ReadTransaction, volumes: readonly string[], placed: readon
   const node = tx.get('node', nodeId);
   const trouble = nodeTrouble(node);
   if (trouble !== undefined) throw refusal(`node ${nodeName(tx, nodeId)} is ${trouble}: choose another with --node`);
-  if (plan.request.mode === RestoreMode.COPY || (node !== undefined && hasAbility(node, COMPOSE_ABILITY)))
-    return nodeId;
+  if (plan.request.mode === RestoreMode.COPY || (node !== undefined && hasAbility(node, SINCE_0_11))) return nodeId;
   throw refusal(
     `node ${nodeName(tx, nodeId)} runs stock Docker or an older swarmd: upgrade it, choose another with --node, or restore a copy with --as`,
   );
@@ -153,7 +152,7 @@ function bestNode(
     .map((node) => ({
       id: node.id,
       flaws: [
-        [COMPOSE_ABILITY, CONTAINERS_ABILITY].filter((ability) => !hasAbility(node, ability)).length,
+        [SINCE_0_11, CONTAINERS_ABILITY].filter((ability) => !hasAbility(node, ability)).length,
         obstaclesOn(tx, node.id, volumes).length,
         Number(!own.some(({ hostname }) => hostname === node.description?.hostname)),
         taken.filter(({ nodeId }) => nodeId === node.id).length,

@@ -11,7 +11,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { errorText, listOf } from '../../../base/index.js';
-import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { dataRecord, scratchName } from '../../data/model/index.js';
 import { chooseSnapshot, lineageOf, seriesInStack, type Snapshot } from '../model/index.js';
@@ -44,7 +44,7 @@ export async function planSettings(
     const { nodeId, volume: neededBy } = placeOf(one);
     const server = store.view((tx) => startedServer(tx, plan.request, one, judgeEntry));
     const node = store.view((tx) => tx.get('node', nodeId));
-    if (server === undefined || node === undefined || !hasAbility(node, COMPOSE_ABILITY)) continue;
+    if (server === undefined || node === undefined || !hasAbility(node, SINCE_0_11)) continue;
     for (const { volume, isReadable } of settingsVolumes(server)) {
       if (isReadable && (await staysOn(nodeId, volume, plan, deps, signal))) continue;
       const found = await filesOf(volume, nodeId, plan, deps).catch(errorText);

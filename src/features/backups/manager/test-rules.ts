@@ -9,7 +9,7 @@ import {
   type VolumeReport,
 } from '../../../api/index.js';
 import { compareTexts, humanSize } from '../../../base/index.js';
-import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
 import { runsOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
@@ -132,9 +132,7 @@ export function nodeObstacle(tx: ReadTransaction, nodeId: string): string | unde
   const node = tx.get('node', nodeId);
   const trouble = nodeTrouble(node);
   if (node === undefined || trouble !== undefined) return `node ${nodeName(tx, nodeId)} was ${trouble}`;
-  return hasAbility(node, COMPOSE_ABILITY)
-    ? undefined
-    : `node ${nodeName(tx, nodeId)} runs stock Docker or an older swarmd`;
+  return hasAbility(node, SINCE_0_11) ? undefined : `node ${nodeName(tx, nodeId)} runs stock Docker or an older swarmd`;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 
 import { msFromTimestamp } from '../../../api/index.js';
-import { FOLDERS_ABILITY } from '../../../specs/abilities.js';
+import { SINCE_0_12 } from '../../../specs/abilities.js';
 import type { Connection } from '../../connection.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
 import { listSentFiles, readSentFiles } from '../../folders/client/sent-files.js';
@@ -22,7 +22,7 @@ export async function openCheckout(
 ): Promise<Checkout> {
   const [{ name: stack }, { site }] = [project, facts];
   const binds = bindsOf(project, facts);
-  const canList = managersHave(FOLDERS_ABILITY, site);
+  const canList = managersHave(SINCE_0_12, site);
   const hasVolumes = containersOfStack(stack, site).some((container) => folderVolumesOf(container).length > 0);
   const folders = canList && hasVolumes ? await listSentFiles(connection, stack) : [];
   const inVolumes = earlierInVolumes(stack, folders, binds, facts);

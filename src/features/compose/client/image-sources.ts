@@ -1,6 +1,6 @@
 import { isSwarmImage } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
-import { COMPOSE_ABILITY, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { isImageOf, plainName, referenceIn } from '../../images/client/image-choice.js';
 import { ADVICE_MS, askRegistry } from '../../images/client/registry.js';
 import { repositoryOf, withCopied } from '../model/builds.js';
@@ -66,7 +66,7 @@ async function sourceOf(
 /** Whether a copy serves as well as a registry. */
 export function canCopy({ isAdmin }: Pick<Toolchain, 'isAdmin'>, site: DeployTarget): boolean {
   return (
-    site.nodes.every((node) => hasAbility(node, CONTAINERS_ABILITY)) && (isAdmin || managersHave(COMPOSE_ABILITY, site))
+    site.nodes.every((node) => hasAbility(node, CONTAINERS_ABILITY)) && (isAdmin || managersHave(SINCE_0_11, site))
   );
 }
 

@@ -1,6 +1,6 @@
 import { isSwarmImage, shownNodeName, type StackPlan } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER, newId, oneLine, SwarmError, within } from '../../../base/index.js';
-import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
+import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { findImage, localImage, pushImage, type PushEvent } from '../../images/client/push.js';
 import { imageArchitectures, platformInspections, type ImageInspect } from '../../images/model/image-fingerprint.js';
 import { inStack, stackOfImage } from '../../images/model/stack-image.js';
@@ -221,7 +221,7 @@ async function sendToNodes(
   needing: ReadonlySet<string>,
 ): Promise<void> {
   const onProgress = (progress: PushEvent) => report({ kind: 'send-progress', progress });
-  const isBuiltAfar = isAdmin && site.isRemote === true && managersHave(COMPOSE_ABILITY, site);
+  const isBuiltAfar = isAdmin && site.isRemote === true && managersHave(SINCE_0_11, site);
   const push = { name, nodes: [], sourceNodeId: isBuiltAfar ? site.nodeId : undefined };
   const sent = await pushImage(connection, push, engine, onProgress).catch(async (error: unknown) => {
     if (!isSwarmError(error) || connection.signal.aborted) throw error;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 
 import { create, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
-import { abilityLabels, COMPOSE_ABILITY } from '../../../specs/abilities.js';
+import { abilityLabels, SINCE_0_11 } from '../../../specs/abilities.js';
 import type { DeployTarget } from './placement.js';
 import type { Named, Project } from './project.js';
 import { Remarks } from './remarks.js';
@@ -13,7 +13,7 @@ const SUBNET = { ipam: { config: [{ subnet: '10.5.0.0/24' }] } };
 const at = (ipv4_address: string, keys = {}) => ({ networks: { net: { ipv4_address } }, ...keys });
 
 function translated(services: Named<object>, network = {}, target: Partial<DeployTarget> = {}) {
-  const description = { engine: { labels: abilityLabels([COMPOSE_ABILITY]) } };
+  const description = { engine: { labels: abilityLabels([SINCE_0_11]) } };
   const nodes = [create(NodeSchema, { role: NodeRole.MANAGER, description })];
   const place = { directory: '/srv', nodeId: 'n', architecture: 'x86_64', hostnames: new Map() };
   const project: Project = { name: 'shop', services, networks: { net: { name: 'shop_net', ...network } } };

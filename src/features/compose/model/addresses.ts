@@ -1,5 +1,5 @@
 import { listOf } from '../../../base/index.js';
-import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
+import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import {
   ADDRESS_LABEL,
@@ -23,7 +23,7 @@ export function addressLabels(member: NamedService, site: DeployTarget, remarks:
   const hasDefaults = hasComposeDefaults(member, site);
   // A container that passes connections on by NAT, as Docker in Docker does, could not answer clients that it sees.
   const wantsClients = service.privileged !== true && ports.some((port) => !hasAddress(port) && port.mode !== 'host');
-  if (wantsClients && !hasDefaults && labels[CLIENT_IP_LABEL] === undefined && managersHave(COMPOSE_ABILITY, site)) {
+  if (wantsClients && !hasDefaults && labels[CLIENT_IP_LABEL] === undefined && managersHave(SINCE_0_11, site)) {
     remarks.note('client-ip', `services.${name}.ports`, "the server sees a node's address instead of its clients'", {
       remedy: 'deploy once with --new-defaults, which replaces the tasks',
     });
@@ -83,7 +83,7 @@ function checkedAddresses(member: NamedService, site: DeployTarget, remarks: Rem
 /** The leader checks the rest, such as the subnets of external networks. */
 function problemOf({ network, address }: FixedAddress, member: NamedService, site: DeployTarget): string | undefined {
   const { name, project } = member;
-  if (!managersHave(COMPOSE_ABILITY, site)) {
+  if (!managersHave(SINCE_0_11, site)) {
     return 'a stock or older manager gives no fixed addresses: upgrade or demote it, or remove the address';
   }
   if (!hasOneTask(member)) return 'an address belongs to one task, and the service has several: remove it, or run one';

@@ -1,5 +1,5 @@
 import { NodeRole } from '../../../api/index.js';
-import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { deployedAs, type DeployTarget } from './placement.js';
 import type { NamedService } from './project.js';
@@ -11,7 +11,7 @@ import type { NamedService } from './project.js';
 export function hasComposeDefaults(member: NamedService, site: DeployTarget): boolean {
   const deployed = deployedAs(member, site);
   if (deployed?.spec?.annotations?.labels[DEFAULTS_LABEL] !== undefined) return true;
-  return (deployed === undefined || site.wantsNewDefaults === true) && managersHave(COMPOSE_ABILITY, site);
+  return (deployed === undefined || site.wantsNewDefaults === true) && managersHave(SINCE_0_11, site);
 }
 
 /** Earlier managers would report a label that they do not know as a mistake, and refuse it from users with a role. */

@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 
 import type { SentFolder } from '../../../api/index.js';
 import { humanSize, listOf } from '../../../base/index.js';
-import { COMPOSE_ABILITY, FOLDERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, SINCE_0_12, hasAbility } from '../../../specs/abilities.js';
 import {
   packed,
   partsOf,
@@ -154,7 +154,7 @@ export class FolderArchives {
 
   #noteOlderNodes({ path }: SentRoot): void {
     const { nodes, hostnames } = this.facts.site;
-    const older = nodes.filter((node) => hasAbility(node, COMPOSE_ABILITY) && !hasAbility(node, FOLDERS_ABILITY));
+    const older = nodes.filter((node) => hasAbility(node, SINCE_0_11) && !hasAbility(node, SINCE_0_12));
     if (older.length === 0) return;
     const text = 'an older swarmd may overwrite what services wrote there, or remove files that this checkout lacks';
     const remedy = `upgrade ${listOf(older.map(({ id }) => hostnames.get(id) ?? id))}`;

@@ -8,7 +8,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 
 import { create, DataRecordSchema, Mount_Type, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
 import { processDocker } from '../../../platform/docker-command/process-docker.js';
-import { abilityLabels, COMPOSE_ABILITY } from '../../../specs/abilities.js';
+import { abilityLabels, SINCE_0_11 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { dataResource, outdatedFolder } from '../../data/model/index.js';
 import { unpacked } from '../../data/model/sent-files.js';
@@ -69,7 +69,7 @@ function tried({ mounts, files = {}, tracked, settings, site: given, engine }: T
     }),
   }));
   const written = { name: 'shop', services, 'x-swarmkit-folders': settings } as Project;
-  const swarm = { nodeId: 'n1', hostnames: new Map([['n1', 'm1']]), nodes: [manager([COMPOSE_ABILITY])] };
+  const swarm = { nodeId: 'n1', hostnames: new Map([['n1', 'm1']]), nodes: [manager([SINCE_0_11])] };
   const site = { ...swarm, directory, isRemote: true, architecture: '', services: [], records: [], ...given };
   const [remarks, where] = [new Remarks(), { directory, home: '/home/me' }];
   const facts = {

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 
 import { argv, commandLine } from '../../../base/index.js';
-import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
+import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { COPY_LABEL } from '../../data/model/index.js';
 import { managersHave } from './defaults.js';
@@ -111,7 +111,7 @@ function settled(
     if (!isHere) remarks.note('project-files', path, text, { about: place.directory, remedy });
     return { ...root, place, hasVolume: false, isHere, parts: [] };
   }
-  if (!managersHave(COMPOSE_ABILITY, site)) {
+  if (!managersHave(SINCE_0_11, site)) {
     const remedy = 'upgrade it, or use a named volume, or add :ro to a small file that the service only reads';
     remarks.refuse(first?.key ?? path, `${path} is on this machine, and a manager is too old to keep it: ${remedy}`);
   }

@@ -1,6 +1,6 @@
 import { isSwarmImage, type Node } from '../../../api/index.js';
 import { olderLeaderAmong } from '../../leader-abilities.js';
-import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
 import { LABEL_RULES } from '../../labels/model/label-rules.js';
 import { localImagesOf } from './builds.js';
 import type { DeployTarget } from './placement.js';
@@ -31,7 +31,7 @@ export function checkLeader(project: Project, file: StackFile, nodes: readonly N
 /** The manager that serves a user with the role deploy checks the images that it sends, and the leader those that it runs. */
 export function checkUsersImages(project: Project, { nodes, nodeId }: DeployTarget, remarks: Remarks): void {
   const older = nodes.find(
-    (node) => (node.id === nodeId || node.managerStatus?.leader === true) && !hasAbility(node, COMPOSE_ABILITY),
+    (node) => (node.id === nodeId || node.managerStatus?.leader === true) && !hasAbility(node, SINCE_0_11),
   );
   if (older === undefined) return;
   const cause = `only an admin can send an image straight to the nodes until the manager ${older.description?.hostname ?? older.id} is upgraded`;

@@ -1,7 +1,7 @@
 import { posix, relative } from 'node:path';
 
 import { Mount_Type } from '../../../api/index.js';
-import { COMPOSE_ABILITY, FOLDERS_ABILITY } from '../../../specs/abilities.js';
+import { SINCE_0_11, SINCE_0_12 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { Checkout } from './checkout.js';
@@ -57,7 +57,7 @@ export function withProjectFiles(project: Project, facts: FileFacts, remarks: Re
         const source = keyOfFile(project.name, relative(site.directory, path));
         const labels = { [TRACKED_LABEL]: String(docker.isTracked(root, file.path)) };
         const config = { name: `${project.name}_${source}`, file: docker.readable(path) };
-        configs[source] = managersHave(FOLDERS_ABILITY, site) ? { ...config, labels } : config;
+        configs[source] = managersHave(SINCE_0_12, site) ? { ...config, labels } : config;
         uses.push({ source, target: posix.join(target, file.path), ...rightsOf(file) });
       }
       docker.send(
@@ -113,7 +113,7 @@ export function travelsAsConfigs(bind: FileBind, site: DeployTarget, docker: Fil
   const { read_only, source = '' } = bind.mount;
   const files = (read_only === true && docker.filesAt(source, FOLDER_FILES_MAX)) || [];
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
-  const mayLeaveOut = hasTravelled(bind, site) || !managersHave(COMPOSE_ABILITY, site);
+  const mayLeaveOut = hasTravelled(bind, site) || !managersHave(SINCE_0_11, site);
   const fits = ({ isPlain, size, path }: FoundFile): boolean =>
     isPlain && size <= FILE_BYTES_MAX && (size > 0 || mayLeaveOut || PLACEHOLDER.test(path));
   return bytes > 0 && bytes <= FOLDER_BYTES_MAX && files.length <= FOLDER_FILES_MAX && files.every(fits);

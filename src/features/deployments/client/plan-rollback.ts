@@ -13,11 +13,11 @@ import {
   basisOf,
   cannotGoBack,
   checkRollback,
-  planRestore,
+  rollbackChanges,
   readStack,
   readVolumeFacts,
   rollbackTarget,
-  type RestorePlan,
+  type RollbackChanges,
   type Stack,
 } from '../manager/index.js';
 import { STACK_ROLLBACK_LABEL, type StackRevision } from '../../stacks/model/index.js';
@@ -43,7 +43,7 @@ export interface RollbackRequest {
 export interface PlannedRollback {
   readonly stack: Stack;
   readonly target: StackRevision;
-  readonly changes: RestorePlan;
+  readonly changes: RollbackChanges;
   readonly basis: string;
   readonly volumeSwitches: readonly string[];
   /** Empty if the rollback would be accepted. */
@@ -63,7 +63,7 @@ export async function planRollback(access: RollbackAccess, request: RollbackRequ
   // If the stack changes before it is read, the basis is the older of the two, and the leader refuses it.
   const stack = await readStack(access, request.stack);
   const target = rollbackTarget(stack, request.revision);
-  const read = { stack, target, changes: planRestore(target, stack.services) };
+  const read = { stack, target, changes: rollbackChanges(target, stack.services) };
   if (plan === undefined) return planForOlderLeader(access, request, read);
   const { basis, volumeSwitches, obstacle } = plan;
   const send: PlannedRollback['send'] = async (order, seen) =>
@@ -97,7 +97,7 @@ async function planForOlderLeader(
 async function rollBackByLabel(
   access: RollbackAccess,
   { stack, revision, prune }: RollbackRequest,
-  { kept }: RestorePlan,
+  { kept }: RollbackChanges,
 ): Promise<Acceptance['outcome']> {
   const anyService = async () => {
     const [first] = (await readStack(access, stack)).services;

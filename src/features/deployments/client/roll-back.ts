@@ -1,7 +1,7 @@
 import { nameOf, type Deployment, type DeploymentOrder } from '../../../api/index.js';
 import { longCall, withRetries, type Connection, type Report } from '../../connection.js';
 import { resolveService } from '../../resolve.js';
-import type { RestorePlan } from '../manager/index.js';
+import type { RollbackChanges } from '../manager/index.js';
 import { planRollback, type PlannedRollback, type RollbackRequest } from './plan-rollback.js';
 import { PlanOutdated, reportingLoss, untilPlanHolds, type SubmitEvent } from './submit.js';
 
@@ -27,7 +27,7 @@ export function submitRollback(
   connection: Connection,
   { order, agree, ...request }: RollbackSubmission,
   report: Report<SubmitEvent>,
-): Promise<{ readonly deployment: Deployment | undefined; readonly changes: RestorePlan }> {
+): Promise<{ readonly deployment: Deployment | undefined; readonly changes: RollbackChanges }> {
   return untilPlanHolds(async () => {
     const planned = await awaitRollbackPlan(connection, request);
     await agree(planned);
@@ -39,7 +39,10 @@ export function submitRollback(
 }
 
 /** The services to follow after a rollback of which an older leader keeps no record. */
-export async function* restoredIds(connection: Connection, { changed, created }: RestorePlan): AsyncIterable<string> {
+export async function* rolledBackIds(
+  connection: Connection,
+  { changed, created }: RollbackChanges,
+): AsyncIterable<string> {
   for (const service of [...changed.map(({ now }) => now), ...created]) {
     yield (await resolveService(connection, nameOf(service))).id;
   }

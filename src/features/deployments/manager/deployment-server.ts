@@ -55,8 +55,8 @@ export class DeploymentServer implements Component {
 
   /** Records single changes and revisions, and takes failed deployments back. */
   get history(): Component {
-    const { restoring, acts } = this.#deps.automation;
-    return new StackRevisions(restoring, acts);
+    const { rollbackDeps, acts } = this.#deps.automation;
+    return new StackRevisions(rollbackDeps, acts);
   }
 
   service(): BoundService {

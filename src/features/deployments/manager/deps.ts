@@ -69,12 +69,12 @@ export type Rehearse = (
 ) => Promise<Rehearsal>;
 
 /** What a rollback of a stack needs from the rules for single services. */
-export interface RestoreDeps extends Pick<AutomationDeps, 'random'> {
+export interface RollbackDeps extends Pick<AutomationDeps, 'random'> {
   /** Adds what managers write into a spec. */
   readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
 }
 
 export interface StackAutomation extends Automation {
   readonly acts: Acts;
-  readonly restoring: AutomationDeps & RestoreDeps;
+  readonly rollbackDeps: AutomationDeps & RollbackDeps;
 }

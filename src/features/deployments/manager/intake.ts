@@ -17,7 +17,7 @@ import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } f
 import type { StackAutomation } from './deps.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
 import { deployedService, digestOf } from './history/stack-deployments.js';
-import { CannotGoBack } from './history/stack-restore.js';
+import { CannotGoBack } from './history/stack-rollback.js';
 import { finishWriting, rememberPresent, startWriting } from './history/whole-deployments.js';
 import {
   deploymentsOf,
@@ -86,7 +86,7 @@ export class Intake {
     let removals: readonly StackItem[] = [];
     try {
       return await this.#accept({ ...request, takeOver: true }, ROLLBACK, signal, (tx, begun) => {
-        const restored = this.#restore(tx, begun, request, (items) => {
+        const restored = this.#writeRollback(tx, begun, request, (items) => {
           removals = items;
           return writeItems(tx, begun, items, this.deps);
         });
@@ -106,7 +106,7 @@ export class Intake {
   ): Promise<IntakeResult> {
     const { store, random, clock } = this.deps;
     const { stack, revision } = request;
-    const now: Write = (tx, begun) => this.#restore(tx, begun, request, () => begun);
+    const now: Write = (tx, begun) => this.#writeRollback(tx, begun, request, () => begun);
     await orAborted(
       store.update((tx) => rememberPresent(tx, stack, { random, nowMs: clock.nowMs() })),
       signal,
@@ -126,7 +126,7 @@ export class Intake {
   }
 
   /** @param prune gets the removals before any service goes back, and returns the record with those that it has made. */
-  #restore(
+  #writeRollback(
     tx: WriteTransaction,
     begun: Deployment,
     request: RollbackStackRequest,
@@ -144,7 +144,7 @@ export class Intake {
     const switches = goBack(
       tx,
       { stack, toRevision: String(revision), removeConflicting },
-      this.deps.automation.restoring,
+      this.deps.automation.rollbackDeps,
     );
     // Jobs do not go back, so what came of their last run is no part of this.
     const services = servicesOfStack(tx, stack)

@@ -13,7 +13,7 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { cutAt, decodeText, listOf } from '../../../base/index.js';
-import { COMPOSE_ABILITY, FOLDERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { SINCE_0_11, SINCE_0_12, hasAbility } from '../../../specs/abilities.js';
 import { managersWithout } from '../../../specs/older-managers.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { AUTH_LABEL, hasHostLabel } from './labels.js';
@@ -55,8 +55,8 @@ export function basicAuthOf(tx: ReadTransaction, spec: ServiceSpec | undefined):
 
 /** The managers that would send the routes of release 0.11.0 as leaders. Still older ones send none. */
 export function managersWithOlderRoutes(nodes: readonly Node[]): readonly string[] {
-  return managersWithout(nodes, FOLDERS_ABILITY)
-    .filter((node) => hasAbility(node, COMPOSE_ABILITY))
+  return managersWithout(nodes, SINCE_0_12)
+    .filter((node) => hasAbility(node, SINCE_0_11))
     .map(nodeName);
 }
 

@@ -16,7 +16,7 @@ import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import type { Objects } from '../../../store/index.js';
 import { authorOf, BACKUP_PIPE_LABEL } from '../../backups/model/index.js';
 import { withContainer } from '../../backups/model/restic-task.js';
-import { planRestore } from '../../deployments/manager/index.js';
+import { rollbackChanges } from '../../deployments/manager/index.js';
 import { referencesOf } from '../../secret-versions/manager/index.js';
 import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
 import { REVISION_KIND, sortedRevisions, STACK_ROLLBACK_LABEL } from '../../stacks/model/index.js';
@@ -124,7 +124,7 @@ export function judgeRollbackTo(asker: Asker, stack: string, toRevision: string)
   const possible = revisions.filter(({ number }) => !isNumber || number === Number(toRevision));
   if (possible.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no revision ${toRevision}`);
   for (const revision of possible) {
-    const { changed, created } = planRestore(revision, services);
+    const { changed, created } = rollbackChanges(revision, services);
     const when = `, in a rollback to revision ${revision.number}${isNumber ? '' : ' (name another by its number)'}`;
     for (const service of [...created, ...changed.flatMap(({ earlier, now }) => [earlier, now])]) {
       judgeSpec(asker, 'service', service.spec, service.spec, when);

@@ -21,8 +21,8 @@ import {
   type StackRevision,
 } from '../../../stacks/model/index.js';
 import { withLocalVolumes, type VolumeFacts } from './rollback-checks.js';
-import { defaultTarget } from './stack-restore.js';
-import { isPresent, type RestorePlan } from './stack-revision.js';
+import { defaultTarget } from './stack-rollback.js';
+import { isPresent, type RollbackChanges } from './stack-revision.js';
 
 /** A stack, put together from its services and revisions. */
 interface ListedStack {
@@ -117,7 +117,7 @@ export function rollbackTarget({ name, services, revisions }: Stack, number: num
   return target;
 }
 
-export async function readVolumeFacts({ control, call }: ControlAccess, plan: RestorePlan): Promise<VolumeFacts> {
+export async function readVolumeFacts({ control, call }: ControlAccess, plan: RollbackChanges): Promise<VolumeFacts> {
   const serviceIds = withLocalVolumes(plan).map(({ now }) => now.id);
   if (serviceIds.length === 0) return { resources: [], tasks: [], nodes: [] };
   const [{ resources }, { tasks }, { nodes }] = await Promise.all([

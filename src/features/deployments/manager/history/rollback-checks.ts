@@ -9,7 +9,7 @@ import {
   staysWithData,
   volumeSwitches,
 } from '../../../data/model/index.js';
-import type { RestorePlan } from './stack-revision.js';
+import type { RollbackChanges } from './stack-revision.js';
 
 /** Services that one rollback may change or create. Its transaction needs three more changes for the stack's records. */
 const SERVICES_MAX = TRANSACTION_CHANGES_MAX - 3;
@@ -31,7 +31,7 @@ export interface RollbackVerdict {
  * The checks that every rollback of a stack must pass, whoever asks for it.
  * @param isAutomatic nobody reads its warning, so it may only return to a volume that was in use just before.
  */
-export function checkRollback(plan: RestorePlan, facts: VolumeFacts, isAutomatic = false): RollbackVerdict {
+export function checkRollback(plan: RollbackChanges, facts: VolumeFacts, isAutomatic = false): RollbackVerdict {
   const tasks = Map.groupBy(facts.tasks, ({ serviceId }) => serviceId);
   const switches = withLocalVolumes(plan).flatMap(({ now, earlier }) => {
     const own = tasks.get(now.id) ?? [];
@@ -49,11 +49,11 @@ export function checkRollback(plan: RestorePlan, facts: VolumeFacts, isAutomatic
   };
 }
 
-export function withLocalVolumes({ changed }: RestorePlan): RestorePlan['changed'] {
+export function withLocalVolumes({ changed }: RollbackChanges): RollbackChanges['changed'] {
   return changed.filter(({ now }) => mountsLocalVolumes(now));
 }
 
-export function volumeFactsIn(tx: ReadTransaction, plan: RestorePlan): VolumeFacts {
+export function volumeFactsIn(tx: ReadTransaction, plan: RollbackChanges): VolumeFacts {
   return {
     resources: [...tx.find('resource', by.resourceKind(DATA_KIND))],
     tasks: withLocalVolumes(plan).flatMap(({ now }) => tx.find('task', by.service(now.id))),
@@ -61,14 +61,14 @@ export function volumeFactsIn(tx: ReadTransaction, plan: RestorePlan): VolumeFac
   };
 }
 
-function tooMany({ changed, created }: RestorePlan): string | undefined {
+function tooMany({ changed, created }: RollbackChanges): string | undefined {
   const count = changed.length + created.length;
   return count > SERVICES_MAX
     ? `${count} services would change, and ${SERVICES_MAX} may: ${TOO_LARGE_REMEDY}`
     : undefined;
 }
 
-function leftFolder(plan: RestorePlan, facts: VolumeFacts): string | undefined {
+function leftFolder(plan: RollbackChanges, facts: VolumeFacts): string | undefined {
   const [first] = withLocalVolumes(plan).flatMap(({ now, earlier }) => outdatedFolder(now, earlier.spec, facts) ?? []);
   return first && `${first}: choose a later revision, or deploy the files of that version with swarmctl stack deploy`;
 }
@@ -79,7 +79,7 @@ function lostVolume({ text, volume }: { readonly text: string; readonly volume: 
 }
 
 /** Volumes that a service had neither before its last update nor after it. A restore may have replaced them. */
-function leftVolumes({ changed }: RestorePlan): string | undefined {
+function leftVolumes({ changed }: RollbackChanges): string | undefined {
   const [first] = changed.flatMap(({ earlier, now }) => {
     const recent = [now.spec, now.previousSpec].flatMap((spec) => sourcesWith(spec?.task, 'plain'));
     const left = sourcesWith(earlier.spec?.task, 'plain').filter((volume) => !recent.includes(volume));

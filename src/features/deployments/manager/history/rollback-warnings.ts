@@ -4,7 +4,7 @@ import { readStack, readVolumeFacts, rollbackTarget } from './read-stacks.js';
 import type { ControlAccess } from '../../../automation/manager/index.js';
 import { checkRollback } from './rollback-checks.js';
 import { PREVIOUS, requestedRollback } from './stack-requests.js';
-import { planRestore } from './stack-restore.js';
+import { rollbackChanges } from './stack-rollback.js';
 
 /**
  * The warnings of the rollback that an update asks for by its label. Call it before the update: the Control service's
@@ -20,7 +20,7 @@ export async function rollbackWarnings(
   try {
     const stack = await readStack(access, name);
     const target = rollbackTarget(stack, toRevision === PREVIOUS ? undefined : Number(toRevision));
-    const plan = planRestore(target, stack.services);
+    const plan = rollbackChanges(target, stack.services);
     return checkRollback(plan, await readVolumeFacts(access, plan)).switches;
   } catch (error) {
     // The update gives the reason in its own words.

@@ -24,8 +24,8 @@ import {
   type StackRevision,
 } from '../../../stacks/model/index.js';
 import { isCrashing, isOpen, type Latest } from './stack-deployments.js';
-import { planRestore } from './stack-restore.js';
-import { asRemembered, isSameService, type RestorePlan, type RevisionMark } from './stack-revision.js';
+import { rollbackChanges } from './stack-rollback.js';
+import { asRemembered, isSameService, type RollbackChanges, type RevisionMark } from './stack-revision.js';
 
 /** A stack at one moment. */
 export interface StackView {
@@ -45,7 +45,7 @@ export interface StackView {
 export type Remedy =
   | { readonly kind: 'wait' | 'none' }
   | { readonly kind: 'refuse'; readonly why: string }
-  | { readonly kind: 'go-back'; readonly target: StackRevision; readonly plan: RestorePlan };
+  | { readonly kind: 'go-back'; readonly target: StackRevision; readonly plan: RollbackChanges };
 
 export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   const { tx, latest, nowMs } = view;
@@ -90,8 +90,8 @@ function partOf(
   target: StackRevision,
   names: ReadonlySet<string>,
   isData: boolean,
-): RestorePlan {
-  const { changed, created, kept } = planRestore(target, services);
+): RollbackChanges {
+  const { changed, created, kept } = rollbackChanges(target, services);
   const onlyData = (earlier: Service, now: Service): Service => ({
     ...earlier,
     spec: withDataOf(tx, now.spec as ServiceSpec, earlier.spec),
@@ -107,8 +107,8 @@ function partOf(
 }
 
 /** Whether a rollback changes nothing but secrets and configs. */
-export function isOnlyData(tx: ReadTransaction, { changed, created }: RestorePlan): boolean {
-  const isSameOtherwise = ({ earlier, now }: RestorePlan['changed'][number]): boolean =>
+export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackChanges): boolean {
+  const isSameOtherwise = ({ earlier, now }: RollbackChanges['changed'][number]): boolean =>
     isSameService(earlier, { ...now, spec: withDataOf(tx, now.spec as ServiceSpec, earlier.spec) });
   return created.length === 0 && changed.every(isSameOtherwise);
 }

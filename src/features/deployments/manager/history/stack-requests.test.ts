@@ -8,7 +8,7 @@ import { MemoryStore } from '../../../../store/index.js';
 import { Automation } from '../../../../manager/automation.js';
 import { CRON_RUN_LABEL } from '../../../jobs/model/labels.js';
 import { STACK_ROLLBACK_LABEL } from '../../../stacks/model/index.js';
-import { restoreStack } from './stack-restore.js';
+import { writeRollback } from './stack-rollback.js';
 import { recordRevision } from './stack-revision.js';
 
 const LABELS = { 'com.docker.stack.namespace': 'shop', 'com.swarmkit.stack.revisions': '10' };
@@ -42,7 +42,7 @@ it.each([
 
     const prepare = (spec: ServiceSpec): ServiceSpec => spec;
     await store.update((tx) => {
-      restoreStack(tx, { stack: 'shop', target, reason: 'an update failed' }, { random, prepare });
+      writeRollback(tx, { stack: 'shop', target, reason: 'an update failed' }, { random, prepare });
     });
     const { task } = specOf('web:3');
     const spec = { ...read!.spec!, task };

@@ -4,8 +4,8 @@ import type { WriteTransaction } from '../../../../store/index.js';
 import { wrongLabel } from '../../../stacks/feature.js';
 import { revisionsOf, servicesOfStack, STACK_ROLLBACK_LABEL, type StackRevision } from '../../../stacks/model/index.js';
 import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
-import type { RestoreDeps } from '../deps.js';
-import { defaultTarget, restoreStack, type Restore } from './stack-restore.js';
+import type { RollbackDeps } from '../deps.js';
+import { defaultTarget, writeRollback, type Rollback } from './stack-rollback.js';
 
 export const PREVIOUS = 'previous';
 
@@ -20,7 +20,7 @@ export function goBackIfWanted(
   tx: WriteTransaction,
   requested: ServiceSpec | undefined,
   before: Service | undefined,
-  deps: RestoreDeps,
+  deps: RollbackDeps,
 ): void {
   const [toRevision, stack] = [requestedRollback(requested, before), stackOf(requested)];
   if (toRevision === undefined || stack === undefined) return;
@@ -37,8 +37,8 @@ export function goBack(
     stack,
     toRevision,
     ...rest
-  }: Pick<Restore, 'stack' | 'before' | 'removeConflicting'> & { readonly toRevision: string },
-  deps: RestoreDeps,
+  }: Pick<Rollback, 'stack' | 'before' | 'removeConflicting'> & { readonly toRevision: string },
+  deps: RollbackDeps,
 ): readonly string[] {
   const revisions = revisionsOf(tx, stack);
   const target =
@@ -53,7 +53,7 @@ export function goBack(
     );
   }
   const reason = `somebody took stack ${stack} ${STACK_ROLLBACK_REASON} ${target.number}`;
-  return restoreStack(tx, { stack, target, reason, ...rest }, deps);
+  return writeRollback(tx, { stack, target, reason, ...rest }, deps);
 }
 
 function listed(stack: string, revisions: readonly StackRevision[]): string {

@@ -44,7 +44,7 @@ export const REVISIONS_BYTES_MAX = 256 * 2 ** 10;
 export type RevisionMark = 'ran' | 'good' | 'failed';
 
 /** What a rollback to a revision changes. */
-export interface RestorePlan {
+export interface RollbackChanges {
   readonly changed: readonly { readonly earlier: Service; readonly now: Service }[];
   readonly created: readonly Service[];
   /** Services that are not in the revision. They are kept. */

@@ -4,11 +4,11 @@ import { by, type ReadTransaction, type WriteTransaction } from '../../../../sto
 import { deploymentsOf, revisionsOf, servicesOfStack, type StackSettings } from '../../../stacks/model/index.js';
 import { answerText, failedUrls } from '../../../proxy/model/url-checks.js';
 import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
-import type { RestoreDeps } from '../deps.js';
+import type { RollbackDeps } from '../deps.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
 import { followed, handled, isOpen, nextDeployment } from './stack-deployments.js';
 import { isOnlyData, markFor, remedyFor, type StackView } from './stack-plan.js';
-import { CannotGoBack, restoreStack, wayBackTarget } from './stack-restore.js';
+import { CannotGoBack, writeRollback, wayBackTarget } from './stack-rollback.js';
 import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 
 /** One look at one stack. Each step below is one transaction, and decides from what that reads. */
@@ -16,7 +16,7 @@ export interface StackPass {
   readonly stack: string;
   readonly settings: StackSettings;
   readonly nowMs: number;
-  readonly deps: RestoreDeps;
+  readonly deps: RollbackDeps;
 }
 
 export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<StackPass, 'stack' | 'nowMs'>): StackView {
@@ -107,7 +107,7 @@ export function takeBack(tx: WriteTransaction, pass: StackPass, name: string): n
   }
   const { target, plan } = remedy;
   const reason = `stack ${stack} went ${STACK_ROLLBACK_REASON} ${target.number}, as the update of ${name} failed`;
-  const switches = restoreStack(tx, { stack, target, reason, failure: plan }, deps);
+  const switches = writeRollback(tx, { stack, target, reason, failure: plan }, deps);
   const services = servicesOfStack(tx, stack);
   const opened = nextDeployment(latest, Deployment_Origin.AUTOMATIC_ROLLBACK, nowMs);
   const why = [whyFailed(view, name), ...switches].join('; ');

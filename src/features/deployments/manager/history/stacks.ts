@@ -33,9 +33,9 @@ import {
 } from '../../../stacks/model/index.js';
 import type { Acts, AutomationDeps } from '../../../automation/manager/index.js';
 import { isHeld } from '../../../automation/model/index.js';
-import type { RestoreDeps } from '../deps.js';
+import type { RollbackDeps } from '../deps.js';
 import { OLD_RECORD_KIND, oldRecordOf } from './old-record.js';
-import { CannotGoBack } from './stack-restore.js';
+import { CannotGoBack } from './stack-rollback.js';
 import { giveUp, judge, note, remember, takeBack, type StackPass } from './stack-steps.js';
 
 /** How often to look at the tasks of a stack that is not good. Less often in a large swarm, where looks cost more. */
@@ -49,7 +49,7 @@ const CRASH_POLL_MS = 1_000;
 /** Records revisions of stacks, determines which ones are good, and takes failed deployments back. */
 export class StackRevisions implements Component {
   constructor(
-    private readonly deps: AutomationDeps & RestoreDeps,
+    private readonly deps: AutomationDeps & RollbackDeps,
     private readonly acts: Acts,
   ) {}
 
@@ -65,7 +65,7 @@ class StackWork implements Reconciler {
   readonly #quiet: Quiet;
 
   constructor(
-    private readonly deps: AutomationDeps & RestoreDeps,
+    private readonly deps: AutomationDeps & RollbackDeps,
     private readonly acts: Acts,
     tx: ReadTransaction,
   ) {

@@ -13,7 +13,7 @@ import { judgeIn } from '../judge.js';
 import { latestOf, storeLatest } from './deployment-records.js';
 import { followed, nextDeployment } from './stack-deployments.js';
 import { markFor } from './stack-plan.js';
-import { wayBackTarget } from './stack-restore.js';
+import { wayBackTarget } from './stack-rollback.js';
 import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import { viewOf } from './stack-steps.js';
 

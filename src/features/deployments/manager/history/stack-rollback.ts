@@ -28,13 +28,13 @@ import {
 } from '../../../stacks/model/index.js';
 import { keepingWayBack } from '../../../start-order/model/index.js';
 import { changedByItself } from '../../../automation/model/index.js';
-import type { RestoreDeps } from '../deps.js';
+import type { RollbackDeps } from '../deps.js';
 import { checkRollback, volumeFactsIn } from './rollback-checks.js';
 import { causeFor, withCause } from './stack-order.js';
-import { isPresent, isSameService, markRevision, recordRevision, type RestorePlan } from './stack-revision.js';
+import { isPresent, isSameService, markRevision, recordRevision, type RollbackChanges } from './stack-revision.js';
 
 /** Compares a revision with the current services. Jobs are left unchanged, because a changed job would run again. */
-export function planRestore(revision: StackRevision, services: readonly Service[]): RestorePlan {
+export function rollbackChanges(revision: StackRevision, services: readonly Service[]): RollbackChanges {
   const now = new Map(services.map((service) => [nameOf(service), service]));
   const wanted = servicesIn(revision).filter((service) => !isJob(service));
   const names = new Set(servicesIn(revision).map(nameOf));
@@ -78,7 +78,7 @@ export function wayBackTarget(
     ? revisions.slice(0, -1).findLast(({ hasRun }) => hasRun)
     : defaultTarget(revisions, services);
   const target = last === undefined || isPresent(last, services) ? undefined : last;
-  const kept = target === undefined ? [] : planRestore(target, services).kept;
+  const kept = target === undefined ? [] : rollbackChanges(target, services).kept;
   const prunes =
     target !== undefined && kept.some((service) => !isJob(service)) && !losesDatabase(kept, target, revisions);
   return { wayBack: target?.number ?? 0, wayBackPrunes: prunes };
@@ -104,14 +104,14 @@ export class CannotGoBack extends SwarmError {
   }
 }
 
-export interface Restore {
+export interface Rollback {
   readonly stack: string;
   readonly target: StackRevision;
   readonly reason: string;
   /** The service whose update asks for this, as it was before that update. */
   readonly before?: Service | undefined;
   /** What takes a failed deployment back. Without it, the whole stack goes back. */
-  readonly failure?: RestorePlan;
+  readonly failure?: RollbackChanges;
   /** Removes services, before those of the revision need their ports and volumes. */
   readonly removeConflicting?: ((target: StackRevision) => void) | undefined;
 }
@@ -120,10 +120,10 @@ export interface Restore {
  * Rolls a stack back in one transaction. Returns one sentence for each volume that takes the place of another.
  * @throws CannotGoBack if it cannot be restored completely.
  */
-export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: RestoreDeps): readonly string[] {
+export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: RollbackDeps): readonly string[] {
   const { stack, target, before, failure } = wanted;
   const services = servicesOfStack(tx, stack);
-  const plan = failure ?? planRestore(target, services);
+  const plan = failure ?? rollbackChanges(target, services);
   const { changed, created } = plan;
   const { switches, obstacle } = checkRollback(plan, volumeFactsIn(tx, plan), failure !== undefined);
   if (obstacle !== undefined) throw cannotGoBack(stack, target, obstacle);
@@ -168,7 +168,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   storeRestored(tx, [...updates, ...made], services, wanted);
   const after = servicesOfStack(tx, stack);
   checkNoTwins(tx, made, after, wanted);
-  const left = failure && planRestore(target, after);
+  const left = failure && rollbackChanges(target, after);
   const isWhole = left === undefined || left.changed.length + left.created.length === 0;
   recordRevision(tx, deps.random, { stack, services: after, ...(isWhole && { from: target.number }) });
   return switches;
@@ -178,7 +178,7 @@ function storeRestored(
   tx: WriteTransaction,
   drafts: readonly ServiceDraft[],
   stackBefore: readonly Service[],
-  { stack, target }: Restore,
+  { stack, target }: Rollback,
 ): void {
   // Services may exchange ports, which the allocator takes from them only after this transaction.
   const specs = new Map(drafts.map(({ after, spec }) => [after.id, spec]));
@@ -199,7 +199,7 @@ function checkNoTwins(
   tx: ReadTransaction,
   made: readonly ServiceDraft[],
   services: readonly Service[],
-  { stack, target }: Restore,
+  { stack, target }: Rollback,
 ): void {
   if (made.length === 0) return;
   const names = new Set(servicesIn(target).map(nameOf));
