@@ -98,7 +98,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     ...base,
     lastBackups,
     tunnels: tunnels.opener,
-    obstacleOn: planning.obstacleOn,
+    ...planning.placement,
     loginFor,
     beforeMove: (signal) => restores.tester.giveWay('a move', signal),
   });

@@ -27,7 +27,7 @@ export interface PlanningDeps extends Pick<ChangeContext, 'successorOf'> {
 export interface Planning {
   readonly components: readonly [scheduler: Component, rebalancer: Component];
   readonly explain: ExplainServer;
-  readonly obstacleOn: Scheduler['obstacleOn'];
+  readonly placement: Pick<Scheduler, 'obstacleOn' | 'trial'>;
 }
 
 /** Connects scheduler, rebalancer and the Explain service, which do not know each other. */
@@ -49,5 +49,9 @@ export function createPlanning(deps: PlanningDeps): Planning {
     mover: rebalancer,
     networkProblemsOf: deps.networkProblemsOf ?? (() => []),
   });
-  return { components: [scheduler, rebalancer], explain, obstacleOn: scheduler.obstacleOn.bind(scheduler) };
+  return {
+    components: [scheduler, rebalancer],
+    explain,
+    placement: { obstacleOn: scheduler.obstacleOn.bind(scheduler), trial: scheduler.trial.bind(scheduler) },
+  };
 }

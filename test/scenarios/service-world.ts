@@ -123,7 +123,7 @@ export class ServiceWorld {
       ...base,
       lastBackups,
       tunnels: tunnels.opener,
-      obstacleOn: planning.obstacleOn,
+      ...planning.placement,
       loginFor: async () => undefined,
     });
     const deployments = createDeployments({ ...base, automation, readBarrier: async () => undefined });

@@ -31,7 +31,7 @@ export const data: Feature = {
   services: () => [
     {
       service: Data,
-      reads: [Data.method.listData, Data.method.listStackData],
+      reads: [Data.method.listData, Data.method.listStackData, Data.method.planDrain],
       freshChanges: [Data.method.removeStackData],
     },
     { service: VolumeChecks, reads: VolumeChecks.methods },

@@ -27,7 +27,7 @@ import { AssignedStatuses, commitDecision, type CommitOutcome } from './commit.j
 import { releaseIdleVolumes } from './idle-volumes.js';
 import { FAILURES_MAX } from './node-info.js';
 import { placeTasks, type Assignment, type Decision } from './place-tasks.js';
-import { EFFORT_PER_TURN, fitOf, PlacementTrial, verdictsOn, type NodeVerdict } from './trial.js';
+import { EFFORT_PER_TURN, fitOf, obstacleOn, PlacementTrial, verdictsOn, type NodeVerdict } from './trial.js';
 
 /** Maximum number of rounds whose commits are in progress. The next round waits for one of them. */
 const ROUNDS_MAX = 16;
@@ -88,8 +88,7 @@ export class Scheduler implements Component {
 
   /** Why the node would refuse the task even if it had the task's local volumes; undefined if it would not. */
   obstacleOn(nodeId: string, task: Task): string | undefined {
-    const info = this.#state.node(nodeId);
-    return info && this.#state.pipeline(task, { data: { nodeId, why: '' } }).refusal(info)?.detail;
+    return obstacleOn(this.#state, nodeId, task);
   }
 
   /** A scheduler on a copy of the cluster's current state. */

@@ -46,6 +46,11 @@ export function fitOf(state: ClusterState, task: Task): (nodeId: string) => bool
   };
 }
 
+export function obstacleOn(state: ClusterState, nodeId: string, task: Task): string | undefined {
+  const info = state.node(nodeId);
+  return info && state.pipeline(task, { data: { nodeId, why: '' } }).refusal(info)?.detail;
+}
+
 /**
  * A scheduler on a copy of the cluster, to find out what would happen. It changes neither the store nor the real
  * scheduler.
@@ -128,6 +133,10 @@ export class PlacementTrial {
   /** Returns a function that checks whether a node would accept one more such task now. */
   fitOf(task: Task): (nodeId: string) => boolean {
     return fitOf(this.#state, task);
+  }
+
+  obstacleOn(nodeId: string, task: Task): string | undefined {
+    return obstacleOn(this.#state, nodeId, task);
   }
 
   /** Current verdicts of all nodes on a task. */

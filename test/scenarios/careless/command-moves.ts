@@ -83,6 +83,14 @@ export const COMMAND_MOVES: readonly Move[] = [
     }),
   ),
   {
+    name: 'is disturbed while it empties the node',
+    covers: ['node drain'],
+    make(user) {
+      activateLater(user, user.home);
+      return disturb(user, user.start(`node drain ${user.home} --move-data --yes --timeout 1m`), MOVE_MOMENTS);
+    },
+  },
+  {
     name: 'holds all automation',
     covers: ['cluster hold', 'cluster release'],
     make(user) {

@@ -168,13 +168,23 @@ async function move(session: Session, volumes: readonly string[], flags: MoveFla
   const node = await resolveReadyNode(session, flags.to);
   const [replace, ignoreRoom] = [flags.replace === true, flags.ignoreRoom === true];
   const request = { volumes: [...volumes], nodeId: node.id, replace, ignoreRoom, stallMs };
+  const serviceIds = await moveAndShow(session, request, flags.to);
+  if (flags.detach === true) return;
+  for (const serviceId of serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+}
+
+/** Returns the ids of the services that now start on the new node. */
+export async function moveAndShow(
+  session: Session,
+  request: Parameters<typeof moveVolumes>[1],
+  nodeName: string,
+): Promise<readonly string[]> {
   const moved = await moveVolumes(session, request, moveProgress(session)).catch(async (error: unknown) => {
     if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
     throw error;
   });
-  for (const volume of moved.volumes) await session.print(`${volume} is on ${flags.to}`);
-  if (flags.detach === true) return;
-  for (const serviceId of moved.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+  for (const volume of moved.volumes) await session.print(`${volume} is on ${nodeName}`);
+  return moved.serviceIds;
 }
 
 function stallMsOf({ stallTimeout }: MoveFlags): bigint {

@@ -7,18 +7,19 @@ import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { followDrain, type DrainState } from '../../../features/rebalance/client/drain.js';
 import { drainedNode, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
-import type { Noun } from '../program.js';
+import { listOption, type Noun } from '../program.js';
 import { resolveNode } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseMilliseconds } from '../values/duration.js';
+import { drainWithData, type MoveDataFlags } from './drain-data.js';
 
 /** Maximum number of reasons that one line shows for waiting tasks. */
 const REASONS_MAX = 3;
 
-interface DrainFlags {
+interface DrainFlags extends MoveDataFlags {
   readonly wait?: boolean;
-  readonly timeout?: string;
+  readonly moveData?: boolean;
 }
 
 /** Changes the spec of a node, and prints the node as the user typed it. */
@@ -35,7 +36,11 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       description: 'Move the tasks of nodes elsewhere',
       options: [
         new Option('--wait', 'start replacements elsewhere first, and wait until the node is drained'),
-        new Option('--timeout <duration>', 'with --wait: stop waiting after this time'),
+        new Option('--timeout <duration>', 'with --wait or --move-data: stop waiting for tasks after this time'),
+        new Option('--move-data', "first move the node's volumes to nodes that fit; implies --wait"),
+        listOption('--to <nodes>', 'with --move-data: the nodes to choose from (default: all active nodes)'),
+        new Option('--plan', 'with --move-data: only show which volume would go where'),
+        new Option('-y, --yes', 'with --move-data: do not prompt for confirmation'),
       ],
     },
     async (session, nodes, flags) => {
@@ -44,16 +49,23 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
         await changeNode(session, given, change);
         await session.notes(drainAdvice(volumes));
       };
-      if (flags.wait !== true) {
+      const misplaced = (['to', 'plan', 'yes'] as const).find((flag) => flags[flag] !== undefined && !flags.moveData);
+      if (misplaced !== undefined) throw new UsageError(`--${misplaced}: only with --move-data`);
+      if (flags.wait !== true && flags.moveData !== true) {
         if (flags.timeout !== undefined) throw new UsageError('--timeout: only with --wait');
         await forEach(session, nodes, (given) => drain(given, drainedNode));
         return;
       }
       const timeoutMs = flags.timeout === undefined ? undefined : parseMilliseconds('--timeout', flags.timeout);
-      await forEach(session, nodes, async (given) => {
+      const drainSafely = async (given: string): Promise<void> => {
         await drain(given, safelyDrainedNode);
         await follow(session, given, timeoutMs);
-      });
+      };
+      if (flags.moveData !== true) return forEach(session, nodes, drainSafely);
+      const [given = '', ...others] = nodes;
+      if (others.length > 0)
+        throw new UsageError('--move-data: drain one node at a time, and name the targets with --to');
+      await drainWithData(session, given, flags, () => drainSafely(given));
     },
   );
 }

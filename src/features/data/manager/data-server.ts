@@ -1,7 +1,6 @@
 import {
   create,
   Data,
-  isPaused,
   MoveDataResponseSchema,
   type MoveDataRequest,
   type MoveDataResponse,
@@ -23,6 +22,7 @@ import { assign } from './assign.js';
 import { volumeChecksService } from './checks.js';
 import { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
+import { planDrain } from './drain-plan.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move } from './move.js';
@@ -31,7 +31,7 @@ import { Replacer } from './replacer.js';
 import { afterForgetting, planMove } from './rules.js';
 import { listStackVolumes, removeStackVolume } from './stack-volumes.js';
 import { Stamper } from './stamper.js';
-import { servicesTiedTo } from './users.js';
+import { servicesRestartedWith } from './users.js';
 
 /** Time between two messages about the same step. */
 const PROGRESS_PERIOD_MS = 500;
@@ -82,6 +82,7 @@ export class DataServer implements Component {
         using _ = this.#claims.claim(desired.volumes);
         return { consequences: await assign(desired, this.#deps, signal) };
       },
+      planDrain: (request, { signal }) => planDrain(request, this.#deps, this.#claims, signal),
       listStackData: ({ stack }, { signal }) => listStackVolumes(stack, this.#deps, signal),
       removeStackData: async (request, { signal }) => {
         using _ = this.#claims.claim([request.volume]);
@@ -124,10 +125,7 @@ export class DataServer implements Component {
         for (const [step, bytes] of steps) yield create(MoveDataResponseSchema, { step, bytes });
       }
       const volumes = [...new Set([...desired.volumes, ...(await moving)])];
-      const serviceIds = store
-        .view((tx) => servicesTiedTo(tx, volumes))
-        .filter((service) => service.spec?.mode.case === 'replicated' && !isPaused(service))
-        .map(({ id }) => id);
+      const serviceIds = store.view((tx) => servicesRestartedWith(tx, volumes));
       yield create(MoveDataResponseSchema, { volumes, serviceIds });
     } finally {
       life.abort(canceled('the move'));

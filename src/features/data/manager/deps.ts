@@ -4,6 +4,13 @@ import type { TunnelOpener } from '../../../rpc/index.js';
 import type { ReadTransaction, Store } from '../../../store/index.js';
 import type { BackupOf } from '../model/last-backup.js';
 
+/** A scheduler on a copy of the cluster. */
+export interface TrialScheduler {
+  obstacleOn(nodeId: string, task: Task): string | undefined;
+  change(task: Task): void;
+  remove(taskId: string): void;
+}
+
 export interface DataDeps {
   readonly store: Store;
   readonly clock: Clock;
@@ -13,6 +20,7 @@ export interface DataDeps {
   /** Why the node would refuse the task even if it had its volumes. */
   readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
   readonly lastBackups: (tx: ReadTransaction) => BackupOf;
+  readonly trial: (signal: AbortSignal) => Promise<TrialScheduler>;
   /** Frees the disk space that the leader's own work takes. */
   readonly beforeMove?: (signal: AbortSignal) => Promise<void>;
   /** The `X-Registry-Auth` header from the swarm's login for an image, if it has one. */

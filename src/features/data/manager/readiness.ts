@@ -40,11 +40,11 @@ export async function checkReadiness(
   if (hasBrought && !ignoreRoom) checkFreeSpace(ways, { to: last.to, target: await measured(last.to, last.target) });
 }
 
-async function measured(end: RemoteVolume, state: VolumeReport): Promise<VolumeReport> {
+export async function measured(end: RemoteVolume, state: VolumeReport): Promise<VolumeReport> {
   return state.canCheck ? { ...(await end.ask({ case: 'measure', value: true })), canCheck: true } : state;
 }
 
-function checkCopying({ from, to, source, target }: Way): void {
+export function checkCopying({ from, to, source, target }: Way): void {
   const { volume } = from;
   const byHand = `copy the files yourself, then use ${commandLine(argv`swarmctl data assign ${volume} --node ${to.nodeName}`)}`;
   if (source.remapsUsers || target.remapsUsers) {
@@ -73,7 +73,7 @@ function doubtsAbout({ from, to, source, target }: Way): readonly string[] {
   ].flat();
 }
 
-function checkFreeSpace(
+export function checkFreeSpace(
   ways: readonly Way[],
   { to, target: { freeBytes, freeInodes } }: Pick<Way, 'to' | 'target'>,
 ): void {
@@ -88,7 +88,7 @@ function checkFreeSpace(
   const inodes = needed(({ source, target }) => peak(source.inodes, target.inodes, target.inodes), MARGIN.inodes);
   const copy = `the copy of ${ways.map(({ from }) => from.volume).join(' and ')}`;
   const beside = ways.some(({ target }) => target.exists) ? ', because the old files stay until it is complete' : '';
-  const remedy = `make room on ${to.nodeName} or choose another node; to try all the same, add --ignore-room`;
+  const remedy = `free up space on ${to.nodeName} or choose another node; to try anyway, use swarmctl data move with --ignore-room`;
   if (freeBytes !== undefined && freeBytes < bytes) {
     throw refusal(
       `${to.nodeName} has ${humanSize(freeBytes)} free, and ${copy} needs ${humanSize(bytes)}${beside}: ${remedy}`,

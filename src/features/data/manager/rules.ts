@@ -152,7 +152,11 @@ export function checkEnds(volume: string, from: End, to: End): void {
 }
 
 /** Only volumes that the user has named are replaced. */
-export function checkReplacement({ volumes, replace }: MoveDataRequest, existing: readonly string[], to: string): void {
+export function checkReplacement(
+  { volumes, replace }: Pick<MoveDataRequest, 'volumes' | 'replace'>,
+  existing: readonly string[],
+  to: string,
+): void {
   if (existing.every((volume) => replace && volumes.includes(volume))) return;
   throw new SwarmError(
     Code.ALREADY_EXISTS,

@@ -63,6 +63,13 @@ export function servicesTiedTo(tx: ReadTransaction, volumes: readonly string[]):
   return [...new Set([...users, ...membersOfGroups(tx, users)])];
 }
 
+/** The ids of the services that a client waits for after a move. */
+export function servicesRestartedWith(tx: ReadTransaction, volumes: readonly string[]): string[] {
+  return servicesTiedTo(tx, volumes)
+    .filter((service) => service.spec?.mode.case === 'replicated' && !isPaused(service))
+    .map(({ id }) => id);
+}
+
 /** The live tasks that go where the volumes go: those that mount one, and those of their groups that no files hold. */
 export function tasksTiedTo(tx: ReadTransaction, volumes: readonly string[]): readonly Task[] {
   const mates = membersOfGroups(tx, servicesOf(tx, volumes))

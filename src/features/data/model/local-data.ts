@@ -1,5 +1,5 @@
 import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
-import { argv, commandLine, refusal } from '../../../base/index.js';
+import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
 import { isDrainingSafely } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { pinned, pinnedTask } from '../../../specs/data-pin.js';
@@ -52,7 +52,7 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
   if (volumes.length === 0) return;
   const name = node.description?.hostname ?? node.id;
   throw refusal(
-    `tasks on ${name} stay with their data: first run ${commandLine(argv`swarmctl data move ${[...new Set(volumes)].sort()} --to NODE`)}, ` +
+    `tasks on ${name} stay with their data in ${listOf([...new Set(volumes)].sort())}: move both with ${commandLine(argv`swarmctl node drain ${name} --move-data`)}, ` +
       `or stop them until the node is active again with ${commandLine(argv`swarmctl node drain ${name}`)}`,
   );
 }

@@ -1,0 +1,110 @@
+import { explainOlderLeader, NodeRole, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
+import { argv, commandLine, humanSize, listOf, oneLine, refusal } from '../../../base/index.js';
+import { volumesOn } from '../../../features/data/client/node-volumes.js';
+import { DATA_LABEL } from '../../../features/data/model/index.js';
+import { resolveNode, resolveReadyNode } from '../../../features/resolve.js';
+import { confirm } from '../confirm.js';
+import { renderTable } from '../render/table.js';
+import { followService } from '../service/follow.js';
+import { timeoutOf } from '../service/wait-flags.js';
+import type { Session } from '../session.js';
+import { UsageError } from '../usage-error.js';
+import { moveAndShow } from './data.js';
+
+const COLUMNS = [
+  { title: 'Volumes', weight: 4 },
+  { title: 'Size', weight: 2 },
+  { title: 'To', weight: 3 },
+  { title: 'Services', weight: 1 },
+];
+
+export interface MoveDataFlags {
+  readonly to?: readonly string[];
+  readonly plan?: boolean;
+  readonly yes?: boolean;
+  readonly timeout?: string;
+}
+
+/**
+ * Moves the volumes of a node, and then drains it. The node stays active until then, because a failed move must be able
+ * to start its tasks there again. The volumes' records are the only state, so a repeated command continues.
+ */
+export async function drainWithData(
+  session: Session,
+  given: string,
+  flags: MoveDataFlags,
+  drain: () => Promise<void>,
+): Promise<void> {
+  const following = { aim: 'restart', timeoutMs: timeoutOf(flags) } as const;
+  const node = await resolveNode(session, given);
+  const targetIds = await Promise.all((flags.to ?? []).map(async (to) => (await resolveReadyNode(session, to)).id));
+  if (targetIds.includes(node.id)) throw new UsageError(`--to: name another node than ${given}, which is drained`);
+  const { moves, movedServiceIds } = await session.data
+    .planDrain({ nodeId: node.id, targetIds }, session.stream)
+    .catch(explainOlderLeader('move the volumes of a node in a drain'));
+  await showPlan(session, node, moves);
+  if (flags.plan === true) return;
+  if (moves.length > 0 && flags.yes !== true) await confirm(session, `Move these volumes, and drain ${given}?`);
+  try {
+    const followed = new Set<string>();
+    for (const { volumes, nodeId, hostname } of moves) {
+      for (const id of await moveAndShow(session, { volumes, nodeId }, hostname)) {
+        await followService(session, id, following);
+        followed.add(id);
+      }
+    }
+    await checkNothingLeft(session, node);
+    await drain();
+    await checkNothingLeft(session, node);
+    // Until a service has run on its copy, the old node's files may still be needed.
+    for (const id of movedServiceIds) if (!followed.has(id)) await followService(session, id, following);
+  } catch (error) {
+    await session.note(`do not remove node ${given} yet; to continue, repeat this command`);
+    throw error;
+  }
+  for (const line of removalSteps(node, given)) await session.print(line);
+}
+
+/** @throws if a volume fits nowhere. */
+async function showPlan(session: Session, node: Node, moves: readonly VolumeMove[]): Promise<void> {
+  const rows = moves.map(({ volumes, sizeBytes, hostname, services }) => [
+    volumes.join(', '),
+    sizeBytes === undefined ? 'unknown' : humanSize(sizeBytes),
+    hostname || 'no node fits',
+    services.join(', '),
+  ]);
+  if (rows.length === 0) await session.note(`node ${shownNodeName(node)} has no volumes to move`);
+  else await session.terminal.write(renderTable(COLUMNS, rows, session.terminal.columns));
+  const { unrecorded } = await volumesOn(session, node);
+  if (unrecorded.length > 0) await session.note(`warning: ${untrackedText(unrecorded)}`);
+  const stuck = moves.filter(({ nodeId }) => nodeId === '');
+  for (const { volumes, refusals } of stuck) {
+    const reasons = refusals.length > 0 ? refusals : ['the swarm has no other node: add one with swarmctl node add'];
+    await session.notes(reasons.map((reason) => oneLine(`${listOf(volumes)}: ${reason}`)));
+  }
+  if (stuck.length === 0) return;
+  throw refusal(`no node fits ${listOf(stuck.flatMap(({ volumes }) => volumes))}, so nothing was changed`);
+}
+
+async function checkNothingLeft(session: Session, node: Node): Promise<void> {
+  const { recorded, unrecorded } = await volumesOn(session, node);
+  const name = shownNodeName(node);
+  if (recorded.length > 0) throw refusal(`node ${name} still has ${listOf(recorded.map((volume) => volume.name))}`);
+  if (unrecorded.length === 0) return;
+  const command = commandLine(argv`swarmctl node drain ${name} --wait`);
+  throw refusal(`${untrackedText(unrecorded)}. If you do not need those files, run ${command}`);
+}
+
+function untrackedText(volumes: readonly string[]): string {
+  return `${listOf(volumes, Infinity)} cannot be moved, because the swarm only moves the volumes of services with the label ${DATA_LABEL}=stay: add that label`;
+}
+
+function removalSteps(node: Node, given: string): readonly string[] {
+  return [
+    `Node ${given} is drained, and can be removed:`,
+    ...(node.spec?.desiredRole === NodeRole.MANAGER ? [`  ${commandLine(argv`swarmctl node demote ${given}`)}`] : []),
+    '  docker swarm leave    # on that machine',
+    `  ${commandLine(argv`swarmctl node rm ${given}`)}`,
+    'Before you delete its disk, save what was not moved: bind mounts, and volumes that swarmctl data ls does not list.',
+  ];
+}

@@ -1,0 +1,217 @@
+import {
+  create,
+  isRunnable,
+  nameOf,
+  PlanDrainResponseSchema,
+  VolumeMoveSchema,
+  TaskSchema,
+  TaskState,
+  TaskStatusSchema,
+  type PlanDrainRequest,
+  type PlanDrainResponse,
+  type VolumeMove,
+  type Task,
+  type VolumeReport,
+} from '../../../api/index.js';
+import { argv, commandLine, compareTexts, pollUntil, refusal, SwarmError } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { dataRecords, isMoving, nodeTrouble } from '../model/index.js';
+import type { VolumeClaims } from './claims.js';
+import type { DataDeps, TrialScheduler } from './deps.js';
+import { checkCopying, checkFreeSpace, measured, type Way } from './readiness.js';
+import { nodesWithLeftovers } from './records.js';
+import { RemoteVolume } from './remote-volume.js';
+import { checkEnds, checkReplacement, nodeName, planMove, whatMovesWith, withCompanions } from './rules.js';
+import {
+  isDeclaredAs,
+  isFollower,
+  servicesRestartedWith,
+  servicesTiedTo,
+  tasksTiedTo,
+  withPresentPlacement,
+} from './users.js';
+
+/** How long a plan waits for nodes to reconnect, and for the clean-up after an interrupted move. */
+const SETTLING = { periodMs: 250, timeoutMs: 20_000 };
+
+type Source = Pick<Way, 'from' | 'source'>;
+
+/** Chooses a node for each volume of a node, by the checks of a move. It changes nothing. */
+export async function planDrain(
+  request: PlanDrainRequest,
+  deps: DataDeps,
+  claims: VolumeClaims,
+  signal: AbortSignal,
+): Promise<PlanDrainResponse> {
+  const { store, clock } = deps;
+  const { nodeId } = request;
+  const poll = async () => store.view((tx) => isSettled(tx, nodeId, claims)) || undefined;
+  await pollUntil(poll, { ...SETTLING, clock, signal });
+  const groups: (readonly Source[])[] = [];
+  for (const volumes of store.view((tx) => groupsOn(tx, nodeId))) {
+    const ends = volumes.map((volume) => new RemoteVolume(volume, nodeId, deps, signal));
+    groups.push(await Promise.all(ends.map(async (from) => ({ from, source: await examine(from) }))));
+  }
+  const plan = new DrainPlan(request, await deps.trial(signal), deps, signal);
+  // Small volumes fit into the gaps that large ones leave.
+  for (const group of groups.sort((a, b) => Number((sizeOf(b) ?? 0n) - (sizeOf(a) ?? 0n)))) await plan.add(group);
+  const movedServiceIds = store.view((tx) => {
+    const moved = dataRecords(tx).flatMap(({ volume, earlierNodeIds }) => (earlierNodeIds[0] === nodeId ? volume : []));
+    return servicesRestartedWith(tx, moved);
+  });
+  return create(PlanDrainResponseSchema, { moves: plan.moves, movedServiceIds });
+}
+
+/** Each move counts the disk space and the reservations of those before it. */
+class DrainPlan {
+  readonly moves: VolumeMove[] = [];
+  readonly #ways: Way[] = [];
+
+  constructor(
+    private readonly request: PlanDrainRequest,
+    private readonly trial: TrialScheduler,
+    private readonly deps: DataDeps,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  async add(sources: readonly Source[]): Promise<void> {
+    const { store } = this.deps;
+    const volumes = sources.map(({ from }) => from.volume);
+    const services = store.view((tx) => servicesTiedTo(tx, volumes).map(nameOf).sort());
+    const move = { ...create(VolumeMoveSchema, { volumes, services }), sizeBytes: sizeOf(sources) };
+    const refusals = new Set<string>();
+    for (const { nodeId, hostname } of store.view((tx) => this.#candidates(tx, move))) {
+      try {
+        await this.#reserve(sources, nodeId, hostname);
+        return void this.moves.push({ ...move, nodeId, hostname });
+      } catch (error) {
+        if (this.signal.aborted || !(error instanceof SwarmError)) throw error;
+        refusals.add(error.message);
+      }
+    }
+    this.moves.push({ ...move, refusals: [...refusals] });
+  }
+
+  /** The best node comes first. Replicas with volumes of their own are kept apart. */
+  #candidates(tx: ReadTransaction, { services }: VolumeMove) {
+    const { nodeId: sourceId, targetIds } = this.request;
+    const records = dataRecords(tx);
+    return tx
+      .find('node', by.all())
+      .filter(({ id }) => id !== sourceId && (targetIds.length === 0 || targetIds.includes(id)))
+      .map(({ id }) => {
+        const planned = this.moves.filter(({ nodeId }) => nodeId === id);
+        const tasks = tx.find('task', by.node(id)).filter(isRunnable);
+        const names = [...tasks.map(serviceNameOf), ...planned.flatMap((move) => move.services)];
+        return {
+          nodeId: id,
+          hostname: nodeName(tx, id),
+          replicas: names.filter((name) => services.includes(name)).length,
+          volumes:
+            records.filter(({ nodeId }) => nodeId === id).length + planned.flatMap((move) => move.volumes).length,
+          tasks: names.length,
+        };
+      })
+      .sort(
+        (a, b) =>
+          a.replicas - b.replicas || a.volumes - b.volumes || a.tasks - b.tasks || compareTexts(a.hostname, b.hostname),
+      );
+  }
+
+  /** @throws why the node does not fit. */
+  async #reserve(sources: readonly Source[], nodeId: string, hostname: string): Promise<void> {
+    const { store } = this.deps;
+    const volumes = sources.map(({ from }) => from.volume);
+    store.view((tx) => {
+      const trouble = nodeTrouble(tx.get('node', nodeId));
+      if (trouble !== undefined) throw refusal(`node ${hostname} is ${trouble}`);
+      planMove(tx, { volumes, nodeId }, (id, task) => this.trial.obstacleOn(id, task));
+      checkNoHostDirectory(tx, volumes);
+    });
+    const ways: Way[] = [];
+    for (const { from, source } of sources) {
+      const to = new RemoteVolume(from.volume, nodeId, this.deps, this.signal);
+      const way = { from, source, to, target: await examine(to) };
+      ways.push(way);
+      checkEnds(from.volume, { name: from.nodeName, state: source }, { name: hostname, state: way.target });
+      checkCopying(way);
+    }
+    const existing = ways.flatMap(({ to, target }) => (target.exists ? to.volume : []));
+    checkReplacement({ volumes, replace: false }, existing, hostname);
+    const earlier = this.#ways.filter(({ to }) => to.nodeId === nodeId);
+    for (const last of ways.slice(-1)) checkFreeSpace([...earlier, ...ways], last);
+    store.view((tx) => this.#placeTasks(tx, volumes, nodeId));
+    this.#ways.push(...ways);
+  }
+
+  #placeTasks(tx: ReadTransaction, volumes: readonly string[], nodeId: string): void {
+    const running = tasksTiedTo(tx, volumes).filter(isRunnable);
+    // A stopped service or a cron job must be able to start there later.
+    const later = servicesTiedTo(tx, volumes)
+      .filter(({ id }) => !running.some(({ serviceId }) => serviceId === id))
+      .map(({ id, spec }) => ({
+        ...create(TaskSchema, { id, serviceId: id }),
+        spec: spec?.task,
+        serviceAnnotations: spec?.annotations,
+      }));
+    const status = create(TaskStatusSchema, { state: TaskState.ASSIGNED });
+    const plannedId = ({ id }: Task): string => `${id}.planned`;
+    for (const task of [...later, ...running.filter((one) => one.nodeId !== nodeId)]) {
+      const obstacle = this.trial.obstacleOn(nodeId, withPresentPlacement(tx, task));
+      if (obstacle !== undefined) {
+        for (const placed of running) this.trial.remove(plannedId(placed));
+        throw refusal(`service ${serviceNameOf(task)} could not run on ${nodeName(tx, nodeId)}: ${obstacle}`);
+      }
+      if (running.includes(task)) this.trial.change({ ...task, id: plannedId(task), nodeId, status });
+    }
+  }
+}
+
+function isSettled(tx: ReadTransaction, nodeId: string, claims: VolumeClaims): boolean {
+  return (
+    tx.find('node', by.all()).every((node) => nodeTrouble(node) !== 'not connected') &&
+    dataRecords(tx)
+      .filter((record) => record.nodeId === nodeId)
+      .every((record) => !isMoving(record) && !claims.has(record.volume) && nodesWithLeftovers(record).length === 0)
+  );
+}
+
+/** The node's volumes, in groups that must move together. */
+function groupsOn(tx: ReadTransaction, nodeId: string): readonly (readonly string[])[] {
+  const own = dataRecords(tx).flatMap((record) => (record.nodeId === nodeId ? record.volume : []));
+  if (own.length > 0 && nodeTrouble(tx.get('node', nodeId)) === 'down') {
+    throw refusal(
+      `node ${nodeName(tx, nodeId)} is down, so its volumes cannot be copied: start it, or restore their backups with swarmctl data restore`,
+    );
+  }
+  const left = new Set(own.sort((a, b) => Number(isFollower(tx, a)) - Number(isFollower(tx, b)) || compareTexts(a, b)));
+  const groups: string[][] = [];
+  for (const volume of left) {
+    groups.push(whatMovesWith(tx, [volume]).filter((other) => left.has(other)));
+    for (const companion of withCompanions(tx, [volume])) left.delete(companion);
+  }
+  return groups;
+}
+
+/** Only the user knows which node has a copy of such a directory. */
+function checkNoHostDirectory(tx: ReadTransaction, volumes: readonly string[]): void {
+  const bound = withCompanions(tx, volumes).find(
+    (other) => !volumes.includes(other) && isDeclaredAs(tx, other, 'bound'),
+  );
+  if (bound === undefined) return;
+  const command = commandLine(argv`swarmctl data move ${[...volumes]} --to NODE`);
+  throw refusal(`volume ${bound} is a directory of the host: copy it to another node yourself, then run ${command}`);
+}
+
+async function examine(end: RemoteVolume): Promise<VolumeReport> {
+  return measured(end, await end.ask({ case: 'inspect', value: true }));
+}
+
+function sizeOf(sources: readonly Source[]): bigint | undefined {
+  const sizes = sources.flatMap(({ source }) => source.sizeBytes ?? []);
+  return sizes.length < sources.length ? undefined : sizes.reduce((sum, size) => sum + size, 0n);
+}
+
+function serviceNameOf({ serviceAnnotations }: Task): string {
+  return serviceAnnotations?.name ?? '';
+}
