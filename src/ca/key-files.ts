@@ -231,7 +231,7 @@ export class KeyFiles {
     return { ...block, type: 'PRIVATE KEY', der: await decryptKey(this.#deps.crypto, block.der, this.#kek.key) };
   }
 
-  /** The headers of the current file, re-encrypted for the next KEK. Empty if there is not a file. */
+  /** The headers of the current file, re-encrypted for the next KEK. Empty if there is no file. */
   async #headersFor(next: Kek): Promise<KeyHeaders> {
     try {
       const headers = ownHeaders(await this.#readKeyBlock());

@@ -19,7 +19,7 @@ export class RemotesFile {
     return this.#written === '';
   }
 
-  /** Loads the managers. Empty if there is not a file. @throws SwarmError DataLoss if it is damaged. */
+  /** Loads the managers. Empty if there is no file. @throws SwarmError DataLoss if it is damaged. */
   async load(): Promise<readonly Peer[]> {
     let text: string;
     try {

@@ -24,7 +24,7 @@ import { newOrder } from '../../src/features/deployments/client/submit.js';
 import { VERSIONS_LABEL } from '../../src/features/secret-versions/model/labels.js';
 import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
 
-/** The file of a stack, at first that of `shop`. A dialogue has no docker command, so it writes the specs itself. */
+/** The file of a stack, initially that of `shop`. A dialogue has no docker command, so it writes the specs itself. */
 export class DialogueStack {
   readonly #files = new Map<string, Map<string, StackItem>>();
   /** The stack that `declare` and `deploy` are about. */
@@ -48,7 +48,7 @@ export class DialogueStack {
     this.#items.set('secret', create(StackItemSchema, { object: { case: 'secret', value } }));
   }
 
-  /** swarmctl with the command `deploy`, which goes on where `stack deploy` has read its project. */
+  /** swarmctl with the command `deploy`, which continues where `stack deploy` has read its project. */
   program(world: World): Program {
     const program = swarmctlProgram(world);
     const options = [...WAIT_OPTIONS(), new Option('--prune'), new Option('--take-over'), new Option('--plan')];

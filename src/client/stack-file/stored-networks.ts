@@ -4,7 +4,7 @@ import { by, type Store } from '../../store/index.js';
 
 /**
  * The docker command says nothing about a network that the stack has already. So in the copy of the swarm, these
- * networks lose their stack's label, and each makes room when the command creates it. Those that the file declares as
+ * networks lose their stack's label, and each frees space when the command creates it. Those that the file declares as
  * external stay.
  */
 export async function askingForNetworks(

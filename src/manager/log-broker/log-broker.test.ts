@@ -318,7 +318,7 @@ describe('reading without follow', () => {
 });
 
 describe('following', () => {
-  it('goes on after a close, and ends with the reader', async () => {
+  it('continues after a close, and ends with the reader', async () => {
     await putTask('t1', 'n1');
     const node = await listen('n1');
     const reader = await subscribe({ selector: { serviceIds: ['s1'] }, options: { follow: true } });

@@ -130,7 +130,9 @@ export function isTied(service: Service): boolean {
   return mountsLocalVolumes(service) || groupKeyOf(service) !== undefined;
 }
 
-/** What each member needs of a node, and then the room for all. Cluster volumes follow a task, so they do not count. */
+/**
+ * What each member needs of a node, and then the capacity for all. Cluster volumes follow a task, so they do not count.
+ */
 function matesOf({ name, members }: Group): readonly Mate[] {
   const blank = create(TaskSchema);
   const mates = members.map((member) => {
@@ -144,7 +146,7 @@ function matesOf({ name, members }: Group): readonly Mate[] {
   return [...mates, { who: `the whole group ${name}`, required: combined }];
 }
 
-/** A job leaves its room when it has completed. */
+/** A job leaves its capacity when it has completed. */
 function tasksAtOnce({ spec }: Service): number {
   return spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
 }

@@ -43,7 +43,7 @@ export class ClusterState {
   readonly #tasks = new Map<string, Task>();
   /** Tasks that wait for a decision. Some of them were created with a node. */
   readonly #queue = new Map<string, Task>();
-  /** Refused tasks, which wait for more room. */
+  /** Refused tasks, which wait for more capacity. */
   readonly #refused = new RefusedTasks();
   /** Tasks that were created with a node. Their failures say nothing about the scheduler's choice. */
   readonly #preassigned = new Set<string>();
@@ -170,7 +170,7 @@ export class ClusterState {
     }
   }
 
-  /** Tasks worth trying: new ones and, if there may be more room, refused ones. They stay queued until decided. */
+  /** Tasks worth trying: new ones and, if there may be more capacity, refused ones. They stay queued until decided. */
   takeQueue(): { readonly tasks: readonly Task[]; readonly refused: readonly RefusedGroup[] } {
     const refused = this.#capacityGrew || this.#capacityReturned ? this.#refused.groups() : [];
     this.#capacityGrew = false;
@@ -232,7 +232,9 @@ export class ClusterState {
     this.updateTask(now, nowMs);
   }
 
-  /** No node fits the task. It is tried again when there is more room, or when it changes. Its status shows `error`. */
+  /**
+   * No node fits the task. It is tried again when there is more capacity, or when it changes. Its status shows `error`.
+   */
   refuse(taskId: string, error = ''): void {
     const task = this.#tasks.get(taskId);
     if (task === undefined || !this.#isWaiting(taskId)) return;

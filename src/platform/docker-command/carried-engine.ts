@@ -13,7 +13,7 @@ import { PrivateSocket } from './docker-relay.js';
 const CHECK_PERIOD_MS = 10_000;
 
 /**
- * A socket that leads to the manager's Engine API through the connection that this program has already. The docker
+ * A socket that goes to the manager's Engine API through the connection that this program has already. The docker
  * command would log in by ssh for each of its connections, and a build has more of them than sshd lets one login share.
  */
 export class CarriedEngine implements Disposable {

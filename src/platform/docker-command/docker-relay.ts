@@ -26,7 +26,7 @@ export function contextTarget(environment: Environment, signal: AbortSignal): Pr
 /** The command that connects to the engine of a context. With ssh, docker would log in twice: first only to greet it. */
 export function dialCommand(target: SshTarget | undefined, options: readonly string[] = []): readonly string[] {
   if (target === undefined) return DIAL;
-  // Docker gives the same time-out.
+  // Docker gives the same timeout.
   const all = ['ConnectTimeout=30', 'RemoteCommand=none', ...options].flatMap((option) => ['-o', option]);
   return ['ssh', ...all, '-T', ...sshArguments(target), ...DIAL];
 }
@@ -60,7 +60,7 @@ export class PrivateSocket implements Disposable {
 }
 
 /**
- * A socket that leads to the engine which the docker command uses with these variables. Each connection runs
+ * A socket that goes to the engine which the docker command uses with these variables. Each connection runs
  * `docker system dial-stdio`, so docker deals with contexts, ssh and TLS.
  */
 export class DockerRelay implements Disposable {

@@ -16,7 +16,7 @@ import { NODES } from './rules.js';
 // swarmctl loads this on demand, and virtual time would not wait for that.
 import '../../../src/cli/swarmctl/stack/deploy.js';
 
-/** Time-out of a command, in virtual time. */
+/** Timeout of a command, in virtual time. */
 const COMMAND_MS_MAX = 3_600_000;
 
 /** The real swarmctl and the real Engine API, which reach whoever leads. */

@@ -283,7 +283,7 @@ describe('a replacement that cannot be scheduled', () => {
     ['shrinks', (engine) => resize(engine, 'shop_web', 0.5), 0],
     ['removes', async () => undefined, 0],
     ['keeps the size of', (engine) => resize(engine, 'shop_web', 1), 1],
-  ])('counts the space that there is after the deployment %s another service', async (what, later, wanted) => {
+  ])('counts the capacity that there is after the deployment %s another service', async (what, later, wanted) => {
     await put('shop_web', TaskState.RUNNING);
     const { code, out } = await plan(async (engine) => {
       await resize(engine, 'shop_db', 1.5);

@@ -181,7 +181,7 @@ async function follow(session: Session, name: string, flags: WaitFlags): Promise
 }
 
 async function rollback(session: Session, name: string, flags: RollbackFlags, world: World): Promise<void> {
-  // A wrong time-out must not be found only after the question.
+  // A wrong timeout must not be found only after the question.
   timeoutOf(flags);
   const number = flags.to === undefined ? undefined : Number(parseCount('--to', flags.to));
   const target = rollbackTarget(await readWithRevisions(session, name), number);

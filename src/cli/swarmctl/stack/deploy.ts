@@ -25,7 +25,7 @@ export async function deployProject(
   flags: DeployFlags,
   world: DeployTools,
 ): Promise<void> {
-  // A wrong time-out must not be found only after the build.
+  // A wrong timeout must not be found only after the build.
   timeoutOf(flags);
   const asks = !isOnlyShown(flags) && flags.yes !== true;
   if (asks && !session.terminal.isInputTyped) {

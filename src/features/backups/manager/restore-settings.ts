@@ -88,7 +88,7 @@ export function bindWarnings(
   ];
 }
 
-/** Whether the service will go on with the files that the node has now. */
+/** Whether the service will continue with the files that the node has now. */
 async function staysOn(
   nodeId: string,
   volume: string,

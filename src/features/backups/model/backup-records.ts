@@ -47,7 +47,7 @@ export function lastBackups(tx: ReadTransaction): BackupOf {
   };
 }
 
-/** The last run that has backed up the job's present volume, and the last that has failed since. */
+/** The last run that has backed up the job's current volume, and the last that has failed since. */
 export function backupsBy(
   tx: ReadTransaction,
   job: Service,

@@ -12,7 +12,7 @@ const PLATFORM_VARIABLE = 'DOCKER_DEFAULT_PLATFORM';
 
 /**
  * By service: the architecture of the nodes for the image that it has got from this machine. Refuses an image that no
- * node can run. A service is left out if its tasks show that its present nodes run such images.
+ * node can run. A service is left out if its tasks show that its current nodes run such images.
  */
 export async function builtArchitecturesOf(
   tools: ProjectDeps,

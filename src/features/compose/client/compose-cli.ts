@@ -71,7 +71,7 @@ interface Invocation {
 
 export interface ProjectDeps extends Toolchain {
   readonly compose: ComposeCli;
-  /** Only a caller that goes on to `bindFolders` may set it. Otherwise a manager's folders stay bind mounts. */
+  /** Only a caller that continues to `bindFolders` may set it. Otherwise a manager's folders stay bind mounts. */
   readonly mayBindFolders?: boolean;
   readonly wantsNewDefaults?: boolean;
   /** The service of a one-off command. The others are left out. */
@@ -205,7 +205,7 @@ export class ComposeCli {
     if (this.invocation.selection.some((flag) => flag.startsWith('--file='))) {
       return (await this.#run([`--file=${last}`, ...words], { isShown: true })).code === 0;
     }
-    // With --file, Compose would no longer read the .env of the present folder.
+    // With --file, Compose would no longer read the .env of the current folder.
     const variables = { COMPOSE_FILE: [...(await this.#foundFiles()), last].join('\n'), COMPOSE_PATH_SEPARATOR: '\n' };
     return (await this.#run(words, { isShown: true, variables })).code === 0;
   }

@@ -219,7 +219,7 @@ describe('a stack that changes after the plan', () => {
     ['y', false, ['shop_web']],
     ['n', false, ['shop_theirs']],
     ['n', true, ['shop_theirs']],
-  ])('is planned anew, and the second answer counts: %s (older leader: %s)', async (second, isOlder, left) => {
+  ])('is planned again, and the second answer counts: %s (older leader: %s)', async (second, isOlder, left) => {
     answers['config'] = config({ web: { image: 'web' } });
     const typed = ['y', second];
     const readLine = async () => {
@@ -234,7 +234,7 @@ describe('a stack that changes after the plan', () => {
     expect([code, typed, names()]).toEqual([second === 'y' ? 0 : 1, [], left]);
   });
 
-  it('is planned anew and deployed with --yes, and not built again', async () => {
+  it('is planned again and deployed with --yes, and not built again', async () => {
     await interfere(1);
     const { code, out } = await world.run('stack deploy shop --prune --yes --detach');
     expect([code, out, names()]).toEqual([0, expect.stringContaining('service shop_s0: is removed\n'), ['shop_web']]);

@@ -23,7 +23,7 @@ import {
 import { STACK_ROLLBACK_LABEL, type StackRevision } from '../../stacks/model/index.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 
-/** With more services, an older leader has no room for the record of a rollback in its transaction. */
+/** With more services, an older leader has no capacity for the record of a rollback in its transaction. */
 const OLDER_RECORDED_SERVICES_MAX = 180;
 
 /** How swarmctl and the dashboard reach a manager. */

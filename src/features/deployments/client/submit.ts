@@ -48,7 +48,7 @@ export interface Submission {
   readonly agree: (isFirst: boolean) => Promise<Agreed>;
   /** For the wait for the stack's turn and for the deployment together. */
   readonly timeoutMs: number | undefined;
-  /** Whether `agree` asks somebody. The time then begins anew after each answer. */
+  /** Whether `agree` asks somebody. The time then starts over after each answer. */
   readonly asks: boolean;
 }
 

@@ -59,7 +59,9 @@ export interface Rehearsal {
     foresee(service: Service, isGone?: boolean): void;
     groupNodeOf(serviceName: string): string | undefined;
   };
-  /** Places the planned tasks that found no node, now that later changes may have made room. Returns those that fit. */
+  /**
+   * Places the planned tasks that found no node, now that later changes may have freed space. Returns those that fit.
+   */
   placeWaiting(): Promise<readonly Task[]>;
 }
 

@@ -9,7 +9,7 @@ import {
 
 /**
  * Marks the services with running tasks whose replacements find no node. Tasks that wait already
- * do not count, and it does not matter which slots get the space that there is.
+ * do not count, and it does not matter which slots get the capacity that there is.
  * @param late the replacements that find a node once the whole deployment is made.
  */
 export function withStranded(

@@ -84,7 +84,7 @@ describe('PlanService', () => {
     ]);
   });
 
-  it('says which tasks find no node, and why no node takes them', async () => {
+  it('says which tasks cannot be scheduled, and why no node takes them', async () => {
     await using world = new ExplainWorld();
     await world.put('node', testNode('a'));
     const spec = testSpec({ task: taskSpec('i', reserving(3n)) });

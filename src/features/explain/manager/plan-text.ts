@@ -54,7 +54,7 @@ function countLines({ slots, kept, order }: PlanServiceResponse): readonly strin
   return [
     ...(order === '' ? [] : [order]),
     ...(kept === 0n ? [] : [`${kept} ${kept === 1n ? 'task stays as it is' : 'tasks stay as they are'}`]),
-    ...(waiting === 0 ? [] : [`${waiting} ${waiting === 1 ? 'task finds' : 'tasks find'} no node`]),
+    ...(waiting === 0 ? [] : [`${waiting} ${waiting === 1 ? 'task' : 'tasks'} cannot be scheduled`]),
   ];
 }
 

@@ -75,7 +75,7 @@ async function collect(
       planned.more = true;
       return;
     }
-    // All services begin to move at once, and an old task keeps its room until the new one runs.
+    // All services begin to move at once, and an old task keeps its capacity until the new one runs.
     trial.change({ ...task, id: `move-${planned.moves.length}-${task.id}`, nodeId: toNodeId });
     planned.moves.push({
       serviceId: service.id,

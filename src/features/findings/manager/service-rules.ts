@@ -258,7 +258,7 @@ function failedJob(facts: ServiceFacts): Trouble | undefined {
 
 function waitingJob(facts: ServiceFacts): Trouble | undefined {
   const task = unplaced(facts);
-  // It may wait for the space that the job's other tasks take.
+  // It may wait for the capacity that the job's other tasks take.
   const isBusy = (other: Task): boolean => isLive(other) && taskState(other) >= TaskState.ASSIGNED;
   if (task === undefined || facts.tasks.some(isBusy)) return undefined;
   const name = nameOf(facts.service);

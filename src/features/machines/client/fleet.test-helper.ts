@@ -30,7 +30,7 @@ const PROGRAM = '/opt/swarmkit-ts/bin/swarmd';
 export const TOKENS = { worker: 'SWMTKN-1-worker', manager: 'SWMTKN-1-manager' };
 
 export function packageNamed(name: string): PackageFile {
-  return { name, ...packageKind(name)!, open: () => Promise.reject(new Error('there is not a file')) };
+  return { name, ...packageKind(name)!, open: () => Promise.reject(new Error('there is no file')) };
 }
 
 /** Machines in memory, around the manager of a {@link TestWorld}. A package's build is the folder that it is in. */

@@ -102,7 +102,9 @@ export function presentRevision({ revisions, services }: ListedStack): StackRevi
   return revisions.findLast((revision) => isPresent(revision, services));
 }
 
-/** The revision with this number, or else the newest good one before the present. @throws SwarmError without one. */
+/**
+ * The revision with this number, or else the newest good one before the current one. @throws SwarmError without one.
+ */
 export function rollbackTarget({ name, services, revisions }: Stack, number: number | undefined): StackRevision {
   if (revisions.length === 0) throw noRevisions(name);
   const target =

@@ -8,7 +8,7 @@ import { rollbackChanges } from './stack-rollback.js';
 
 /**
  * The warnings of the rollback that an update asks for by its label. Call it before the update: the Control service's
- * answer has no room for them.
+ * answer has no space for them.
  */
 export async function rollbackWarnings(
   access: ControlAccess,

@@ -113,7 +113,7 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackCh
   return created.length === 0 && changed.every(isSameOtherwise);
 }
 
-/** The mark that the present revision deserves; undefined if it keeps the one it has. */
+/** The mark that the current revision deserves; undefined if it keeps the one it has. */
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, present, nowMs } = view;
   if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';

@@ -11,7 +11,7 @@ import { isOnlyData, markFor, remedyFor, type StackView } from './stack-plan.js'
 import { CannotGoBack, writeRollback, wayBackTarget } from './stack-rollback.js';
 import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 
-/** One look at one stack. Each step below is one transaction, and decides from what that reads. */
+/** One pass over one stack. Each step below is one transaction, and decides from what that reads. */
 export interface StackPass {
   readonly stack: string;
   readonly settings: StackSettings;
@@ -72,7 +72,7 @@ export function remember(tx: WriteTransaction, pass: StackPass): 'known' | 'new'
   return present === undefined ? 'new' : 'known';
 }
 
-/** Marks the present revision. Returns whether only a change or a crash can alter anything now. */
+/** Marks the current revision. Returns whether only a change or a crash can alter anything now. */
 export function judge(tx: WriteTransaction, pass: StackPass): boolean {
   const view = viewOf(tx, pass);
   const mark = markFor(view);
