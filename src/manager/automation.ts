@@ -1,14 +1,12 @@
 import { hasOwnLabels, withLabels, type Service, type ServiceSpec } from '../api/index.js';
 import type { Component } from '../base/index.js';
+import { Acts, type AutomationDeps } from '../features/automation/manager/acts.js';
 import { backupHooks } from '../features/backups/manager/cron-hooks.js';
+import { isBackgroundJob, removeBackgroundJobs } from '../features/backups/model/background-jobs.js';
 import type { JudgeEntry } from '../features/backups/model/job-author.js';
 import type { RollbackDeps } from '../features/deployments/manager/deps.js';
 import { goBackIfWanted } from '../features/deployments/manager/index.js';
 import type { CronDeps } from '../features/jobs/manager/cron-hooks.js';
-import { STACK_ROLLBACK_LABEL } from '../features/stacks/model/index.js';
-import type { ReadTransaction, WriteTransaction } from '../store/index.js';
-import { isBackgroundJob, removeBackgroundJobs } from '../features/backups/model/background-jobs.js';
-import { Acts, type AutomationDeps } from '../features/automation/manager/acts.js';
 import {
   beginRecord,
   isEndedRun,
@@ -18,6 +16,8 @@ import {
 } from '../features/jobs/manager/cron-requests.js';
 import { CronJobs } from '../features/jobs/manager/cron.js';
 import { LeftOneOffs, removeOneOffs } from '../features/jobs/manager/one-offs.js';
+import { checkLabelRules, checkPayload, checkService } from '../features/labels/manager/problems.js';
+import { keptByRequest } from '../features/labels/manager/request-labels.js';
 import {
   asFallback,
   withDataForUpdate,
@@ -30,10 +30,10 @@ import {
   type PayloadSpec,
   type PayloadTable,
 } from '../features/secret-versions/manager/payload-versions.js';
-import { PayloadRollout } from '../features/secret-versions/manager/rollout.js';
-import { checkLabelRules, checkPayload, checkService } from '../features/labels/manager/problems.js';
 import { withPresentData } from '../features/secret-versions/manager/references.js';
-import { keptByRequest } from '../features/labels/manager/request-labels.js';
+import { PayloadRollout } from '../features/secret-versions/manager/rollout.js';
+import { STACK_ROLLBACK_LABEL } from '../features/stacks/model/index.js';
+import type { ReadTransaction, WriteTransaction } from '../store/index.js';
 
 /**
  * Everything that managers do automatically because a label asks for it. The leader runs the components; the Control
