@@ -117,3 +117,7 @@ export function statusMs({ status }: Task): number {
 export function taskStateName(state: TaskState): string {
   return TaskState[state] ?? `UNKNOWN(${state})`;
 }
+
+export function serviceNameOf({ serviceAnnotations }: Task): string {
+  return serviceAnnotations?.name ?? '';
+}

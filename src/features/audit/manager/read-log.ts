@@ -6,7 +6,7 @@ import {
   type AuditEntry,
   type ReadAuditRequest,
 } from '../../../api/index.js';
-import type { Disk } from '../../../base/index.js';
+import { readJson, type Disk } from '../../../base/index.js';
 import { BEGUN, type Line } from './audit-log.js';
 import { logPaths } from './log-files.js';
 
@@ -76,10 +76,6 @@ async function* linesOf(disk: Disk, path: string): AsyncIterable<readonly Line[]
 
 /** Skips a line that a crash has torn. */
 function parsed(text: string): readonly Line[] {
-  try {
-    const line = JSON.parse(text) as Line;
-    return TEXTS.every((field) => typeof line[field] === 'string') ? [line] : [];
-  } catch {
-    return [];
-  }
+  const line = readJson(text) as Line | undefined;
+  return line && TEXTS.every((field) => typeof line[field] === 'string') ? [line] : [];
 }

@@ -10,6 +10,7 @@ import {
   PrivilegesSchema,
   type Privileges,
 } from '../../../api/index.js';
+import { readJson } from '../../../base/index.js';
 import type { Values } from './values.js';
 
 const { UNCONFINED, CUSTOM } = Privileges_SeccompOpts_SeccompMode;
@@ -65,9 +66,5 @@ export function securityOf(
 }
 
 function isJson(bytes: Uint8Array): boolean {
-  try {
-    return typeof JSON.parse(new TextDecoder().decode(bytes)) === 'object';
-  } catch {
-    return false;
-  }
+  return typeof readJson(new TextDecoder().decode(bytes)) === 'object';
 }

@@ -3,14 +3,15 @@ import {
   isRunnable,
   nameOf,
   PlanDrainResponseSchema,
-  VolumeMoveSchema,
+  serviceNameOf,
   TaskSchema,
   TaskState,
   TaskStatusSchema,
+  VolumeMoveSchema,
   type PlanDrainRequest,
   type PlanDrainResponse,
-  type VolumeMove,
   type Task,
+  type VolumeMove,
   type VolumeReport,
 } from '../../../api/index.js';
 import { argv, commandLine, compareTexts, pollUntil, refusal, SwarmError } from '../../../base/index.js';
@@ -210,8 +211,4 @@ async function examine(end: RemoteVolume): Promise<VolumeReport> {
 function sizeOf(sources: readonly Source[]): bigint | undefined {
   const sizes = sources.flatMap(({ source }) => source.sizeBytes ?? []);
   return sizes.length < sources.length ? undefined : sizes.reduce((sum, size) => sum + size, 0n);
-}
-
-function serviceNameOf({ serviceAnnotations }: Task): string {
-  return serviceAnnotations?.name ?? '';
 }

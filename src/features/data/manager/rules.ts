@@ -2,6 +2,7 @@ import {
   isOnNode,
   isRunnable,
   nameOf,
+  serviceNameOf,
   taskIdIn,
   TaskState,
   type DataRecord,
@@ -274,8 +275,4 @@ function checkUser(tx: ReadTransaction, task: Task, { volume, nodeId }: DataReco
 function checkNoJob(task: Task): void {
   if (task.jobIteration === undefined || !isOnNode(task) || task.desiredState !== TaskState.COMPLETE) return;
   throw refusal(`job ${serviceNameOf(task)} is at work on the volume: wait until it has ended, or remove it`);
-}
-
-function serviceNameOf({ serviceAnnotations }: Task): string {
-  return serviceAnnotations?.name ?? '';
 }

@@ -1,4 +1,4 @@
-import { nameOf, nodeName, type Service, type Task } from '../../../api/index.js';
+import { nameOf, nodeName, serviceNameOf, type Service, type Task } from '../../../api/index.js';
 import { SetMap } from '../../../base/index.js';
 import { oneOffOf } from '../../../specs/job-kinds.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
@@ -77,8 +77,4 @@ export class GroupPlaces {
     }
     return [...this.#taskIds.get(nameOf(member))].flatMap((id) => this.cluster.tasks.get(id) ?? []);
   }
-}
-
-function serviceNameOf({ serviceAnnotations }: Task): string {
-  return serviceAnnotations?.name ?? '';
 }

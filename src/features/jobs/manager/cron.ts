@@ -1,5 +1,5 @@
 import { nameOf, taskReason, TaskState, withLabels, type Service } from '../../../api/index.js';
-import { errorText, isSwarmError, type Component } from '../../../base/index.js';
+import type { Component } from '../../../base/index.js';
 import { isCronJob, runOf, runsOf } from '../../../specs/job-kinds.js';
 import {
   by,
@@ -18,7 +18,7 @@ import type { CronDeps, CronHooks } from './cron-hooks.js';
 import { planCron, type CronPlan, type RunToStop } from './cron-plan.js';
 import { CRON_RECORD_KIND, recordOf, removeRecord, writeRecord } from './cron-record.js';
 import { newRun, timedName } from './cron-run.js';
-import { cronSettings, type CronSettings } from './cron-settings.js';
+import { cronProblem, cronSettings, type CronSettings } from './cron-settings.js';
 import { comparedRun, isUnfinished, scheduledSinceMs } from './cron-state.js';
 
 /** Maximum time between two checks of the clock, because somebody may set it. */
@@ -160,13 +160,10 @@ class CronWork implements Reconciler {
   /** Undefined if the labels are invalid: a manager that does not know them accepted them. */
   #settingsOf({ id, spec }: Service): CronSettings | undefined {
     if (spec === undefined || this.#settings.has(spec)) return spec && this.#settings.get(spec);
-    let settings: CronSettings | undefined;
-    try {
-      settings = cronSettings(spec);
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-      this.deps.log.warn({ 'service.id': id, reason: errorText(error) }, 'a cron job is off: its labels are wrong');
-    }
+    const reason = cronProblem(spec);
+    if (reason !== undefined)
+      this.deps.log.warn({ 'service.id': id, reason }, 'a cron job is off: its labels are wrong');
+    const settings = reason === undefined ? cronSettings(spec) : undefined;
     this.#settings.set(spec, settings);
     return settings;
   }

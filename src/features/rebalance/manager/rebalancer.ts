@@ -1,4 +1,4 @@
-import { NodeSpec_Availability, NodeStatus_State, type Node, type Service, type Task } from '../../../api/index.js';
+import { acceptsTasks, type Service, type Task } from '../../../api/index.js';
 import {
   instantOf,
   WakeUp,
@@ -102,7 +102,7 @@ export class Rebalancer implements Component {
     this.#readyNodes.clear();
     for (const node of tx.find('node', by.all())) {
       this.#moves.observeNode(node);
-      if (isReady(node)) this.#readyNodes.add(node.id);
+      if (acceptsTasks(node)) this.#readyNodes.add(node.id);
     }
     const now = instantOf(this.#deps.clock);
     for (const task of tx.find('task', by.all())) this.#moves.observeTask(task, now);
@@ -142,7 +142,7 @@ export class Rebalancer implements Component {
       return;
     }
     this.#moves.observeNode(node);
-    if (!isReady(node)) this.#readyNodes.delete(node.id);
+    if (!acceptsTasks(node)) this.#readyNodes.delete(node.id);
     else if (!this.#readyNodes.has(node.id)) {
       this.#readyNodes.add(node.id);
       this.#spreadAtMs = this.#deps.clock.monotonicMs() + JOIN_SETTLE_MS;
@@ -205,9 +205,4 @@ export class Rebalancer implements Component {
     }
     return begun + underWay.length > 0;
   }
-}
-
-/** Whether the node accepts new tasks. */
-function isReady(node: Node): boolean {
-  return node.status?.state === NodeStatus_State.READY && node.spec?.availability === NodeSpec_Availability.ACTIVE;
 }

@@ -1,4 +1,4 @@
-import { nameOf, type Service, type Task } from '../../../api/index.js';
+import { nameOf, serviceNameOf, type Service, type Task } from '../../../api/index.js';
 import { groupKeyOf } from '../../../specs/groups.js';
 import { isLive } from '../../../specs/replicas.js';
 import { by, type ObjectEvent, type ReadTransaction } from '../../../store/index.js';
@@ -46,8 +46,4 @@ export class Strays {
     for (const { service } of strays) this.#suspects.add(nameOf(service));
     return strays;
   }
-}
-
-function serviceNameOf({ serviceAnnotations }: Task): string {
-  return serviceAnnotations?.name ?? '';
 }

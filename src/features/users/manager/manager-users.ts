@@ -29,7 +29,7 @@ import { askManagers, type AskDeps } from './ask-managers.js';
 import { Guard } from './guard.js';
 import { adminService, guardedServices } from './guarded-services.js';
 import { Passes, type Pass } from './passes.js';
-import { hasUserCa, recordName, USER_KIND, userCa, usersIn } from './records.js';
+import { recordName, USER_KIND, userCa, usersIn } from './records.js';
 import { addUser, noSuchUser, renewUser, updateUser, type ChangeDeps } from './user-changes.js';
 import { userFindings } from './user-findings.js';
 
@@ -79,7 +79,7 @@ export class ManagerUsers implements Component {
   constructor(deps: ManagerUsersDeps) {
     this.#deps = deps;
     this.passes = new Passes({ ...deps, onRevoked: (pass) => this.#revoked.push(pass) });
-    this.audit = new AuditLog(deps.stateDir, { ...deps, isOn: () => deps.store.view(hasUserCa) });
+    this.audit = new AuditLog(deps.stateDir, { ...deps, isOn: () => deps.store.view(userCa) !== undefined });
   }
 
   /** Undefined before the first user. */

@@ -20,6 +20,8 @@ const CA = secretKind('com.swarmkit.users/ca', (secret): CertifiedKey => {
 const USERS = resourceKind(USER_KIND, UserSchema, ({ name }) => name);
 
 export const { nameFor: recordName, get: userNamed, put: putUser } = USERS;
+
+/** The CA comes with the first user, and stays. */
 export const userCa = CA.get;
 
 export function usersOf(tx: ReadTransaction): readonly User[] {
@@ -28,11 +30,6 @@ export function usersOf(tx: ReadTransaction): readonly User[] {
 
 export function usersIn(resources: readonly Resource[]): User[] {
   return resources.flatMap((resource) => USERS.recordIn(resource) ?? []).sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-/** The CA comes with the first user, and stays. */
-export function hasUserCa(tx: ReadTransaction): boolean {
-  return userCa(tx) !== undefined;
 }
 
 /** Returns the CA that counts: another call may have been faster. */
