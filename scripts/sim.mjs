@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 
 import { onInterrupt, runChild } from './children.mjs';
+import { faultPoints } from './fault-points.mjs';
 import { commandOf, HELP, parseOptions, SIMULATORS } from './sim-options.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -61,6 +62,7 @@ async function bundle() {
     cwd: root,
     input: { simulators: 'test/scenarios/seed-worker.test-helper.ts' },
     platform: 'node',
+    plugins: options.only.includes('bugs') ? [faultPoints()] : [],
     logLevel: 'silent',
   });
   await made.write({ dir: code, entryFileNames: '[name].mjs', chunkFileNames: '[name].mjs', sourcemap: true });

@@ -18,7 +18,7 @@ export async function answerRequests(
   try {
     await runTogether(signal, [
       ...takers.map((taker) =>
-        supervised(supervisor, FEATURE, (inner) => taker.run?.(channel, inner) ?? aborted(inner)),
+        supervised(supervisor, FEATURE, (inner) => taker.run?.(channel, inner) ?? aborted(inner), isSwarmError),
       ),
       (inner) => listen(channel, takers, inner, supervisor),
     ]);
@@ -44,7 +44,7 @@ async function listen(
       const tracked: Promise<void> = (async () => take?.(request.value, signal))()
         .catch((error: unknown) => {
           if (supervisor === undefined) throw error;
-          supervisor.report(FEATURE, error);
+          if (!signal.aborted) supervisor.report(FEATURE, error);
         })
         .finally(() => running.delete(tracked));
       running.add(tracked);

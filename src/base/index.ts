@@ -8,6 +8,7 @@ export * from './async/pace.js';
 export * from './async/relay.js';
 export * from './async/retry-by-key.js';
 export * from './async/run-together.js';
+export * from './async/isolation.js';
 export * from './async/supervisor.js';
 export * from './async/wake-up.js';
 export * from './bytes.js';

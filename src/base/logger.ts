@@ -9,6 +9,8 @@ export interface Logger {
   error(fields: LogFields, message: string): void;
   /** A logger that adds these fields to every line. */
   child(fields: LogFields): Logger;
+  /** Logs an unexpected error and raises a finding. Only the logger of a supervised feature has it. */
+  readonly reportFailure?: (error: unknown) => void;
 }
 
 export const SILENT_LOGGER: Logger = {

@@ -39,6 +39,17 @@ export function isSwarmError(error: unknown, code?: Code): error is SwarmError {
   return error instanceof SwarmError && (code === undefined || error.code === code);
 }
 
+/** Whether the leader, its log or a connection is at fault, and not the request. */
+export function isTransient(error: unknown): boolean {
+  return isSwarmError(error, Code.UNAVAILABLE) || isSwarmError(error, Code.RESOURCE_EXHAUSTED);
+}
+
+/** Whether JavaScript itself has raised the error. Those of Node.js have a code, and may be due to input. */
+export function isBug(error: unknown): boolean {
+  if (isSwarmError(error, Code.UNKNOWN)) return isBug(error.cause);
+  return [TypeError, RangeError, ReferenceError].some((type) => error instanceof type && !('code' in error));
+}
+
 /** For `catch`: undefined if the object was not found. Throws any other error again. */
 export function ignoreMissing(error: unknown): undefined {
   if (isSwarmError(error, Code.NOT_FOUND)) return undefined;

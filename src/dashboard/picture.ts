@@ -11,7 +11,7 @@ import {
   type Component,
   type Logger,
 } from '../base/index.js';
-import type { CallOptions } from '../rpc/index.js';
+import { isErrorOfKind, type CallOptions } from '../rpc/index.js';
 import { changesAt } from './changes.js';
 import type { Feed } from './feed.js';
 import { CALL_TIMEOUT_MS, type Manager, type ObjectChange } from './manager.js';
@@ -230,7 +230,7 @@ async function objectsOf({ control, store }: Manager, call: CallOptions): Promis
 
 /** Why there is no data, as users see it. */
 function problemOf(error: unknown): string {
-  if (isSwarmError(error, Code.DEADLINE_EXCEEDED) || /leader/i.test(errorText(error))) {
+  if (isSwarmError(error, Code.DEADLINE_EXCEEDED) || isErrorOfKind(error, 'no-leader', 'redirected')) {
     return 'there is no leader, so the swarm cannot be read; this page resumes when one is elected';
   }
   return `the manager does not answer: ${errorText(error)}`;

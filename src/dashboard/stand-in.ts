@@ -6,10 +6,10 @@ import {
   type Node,
   type StoreSnapshot,
 } from '../api/index.js';
-import { argv, Code, errorText, isSwarmError, remedy, type Clock, type Component, type Logger } from '../base/index.js';
+import { argv, Code, isSwarmError, remedy, type Clock, type Component, type Logger } from '../base/index.js';
 import { examinationRule, FindingsWatch } from '../features/findings/manager/index.js';
 import { diagnose, type Diagnosis } from '../features/operator/manager/index.js';
-import type { CallOptions } from '../rpc/index.js';
+import { isErrorOfKind, type CallOptions } from '../rpc/index.js';
 import { by, MemoryStore } from '../store/index.js';
 import { CALL_TIMEOUT_MS, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
@@ -73,8 +73,7 @@ export class StandIn implements Component {
       this.#copyAtMs = startMs + Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startMs));
       this.#isLeaderless = false;
     } catch (error) {
-      // Stock has no code for it.
-      if (!isSwarmError(error, Code.DEADLINE_EXCEEDED) && !/leader/i.test(errorText(error))) throw error;
+      if (!isSwarmError(error, Code.DEADLINE_EXCEEDED) && !isErrorOfKind(error, 'no-leader', 'redirected')) throw error;
       this.#isLeaderless = true;
     }
   }

@@ -28,8 +28,8 @@ import {
   type Cluster,
   type Service,
 } from '../api/index.js';
-import { Code, errorText, isSwarmError, sleep, SwarmError, within, type Clock } from '../base/index.js';
-import { createClient, type CallOptions, type RpcChannel, type RpcClient } from '../rpc/index.js';
+import { Code, isSwarmError, sleep, SwarmError, within, type Clock } from '../base/index.js';
+import { createClient, isErrorOfKind, type CallOptions, type RpcChannel, type RpcClient } from '../rpc/index.js';
 
 /** Time-out of a call. It must be longer than an election. */
 const CALL_TIMEOUT_MS = 30_000;
@@ -169,10 +169,9 @@ export async function pollBy<T>(
   }
 }
 
-/** During an election, a follower may pass a call to one that no longer leads. That refusal has stock's code and text. */
+/** During an election, a follower may pass a call to one that no longer leads. */
 function lacksLeader(error: unknown): boolean {
-  if (isSwarmError(error, Code.UNAVAILABLE)) return true;
-  return isSwarmError(error, Code.RESOURCE_EXHAUSTED) && errorText(error).includes('more than one redirect to leader');
+  return isSwarmError(error, Code.UNAVAILABLE) || isErrorOfKind(error, 'redirected');
 }
 
 export async function readService({ control, call }: Connection, serviceId: string): Promise<Service> {

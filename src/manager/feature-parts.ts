@@ -1,5 +1,14 @@
 import { Logs, Operator, type SecretDrivers, type TaskSpec } from '../api/index.js';
-import { supervised, type Clock, type Component, type Logger, type Random, type Supervisor } from '../base/index.js';
+import {
+  featureLog,
+  reportBug,
+  supervised,
+  type Clock,
+  type Component,
+  type Logger,
+  type Random,
+  type Supervisor,
+} from '../base/index.js';
 import type { SecurityConfig, WebCrypto } from '../ca/index.js';
 import { isLostLeadership, type RaftGroup } from '../consensus/group/index.js';
 import { alertReadings, managerAlerts } from '../features/alerts/manager/index.js';
@@ -33,7 +42,7 @@ import {
   UsersOneOffs,
   type ManagerUsersDeps,
 } from '../features/users/manager/index.js';
-import { createClient, LocalChannel, type BoundService } from '../rpc/index.js';
+import { createClient, LocalChannel, mapHandlers, type BoundService } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import type { AgentRequests } from './agent-requests/index.js';
 import { Automation } from './automation.js';
@@ -80,12 +89,21 @@ interface FeaturePart {
 /** Builds the features' parts on a manager. Those that SwarmKit's parts call are also returned by name. */
 export function createFeatures(deps: FeatureDeps, { agents, local, networkProblemsOf }: Core) {
   const { store, clock, random, log, group, security, checkTemplate, secretDrivers } = deps;
-  const base = { store, clock, random, log };
-  const logins = new LoginKeeper(deps);
+  const baseOf = (feature: string) => ({ store, clock, random, log: featureLog(deps.supervisor, feature, log) });
+  const logins = new LoginKeeper({ ...deps, ...baseOf('logins') });
   const automation = new Automation(base, judgeEntry);
-  const planning = createPlanning({ ...base, checkTemplate, automation, networkProblemsOf });
+  const planning = createPlanning({
+    store,
+    clock,
+    random,
+    log,
+    supervisor: deps.supervisor,
+    checkTemplate,
+    automation,
+    networkProblemsOf,
+  });
   const deployments = createDeployments({
-    ...base,
+    ...baseOf('deployments'),
     ...(secretDrivers && { secretDrivers }),
     checkTemplate,
     automation,
@@ -95,30 +113,30 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const tunnels = createTunnels(deps, agents);
   const loginFor = logins.authFor.bind(logins);
   const data: DataServer = new DataServer({
-    ...base,
+    ...baseOf('data'),
     lastBackups,
     tunnels: tunnels.opener,
     ...planning.placement,
     loginFor,
     beforeMove: (signal) => restores.tester.giveWay('a move', signal),
   });
-  const folders = { ...base, tunnels: tunnels.opener };
-  const images = new ImageServer({ ...base, agents, tunnels: tunnels.opener, companionOf: scratchIn });
-  const usage = new UsageServer({ ...base, agents, leader: deps.leader });
-  const paths = new PathChecks({ ...base, agents });
-  const cleanup = new CleanupServer({ ...base, agents, remembered: rememberedServices });
+  const folders = { ...baseOf('folders'), tunnels: tunnels.opener };
+  const images = new ImageServer({ ...baseOf('tunnels'), agents, tunnels: tunnels.opener, companionOf: scratchIn });
+  const usage = new UsageServer({ ...baseOf('usage'), agents, leader: deps.leader });
+  const paths = new PathChecks({ ...baseOf('paths'), agents });
+  const cleanup = new CleanupServer({ ...baseOf('disks'), agents, remembered: rememberedServices });
   const proxy = new ProxyServer({
-    ...base,
+    ...baseOf('proxy'),
     checkTemplate,
     automation,
     agents,
     changes: new StackChanges(clock),
     connectLogs: () => createClient(Logs, connect()),
   });
-  const alerts = managerAlerts(deps, local);
+  const alerts = managerAlerts({ ...deps, ...baseOf('alerts') }, local);
   const connect = (): LocalChannel => new LocalChannel(local(), () => security.peer, { clock });
   const restores = new RestoreServer({
-    ...base,
+    ...baseOf('restores'),
     judgeEntry,
     nodeId: security.peer.nodeId,
     tunnels: tunnels.opener,
@@ -128,7 +146,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   });
   const users = new ManagerUsers({ ...deps, connect, offered: local });
   const swarmBackups = new SwarmBackupServer({
-    ...base,
+    ...baseOf('backups'),
     ...security.peer,
     backupCrypto: deps.backupCrypto,
     tunnels: tunnels.opener,
@@ -161,7 +179,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     {
       name: 'users',
       services: users.services(),
-      onLeader: [new UsersOneOffs(base)],
+      onLeader: [new UsersOneOffs(baseOf('users'))],
       onEveryManager: users,
       findings: { reads: 'memory', find: () => users.findings() },
     },
@@ -178,6 +196,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       onLeader: [
         new CertificateKeeper({
           ...deps,
+          ...baseOf('certificates'),
           web: deps.outsideWeb ?? NO_WEB,
           answersChallenges: (name) => proxy.answersChallenges(name),
         }),
@@ -191,10 +210,27 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       run: supervised(deps.supervisor, name, (signal) => part.run(signal), isLostLeadership),
     })),
   );
-  return { parts, onLeader: [scheduler, ...ofFeatures], logins, automation, planning, usage, paths, users };
+  const services = parts.flatMap((part) => part.services.map((one) => reportingBugs(one, baseOf(part.name).log)));
+  return { parts, services, onLeader: [scheduler, ...ofFeatures], logins, automation, planning, usage, paths, users };
 }
 
 export type Features = ReturnType<typeof createFeatures>;
+
+/** The caller gets the error as well, but a node only tries again. */
+function reportingBugs(service: BoundService, log: Logger): BoundService {
+  if (log.reportFailure === undefined) return service;
+  return mapHandlers(service, (handler, { methodKind }) => {
+    if (methodKind !== 'unary') return handler;
+    return async (request, context) => {
+      try {
+        return await handler(request, context);
+      } catch (error) {
+        reportBug(log, error);
+        throw error;
+      }
+    };
+  });
+}
 
 export function createDeployments(deps: Omit<DeploymentDeps, 'rehearse' | 'permitsOf'>): DeploymentServer {
   return new DeploymentServer({

@@ -1,5 +1,5 @@
 import { Tunnels, type ManagerListeners, type NodeCopy, type ProblemReport } from '../api/index.js';
-import type { Clock, Disk, Logger } from '../base/index.js';
+import { featureLog, type Clock, type Disk, type Logger, type Supervisor } from '../base/index.js';
 import { rootIssuer, type KeyFiles, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
 import { diskDiagnoses } from '../features/disks/manager/index.js';
@@ -27,6 +27,7 @@ import { createClient, LocalChannel, type BoundService, type RpcNetwork } from '
 import type { ReplicatedStore } from '../store/index.js';
 
 export interface ManagerOperatorDeps {
+  readonly supervisor?: Supervisor | undefined;
   readonly stateDir: string;
   readonly group: RaftGroup;
   readonly store: ReplicatedStore;
@@ -86,7 +87,7 @@ export function managerOperator(deps: ManagerOperatorDeps): {
   const findings = new FindingsWatch({
     store,
     clock,
-    log: log.child({ module: 'findings' }),
+    log: featureLog(deps.supervisor, 'findings', log.child({ module: 'findings' })),
     rules: () => [
       examinationRule(async (signal) => {
         const [examined, ofImages] = await Promise.all([examineAll(operator, signal), supply.examine(signal)]);

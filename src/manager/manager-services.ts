@@ -112,7 +112,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     agents.service(),
     membership,
     ...raft,
-    ...features.parts.flatMap((part) => part.services),
+    ...features.services,
   ].map((service) => withReadBarrier(service, group));
   const proxy = { leader: deps.leader, clock };
   const offered = (origin: CallOrigin): readonly BoundService[] =>

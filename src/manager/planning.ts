@@ -1,5 +1,5 @@
 import { nameServerWarnings, type TaskSpec } from '../api/index.js';
-import type { Clock, Component, Logger, Random } from '../base/index.js';
+import { featureLog, type Clock, type Component, type Logger, type Random, type Supervisor } from '../base/index.js';
 import { ownerWarnings } from '../features/data/model/index.js';
 import { ExplainServer, type ExplainDeps } from '../features/explain/manager/index.js';
 import { labelWarnings } from '../features/labels/manager/index.js';
@@ -20,6 +20,7 @@ export interface PlanningDeps extends Pick<ChangeContext, 'successorOf'> {
   readonly checkTemplate?: (spec: TaskSpec) => string | undefined;
   /** Checks the labels for automation, as for a real change. */
   readonly automation?: Automation;
+  readonly supervisor?: Supervisor | undefined;
   readonly networkProblemsOf?: ExplainDeps['networkProblemsOf'];
 }
 
@@ -33,7 +34,11 @@ export interface Planning {
 /** Connects scheduler, rebalancer and the Explain service, which do not know each other. */
 export function createPlanning(deps: PlanningDeps): Planning {
   const scheduler = new Scheduler(deps);
-  const rebalancer = new Rebalancer({ ...deps, placement: scheduler });
+  const rebalancer = new Rebalancer({
+    ...deps,
+    log: featureLog(deps.supervisor, 'rebalance', deps.log),
+    placement: scheduler,
+  });
   const explain = new ExplainServer({
     store: deps.store,
     clock: deps.clock,

@@ -15,3 +15,4 @@ export * from './tunnel-outbox.js';
 export * from './tunnel.js';
 export * from './wire-channel.js';
 export * from './wire.js';
+export * from './error-kind.js';

@@ -17,7 +17,7 @@ export function nodeFailure(kind: NodeFailure, message: string): SwarmError {
   return new SwarmError(Code.FAILED_PRECONDITION, message, { details: { kind } });
 }
 
-/** Only the leader's own components can tell, because details do not cross the network. */
+/** An older manager does not pass the kind on to its clients. */
 export function isNodeFailure(error: unknown, kind: NodeFailure): boolean {
   return isSwarmError(error) && error.details['kind'] === kind;
 }

@@ -1,9 +1,11 @@
 import { Code, SwarmError } from '../base/index.js';
 import {
+  errorOfKind,
   MessageQueue,
   messageTooLarge,
   REQUEST_BYTES_MAX,
   ServedCall,
+  wireKind,
   type CallEnvironment,
   type CallHead,
   type IncomingCall,
@@ -100,7 +102,7 @@ export class SimCall implements OutgoingCall {
         this.#replyWindow.open();
         this.#send('client', () => {
           if (last !== undefined) this.#replies.receive(last);
-          this.#end(error);
+          this.#end(error && errorOfKind(wireKind(error.details['kind']), error.code, error.message));
         });
       },
     };

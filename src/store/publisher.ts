@@ -89,7 +89,8 @@ interface SubscriberHost {
 
 class Subscriber implements Subscription {
   #events: StoreEvent[] = [];
-  #state: 'open' | 'cut-off' | 'disposed' = 'open';
+  /** Set at the end. Makes the error for the reader. */
+  #ending: (() => unknown) | undefined;
   readonly #wakeUp = new WakeUp();
   readonly #filter: ((event: ObjectEvent) => boolean) | undefined;
   readonly #queueMax: number;
@@ -102,12 +103,18 @@ class Subscriber implements Subscription {
   }
 
   offer(event: ObjectEvent): void {
-    if (this.#filter === undefined || this.#filter(event)) this.push(event);
+    try {
+      if (this.#filter !== undefined && !this.#filter(event)) return;
+    } catch (error) {
+      // The error belongs to the subscriber. Here it would interrupt a commit.
+      return this.#end(() => error);
+    }
+    this.push(event);
   }
 
   push(event: StoreEvent): void {
     if (this.#events.length >= this.#queueMax) {
-      this.#end('cut-off');
+      this.#end(() => overflow('the subscriber of store events'));
       return;
     }
     this.#events.push(event);
@@ -121,8 +128,7 @@ class Subscriber implements Subscription {
   async next(signal: AbortSignal): Promise<readonly StoreEvent[]> {
     signal.throwIfAborted();
     while (this.#events.length === 0) {
-      if (this.#state === 'cut-off') throw overflow('the subscriber of store events');
-      if (this.#state === 'disposed') throw canceled('the subscription to store events');
+      if (this.#ending !== undefined) throw this.#ending();
       await this.#wakeUp.wait(signal);
     }
     return this.take();
@@ -135,13 +141,13 @@ class Subscriber implements Subscription {
   }
 
   [Symbol.dispose](): void {
-    this.#end('disposed');
+    this.#end(() => canceled('the subscription to store events'));
   }
 
   /** Drops the waiting events, which are useless after a gap. */
-  #end(state: 'cut-off' | 'disposed'): void {
-    if (this.#state !== 'open') return;
-    this.#state = state;
+  #end(ending: () => unknown): void {
+    if (this.#ending !== undefined) return;
+    this.#ending = ending;
     this.#events = [];
     this.#host.leave();
     this.#wakeUp.notify();

@@ -1,8 +1,10 @@
 import {
   canceled,
   Code,
+  Isolation,
   isSwarmError,
   LinkedController,
+  noteFailure,
   Pace,
   sleep,
   WakeUp,
@@ -15,6 +17,9 @@ import type { TableName } from './tables.js';
 
 /** Wait before the state is read again after a refused change, so that a full log does not get constant requests. */
 const RETRY_MS = 1000;
+
+/** A reconciler that has run this long starts its back-off anew. */
+const STABLE_MS = 120_000;
 
 /**
  * Brings stored objects in line with their declared state: records which ones to examine, then acts on their current
@@ -29,9 +34,9 @@ export interface Reconciler {
   observe(event: ObjectEvent): void;
   /**
    * Examines the recorded objects and commits the necessary changes. Resolves when they are committed, with the time at
-   * which to act again even if nothing changes.
+   * which to act again even if nothing changes. A feature does the work on each object in `isolation`.
    */
-  act(pace: Pace): Promise<number | undefined>;
+  act(pace: Pace, isolation: Isolation): Promise<number | undefined>;
 }
 
 export interface ReconcilerDeps {
@@ -47,7 +52,8 @@ export interface ReconcilerDeps {
  * again. So a small change takes effect at once, and large ones need few transactions.
  *
  * After a queue overflow or a refused change, a new reconciler begins with the current state, as after a change of
- * leader. Rejects when the store accepts no more changes, or when an invariant is broken.
+ * leader. Rejects when the store accepts no more changes, or when an invariant is broken. The reconciler of a
+ * supervised feature begins anew after these errors too, with back-off, so that the feature's other loops go on.
  * @param begin reads the state that precedes the first event. It must only look things up: `act` does the work.
  */
 export async function runReconciler(
@@ -56,19 +62,27 @@ export async function runReconciler(
   signal: AbortSignal,
 ): Promise<void> {
   let refusal: Code | undefined;
+  let failures = 0;
   const acted = (): void => {
     refusal = undefined;
   };
+  const isSupervised = deps.log.reportFailure !== undefined;
   while (!signal.aborted) {
+    const startMs = deps.clock.monotonicMs();
     try {
       await untilMissed(begin, deps, acted, signal);
       deps.log.warn({}, 'store events were missed: reading the whole state again');
     } catch (error) {
       if (signal.aborted) return;
-      if (!isSwarmError(error) || LASTING.has(error.code)) throw error;
-      if (error.code !== refusal) deps.log.warn({ error: error.message }, 'the store refused changes, will retry');
-      refusal = error.code;
-      await sleep(deps.clock, RETRY_MS, signal).catch(() => undefined);
+      if (!isSupervised && (!isSwarmError(error) || LASTING.has(error.code))) throw error;
+      if (isSwarmError(error) && error.code !== refusal) {
+        deps.log.warn({ error: error.message }, 'the store refused changes, will retry');
+        refusal = error.code;
+      }
+      failures = deps.clock.monotonicMs() - startMs > STABLE_MS ? 1 : failures + 1;
+      await sleep(deps.clock, isSupervised ? noteFailure(deps.log, error, failures) : RETRY_MS, signal).catch(
+        () => undefined,
+      );
     }
   }
 }
@@ -79,7 +93,7 @@ const LASTING: ReadonlySet<Code> = new Set([Code.FAILED_PRECONDITION, Code.INTER
 /** Resolves if events were missed. */
 async function untilMissed(
   begin: (tx: ReadTransaction) => Reconciler,
-  { store, clock, wakeUp = new WakeUp() }: ReconcilerDeps,
+  { store, clock, log, wakeUp = new WakeUp() }: ReconcilerDeps,
   acted: () => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -91,10 +105,12 @@ async function untilMissed(
   });
   const feed = new EventFeed(subscription, clock, wakeUp);
   using children = new LinkedController(signal);
+  const isolation = new Isolation({ clock, log }, signal);
   try {
     for (;;) {
       signal.throwIfAborted();
-      const wakeAtMs = await reconciler.act(new Pace(clock, children.signal));
+      const startMs = clock.monotonicMs();
+      const wakeAtMs = isolation.endPass(startMs, await reconciler.act(new Pace(clock, children.signal), isolation));
       acted();
       const events = await orMissed(feed.next(wakeAtMs, children.signal));
       if (events === undefined) return;

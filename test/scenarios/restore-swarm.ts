@@ -47,7 +47,7 @@ export const filesOf = (id: string): string[] => ['a', 'b', 'c'].map((name) => `
 
 /** Managers and three workers with the stack `shop`, whose volumes are on the first worker. Jobs follow scripts. */
 export class RestoreSwarm {
-  readonly cluster = new SimCluster({ seed: 1, script: (task) => this.#script(task) });
+  readonly cluster: SimCluster;
   snapshots: Stored[] = [
     { id: 'aa', key: 'pg' },
     { id: 'ab', key: 'pg', tags: ['dump:postgres'] },
@@ -64,8 +64,11 @@ export class RestoreSwarm {
   /** For each load: by target, the source of each mount of its server, and then the files that it had at the start. */
   readonly loads: Record<string, readonly string[]>[] = [];
 
-  static async start(managers = 1, services = SHOP): Promise<RestoreSwarm> {
-    const swarm = new RestoreSwarm();
+  constructor(seed: number) {
+    this.cluster = new SimCluster({ seed, script: (task) => this.#script(task) });
+  }
+
+  static async start(managers = 1, services = SHOP, swarm = new RestoreSwarm(1)): Promise<RestoreSwarm> {
     const { cluster } = swarm;
     const ready = (machine: SimMachine) => cluster.wait(machine.life?.node.ready ?? Promise.resolve());
     await ready(cluster.addManager());
@@ -142,7 +145,7 @@ export class RestoreSwarm {
     const running = world.run(command);
     return {
       terminal: world.terminal,
-      end: () => this.cluster.wait(running, 300_000, command),
+      end: (limitMs = 300_000) => this.cluster.wait(running, limitMs, command),
       interrupt: () => (world.interrupt.abort(), this.cluster.wait(running)),
     };
   }

@@ -4,6 +4,7 @@ import { runOverload } from '../../src/gossip/overload-simulation.test-helper.js
 import { runRandomNetwork } from '../../src/raft/random-network.test-helper.js';
 import type { Program } from '../../src/sim/machine.js';
 import { runAutomation } from './automation.js';
+import { runBugs } from './bugs/scenario.js';
 import { runCrowd, SMALL_CROWD } from './crowd.js';
 import { runData } from './data/scenario.js';
 import { runDeployments } from './deployments/scenario.js';
@@ -36,6 +37,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   migrations: runMigrations,
   deployments: runDeployments,
   data: runData,
+  bugs: runBugs,
   crowds: (options) => runCrowd({ ...SMALL_CROWD, ...options }),
   volumes: ({ seed, tailLines }) => runVolumeScenario(seed, tailLines),
   'raft-core': runRandomNetwork,

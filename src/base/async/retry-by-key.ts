@@ -1,5 +1,7 @@
 import type { Clock } from '../clock.js';
+import type { Logger } from '../logger.js';
 import { backOffMs } from './back-off.js';
+import { reportBug } from './supervisor.js';
 import { WakeUp } from './wake-up.js';
 
 export interface RetryByKeyOptions {
@@ -13,6 +15,7 @@ export interface RetryByKeyOptions {
 
 export interface RetryByKeyDeps {
   readonly clock: Clock;
+  readonly log?: Logger;
   /** The lane of a key, looked up before each attempt. */
   readonly laneOf: (key: string) => string;
   /** Processes a key. A rejection schedules a retry. */
@@ -108,6 +111,7 @@ export class RetryByKey {
       await this.#deps.work(key, signal);
     } catch (error) {
       failed = true;
+      reportBug(this.#deps.log, error);
       if (!signal.aborted && !entry.isPushed) this.#deps.onFailure(key, entry.attempts + 1, error);
     }
     const inLane = (this.#working.get(lane) ?? 1) - 1;

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 
-import { errorText, type Logger } from '../../base/index.js';
+import { errorText, isBug, type Logger } from '../../base/index.js';
 import { PRODUCT_VERSION } from '../../platform/product.js';
 
 const FILE = 'crash.json';
@@ -16,6 +16,11 @@ export function recordCrash(stateDir: string, error: unknown, log: Logger): void
   } catch (cause) {
     log.error({ error: errorText(cause) }, 'cannot record the crash');
   }
+}
+
+/** Errors of the system, and of the user's input, have a code. So has a failed assertion. */
+export function isCrash(error: unknown): boolean {
+  return !(error instanceof Error && 'code' in error) || error.code === 'ERR_ASSERTION' || isBug(error);
 }
 
 export function lastCrashMs(stateDir: string): number | undefined {

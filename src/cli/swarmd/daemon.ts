@@ -16,7 +16,7 @@ import { warnOfEarlierUnit } from '../../features/machines/client/setup/installe
 import type { NodeOptions } from '../../node/index.js';
 import { NodeDisk, raisePriority } from '../../platform/index.js';
 import { thisHost } from '../../platform/machines/this-host.js';
-import { recordCrash } from './crash-record.js';
+import { isCrash, recordCrash } from './crash-record.js';
 import { createNode } from './create-node.js';
 import type { ServedDashboard } from './dashboard.js';
 import { checkEarlierState } from './earlier-state.js';
@@ -74,8 +74,7 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
     return 0;
   } catch (error) {
     if (signal.aborted) return 0;
-    // Errors of the system, and of the user's input, have a code.
-    if (!(error instanceof Error && 'code' in error)) onCrash(error);
+    if (isCrash(error)) onCrash(error);
     throw withDirectoryRemedy(error, flags.stateDir);
   } finally {
     await world.deps.executor.close();

@@ -24,6 +24,7 @@ import {
   systemInfo,
 } from '../../platform/index.js';
 import { API_VERSION, BUILD, MIN_API_VERSION, PRODUCT_VERSION } from '../../platform/product.js';
+import { isCrash, recordCrash } from './crash-record.js';
 import { createNode } from './create-node.js';
 import { engineAccess } from './engine-access.js';
 import { blameOn } from './flag-error.js';
@@ -81,6 +82,11 @@ export async function runEngine(
         );
         observation.node = created;
         return created;
+      },
+      onError: (error) => {
+        if (!isCrash(error)) return;
+        recordCrash(flags.stateDir, error, log);
+        deps.supervisor?.noteCrash(clock.nowMs());
       },
       removeTasks: (nodeId) => world.removeTasks(nodeId),
     },

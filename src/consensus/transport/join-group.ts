@@ -1,16 +1,15 @@
 import { RaftMembership, type RaftMember } from '../../api/index.js';
 import {
   Code,
-  SwarmError,
   errorText,
   isSwarmError,
   sleep,
+  SwarmError,
   toSwarmError,
   type Clock,
   type Logger,
 } from '../../base/index.js';
-import { createClient, dialManager, type RpcNetwork, type TlsIdentitySource } from '../../rpc/index.js';
-import { RAFT_TEXTS } from '../group/index.js';
+import { createClient, dialManager, isErrorOfKind, type RpcNetwork, type TlsIdentitySource } from '../../rpc/index.js';
 
 /**
  * Time-out of all attempts together. Stock allows the same for its single attempt. Source: SwarmKit (5 s + 20 ticks).
@@ -115,9 +114,9 @@ const PASSING: readonly Code[] = [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code
 /** Whether a retry may help. */
 function isPassing(error: unknown): boolean {
   // Engine 28 gives this refusal the code of its own failed call to us.
-  if (isSwarmError(error) && error.message.includes(RAFT_TEXTS.joinerUnreachable)) return false;
+  if (isErrorOfKind(error, 'joiner-unreachable')) return false;
   if (isSwarmError(error) && PASSING.includes(error.code)) return true;
-  return isSwarmError(error, Code.UNKNOWN) && error.message.includes(RAFT_TEXTS.lostQuorum);
+  return isErrorOfKind(error, 'no-leader');
 }
 
 function notJoined(error: unknown): SwarmError {

@@ -13,6 +13,7 @@ import {
 import {
   bindService,
   dialManager,
+  errorOfKind,
   mapHandlers,
   type BoundService,
   type CallContext,
@@ -144,7 +145,11 @@ async function checkReachable(addr: string, deps: MembershipDeps, signal: AbortS
     const failure = toSwarmError(error);
     // Unknown whatever the reason, as from Engine 20.10: our earlier releases would ask again after Unavailable.
     const where = failure.message.includes(addr) ? '' : ` (${addr})`;
-    throw new SwarmError(Code.UNKNOWN, `${RAFT_TEXTS.joinerUnreachable}: ${failure.rpcText}${where}`, { cause: error });
+    throw errorOfKind(
+      'joiner-unreachable',
+      Code.UNKNOWN,
+      `${RAFT_TEXTS.joinerUnreachable}: ${failure.rpcText}${where}`,
+    );
   }
 }
 

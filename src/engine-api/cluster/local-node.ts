@@ -63,6 +63,7 @@ export interface LocalNodeDeps {
   readonly createNode: (options: NodeOptions, dataPathAddr: string) => SwarmNode;
   /** Removes what tasks of this node left behind. Called after the node has stopped for good. */
   readonly removeTasks: (nodeId: string) => Promise<void>;
+  readonly onError?: (error: unknown) => void;
 }
 
 /** Command-line options of the engine that apply to the node of a previous run. */

@@ -23,6 +23,8 @@ export interface NodeRunnerDeps {
   readonly log: Logger;
   /** Called after every change of the runner's or the node's state. */
   readonly onChange: () => void;
+  /** Called with each error that ends the node. */
+  readonly onError?: (error: unknown) => void;
 }
 
 /**
@@ -157,6 +159,7 @@ export class NodeRunner {
       await node.run(this.#stop.signal);
       return new Error('the node ended by itself');
     } catch (error) {
+      if (!this.#stop.signal.aborted) this.#deps.onError?.(error);
       return error;
     } finally {
       ended = true;

@@ -1,15 +1,15 @@
 import {
-  Code,
-  LinkedController,
-  SwarmError,
   aborted,
   canceled,
+  Code,
+  LinkedController,
+  type SwarmError,
   type Clock,
   type Logger,
   type Timer,
 } from '../../base/index.js';
 import { lostLeadership, RAFT_TEXTS, type GroupStatus, type RaftGroup } from '../../consensus/group/index.js';
-import type { RpcChannel, RpcNetwork, TlsIdentitySource } from '../../rpc/index.js';
+import { errorOfKind, type RpcChannel, type RpcNetwork, type TlsIdentitySource } from '../../rpc/index.js';
 
 /** How often to check for a leader if no event announces one. Source: SwarmKit. */
 const POLL_PERIOD_MS = 1_000;
@@ -78,8 +78,8 @@ export class LeaderConnection {
       const leader = status.isLeaderSilent ? undefined : this.#leaderOf(status);
       if (leader !== undefined) return leader;
       // SwarmKit returns a plain error here, and clients see it as code Unknown.
-      if (status.hasLostQuorum) throw new SwarmError(Code.UNKNOWN, RAFT_TEXTS.lostQuorum);
-      if (clock.monotonicMs() >= endMs) throw new SwarmError(Code.UNAVAILABLE, RAFT_TEXTS.noLeader);
+      if (status.hasLostQuorum) throw errorOfKind('no-leader', Code.UNKNOWN, RAFT_TEXTS.lostQuorum);
+      if (clock.monotonicMs() >= endMs) throw errorOfKind('no-leader', Code.UNAVAILABLE, RAFT_TEXTS.noLeader);
       await this.#change(signal);
     }
   }

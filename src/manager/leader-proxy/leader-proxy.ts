@@ -11,9 +11,8 @@ import type {
 import { Health, HealthCheckResponse_ServingStatus, Tunnels } from '../../api/index.js';
 import {
   Code,
-  LinkedController,
-  SwarmError,
   isSwarmError,
+  LinkedController,
   orAborted,
   relayUnchanged,
   sleep,
@@ -21,6 +20,7 @@ import {
 } from '../../base/index.js';
 import {
   createClient,
+  errorOfKind,
   forwardedHeaders,
   isConnectionError,
   isNeverSent,
@@ -206,7 +206,7 @@ class ProxiedMethod {
   #optionsOf(context: CallContext): CallOptions {
     const from = context.headers.get(REDIRECT);
     if (from !== undefined) {
-      throw new SwarmError(Code.RESOURCE_EXHAUSTED, `more than one redirect to leader from: [${from}]`);
+      throw errorOfKind('redirected', Code.RESOURCE_EXHAUSTED, `more than one redirect to leader from: [${from}]`);
     }
     const headers = this.#origin === 'remote' ? forwardedHeaders(context) : ownHeaders(context.headers);
     const redirect = context.remoteAddr === '' ? NO_ADDRESS : context.remoteAddr;
@@ -221,7 +221,7 @@ class ProxiedMethod {
       const found = await leader.find(signal);
       if (found.kind === 'self' || (await isServing(found, signal))) return found;
     }
-    throw new SwarmError(Code.UNAVAILABLE, 'connection error: the leader of the swarm does not answer');
+    throw errorOfKind('no-leader', Code.UNAVAILABLE, 'connection error: the leader of the swarm does not answer');
   }
 }
 

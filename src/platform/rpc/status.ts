@@ -1,6 +1,10 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2';
 
 import { Code, SwarmError } from '../../base/index.js';
+import { errorOfKind, wireKind } from '../../rpc/index.js';
+
+/** Stock and older peers ignore it. */
+const KIND_TRAILER = 'swarmkit-error-kind';
 
 const CODE_MAX = 16;
 
@@ -41,7 +45,12 @@ const RESETS: Readonly<Record<number, readonly [name: string, code: Code]>> = {
 /** The trailers of a call that ended with an error, or successfully (undefined). */
 export function statusTrailers(error: SwarmError | undefined): OutgoingHttpHeaders {
   if (error === undefined) return { 'grpc-status': '0' };
-  return { 'grpc-status': String(error.code), 'grpc-message': encodeText(error.message) };
+  const kind = wireKind(error.details['kind']);
+  return {
+    'grpc-status': String(error.code),
+    'grpc-message': encodeText(error.message),
+    ...(kind && { [KIND_TRAILER]: kind }),
+  };
 }
 
 /** The result of a call from its trailers. Undefined when they contain no status. */
@@ -50,7 +59,8 @@ export function readStatus(trailers: IncomingHttpHeaders): { readonly error: Swa
   if (typeof status !== 'string') return undefined;
   if (status === '0') return { error: undefined };
   const message = trailers['grpc-message'];
-  return { error: new SwarmError(codeOf(status), typeof message === 'string' ? decodeText(message) : '') };
+  const kind = wireKind(trailers[KIND_TRAILER]);
+  return { error: errorOfKind(kind, codeOf(status), typeof message === 'string' ? decodeText(message) : '') };
 }
 
 /** The error for a reply that is not gRPC. */

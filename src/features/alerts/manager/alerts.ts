@@ -2,6 +2,7 @@ import type { Finding } from '../../../api/index.js';
 import {
   errorText,
   instantOf,
+  reportBug,
   runTogether,
   sleep,
   within,
@@ -87,6 +88,7 @@ export class Alerts implements Component {
         await reconcile();
       } catch (error) {
         signal.throwIfAborted();
+        reportBug(log, error);
         log.warn({ error: errorText(error) }, 'no list of problems for alerts; trying again');
       }
       await sleep(clock, POLL_PERIOD_MS, signal);
@@ -121,6 +123,7 @@ export class Alerts implements Component {
       const delivery: Promise<void> = courier
         .reconcile(target, snapshot, isSender, signal)
         .catch((error: unknown) => {
+          reportBug(log, error);
           if (!signal.aborted)
             log.error({ alert: target.name, error: errorText(error) }, 'alert not prepared; trying again');
         })

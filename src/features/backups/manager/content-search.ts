@@ -1,5 +1,5 @@
 import type { DataRecord } from '../../../api/index.js';
-import { backOffMs, within, type Component } from '../../../base/index.js';
+import { backOffMs, within, type Component, type Isolation } from '../../../base/index.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import { isNodeLost } from '../../data/manager/index.js';
 import { DATA_KIND, dataRecord, dataRecords, isMoving, putDataRecord } from '../../data/model/index.js';
@@ -23,12 +23,12 @@ export class ContentSearch implements Component {
       tables: ['resource'],
       filter: ({ kind, table, object }) => kind === 'create' && table === 'resource' && object.kind === DATA_KIND,
       observe: () => undefined,
-      act: () => this.#reconcile(signal),
+      act: (_pace, isolation) => this.#reconcile(isolation, signal),
     };
     return runReconciler(() => reconciler, this.deps, signal);
   }
 
-  async #reconcile(signal: AbortSignal): Promise<number | undefined> {
+  async #reconcile(isolation: Isolation, signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.deps;
     if (clock.monotonicMs() < this.#pollMs) return this.#pollMs;
     if (store.view(dataRecords).length === 0) return undefined;
@@ -37,7 +37,7 @@ export class ContentSearch implements Component {
     for (const record of store.view(unprotectedVolumes)) {
       let plan = before.get(record.volume) ?? this.#plan(1);
       if (clock.monotonicMs() >= plan.atMs) {
-        await this.#search(record, signal);
+        await isolation.run(record.volume, () => this.#search(record, signal));
         plan = this.#plan(plan.count + 1);
       }
       this.#planned.set(record.volume, plan);

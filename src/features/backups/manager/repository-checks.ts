@@ -12,7 +12,15 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
-import { errorText, OneAtATime, oneLine, within, type Component, type Logger } from '../../../base/index.js';
+import {
+  errorText,
+  OneAtATime,
+  oneLine,
+  within,
+  type Component,
+  type Isolation,
+  type Logger,
+} from '../../../base/index.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
@@ -119,10 +127,10 @@ export class RepositoryChecks implements Component {
           ? backedUpBy(object) !== undefined
           : table === 'resource' && object.kind === SWARM_REPOSITORY_KIND.name),
       observe: () => undefined,
-      act: async () => {
+      act: async (_pace, isolation) => {
         if (!this.deps.store.view(hasBackups)) return undefined;
         if (clock.monotonicMs() < pollMs) return pollMs;
-        await this.#turns.run(() => this.#runDue(signal));
+        await this.#turns.run(() => this.#runDue(isolation, signal));
         return (pollMs = clock.monotonicMs() + HOUR_MS);
       },
     };
@@ -137,7 +145,7 @@ export class RepositoryChecks implements Component {
     }, signal);
   }
 
-  async #runDue(signal: AbortSignal): Promise<void> {
+  async #runDue(isolation: Isolation, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.deps;
     const [checked, pruned] = [store.view(checkedRepositories), store.view(prunedRepositories)];
     const subjects = new Set([STATE_SUBJECT, ...[...checked, ...pruned].map(({ subject }) => subject)]);
@@ -146,8 +154,13 @@ export class RepositoryChecks implements Component {
       store.view(
         (tx) => !isHeld(tx.find('cluster', by.all())[0]) && clock.nowMs() >= dueMs(one, attemptsOf(tx, one.subject)),
       );
-    for (const one of checked) if (isDue(one, checkDueMs)) await this.#check(one, signal);
-    for (const one of pruned) if (isDue(one, pruneDueMs)) await this.#attempt(one, { kind: 'prune' }, signal);
+    for (const one of checked)
+      await isolation.run(one.subject, async () => isDue(one, checkDueMs) && this.#check(one, signal));
+    for (const one of pruned)
+      await isolation.run(
+        one.subject,
+        async () => isDue(one, pruneDueMs) && this.#attempt(one, { kind: 'prune' }, signal),
+      );
   }
 
   async #check(one: CheckedRepository, signal: AbortSignal): Promise<RepositoryCheck> {

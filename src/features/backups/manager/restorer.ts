@@ -8,7 +8,16 @@ import {
   type RestoredVolume,
   type Task,
 } from '../../../api/index.js';
-import { errorText, listOf, LinkedController, refusal, sleep, type Component } from '../../../base/index.js';
+import {
+  errorText,
+  isBug,
+  listOf,
+  refusal,
+  RetryByKey,
+  runTogether,
+  sleep,
+  type Component,
+} from '../../../base/index.js';
 import {
   by,
   runReconciler,
@@ -46,47 +55,61 @@ const KEPT_MS = { unreported: 60 * 60_000, reported: 30_000 };
 /** Time for a node to remove the container of a job. Until then, it is no obstacle that its volume cannot be removed. */
 const JOB_GONE_MS = 30_000;
 
+/** After a bug. A restore that has stopped services gives up after about half a minute. */
+const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 60_000, perLaneMax: 1 };
+const FAILURES_MAX = 5;
+
 const SERVER_FAILURES = [BACKUP_FAILURES.notLoaded, BACKUP_FAILURES.notStarted];
 
 /** Carries each stored restore through. Every step follows from the record, so a new leader goes on from any point. */
 export class Restorer implements Component {
+  /** The restores whose volumes this leader holds, and for which no node has been asked to swap files yet. */
+  readonly #unswapped = new Set<string>();
+
   constructor(private readonly deps: RestoreDeps) {}
 
-  async run(signal: AbortSignal): Promise<void> {
-    const carried = new Map<string, Promise<void>>();
-    using life = new LinkedController(signal);
-    const begin = (): Reconciler => ({
-      tables: ['resource'],
-      filter: (event) => event.table === 'resource' && event.object.kind === RESTORE_KIND.name,
-      observe: () => undefined,
-      act: async () => {
-        for (const { id } of this.deps.store.view(restores).filter((one) => !carried.has(one.id))) {
-          carried.set(
-            id,
-            this.#carry(id, life.signal).finally(() => carried.delete(id)),
-          );
-        }
-        return undefined;
+  run(signal: AbortSignal): Promise<void> {
+    this.#unswapped.clear();
+    const failures = new Map<string, number>();
+    const queue = new RetryByKey(RETRIES, {
+      ...this.deps,
+      laneOf: (id) => id,
+      work: async (id, inner) => {
+        await this.#carry(id, failures.get(id) ?? 0, inner);
+        for (const kept of [failures, this.#unswapped]) kept.delete(id);
       },
+      onFailure: (id, attempts) => failures.set(id, attempts),
     });
-    try {
-      await runReconciler(begin, this.deps, signal);
-    } finally {
-      life.abort(refusal('the leader has changed'));
-      await Promise.all(carried.values());
-    }
+    const begin = (tx: ReadTransaction): Reconciler => {
+      for (const { id } of restores(tx)) queue.push(id);
+      return {
+        tables: ['resource'],
+        filter: ({ kind, table, object }) =>
+          kind === 'create' && table === 'resource' && object.kind === RESTORE_KIND.name,
+        observe: () => this.deps.store.view(restores).forEach(({ id }) => queue.push(id)),
+        act: async () => undefined,
+      };
+    };
+    return runTogether(signal, [(inner) => runReconciler(begin, this.deps, inner), (inner) => queue.run(inner)]);
   }
 
-  async #carry(id: string, signal: AbortSignal): Promise<void> {
+  async #carry(id: string, failures: number, signal: AbortSignal): Promise<void> {
     const { store, clock, log } = this.deps;
     while (!signal.aborted) {
       const restore = store.view((tx) => restoreOf(tx, id));
       if (restore === undefined) return;
-      const obstacle = await this.#step(restore, signal).then(() => '', errorText);
+      const error = await this.#step(restore, signal).catch((thrown: unknown) => thrown);
+      const obstacle = error === undefined ? '' : errorText(error);
       if (signal.aborted) return;
       if (obstacle !== restore.obstacle) {
         if (obstacle !== '') log.warn({ 'restore.id': id, error: obstacle }, 'a restore is blocked, will retry');
         await this.#change(id, () => ({ obstacle })).catch(() => undefined);
+      }
+      if (isBug(error)) {
+        // Services need not wait for a fix while their files are untouched.
+        if (failures >= FAILURES_MAX && this.#unswapped.has(id) && isUnderWay(restore))
+          await this.#fail(restore, obstacle);
+        throw error;
       }
       if (obstacle === '' && store.view((tx) => restoreOf(tx, id))?.state !== restore.state) continue;
       const hasWork = isUnderWay(restore) || filledBy(restore).some(({ hasScratch }) => hasScratch);
@@ -164,6 +187,7 @@ export class Restorer implements Component {
       try {
         return changed(present, one, { jobId: startFill(tx, present, one, this.deps) });
       } catch (error) {
+        if (isBug(error)) throw error;
         throw finalRefusal(`cannot restore ${volume}: ${errorText(error)}`);
       }
     });
@@ -192,6 +216,7 @@ export class Restorer implements Component {
     await this.#change(restore.id, (_, tx) => {
       checkNodes(tx, restore);
       replacer.hold(tx, restore.id, places);
+      this.#unswapped.add(restore.id);
       return { state: Restore_State.SWITCHING };
     });
   }
@@ -214,6 +239,7 @@ export class Restorer implements Component {
       putRestore(tx, random, { ...restore, ...this.#ended(Restore_State.DONE), volumes });
     };
     const arrivals = restore.volumes.map((one) => ({ ...placeOf(one), origin: originOf(restore, one) }));
+    this.#unswapped.delete(restore.id);
     await replacer.replace(restore.id, arrivals, note, signal);
     this.deps.log.info({ volumes: places.map(({ volume }) => volume) }, 'restored volumes');
   }

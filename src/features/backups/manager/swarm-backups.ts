@@ -22,6 +22,7 @@ import {
   newId,
   OneAtATime,
   refusal,
+  reportBug,
   runTogether,
   SwarmError,
   within,
@@ -131,6 +132,7 @@ export class SwarmBackupServer implements Component {
     await this.#turns
       .run(async () => isDue() && (await this.#backUp(life.signal)))
       .catch((error: unknown) => {
+        reportBug(log, error);
         if (!life.signal.aborted) log.warn({ error: errorText(error) }, 'cannot back up the swarm, will retry');
       });
     return clock.monotonicMs() + POLL_MS;

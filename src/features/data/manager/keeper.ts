@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { NodeStatus_State, TaskState } from '../../../api/index.js';
-import { errorText, runTogether, type Component, type Pace } from '../../../base/index.js';
+import { errorText, runTogether, type Component, type Isolation, type Pace } from '../../../base/index.js';
 import {
   by,
   runReconciler,
@@ -71,10 +71,11 @@ export class DataKeeper implements Component {
         if (table !== 'service') return;
         for (const ids of [all, dirty]) ids[kind === 'remove' ? 'delete' : 'add'](object.id);
       },
-      act: async (pace) => {
+      act: async (pace, isolation) => {
         const serviceIds = dirty;
         dirty = new Set();
-        await this.deps.store.batch((batch) => this.#keep(batch, serviceIds, pace));
+        await this.deps.store.batch((batch) => this.#keep(batch, serviceIds, pace, isolation));
+        for (const id of serviceIds) if (isolation.hasFailed(id)) dirty.add(id);
         for (const { volume, unsettledNodeIds } of this.deps.store.view(dataRecords)) {
           for (const nodeId of unsettledNodeIds) settling.plan(nodeId, volume);
         }
@@ -83,31 +84,37 @@ export class DataKeeper implements Component {
     };
   }
 
-  async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace): Promise<void> {
+  async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace, isolation: Isolation): Promise<void> {
     const { random, log } = this.deps;
     for (const record of batch.update(dataRecords)) {
       if (record.movingTo === '' || this.claims.has(record.volume)) continue;
-      batch.update((tx) => putDataRecord(tx, random, abandoned(record)));
-      log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');
+      isolation.run(`move of ${record.volume}`, () => {
+        batch.update((tx) => putDataRecord(tx, random, abandoned(record)));
+        log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');
+      });
     }
     for (const id of serviceIds) {
-      for (const volume of batch.update((tx) => stayingVolumes(tx, id)))
-        batch.update((tx) => recordVolume(tx, random, volume));
-      keepOptionVolumes(batch, id, this.deps);
-      repin(batch, id);
+      isolation.run(id, () => {
+        for (const volume of batch.update((tx) => stayingVolumes(tx, id)))
+          batch.update((tx) => recordVolume(tx, random, volume));
+        keepOptionVolumes(batch, id, this.deps);
+        repin(batch, id);
+      });
       if (pace.isDue()) await pace.rest();
     }
-    this.#noteUses(batch);
+    isolation.run('uses of volumes', () => this.#noteUses(batch, isolation));
   }
 
-  #noteUses(batch: Batch): void {
+  #noteUses(batch: Batch, isolation: Isolation): void {
     const users = batch.update(volumeUsers);
     for (const record of batch.update(dataRecords)) {
       if (this.claims.has(record.volume)) continue;
-      batch.update((tx) => {
-        const next = withUses(tx, record, users);
-        if (!isDeepStrictEqual(next, record)) putDataRecord(tx, this.deps.random, next);
-      });
+      isolation.run(record.volume, () =>
+        batch.update((tx) => {
+          const next = withUses(tx, record, users);
+          if (!isDeepStrictEqual(next, record)) putDataRecord(tx, this.deps.random, next);
+        }),
+      );
     }
   }
 

@@ -17,6 +17,7 @@ export class VolumeWorkQueue {
   constructor(retries: RetryByKeyOptions, { clock, log, claims, reconcile, complaint }: VolumeWorkDeps) {
     this.#queue = new RetryByKey(retries, {
       clock,
+      log,
       laneOf: (key) => key.split(' ')[0] ?? '',
       work: (key, signal) => {
         const [nodeId = '', volume = ''] = key.split(' ');

@@ -1,7 +1,7 @@
 import { equals } from '@bufbuild/protobuf';
 
 import { Deployment_State, DeploymentSchema, timestampFromMs, type Deployment } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, type Logger, type Pace } from '../../../base/index.js';
+import { errorText, isSwarmError, isTransient, type Isolation, type Logger, type Pace } from '../../../base/index.js';
 import {
   type ObjectEvent,
   type ReadTransaction,
@@ -79,18 +79,20 @@ export class DeploymentWatch implements Reconciler {
     this.#followed.set(key, { stack, number, sinceMs, dueMs: sinceMs + POLL_MS_MIN });
   }
 
-  async act(pace: Pace): Promise<number | undefined> {
+  async act(pace: Pace, isolation: Isolation): Promise<number | undefined> {
     const { clock } = this.deps;
     for (const [key, followed] of this.#followed) {
       if (followed.dueMs > clock.monotonicMs()) continue;
-      const pauseMs = await this.#reconcile(followed);
-      if (pauseMs === undefined) this.#followed.delete(key);
-      else followed.dueMs = clock.monotonicMs() + pauseMs;
+      await isolation.run(key, async () => {
+        const pauseMs = await this.#reconcile(followed);
+        if (pauseMs === undefined) this.#followed.delete(key);
+        else followed.dueMs = clock.monotonicMs() + pauseMs;
+      });
       if (pace.isDue()) await pace.rest();
     }
-    await this.#removeSpareParts();
-    if (this.#followed.size === 0) return undefined;
-    return [...this.#followed.values()].reduce((ms, { dueMs }) => Math.min(ms, dueMs), Infinity);
+    await isolation.run('spare parts', () => this.#removeSpareParts());
+    const times = [...this.#followed].flatMap(([key, { dueMs }]) => (isolation.hasFailed(key) ? [] : dueMs));
+    return times.length === 0 ? undefined : Math.min(...times);
   }
 
   /** Returns the pause before the next look; undefined if the deployment has ended. */
@@ -137,8 +139,7 @@ export class DeploymentWatch implements Reconciler {
       await whileWriting((tx, deployment) => writeNextPart(tx, deployment, this.deps));
     } catch (error) {
       // Without the leadership the next change fails too, and the next leader goes on.
-      if (!isSwarmError(error) || error.code === Code.UNAVAILABLE || error.code === Code.RESOURCE_EXHAUSTED)
-        throw error;
+      if (!isSwarmError(error) || isTransient(error)) throw error;
       const reason = `it is only partly applied, because the swarm has changed since its check: ${errorText(error)}`;
       const endedAt = timestampFromMs(clock.nowMs());
       await whileWriting((tx, one) =>

@@ -14,7 +14,7 @@ import {
   type PruneResult,
   type Task,
 } from '../../../api/index.js';
-import { errorText, WakeUp, within } from '../../../base/index.js';
+import { errorText, reportBug, WakeUp, within } from '../../../base/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../../../rpc/index.js';
 import { ImageNames } from '../model/index.js';
 import { graceMs, planCleanup, type Removal, type Survey } from './decide.js';
@@ -132,6 +132,7 @@ export class Cleaner implements RequestTaker {
       await within(clock, ROUND_MS_MAX, signal, (limited) => this.#clean(leader, { order, result }, limited));
     } catch (error) {
       signal.throwIfAborted();
+      reportBug(log, error);
       result.errors.push(errorText(error));
     }
     await this.#ledger.save();

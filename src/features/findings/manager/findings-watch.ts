@@ -1,5 +1,5 @@
 import type { Finding } from '../../../api/index.js';
-import { errorText, Pace, runTogether, sleep, type Component, isSwarmError } from '../../../base/index.js';
+import { errorText, isSwarmError, Pace, reportBug, runTogether, sleep, type Component } from '../../../base/index.js';
 import { by, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
 import { lastBackups } from '../../backups/model/index.js';
 import { stackFindings } from '../../deployments/manager/index.js';
@@ -74,7 +74,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
   const ofNodes = async ({ nowMs, pace }: Scan): Promise<readonly Finding[]> => {
     const findings: Finding[] = [];
     for (const node of store.view((tx) => tx.find('node', by.all()))) {
-      findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)), ...failureFindings(node));
+      findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)));
       if (pace.isDue()) await pace.rest();
     }
     return findings;
@@ -82,6 +82,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
   return [
     ...[holdFindings, olderManagerFindings, loginFindings, backupFindings, trustFindings].map(viewing),
     ofNodes,
+    viewing((tx) => tx.find('node', by.all()).flatMap(failureFindings)),
     ({ pace }: Scan) => services.scan(pace),
     ...[
       (tx: ReadTransaction, nowMs: number) => dataFindings(tx, nowMs, lastBackups(tx)),
@@ -139,6 +140,7 @@ export class FindingsWatch implements Component {
         await sleep(clock, PERIOD_MS, signal);
         await this.#scan(EXAMINED_IDLE_MS, signal);
       } catch (error) {
+        reportBug(log, error);
         if (!signal.aborted) log.warn({ error: errorText(error) }, 'cannot update the findings, will retry');
       }
     }

@@ -17,6 +17,8 @@ export class ServiceFindings implements Component {
   readonly #well = new Set<string>();
   readonly #reaped = new ReapedTasks();
   readonly #check = new DirtyCheck();
+  /** A service whose rules fail keeps its findings. */
+  #last = new Map<string, readonly Finding[]>();
   #shortages: ReadonlyMap<string, Shortage> = new Map();
 
   constructor(private readonly deps: ReconcilerDeps) {}
@@ -45,19 +47,26 @@ export class ServiceFindings implements Component {
   }
 
   async scan(pace: Pace): Promise<readonly Finding[]> {
-    const { store } = this.deps;
-    const findings: Finding[] = [];
+    const { store, log } = this.deps;
+    const findings = new Map<string, readonly Finding[]>();
     const shortages = new Map<string, Shortage>();
     for (const { id } of store.view((tx) => tx.find('service', by.all()))) {
       if (this.#well.has(id)) continue;
       store.view((tx) => {
         const service = tx.get('service', id);
-        if (service !== undefined) findings.push(...this.#of(tx, service, shortages));
+        try {
+          if (service !== undefined) findings.set(id, this.#of(tx, service, shortages));
+        } catch (error) {
+          if (log.reportFailure === undefined) throw error;
+          log.reportFailure(error);
+          findings.set(id, this.#last.get(id) ?? []);
+        }
       });
       if (pace.isDue()) await pace.rest();
     }
     this.#shortages = shortages;
-    return findings;
+    this.#last = findings;
+    return [...findings.values()].flat();
   }
 
   #of(tx: ReadTransaction, service: Service, shortages: Map<string, Shortage>): readonly Finding[] {

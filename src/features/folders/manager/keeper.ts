@@ -31,6 +31,7 @@ export class FolderKeeper implements Component {
     const { store, clock, log } = this.deps;
     const tasks = new RetryByKey(RETRIES, {
       clock,
+      log,
       laneOf: (id) => store.view((tx) => tx.get('task', id))?.nodeId ?? '',
       work: (id, inner) => this.#renew(id, inner),
       onFailure: (id, _attempts, error) =>
@@ -52,18 +53,20 @@ export class FolderKeeper implements Component {
           ? folderVolumesOf(containerOfSpec(object.spec?.task)).length > 0
           : table === 'resource' && object.kind === FOLDER_KIND,
       observe: () => undefined,
-      act: async () => {
+      act: async (_pace, isolation) => {
         const before = revisions;
         revisions = new Map();
         await store.batch(async (batch) => {
           for (const [volume, services] of batch.update((tx) => byFolder(tx.find('service', by.all())))) {
-            batch.update((tx) => {
-              const record = folderRecord(tx, volume, services);
-              putFolderRecord(tx, random, record);
-              revisions.set(volume, record.revision);
-              if (record.revision === (before.get(volume) ?? 1)) return;
-              for (const { id } of runningWith(tx, record, services)) tasks.push(id);
-            });
+            isolation.run(volume, () =>
+              batch.update((tx) => {
+                const record = folderRecord(tx, volume, services);
+                putFolderRecord(tx, random, record);
+                revisions.set(volume, record.revision);
+                if (record.revision === (before.get(volume) ?? 1)) return;
+                for (const { id } of runningWith(tx, record, services)) tasks.push(id);
+              }),
+            );
           }
         });
         return undefined;

@@ -1,6 +1,6 @@
 import { imageOfSpec, isSwarmImage, nameOf, NodeRole, NodeStatus_State, type Service } from '../../../api/index.js';
 import { argv, Code, isSwarmError, remedy, within, type Clock } from '../../../base/index.js';
-import { openTunnel, type TunnelOpener } from '../../../rpc/index.js';
+import { isNodeFailure, openTunnel, type TunnelOpener } from '../../../rpc/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
 import { by, type Store } from '../../../store/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
@@ -56,7 +56,7 @@ export class ImageSupply {
     } catch (error) {
       signal.throwIfAborted();
       // It is a stock engine, or runs processes, so it supplies nothing.
-      return isSwarmError(error, Code.FAILED_PRECONDITION);
+      return isSwarmError(error, Code.FAILED_PRECONDITION) && !isNodeFailure(error, 'unavailable');
     }
   }
 }

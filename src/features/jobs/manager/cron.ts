@@ -1,5 +1,5 @@
 import { nameOf, taskReason, TaskState, withLabels, type Service } from '../../../api/index.js';
-import type { Component } from '../../../base/index.js';
+import type { Component, Isolation, Pace } from '../../../base/index.js';
 import { isCronJob, runOf, runsOf } from '../../../specs/job-kinds.js';
 import {
   by,
@@ -91,24 +91,33 @@ class CronWork implements Reconciler {
     return isCronJob(service) ? this.deps.store.view((tx) => runsOf(tx, nameOf(service))) : [];
   }
 
-  async act(): Promise<number | undefined> {
+  async act(_pace: Pace, isolation: Isolation): Promise<number | undefined> {
     const { store, clock } = this.deps;
     if (this.#jobs.size + this.#runs.size + this.#records.size === 0) return undefined;
     const done: Done[] = [];
     let nextMs = Infinity;
     await store.batch((batch) => {
       for (const job of this.#jobs.values()) {
-        const plan = batch.update((tx) => this.#follow(tx, job.id, done));
-        for (const stop of plan?.stop ?? []) done.push(batch.update((tx) => markStopped(tx, stop)));
-        endStopped(batch, job);
-        nextMs = Math.min(nextMs, plan?.nextMs ?? Infinity);
+        isolation.run(job.id, () => {
+          const followed: Done[] = [];
+          const plan = batch.update((tx) => this.#follow(tx, job.id, followed));
+          done.push(...followed);
+          for (const stop of plan?.stop ?? []) done.push(batch.update((tx) => markStopped(tx, stop)));
+          endStopped(batch, job);
+          nextMs = Math.min(nextMs, plan?.nextMs ?? Infinity);
+        });
       }
       // Releasing the hold changes the cluster object, which is observed.
       if (batch.update(heldSinceMs) !== undefined) return;
-      for (const id of this.#runs) batch.update((tx) => removeLeftOver(tx, id, done));
-      for (const id of this.#records) batch.update((tx) => removeLeftRecord(tx, id, this.deps.hooks));
-      this.#runs.clear();
-      this.#records.clear();
+      for (const [ids, remove] of [
+        [this.#runs, removeLeftOver],
+        [this.#records, removeLeftRecord],
+      ] as const) {
+        for (const id of ids) {
+          isolation.run(id, () => batch.update((tx) => remove(tx, id, done)));
+          if (!isolation.hasFailed(id)) ids.delete(id);
+        }
+      }
     });
     for (const { kind, service, fields, count } of done) {
       this.acts.done(kind, { 'service.name': service, ...fields }, count);

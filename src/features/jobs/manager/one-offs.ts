@@ -9,7 +9,7 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import type { Component } from '../../../base/index.js';
+import { type Component, type Isolation } from '../../../base/index.js';
 import { oneOffOf, oneOffPrefix } from '../../../specs/job-kinds.js';
 import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import {
@@ -40,22 +40,24 @@ export class LeftOneOffs implements Component {
         tables: ['service'],
         filter: (event) => event.table === 'service' && isOneOff(event.object),
         observe: ({ object }) => ids.add(object.id),
-        act: () => this.#reconcile(ids),
+        act: (_pace, isolation) => this.#reconcile(ids, isolation),
       };
     };
     return runReconciler(begin, this.deps, signal);
   }
 
-  async #reconcile(ids: Set<string>): Promise<number | undefined> {
+  async #reconcile(ids: Set<string>, isolation: Isolation): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     for (const id of ids) {
-      const removed = await store.update((tx) => {
-        const job = tx.get('service', id);
-        if (job === undefined || !isOneOff(job)) return void ids.delete(id);
-        if (clock.nowMs() < keptUntilMs(job, tx.find('task', by.service(id)))) return undefined;
-        tx.remove('service', id);
-        return job.spec?.annotations?.name;
-      });
+      const removed = await isolation.run(id, () =>
+        store.update((tx) => {
+          const job = tx.get('service', id);
+          if (job === undefined || !isOneOff(job)) return void ids.delete(id);
+          if (clock.nowMs() < keptUntilMs(job, tx.find('task', by.service(id)))) return undefined;
+          tx.remove('service', id);
+          return job.spec?.annotations?.name;
+        }),
+      );
       if (removed !== undefined) log.info({ 'service.name': removed }, 'removed a one-off command without a client');
     }
     return ids.size === 0 ? undefined : clock.monotonicMs() + POLL_MS;

@@ -2,10 +2,14 @@ import { isInternalSecret } from '../../../api/index.js';
 import {
   canceled,
   LinkedController,
+  NEVER,
   orAborted,
+  reportBug,
   sleep,
   WakeUp,
+  within,
   type Component,
+  type Isolation,
   type Random,
 } from '../../../base/index.js';
 import { runReconciler, type ReconcilerDeps } from '../../../store/index.js';
@@ -23,6 +27,7 @@ import { resumedUpdates } from './resumed-updates.js';
 /** Registries' tokens last an hour or more. */
 const RENEW_MS = 5 * 60_000;
 const RETRY_MS = 30_000;
+const WAIT_MS_MAX = 45_000;
 
 /** Time between two looks at paused updates, while there are logins. */
 const POLL_MS = 5_000;
@@ -33,6 +38,7 @@ interface Token {
   /** The last error and the last credentials; undefined until the helper has ended once. */
   answer?: HelperAnswer;
   readonly answered: PromiseWithResolvers<void>;
+  waiting?: Promise<void>;
   renewal?: { readonly stop: LinkedController; readonly ended: Promise<void> };
 }
 
@@ -50,8 +56,14 @@ export class LoginKeeper implements Component {
   /** For the leader. Returns a promise until the helper has ended once; ask again when it resolves. */
   credentialsOf(login: StoredLogin): RegistryCredentials | Promise<void> | undefined {
     if (login.helper === '') return login;
-    const { answer, answered } = this.#tokenOf(login);
-    return answer === undefined ? answered.promise : answer.credentials;
+    const token = this.#tokenOf(login);
+    const { answer, answered } = token;
+    if (answer !== undefined) return answer.credentials;
+    // All assignments of a node may wait for this, so it must end even if the renewal has failed.
+    token.waiting ??= within(this.#deps.clock, WAIT_MS_MAX, NEVER, () => answered.promise).catch(() => {
+      token.answer ??= { error: 'the credential helper has not answered' };
+    });
+    return token.waiting;
   }
 
   /** The `X-Registry-Auth` header for an image, on any manager. Followers run the helper each time. */
@@ -70,7 +82,7 @@ export class LoginKeeper implements Component {
           tables: ['secret'],
           filter: ({ object }) => isInternalSecret(object),
           observe: () => undefined,
-          act: () => this.#act(signal),
+          act: (_pace, isolation) => this.#act(isolation, signal),
         }),
         { ...this.#deps, wakeUp: this.#wakeUp },
         signal,
@@ -80,7 +92,7 @@ export class LoginKeeper implements Component {
     }
   }
 
-  async #act(signal: AbortSignal): Promise<number | undefined> {
+  async #act(isolation: Isolation, signal: AbortSignal): Promise<number | undefined> {
     const { store, clock, random } = this.#deps;
     const logins = store.view(loginsOf);
     await this.#keepOnly(logins);
@@ -95,11 +107,13 @@ export class LoginKeeper implements Component {
     });
     await orAborted(written, signal);
     for (const service of store.view((tx) => resumedUpdates(tx, clock.nowMs()))) {
-      await orAborted(
-        store.update((tx) => tx.update('service', service)),
-        signal,
-      );
-      this.#deps.log.info({ 'service.id': service.id }, 'resumed an update that lacked a registry login');
+      await isolation.run(service.id, async () => {
+        await orAborted(
+          store.update((tx) => tx.update('service', service)),
+          signal,
+        );
+        this.#deps.log.info({ 'service.id': service.id }, 'resumed an update that lacked a registry login');
+      });
     }
     return clock.monotonicMs() + POLL_MS;
   }
@@ -114,7 +128,14 @@ export class LoginKeeper implements Component {
     const token = this.#tokenOf(login);
     if (token.renewal !== undefined) return;
     const stop = new LinkedController(signal);
-    token.renewal = { stop, ended: this.#renew(login, token, stop.signal).catch(() => stop[Symbol.dispose]()) };
+    token.renewal = {
+      stop,
+      ended: this.#renew(login, token, stop.signal).catch((error: unknown) => {
+        reportBug(this.#deps.log, error);
+        stop[Symbol.dispose]();
+        delete token.renewal;
+      }),
+    };
   }
 
   /** Rejects when the signal aborts. */

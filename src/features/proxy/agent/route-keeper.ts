@@ -8,6 +8,7 @@ import {
   Code,
   errorText,
   isSwarmError,
+  reportBug,
   runTogether,
   sleep,
   untilAborted,
@@ -76,6 +77,7 @@ export class RouteKeeper {
         signal.throwIfAborted();
         // Under a stock or older leader, the proxy keeps the file that it has.
         if (isSwarmError(error, Code.UNIMPLEMENTED)) await aborted(signal);
+        reportBug(this.deps.log, error);
         this.deps.log.debug({ error: errorText(error) }, "cannot follow the proxy's routes, will retry");
       }
       await sleep(this.deps.clock, RETRY_MS, signal);
@@ -123,6 +125,7 @@ export class RouteKeeper {
         misses = report.version === wanted ? 0 : misses + 1;
       } catch (error) {
         signal.throwIfAborted();
+        reportBug(log, error);
         log.debug({ error: errorText(error) }, 'cannot report what the proxy serves, will retry');
         misses++;
       }

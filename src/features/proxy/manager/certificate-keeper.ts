@@ -11,10 +11,12 @@ import {
   canceled,
   errorText,
   LinkedController,
+  noteFailure,
   orAborted,
   sleep,
   WakeUp,
   type Component,
+  type Isolation,
   type Random,
 } from '../../../base/index.js';
 import { generateKey, keyPem, parsePrivateKey } from '../../../ca/index.js';
@@ -75,7 +77,7 @@ export class CertificateKeeper implements Component {
   readonly #wakeUp = new WakeUp();
   readonly #reconciles = new Map<string, Promise<void>>();
   /** By name, on the monotonic clock: when the next visit is due, and before which time there is none. */
-  readonly #next = new Map<string, { readonly probeAtMs: number; readonly restUntilMs: number }>();
+  readonly #next = new Map<string, Partial<Record<'probeAtMs' | 'restUntilMs' | 'failures', number>>>();
   /** The names whose last probe has failed. */
   readonly #failing = new Set<string>();
   /** Caches, so that the end of one visit does not read the records of all names. */
@@ -100,7 +102,7 @@ export class CertificateKeeper implements Component {
               if (event.table !== 'secret' || OWN_CERTIFICATES.holds(event.object)) this.#sites = undefined;
               else if (HOST_RECORDS.holds(event.object)) this.#dueMs.delete(HOST_RECORDS.recordIn(event.object).name);
             },
-            act: () => this.#act(reconciles.signal),
+            act: (_pace, isolation) => this.#act(isolation, reconciles.signal),
           };
         },
         { ...this.#deps, wakeUp: this.#wakeUp },
@@ -115,7 +117,7 @@ export class CertificateKeeper implements Component {
     }
   }
 
-  async #act(signal: AbortSignal): Promise<number | undefined> {
+  async #act(isolation: Isolation, signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.#deps;
     const settings = store.view(enabledProxy);
     if (settings === undefined) return undefined;
@@ -131,7 +133,8 @@ export class CertificateKeeper implements Component {
     const due: { readonly site: RoutedHost; readonly atMs: number }[] = [];
     for (const site of all) {
       if (this.#reconciles.has(site.name)) continue;
-      const atMs = this.#dueMs.get(site.name) ?? this.#schedule(site, setting);
+      const atMs =
+        this.#dueMs.get(site.name) ?? isolation.run(site.name, () => this.#schedule(site, setting)) ?? Infinity;
       if (atMs <= startMs) due.push({ site, atMs });
       else wakeAtMs = Math.min(wakeAtMs, atMs);
     }
@@ -140,7 +143,7 @@ export class CertificateKeeper implements Component {
       // Other names may have used up the account's orders since.
       const atMs = this.#schedule(site, setting);
       if (atMs > clock.monotonicMs()) wakeAtMs = Math.min(wakeAtMs, atMs);
-      else this.#reconciles.set(site.name, this.#reconcile(site, setting, signal));
+      else this.#reconciles.set(site.name, this.#attempt(site, setting, signal));
     }
     return wakeAtMs;
   }
@@ -166,29 +169,34 @@ export class CertificateKeeper implements Component {
     return atMs;
   }
 
-  async #reconcile({ name, isOrdered }: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
-    const { store, clock, log } = this.#deps;
-    let restMs = 0;
-    try {
-      const result = await probeHost(name, setting.account.thumbprint, this.#deps, signal);
-      await this.#change(name, (record) => afterProbe(record, result, clock.nowMs()), signal);
-      if (!isOrdered) return;
-      await this.#askForWindow(name, setting, signal);
-      const account = store.view((tx) => ACCOUNTS.get(tx, ''));
-      const nowMs = clock.nowMs();
-      if (orderAtMs(this.#recordOf(name), account, setting.settings, nowMs) <= nowMs)
-        await this.#order(name, setting, signal);
-    } catch (error) {
-      restMs = REST_MS;
-      if (!signal.aborted)
+  #attempt(host: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
+    const [{ clock, log }, { name }] = [this.#deps, host];
+    return this.#reconcile(host, setting, signal)
+      .then(() => ({ probeAtMs: clock.monotonicMs() + this.#probePeriodMs(name) }))
+      .catch((error: unknown) => {
+        if (signal.aborted) return {};
         log.warn({ name, error: errorText(error) }, 'cannot store the state of a host name, will retry');
-    } finally {
-      const probeAtMs = clock.monotonicMs() + this.#probePeriodMs(name);
-      this.#dueMs.delete(name);
-      this.#next.set(name, { probeAtMs, restUntilMs: clock.monotonicMs() + restMs });
-      this.#reconciles.delete(name);
-      this.#wakeUp.notify();
-    }
+        const failures = (this.#next.get(name)?.failures ?? 0) + 1;
+        return { failures, restUntilMs: clock.monotonicMs() + Math.max(REST_MS, noteFailure(log, error, failures)) };
+      })
+      .then((next) => {
+        this.#dueMs.delete(name);
+        this.#next.set(name, next);
+        this.#reconciles.delete(name);
+        this.#wakeUp.notify();
+      });
+  }
+
+  async #reconcile({ name, isOrdered }: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#deps;
+    const result = await probeHost(name, setting.account.thumbprint, this.#deps, signal);
+    await this.#change(name, (record) => afterProbe(record, result, clock.nowMs()), signal);
+    if (!isOrdered) return;
+    await this.#askForWindow(name, setting, signal);
+    const account = store.view((tx) => ACCOUNTS.get(tx, ''));
+    const nowMs = clock.nowMs();
+    if (orderAtMs(this.#recordOf(name), account, setting.settings, nowMs) <= nowMs)
+      await this.#order(name, setting, signal);
   }
 
   #probePeriodMs(name: string): number {

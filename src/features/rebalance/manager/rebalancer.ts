@@ -5,6 +5,7 @@ import {
   type Clock,
   type Component,
   type Instant,
+  type Isolation,
   type Logger,
   type Pace,
   type Random,
@@ -114,7 +115,7 @@ export class Rebalancer implements Component {
         strays.observe(event);
         this.#observe(event);
       },
-      act: (pace) => this.#act(strays, pace),
+      act: (pace, isolation) => this.#act(strays, pace, isolation),
     };
   }
 
@@ -150,7 +151,7 @@ export class Rebalancer implements Component {
   }
 
   /** Takes all steps that are possible now. Returns when to check again even if nothing changes. */
-  async #act(strays: Strays, pace: Pace): Promise<number | undefined> {
+  async #act(strays: Strays, pace: Pace, isolation: Isolation): Promise<number | undefined> {
     const { store, clock } = this.#deps;
     const now = instantOf(clock);
     this.#requestAfterJoin(now.monotonicMs);
@@ -158,10 +159,13 @@ export class Rebalancer implements Component {
     if (this.#moves.isBusy || this.#requests.size + apart.length > 0) {
       await store.batch(async (batch) => {
         await this.#moves.advance(batch, now, pace);
-        for (const { task, service } of apart) batch.update((tx) => this.#gather(tx, task.id, service.id, now));
+        for (const { task, service } of apart)
+          isolation.run(task.id, () => batch.update((tx) => this.#gather(tx, task.id, service.id, now)));
         for (const [serviceId, desired] of this.#requests) {
-          const goesOn = batch.update((tx) => this.#spread(tx, serviceId, desired, now));
-          if (!goesOn) this.#requests.delete(serviceId);
+          const goesOn = isolation.run(serviceId, () =>
+            batch.update((tx) => this.#spread(tx, serviceId, desired, now)),
+          );
+          if (goesOn === false) this.#requests.delete(serviceId);
           if (pace.isDue()) await pace.rest();
         }
       });

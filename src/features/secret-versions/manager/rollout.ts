@@ -1,5 +1,5 @@
 import { hasEnded, isUpdating, UpdateStatus_UpdateState, type Service, type ServiceSpec } from '../../../api/index.js';
-import { isSwarmError, type Component, type Pace } from '../../../base/index.js';
+import { isSwarmError, type Component, type Isolation, type Pace } from '../../../base/index.js';
 import {
   by,
   runReconciler,
@@ -77,14 +77,15 @@ class RolloutWork implements Reconciler {
     else this.#note(event.table, event.object);
   }
 
-  async act(pace: Pace): Promise<number | undefined> {
+  async act(pace: Pace, isolation: Isolation): Promise<number | undefined> {
     const { store } = this.deps;
     if (this.#old.size === 0) return undefined;
     if (store.view((tx) => isHeld(tx.find('cluster', by.all())[0]))) return undefined;
     let wakeAtMs = Infinity;
     for (const [id, table] of this.#old) {
-      const services = store.view((tx) => outdatedServices(tx, table, id));
-      for (const service of services) wakeAtMs = Math.min(wakeAtMs, await this.#renew(service.id));
+      const services = isolation.run(id, () => store.view((tx) => outdatedServices(tx, table, id))) ?? [];
+      for (const service of services)
+        wakeAtMs = Math.min(wakeAtMs, (await isolation.run(service.id, () => this.#renew(service.id))) ?? Infinity);
       if (pace.isDue()) await pace.rest();
     }
     const names = new Map<string, PayloadTable>();
@@ -92,7 +93,8 @@ class RolloutWork implements Reconciler {
       const name = store.view((tx) => nameOfOld(tx, table, id));
       if (name !== undefined) names.set(name, table);
     }
-    for (const [name, table] of names) wakeAtMs = Math.min(wakeAtMs, await this.#clean(table, name));
+    for (const [name, table] of names)
+      wakeAtMs = Math.min(wakeAtMs, (await isolation.run(name, () => this.#clean(table, name))) ?? Infinity);
     return wakeAtMs === Infinity ? undefined : wakeAtMs;
   }
 

@@ -8,6 +8,7 @@ import {
   Handoff,
   LinkedController,
   orAborted,
+  reportBug,
   SwarmError,
   type Clock,
   type Logger,
@@ -123,6 +124,7 @@ export class AgentTunnels implements RequestTaker {
       }
       for await (const part of handler(kind.value, input, signal)) if (!(await output.put(part))) return;
     } catch (error) {
+      reportBug(this.#deps.log, error);
       outcome = outcomeOfError(error);
     }
     input.close();

@@ -12,7 +12,7 @@ import {
   type ReportUsageRequest,
   type UsageDemand,
 } from '../../../api/index.js';
-import { errorText, WakeUp, within, type Clock, type Logger, type Random } from '../../../base/index.js';
+import { errorText, reportBug, WakeUp, within, type Clock, type Logger, type Random } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
 /** Time between the first two measurements, in milliseconds. CPU usage is the difference between two measurements. */
@@ -77,6 +77,7 @@ export class UsageReports implements RequestTaker {
         await this.#report(channel, !hasBegun, signal);
       } catch (error) {
         signal.throwIfAborted();
+        reportBug(log, error);
         log.debug({ error: errorText(error) }, 'cannot report what this node uses; trying again');
       }
       const waitMs = hasBegun ? Math.max(REST_MS, startMs + periodMs - clock.monotonicMs()) : FIRST_MS;

@@ -1,5 +1,5 @@
 import { durationFromMs, Usage } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, sleep, type Clock, type Logger } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, reportBug, sleep, type Clock, type Logger } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { MINUTE_MS } from './hour.js';
 import type { UsageHistory } from './usage-history.js';
@@ -37,6 +37,7 @@ export async function keepHistory(history: UsageHistory, deps: KeepingDeps, sign
       waitMs = restMs > 0 ? restMs + (leader.kind === 'self' ? 0 : COPY_DELAY_MS) : RETRY_MS;
     } catch (error) {
       signal.throwIfAborted();
+      reportBug(deps.log, error);
       deps.log.debug({ error: errorText(error) }, 'cannot copy the history of usage from the leader; trying again');
       waitMs = isSwarmError(error, Code.UNIMPLEMENTED) ? MINUTE_MS : RETRY_MS;
     }

@@ -8,7 +8,7 @@ import {
   type Service,
   type User,
 } from '../../../api/index.js';
-import { cutAt, type Component } from '../../../base/index.js';
+import { cutAt, type Component, type Isolation } from '../../../base/index.js';
 import { oneOffOf } from '../../../specs/job-kinds.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
 import { ONE_OFF_BY_LABEL } from '../../jobs/model/labels.js';
@@ -42,22 +42,24 @@ export class UsersOneOffs implements Component {
         filter: ({ table, object }) =>
           table === 'service' ? markIn(object) !== undefined : table === 'resource' && object.kind === USER_KIND.name,
         observe: ({ table, object }) => table === 'service' && ids.add(object.id),
-        act: () => this.#reconcile(ids),
+        act: (_pace, isolation) => this.#reconcile(ids, isolation),
       };
     };
     return runReconciler(begin, this.deps, signal);
   }
 
-  async #reconcile(ids: Set<string>): Promise<undefined> {
+  async #reconcile(ids: Set<string>, isolation: Isolation): Promise<undefined> {
     const { store, log } = this.deps;
     for (const id of ids) {
-      const removed = await store.update((tx) => {
-        const job = tx.get('service', id);
-        if (job === undefined) return void ids.delete(id);
-        if (mayGoOn(tx, job)) return undefined;
-        tx.remove('service', id);
-        return { 'service.name': nameOf(job), user: markIn(job) };
-      });
+      const removed = await isolation.run(id, () =>
+        store.update((tx) => {
+          const job = tx.get('service', id);
+          if (job === undefined) return void ids.delete(id);
+          if (mayGoOn(tx, job)) return undefined;
+          tx.remove('service', id);
+          return { 'service.name': nameOf(job), user: markIn(job) };
+        }),
+      );
       if (removed !== undefined) log.info(removed, 'stopped the one-off command of a user who has lost permission');
     }
     return undefined;

@@ -6,7 +6,7 @@ import {
   TaskState,
   taskState,
 } from '../../../../api/index.js';
-import { errorText, type Component, type Pace } from '../../../../base/index.js';
+import { errorText, type Component, type Isolation, type Pace } from '../../../../base/index.js';
 import {
   by,
   isTooLarge,
@@ -108,15 +108,17 @@ class StackWork implements Reconciler {
     }
   }
 
-  async act(pace: Pace): Promise<number | undefined> {
+  async act(pace: Pace, isolation: Isolation): Promise<number | undefined> {
     for (const [stack, dueMs] of this.#dueMs) {
       if (dueMs > this.deps.clock.monotonicMs()) continue;
-      const nextMs = await this.#follow(stack);
-      if (nextMs === undefined) this.#dueMs.delete(stack);
-      else this.#dueMs.set(stack, nextMs);
+      await isolation.run(stack, async () => {
+        const nextMs = await this.#follow(stack);
+        if (nextMs === undefined) this.#dueMs.delete(stack);
+        else this.#dueMs.set(stack, nextMs);
+      });
       if (pace.isDue()) await pace.rest();
     }
-    const wakeAtMs = Math.min(...this.#dueMs.values());
+    const wakeAtMs = Math.min(...[...this.#dueMs].map(([stack, ms]) => (isolation.hasFailed(stack) ? Infinity : ms)));
     return wakeAtMs === Infinity ? undefined : wakeAtMs;
   }
 

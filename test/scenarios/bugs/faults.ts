@@ -1,0 +1,51 @@
+import assert from 'node:assert';
+
+import { randomInt, type Random } from '../../../src/base/index.js';
+
+export interface Fault {
+  /** A file below `src/features`, and a function in it. */
+  readonly point: string;
+  readonly text: string;
+  readonly isLasting: boolean;
+  /** Calls that succeed before the first error. */
+  spared: number;
+  thrown: number;
+}
+
+/** Throws at the points that `scripts/fault-points.mjs` has put into the features. */
+export class Faults implements Disposable {
+  readonly #calls = new Map<string, number>();
+  readonly #active = new Map<string, Fault>();
+
+  constructor(private readonly random: Random) {
+    Reflect.set(globalThis, 'faultPoint', (point: string) => {
+      this.#calls.set(point, (this.#calls.get(point) ?? 0) + 1);
+      const fault = this.#active.get(point);
+      if (fault === undefined || fault.spared-- > 0 || (fault.thrown > 0 && !fault.isLasting)) return;
+      fault.thrown++;
+      throw new TypeError(fault.text);
+    });
+  }
+
+  /** Breaks some of the functions that have been called since the last time. */
+  begin(count: number): readonly Fault[] {
+    const calls = [...this.#calls];
+    assert(calls.length > 0, 'the code was bundled without fault points');
+    while (this.#active.size < count) {
+      const [point = '', times = 1] = calls[randomInt(this.random, calls.length)] ?? [];
+      const isLasting = this.random.float() < 0.7;
+      const spared = randomInt(this.random, Math.ceil(times / 3));
+      this.#active.set(point, { point, text: `<${point}>`, isLasting, spared, thrown: 0 });
+    }
+    this.#calls.clear();
+    return [...this.#active.values()];
+  }
+
+  end(): void {
+    this.#active.clear();
+  }
+
+  [Symbol.dispose](): void {
+    Reflect.deleteProperty(globalThis, 'faultPoint');
+  }
+}

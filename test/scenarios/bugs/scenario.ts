@@ -1,0 +1,93 @@
+import assert from 'node:assert';
+
+import { errorText, randomInt } from '../../../src/base/index.js';
+import { dataRecords } from '../../../src/features/data/model/index.js';
+import { HOST_RECORDS } from '../../../src/features/proxy/model/certificates.js';
+import { SeededRandom } from '../../../src/sim/random.js';
+import { by } from '../../../src/store/index.js';
+import { runSeed, type SeedOptions } from '../seed-run.test-helper.js';
+import { Faults, type Fault } from './faults.js';
+import { Stage } from './stage.js';
+
+const ROUNDS = 3;
+const FAULTS_MAX = 10;
+const FAILURE_CODES = new Set(['feature-failed', 'check-failed']);
+const WITH_VOLUMES = ['shop_db', 'shop_web'];
+
+/** Random functions of the features throw, once or for good, on managers and nodes, while a user works. */
+export function runBugs(options: SeedOptions): Promise<{ readonly trace: readonly string[] }> {
+  return runSeed(options, async (note) => {
+    const random = new SeededRandom(options.seed);
+    const stage = new Stage(options.seed, note);
+    const { cluster } = stage.swarm;
+    await stage.start(1 + (options.seed % 2));
+    using faults = new Faults(random);
+    await checkAllWorks(stage);
+    for (let round = 0; round < ROUNDS; round++) {
+      const active = faults.begin(1 + randomInt(random, FAULTS_MAX));
+      try {
+        await stage.work();
+        await checkTasks(stage, active);
+        await checkReports(stage, active);
+      } finally {
+        for (const { point, thrown } of active) if (thrown > 0) note?.(`# ${point} has thrown ${thrown} times`);
+        for (const { name, lastEnd } of cluster.machines.values()) {
+          assert(lastEnd === undefined, `${name} has ended: ${errorText(lastEnd?.error)}`);
+        }
+      }
+      faults.end();
+    }
+    await cluster.step(330_000);
+    await checkAllWorks(stage);
+  });
+}
+
+async function checkAllWorks(stage: Stage): Promise<void> {
+  const { cluster } = stage.swarm;
+  assert.deepEqual(await stage.work(), []);
+  await checkTasks(stage, []);
+  assert.equal(stage.running('site').length, 1, 'site does not run');
+  assert(cluster.view((tx) => HOST_RECORDS.get(tx, stage.hostName))?.ordered, 'a host name has no certificate');
+  assert.deepEqual(
+    (await stage.findings())?.filter(({ code }) => FAILURE_CODES.has(code)),
+    [],
+  );
+}
+
+async function checkTasks(stage: Stage, faults: readonly Fault[]): Promise<void> {
+  const { cluster } = stage.swarm;
+  for (const { id, nodeId } of stage.running('plain')) cluster.machineOf(nodeId)?.executor.crash(id, 1);
+  await cluster.step(60_000);
+  stage.checkData();
+  // A broken guard refuses to start tasks.
+  if (breaks(faults, /agent\/.* (stepFor|serverStepFor|withBackupPipe)$/)) return;
+  assert.equal(stage.running('plain').length, 2, 'tasks were not replaced');
+  if (!breaks(faults, /^data\/manager\/(keeper|claims|data-server|volume-work-queue)/)) {
+    for (const { volume, movingTo } of cluster.view(dataRecords)) assert(movingTo === '', `a move holds ${volume}`);
+  }
+  if (breaks(faults, /^(data|tunnels)\/|^backups\/manager\/restore(r|-records)/)) return;
+  for (const name of WITH_VOLUMES) assert.equal(stage.running(name).length, 1, `${name} does not run`);
+}
+
+/** An error that keeps coming is a finding, or else the user sees it in the answer to a command or in a task. */
+async function checkReports(stage: Stage, faults: readonly Fault[]): Promise<void> {
+  const { cluster } = stage.swarm;
+  const repeated = faults.filter(({ thrown }) => thrown > 3);
+  await cluster.step(25_000);
+  const findings = await stage.findings();
+  const tasks = cluster.view((tx) => tx.find('task', by.all()));
+  for (const { text } of repeated) {
+    const report = cluster.errors.findLast(({ fields }) => String(fields['error']).includes(text));
+    const isShown = stage.output.includes(text) || tasks.some(({ status }) => status?.err.includes(text));
+    assert(isShown || report !== undefined, `${text} is hidden`);
+    if (isShown || faults.some(({ point }) => /^(findings|operator)\//.test(point))) continue;
+    assert(
+      findings?.some(({ code }) => FAILURE_CODES.has(code)),
+      `${text} is no finding`,
+    );
+  }
+}
+
+function breaks(faults: readonly Fault[], points: RegExp): boolean {
+  return faults.some(({ point, isLasting, thrown }) => isLasting && thrown > 0 && points.test(point));
+}
