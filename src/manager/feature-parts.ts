@@ -91,7 +91,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const { store, clock, random, log, group, security, checkTemplate, secretDrivers } = deps;
   const baseOf = (feature: string) => ({ store, clock, random, log: featureLog(deps.supervisor, feature, log) });
   const logins = new LoginKeeper({ ...deps, ...baseOf('logins') });
-  const automation = new Automation(base, judgeEntry);
+  const automation = new Automation(baseOf('automation'), judgeEntry);
   const planning = createPlanning({
     store,
     clock,

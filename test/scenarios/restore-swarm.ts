@@ -131,7 +131,7 @@ export class RestoreSwarm {
   }
 
   /** Starts a command at a manager. */
-  begin(command: string, { at = this.cluster.manager, typed = [] as string[] } = {}) {
+  begin(command: string, { at = this.cluster.manager, typed = [] as string[], input = '' } = {}) {
     const socket = this.cluster.network.host(at.host).dialSocket(CONTROL_SOCKET);
     const send = socket.unary.bind(socket);
     const unary: RpcChannel['unary'] = (...call) =>
@@ -141,7 +141,7 @@ export class RestoreSwarm {
     const channel = Object.assign(socket, { unary });
     const world = Object.assign(new TestWorld(), { channel, clock: this.cluster.clock });
     world.terminal.files.set('/restic.env', 'RESTIC_PASSWORD=a');
-    Object.assign(world.terminal, { typed, isInputTyped: typed.length > 0 });
+    Object.assign(world.terminal, { input, typed, isInputTyped: typed.length > 0 });
     const running = world.run(command);
     return {
       terminal: world.terminal,

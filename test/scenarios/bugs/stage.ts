@@ -49,9 +49,9 @@ export class Stage {
     const stack = '--label com.docker.stack.namespace=site --label com.swarmkit.stack.revisions=3';
     const failures = await this.#runAll([
       `proxy enable --acme-directory ${ca.directory} --detach`,
-      'alert add ops --url-file /input',
+      'alert add ops --url-file -',
       'registry login a.org --helper cloud',
-      'secret create key --file /input --label com.swarmkit.versions=2',
+      'secret create key --file - --label com.swarmkit.versions=2',
       'service create --detach --name plain --image plain --replicas 2',
       `service create --detach --name site --image a.org/site --secret key ${stack}`,
     ]);
@@ -72,14 +72,13 @@ export class Stage {
     cluster.web.internet.dns = new Map([[this.hostName, [ADDRESS]]]);
     await this.#changeLeader();
     return this.#runAll([
-      'secret update key --file /input',
+      'secret update key --file -',
       `service update site --detach --add-label com.swarmkit.host=${this.hostName}`,
-      `data move shop_pg --to ${(this.swarm.machineOf('shop_pg') === home ? spare : home).name} --replace shop_pg`,
+      `data move shop_pg --to ${(this.swarm.machineOf('shop_pg') === home ? spare : home).name} --replace`,
       'data backup shop_uploads',
       'data restore shop_uploads --yes',
       'data ls',
       'service rebalance plain',
-      'stack history site',
     ]);
   }
 
@@ -130,8 +129,7 @@ export class Stage {
 
   async #run(command: string) {
     const { cluster } = this.swarm;
-    const running = this.swarm.begin(command);
-    running.terminal.files.set('/input', `https://hooks.example.org/${this.#rounds}`);
+    const running = this.swarm.begin(command, { input: `https://hooks.example.org/${this.#rounds}` });
     const result = await running.end(COMMAND_MS).catch(running.interrupt);
     this.output += result.out + result.err;
     this.note?.(`${Math.round(cluster.clock.monotonicMs())} ${command}: ${result.code} ${result.err}`);

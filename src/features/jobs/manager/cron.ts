@@ -109,15 +109,10 @@ class CronWork implements Reconciler {
       }
       // Releasing the hold changes the cluster object, which is observed.
       if (batch.update(heldSinceMs) !== undefined) return;
-      for (const [ids, remove] of [
-        [this.#runs, removeLeftOver],
-        [this.#records, removeLeftRecord],
-      ] as const) {
-        for (const id of ids) {
-          isolation.run(id, () => batch.update((tx) => remove(tx, id, done)));
-          if (!isolation.hasFailed(id)) ids.delete(id);
-        }
-      }
+      for (const id of this.#runs) isolation.run(id, () => batch.update((tx) => removeLeftOver(tx, id, done)));
+      for (const id of this.#records)
+        isolation.run(id, () => batch.update((tx) => removeLeftRecord(tx, id, this.deps.hooks)));
+      for (const ids of [this.#runs, this.#records]) for (const id of ids) if (!isolation.hasFailed(id)) ids.delete(id);
     });
     for (const { kind, service, fields, count } of done) {
       this.acts.done(kind, { 'service.name': service, ...fields }, count);

@@ -21,13 +21,13 @@ import {
   type RegistryCredentials,
   type StoredLogin,
 } from '../model/index.js';
-import { askHelper, type HelperAnswer, type HelperDeps } from './ask-helper.js';
+import { askHelper, HELPER_TIMEOUT_MS, type HelperAnswer, type HelperDeps } from './ask-helper.js';
 import { resumedUpdates } from './resumed-updates.js';
 
 /** Registries' tokens last an hour or more. */
 const RENEW_MS = 5 * 60_000;
 const RETRY_MS = 30_000;
-const WAIT_MS_MAX = 45_000;
+const WAIT_MS_MAX = 2 * HELPER_TIMEOUT_MS;
 
 /** Time between two looks at paused updates, while there are logins. */
 const POLL_MS = 5_000;
