@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 
 import { expect, it } from 'vitest';
 
-import { PRODUCT_VERSION } from '../src/cli/product.js';
+import { PRODUCT_VERSION } from '../src/platform/product.js';
 import { words } from './support/docker-cli.js';
 import { freePort } from './support/free-port.js';
 import { useLab } from './support/lab.js';

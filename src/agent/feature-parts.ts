@@ -1,4 +1,13 @@
-import { supervised, type Clock, type Logger, type Random, type Supervisor } from '../base/index.js';
+import {
+  containBug,
+  featureLog,
+  isTransient,
+  supervised,
+  type Clock,
+  type Logger,
+  type Random,
+  type Supervisor,
+} from '../base/index.js';
 import { withBackupPipe } from '../features/backups/agent/piped-controller.js';
 import { owningTaskId } from '../features/backups/agent/scratch-server.js';
 import { volumeAccess } from '../features/data/agent/volume-access.js';
@@ -38,13 +47,14 @@ export interface FeatureDeps {
 /** Builds the features' parts on a node. The worker needs some of them, and the others need the worker. */
 export function createFeatures(options: FeatureOptions, deps: FeatureDeps, workerWith: (steps: TaskSteps) => Worker) {
   const { executor, clock, log, supervisor } = deps;
+  const logOf = (feature: string): Logger => featureLog(supervisor, feature, log);
   const images = new SwarmImages({ executor, clock });
   const inspector = executor.localVolumes && new VolumeInspector(executor.localVolumes.stamps, deps);
   const gate = new VolumeGate({ inspector, files: executor.localVolumes?.files, clock });
   const worker: Worker = workerWith(taskSteps(deps, images, gate, () => [...worker.tasks()]));
-  const routes = new RouteKeeper({ worker, clock, log });
+  const routes = new RouteKeeper({ worker, clock, log: logOf('proxy') });
   const [storage, file] = [executor.storage, deps.imageFile];
-  const cleaner = storage && file && new Cleaner({ executor, storage, file, worker, clock, log });
+  const cleaner = storage && file && new Cleaner({ executor, storage, file, worker, clock, log: logOf('disks') });
   const prunes = new PruneQuestions();
   const handlers = {
     image: (name: string, _input: unknown, signal: AbortSignal) => images.send(name, signal),
@@ -60,28 +70,39 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
     cleaner,
     prunes,
     /** Engine labels for the node's description. */
-    labels: async (signal: AbortSignal) => ({ ...(await disk.labels(signal)), ...failure.labels(labelDelayMs()) }),
+    labels: async (signal: AbortSignal) => ({
+      ...(await disk.labels(signal).catch((error: unknown) => void containBug(supervisor, 'disks', error))),
+      ...contained(deps, 'findings', () => failure.labels(labelDelayMs())),
+    }),
     watchLabels: (onChange: () => void) => supervised(supervisor, 'disks', (signal) => disk.run(onChange, signal)),
-    onAssignments: () => routes.reconcile(),
+    onAssignments: () => contained(deps, 'proxy', () => routes.reconcile()),
     /** The parts that run as long as one session. */
     inSession: (connection: ManagerConnection): SessionHandlers['beside'] => {
       const { channel } = connection;
-      tunnels = new AgentTunnels({ connection, handlers, clock, log });
+      tunnels = new AgentTunnels({ connection, handlers, clock, log: logOf('tunnels') });
       const takers = [
-        executor.usage && new UsageReports(deps),
+        executor.usage && new UsageReports({ ...deps, log: logOf('usage') }),
         executor.images && imageTaker(channel, { ...deps, cleaner }),
         probeTaker(channel, deps),
-        urlTaker(channel, { worker, clock, log }),
+        urlTaker(channel, { worker, clock, log: logOf('proxy') }),
         tunnels,
         cleaner,
       ].filter((taker) => taker !== undefined);
       const parts = Object.entries({ disks: prunes, images, data: gate, proxy: routes }).map(([name, part]) =>
-        supervised(supervisor, name, (signal) => part.run(channel, signal)),
+        supervised(supervisor, name, (signal) => part.run(channel, signal), isTransient),
       );
       parts.push((signal) => answerRequests(channel, takers, signal, supervisor));
       return parts.map((run) => (_sessionId, signal) => run(signal));
     },
   };
+}
+
+function contained<T>({ supervisor }: FeatureDeps, feature: string, work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    return void containBug(supervisor, feature, error);
+  }
 }
 
 function taskSteps(deps: FeatureDeps, images: SwarmImages, gate: VolumeGate, tasks: () => WorkerTask[]): TaskSteps {
@@ -95,7 +116,7 @@ function taskSteps(deps: FeatureDeps, images: SwarmImages, gate: VolumeGate, tas
     controller: (task, create) =>
       withBackupPipe(task, {
         clock: deps.clock,
-        log: deps.log,
+        log: featureLog(deps.supervisor, 'backups', deps.log),
         controllerOf: (one) =>
           create(one, {
             checkFolder: (volume, archiveId, signal) => gate.checkFolder({ taskId: one.id, volume, archiveId }, signal),
@@ -105,6 +126,6 @@ function taskSteps(deps: FeatureDeps, images: SwarmImages, gate: VolumeGate, tas
         changes: deps.executor.volumeChanges,
       }),
     ownerOf: owningTaskId,
-    release: (taskId) => gate.release(taskId),
+    release: (taskId) => contained(deps, 'data', () => gate.release(taskId)),
   };
 }

@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 
 import { NodeRole, NodeSchema } from '../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError, type Logger } from '../base/index.js';
@@ -93,4 +93,48 @@ it('the reconciler ends when the leadership is lost', async () => {
   world.proposer.refusal = new SwarmError(Code.FAILED_PRECONDITION, 'node lost leader status');
   await world.clock.settle();
   await ended;
+});
+
+/** A supervised loop over the nodes `bad` and `good`, which throws for the first while `error` is set. */
+async function failingLoop(where: 'object' | 'pass' | 'filter', error: Error | undefined) {
+  const [clock, stop] = [new SimClock(), new AbortController()];
+  const store = new MemoryStore({}, { clock });
+  const seen = { error, throws: 0, reports: 0, done: new Set<string>() };
+  const failIn = (place: string): boolean => {
+    if (place !== where || seen.error === undefined) return true;
+    seen.throws++;
+    throw seen.error;
+  };
+  const reconciler: Reconciler = {
+    tables: ['node'],
+    filter: () => failIn('filter'),
+    observe: () => undefined,
+    act: async (_pace, isolation) => {
+      failIn('pass');
+      for (const { id } of store.view((tx) => tx.find('node', by.all()))) {
+        await isolation.run(id, async () => (id === 'good' || failIn('object')) && seen.done.add(id));
+      }
+      return undefined;
+    },
+  };
+  const log = { ...SILENT_LOGGER, reportFailure: () => seen.reports++ };
+  const running = runReconciler(() => reconciler, { store, clock, log }, stop.signal);
+  onTestFinished(() => (stop.abort(), running));
+  for (const id of ['bad', 'good']) await store.update((tx) => tx.create('node', create(NodeSchema, { id })));
+  await clock.advance(100_000);
+  return { clock, seen };
+}
+
+it.each([
+  ['object', new TypeError('a bug'), 7, 7, ['good']],
+  ['object', new SwarmError(Code.INVALID_ARGUMENT, 'too large'), 7, 2, ['good']],
+  ['pass', new SwarmError(Code.FAILED_PRECONDITION, 'refused'), 7, 2, []],
+  ['pass', new SwarmError(Code.RESOURCE_EXHAUSTED, 'the log is busy'), 7, 0, []],
+  ['filter', new TypeError('a bug'), 1, 1, ['bad', 'good']],
+] as const)("backs off and recovers when a feature's %s throws %s", async (where, error, throws, reports, done) => {
+  const { clock, seen } = await failingLoop(where, error);
+  expect(seen).toEqual({ error, throws, reports, done: new Set(done) });
+  seen.error = undefined;
+  await clock.advance(60_000);
+  expect(seen.done).toEqual(new Set(['bad', 'good']));
 });

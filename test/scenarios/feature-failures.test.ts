@@ -3,6 +3,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { aborted, runTogether, sleep, Supervisor, type Clock } from '../../src/base/index.js';
 import { RestoreServer, SwarmBackupServer } from '../../src/features/backups/manager/index.js';
 import { DataServer } from '../../src/features/data/manager/index.js';
+import { Replacer } from '../../src/features/data/manager/replacer.js';
 import { DeploymentServer } from '../../src/features/deployments/manager/index.js';
 import { DiskWatch } from '../../src/features/disks/agent/disk-watch.js';
 import { ServiceFindings } from '../../src/features/findings/manager/service-findings.js';
@@ -10,7 +11,9 @@ import { RouteKeeper } from '../../src/features/proxy/agent/route-keeper.js';
 import { CertificateKeeper } from '../../src/features/proxy/manager/index.js';
 import { UsageServer } from '../../src/features/usage/manager/index.js';
 import { PRESENT } from '../../src/sim/machine.js';
+import { SUPERVISED } from './bugs/stage.js';
 import { swarm } from './operated-swarm.js';
+import { RestoreSwarm, SHOP } from './restore-swarm.js';
 
 let clock: Clock;
 
@@ -70,4 +73,23 @@ it.each([
   [8 * 24 * 3_600_000, []],
 ])('reports a crash of %i ms ago for a week', async (ageMs, expected) => {
   expect(await (await supervisedSwarm(ageMs)).after(10)).toEqual(expected);
+});
+
+it.each([
+  ['stop', 'starts the service again on its old files', 1],
+  ['replace', 'holds the service, because its files may be half swapped', 0],
+] as const)('a restore whose step %s keeps failing %s', async (step, _outcome, starts) => {
+  const shop = new RestoreSwarm(1);
+  shop.cluster.program = SUPERVISED;
+  await RestoreSwarm.start(1, SHOP, shop);
+  const [files, before] = [shop.files('shop_pg'), shop.starts.length];
+  const { stop } = Replacer.prototype;
+  vi.spyOn(Replacer.prototype, step).mockImplementation(async function (this: Replacer) {
+    await stop.call(this, ['shop_pg']);
+    throw new TypeError('a bug');
+  });
+  await shop.succeed('data restore shop_pg --yes --detach');
+  await shop.cluster.step(70_000);
+  expect(shop.starts.slice(before).map((start) => start.files)).toEqual(Array.from({ length: starts }, () => files));
+  expect((await shop.run('cluster doctor --json')).out).toContain('feature-failed');
 });

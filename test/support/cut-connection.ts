@@ -35,11 +35,11 @@ export function exchange(
   socket.on('data', (chunk) => ((bytes += chunk.length) >= bytesMax ? cutUnlessClosed() : wire.push(chunk)));
   const client = tls === undefined ? wire : connectTls({ ...tls, socket: wire });
   for (const stream of [socket, client]) stream.on('error', () => socket.destroy());
-  const [first, ...rest] = parts;
+  const [first = '', ...rest] = parts;
   client.write(first);
   client.on('data', (chunk: Buffer) => {
     received += chunk.toString('latin1');
-    if (rest.length > 0) client.write(rest.shift());
+    if (rest.length > 0) client.write(rest.shift() ?? '');
     else if (received.includes(answer)) socket.destroy();
   });
   return new Promise((resolve) =>

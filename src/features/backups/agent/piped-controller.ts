@@ -15,10 +15,11 @@ import {
 import {
   backOffMs,
   canceled,
+  Code,
   errorText,
   isSwarmError,
-  Code,
   orAborted,
+  reportBug,
   sleep,
   type Logger,
 } from '../../../base/index.js';
@@ -117,6 +118,7 @@ async function repeat(
     try {
       return await serve(signal);
     } catch (error) {
+      reportBug(log, error);
       log.debug({ 'task.id': taskId, error: errorText(error) }, 'cannot serve a backup job, will retry');
       await sleep(clock, backOffMs(failures, BACK_OFF), signal).catch(() => undefined);
     }

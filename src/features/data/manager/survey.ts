@@ -1,5 +1,5 @@
 import { NodeStatus_State, type DataRecord, type VolumeReport } from '../../../api/index.js';
-import { aborted, Code, errorText, isSwarmError, within } from '../../../base/index.js';
+import { aborted, Code, errorText, isSwarmError, reportBug, within } from '../../../base/index.js';
 import { isMoving, movingWord } from '../model/index.js';
 import { checkHome } from './checks.js';
 import type { DataDeps } from './deps.js';
@@ -81,13 +81,17 @@ export class VolumeSurvey {
     const ageMs = (answer?: { readonly atMs: number }) => this.deps.clock.monotonicMs() - (answer?.atMs ?? -Infinity);
     if (this.#obstacleTo(record) !== '') return;
     if (ageMs(entry.presence) >= Math.min(ageMsMax, PRESENCE_AGE_MS_MAX)) {
-      entry.inspecting ??= this.#enqueue(`inspect ${record.nodeId}`, (life) => this.#inspect(record, entry, life));
+      entry.inspecting ??= this.#enqueue(`inspect ${record.nodeId}`, (life) =>
+        this.#inspect(record, entry, life),
+      )?.finally(() => (entry.inspecting = undefined));
       await entry.inspecting;
     }
     const { presence, measurement } = entry;
     if (presence?.exists !== true || presence.error !== '') return;
     if (ageMs(measurement) < Math.max(ageMsMax, measurement?.restMs ?? 0)) return;
-    entry.measuring ??= this.#enqueue(`measure ${record.nodeId}`, (life) => this.#measure(record, entry, life));
+    entry.measuring ??= this.#enqueue(`measure ${record.nodeId}`, (life) =>
+      this.#measure(record, entry, life),
+    )?.finally(() => (entry.measuring = undefined));
     await entry.measuring;
   }
 
@@ -95,7 +99,6 @@ export class VolumeSurvey {
     const { report, error } = await this.#ask(record, 'inspect', life);
     entry.presence = { atMs: this.deps.clock.monotonicMs(), exists: (report ?? entry.presence)?.exists, error };
     if (report?.exists === false) entry.measurement = undefined;
-    entry.inspecting = undefined;
   }
 
   async #measure(record: DataRecord, entry: Entry, life: AbortSignal): Promise<void> {
@@ -109,7 +112,6 @@ export class VolumeSurvey {
         ? { size: entry.measurement?.size, error: error || 'its node cannot read all of its files' }
         : { size: { bytes, atMs: clock.nowMs() }, error };
     entry.measurement = { atMs, restMs: REST_FACTOR * (atMs - startMs), ...outcome };
-    entry.measuring = undefined;
   }
 
   async #ask(
@@ -131,12 +133,12 @@ export class VolumeSurvey {
     }
   }
 
-  /** `work` must not throw. Nothing is queued while this manager does not lead. */
+  /** Nothing is queued while this manager does not lead. */
   #enqueue(queue: string, work: (life: AbortSignal) => Promise<void>): Promise<void> | undefined {
     const life = this.#life;
     if (life === undefined) return undefined;
     const done: Promise<void> = Promise.resolve(this.#queues.get(queue)).then(async () => {
-      if (!life.aborted) await work(life);
+      if (!life.aborted) await work(life).catch((error: unknown) => reportBug(this.deps.log, error));
       if (this.#queues.get(queue) === done) this.#queues.delete(queue);
     });
     this.#queues.set(queue, done);
