@@ -22,7 +22,10 @@ type Part = (signal: AbortSignal) => Promise<void>;
 
 /** Keeps an unexpected error in one feature from ending the node, and remembers which features have failed. */
 export class Supervisor {
-  readonly #failures = new Map<string, { readonly sinceMs: number; readonly untilMs: number }>();
+  readonly #failures = new Map<
+    string,
+    { readonly sinceMs: number; readonly untilMs: number; readonly count: number }
+  >();
 
   /** @param crashedAtMs when the process last ended by such an error. */
   constructor(
@@ -33,7 +36,7 @@ export class Supervisor {
   }
 
   noteCrash(crashedAtMs: number): void {
-    this.#failures.set(WHOLE_PROCESS, { sinceMs: crashedAtMs, untilMs: crashedAtMs + CRASH_MS });
+    this.#failures.set(WHOLE_PROCESS, { sinceMs: crashedAtMs, untilMs: crashedAtMs + CRASH_MS, count: 1 });
   }
 
   /** By feature: the time of its first error since it last recovered. */
@@ -44,29 +47,28 @@ export class Supervisor {
     );
   }
 
-  report(feature: string, error: unknown): void {
+  /** Returns how many errors the feature has had since it last recovered. */
+  report(feature: string, error: unknown): number {
     const { clock, log } = this.deps;
     const [nowMs, last] = [clock.nowMs(), this.#failures.get(feature)];
-    const { sinceMs = nowMs } = last !== undefined && last.untilMs > nowMs ? last : {};
-    this.#failures.set(feature, { sinceMs, untilMs: nowMs + RECOVERY_MS });
+    const { sinceMs = nowMs, count = 0 } = last !== undefined && last.untilMs > nowMs ? last : {};
+    this.#failures.set(feature, { sinceMs, untilMs: nowMs + RECOVERY_MS, count: count + 1 });
     log.error(
       { feature, error: errorText(error), stack: error instanceof Error ? error.stack : undefined },
       'a feature has failed',
     );
+    return count + 1;
   }
 
   async run(feature: string, part: Part, isExpected: (error: unknown) => boolean, signal: AbortSignal): Promise<void> {
-    for (let failures = 1; ; failures++) {
-      const startMs = this.deps.clock.monotonicMs();
+    for (;;) {
       using attempt = new LinkedController(signal);
       try {
         return await part(attempt.signal);
       } catch (error) {
         if (signal.aborted || isExpected(error)) throw error;
         attempt.abort(canceled(`the failed run of ${feature}`));
-        this.report(feature, error);
-        if (this.deps.clock.monotonicMs() - startMs > RECOVERY_MS) failures = 1;
-        await sleep(this.deps.clock, backOffMs(failures, BACK_OFF), signal);
+        await sleep(this.deps.clock, backOffMs(this.report(feature, error), BACK_OFF), signal);
       }
     }
   }

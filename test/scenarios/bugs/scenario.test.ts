@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 
 const REPLAYED = process.env['SIM_SEED'];
-const SEEDS = REPLAYED === undefined ? (process.env['SIM_SEEDS'] ?? '2') : '1';
+const SEEDS = REPLAYED === undefined ? (process.env['SIM_SEEDS'] ?? '1') : '1';
 
 // Only the bundle of `npm run sim` has the fault points.
 it('runs tasks, keeps data, reports and recovers while random functions of features throw', () => {

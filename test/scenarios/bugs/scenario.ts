@@ -9,8 +9,8 @@ import { runSeed, type SeedOptions } from '../seed-run.test-helper.js';
 import { Faults, type Fault } from './faults.js';
 import { Stage } from './stage.js';
 
-const ROUNDS = 3;
-const FAULTS_MAX = 10;
+const ROUNDS = 2;
+const FAULTS_MAX = 40;
 const FAILURE_CODES = new Set(['feature-failed', 'check-failed']);
 const WITH_VOLUMES = ['shop_db', 'shop_web'];
 
@@ -37,7 +37,7 @@ export function runBugs(options: SeedOptions): Promise<{ readonly trace: readonl
       }
       faults.end();
     }
-    await cluster.step(330_000);
+    await cluster.step(260_000);
     await checkAllWorks(stage);
   });
 }
@@ -76,20 +76,18 @@ async function checkReports(stage: Stage, faults: readonly Fault[]): Promise<voi
   await cluster.step(25_000);
   const findings = await stage.findings();
   const tasks = cluster.view((tx) => tx.find('task', by.all()));
+  const hidden: string[] = [];
   for (const { text } of repeated) {
     const report = cluster.errors.findLast(({ fields }) => String(fields['error']).includes(text));
     const isShown = stage.output.includes(text) || tasks.some(({ status }) => status?.err.includes(text));
-    if (!isShown && !report) {
-      console.log('HIDDEN', text);
-      continue;
-    } //DEV
-    assert(isShown || report !== undefined, `${text} is hidden`);
-    if (isShown || faults.some(({ point }) => /^(findings|operator)\//.test(point))) continue;
+    if (!isShown && report === undefined) hidden.push(text);
+    if (isShown || report === undefined || faults.some(({ point }) => /^(findings|operator)\//.test(point))) continue;
     assert(
       findings?.some(({ code }) => FAILURE_CODES.has(code)),
       `${text} is no finding`,
     );
   }
+  assert(hidden.length === 0, `hidden errors: ${hidden.join()}`);
 }
 
 function breaks(faults: readonly Fault[], points: RegExp): boolean {

@@ -33,7 +33,11 @@ export function programOf({ image, command, args }: ContainerSpec, commandLine =
 
 /** The database whose server this command line, which may be a script, starts. */
 export function serverIn(commandLine: string): Database | undefined {
-  const commands = commandLine.split(/[;&|\n]/).filter((command) => !QUESTION.test(command));
+  // The scripts of backup jobs have hundreds of commands, and few of them name a server.
+  const named = DATABASES.flatMap(({ programs }) => programs).filter((program) => commandLine.includes(program));
+  const commands = commandLine
+    .split(/[;&|\n]/)
+    .filter((command) => named.some((program) => command.includes(program)) && !QUESTION.test(command));
   const started = commands.map(startedBy);
   return DATABASES.find(({ programs }) => programs.some((program) => started.includes(program)));
 }
