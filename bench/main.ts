@@ -21,6 +21,7 @@ import * as hosts from './hosts.bench.js';
 import * as log from './log.bench.js';
 import * as managers from './managers.bench.js';
 import * as memory from './memory.bench.js';
+import * as moves from './moves.bench.js';
 import * as pauses from './pauses.bench.js';
 import * as projects from './projects.bench.js';
 import { IS_QUICK } from './quick.js';
@@ -73,6 +74,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'host-names': hostNames,
   hosts,
   tunnels,
+  moves,
   dumps,
   pauses,
 };

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+import { connect, createServer, type AddressInfo } from 'node:net';
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
@@ -11,6 +11,7 @@ import type { TestNetwork } from './support/network.js';
 import type { Program } from './support/program.js';
 import { REPOSITORY } from './support/repository.js';
 import { installedClis, requires } from './support/requirements.js';
+import { throttle } from './support/traffic/throttle.js';
 import { converged, nodeIs, nodes, tasksOf } from './support/swarm.js';
 import type { Swarmd } from './support/swarmd.js';
 import { shell } from './support/traffic/shell.js';
@@ -46,6 +47,7 @@ const LIST = `cd "$root"; { find . -printf '%p %y %m %U:%G %n %Ts %l\\n'; find .
 interface Host {
   readonly name: string;
   readonly address: string;
+  readonly netns: string;
   readonly swarmd: Swarmd;
   readonly docker: DockerCli;
 }
@@ -55,8 +57,6 @@ type EngineHost = Host & { readonly dockerd: Dockerd };
 requires({ root: true, dockerd: true, netns: true, cli: true })('a service that stays with its data', () => {
   const lab = useLab([...NO_FIREWALL, '--bridge=none']);
   const cli = installedClis().at(-1)?.path ?? '';
-  /** While it is closed, swarmd gets only the first megabyte of an archive into its engine. */
-  let gate: PromiseWithResolvers<void> | undefined;
   const relays: ReturnType<typeof createServer>[] = [];
   let network: TestNetwork;
   let managers: readonly Host[];
@@ -67,17 +67,11 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   let swarmctl: DockerCli;
   let written = '';
 
+  /** Over TCP, swarmd takes the engine for that of another machine. */
   async function relayTo({ socketPath }: Dockerd): Promise<string> {
     const relay = createServer({ allowHalfOpen: true }, (client) => {
       const engine = connect({ path: socketPath, allowHalfOpen: true });
-      let isArchive = false;
-      client.on('data', (data: Buffer) => {
-        isArchive ||= data.toString('latin1', 0, 4) === 'PUT ';
-        if (gate === undefined || !isArchive || client.bytesRead < 2 ** 20) return void engine.write(data);
-        engine.cork();
-        engine.write(data);
-        void gate.promise.then(() => engine.uncork());
-      });
+      client.pipe(engine);
       for (const event of ['end', 'error']) client.on(event, () => engine.destroy());
       engine
         .on('error', () => client.end())
@@ -85,21 +79,22 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
         .pipe(client);
     });
     relays.push(relay);
-    const path = `${lab.makeDirectory()}/relay.sock`;
-    await once(relay.listen(path), 'listening');
-    return path;
+    await once(relay.listen(0, network.address), 'listening');
+    return `tcp://${network.address}:${(relay.address() as AddressInfo).port}`;
   }
 
   async function startHost(
     name: string,
     engine?: Pick<DockerdOptions, 'engine' | 'remapsUsers'>,
+    isRemote = false,
   ): Promise<Host & { dockerd: Dockerd | undefined }> {
     const { name: netns, address } = await network.namespace();
     const dockerd = engine && (await lab.dockerd(name, { netns, ...engine }));
-    const args = dockerd ? ['--engine-addr', `unix://${await relayTo(dockerd)}`, '--no-overlay-networks'] : [];
+    const engineAddr = dockerd && (isRemote ? await relayTo(dockerd) : `unix://${dockerd.socketPath}`);
+    const args = engineAddr ? ['--engine-addr', engineAddr, '--no-overlay-networks'] : [];
     const swarmd = lab.swarmd(name, { netns, executor: dockerd ? 'docker' : 'process', args });
     await swarmd.start();
-    return { name, address, swarmd, dockerd, docker: lab.cli(cli, swarmd) };
+    return { name, address, netns, swarmd, dockerd, docker: lab.cli(cli, swarmd) };
   }
 
   async function startStock(): Promise<typeof stock> {
@@ -135,14 +130,18 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   }
 
   /** Begins a move, and lets `disturb` act in the middle of the copy. Returns the output of the failed command. */
-  async function disturbedMove(disturb: (command: Program) => Promise<unknown>): Promise<string> {
-    gate = Promise.withResolvers();
-    const command = lab.keepKilled(swarmctl.background('move', words('data move shop_pg --to w2')));
-    command.start();
-    await waitFor('a half copy', () => existsSync(`${rootOn(w2)}/base/table`), WAIT_LIMIT);
-    await disturb(command);
-    gate.resolve();
-    gate = undefined;
+  async function disturbedMove(disturb: (command: Program) => Promise<unknown>, flags = ''): Promise<string> {
+    const command = lab.keepKilled(swarmctl.background('move', words(`data move shop_pg --to w2 ${flags}`.trim())));
+    {
+      await using _ = await throttle(w1.netns);
+      command.start();
+      await waitFor(
+        'a half copy',
+        () => ['base/table', 'hard'].some((name) => existsSync(`${rootOn(w2)}/${name}`)),
+        WAIT_LIMIT,
+      );
+      await disturb(command);
+    }
     expect(await command.end(WAIT_LIMIT.timeoutMs)).not.toBe(0);
     await restsOn(w1);
     expect(await volumesOn(w2)).toEqual([]);
@@ -275,23 +274,19 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   });
 
   it('stays when the copy differs, and names the file', async () => {
-    const damage = () => shell('echo x >"$root/.wh.x"', { root: rootOn(w2) });
-    expect(await disturbedMove(damage)).toContain('differs from its source: "/.wh.x" has different content');
+    const damage = () => shell('echo x >"$root/more"', { root: rootOn(w2) });
+    expect(await disturbedMove(damage)).toContain('differs from its source: "/more" should not be there');
   });
 
   it('stays when the copy stalls', async () => {
-    gate = Promise.withResolvers();
-    const text = await swarmctl.refused(words('data move shop_pg --to w2 --stall-timeout 2s'));
-    gate.resolve();
-    gate = undefined;
-    expect(text).toMatch(/has made no progress for 2 seconds.*data stay on w1/);
-    await restsOn(w1);
-    expect(await volumesOn(w2)).toEqual([]);
+    const freeze = () => shell('kill -STOP $(pgrep -P "$pid" swarmd-copy)', { pid: `${w2.swarmd.program.pid}` });
+    expect(await disturbedMove(freeze, '--stall-timeout 10s')).toMatch(/no progress for 10 seconds.*data stay on w1/);
   });
 
   it('stays when a container uses the source during the copy', async () => {
-    const run = () => w1.docker.ok(words('run --rm --network none --volume shop_pg:/pg busybox true'));
-    expect(await disturbedMove(run)).toMatch(/w1: container \w+ has used volume shop_pg during the move/);
+    const run = () => w1.docker.ok(words('run -d --name other --network none --volume shop_pg:/pg busybox sleep 3600'));
+    expect(await disturbedMove(run)).toContain('w1: container other uses volume shop_pg');
+    await w1.docker.ok(words('rm --force other'));
   });
 
   it('stays when the leader is killed during the copy', async () => {
@@ -319,8 +314,6 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     expect(await swarmctl.refused(words('data move shop_pg --to w1'))).toContain('--replace');
     await swarmctl.ok(words('data move shop_pg --to w1 --replace'), WAIT_LIMIT);
     await restsOn(w1);
-    // Engines unpack such times as 1970.
-    await shell('cd "$root"; touch -d @0 early late', { root: rootOn(w2) });
     expect(await filesOn(w1)).toBe(await filesOn(w2));
     expect([await volumesOn(w1), await volumesOn(w2)]).toEqual([['shop_pg'], ['shop_pg']]);
   });
@@ -332,5 +325,17 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     await restsOn(w1);
     expect(await assign('y\n')).toMatchObject({ code: 0 });
     await restsOn(w2);
+  });
+
+  it('stops the tasks for the whole copy if a node cannot reach its volumes, and says so', async () => {
+    const w4 = (await startHost('w4', {}, true)) as EngineHost;
+    await join(w4.docker, 'worker', 'active');
+    await nodeIs(docker, 'w4', 'Ready', WAIT_LIMIT);
+    const { stderr } = await swarmctl.run(words('data move shop_pg --to w4'), WAIT_LIMIT);
+    expect(stderr).toMatch(/w4 has no direct access.*stopping shop_db.*copying shop_pg.*the outage lasted/s);
+    await restsOn(w4);
+    // Engines unpack such times as 1970.
+    await shell('cd "$root"; touch -d @0 early late', { root: rootOn(w2) });
+    expect(await filesOn(w4)).toBe(await filesOn(w2));
   });
 });

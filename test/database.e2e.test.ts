@@ -55,6 +55,30 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
 
     afterAll(() => site?.[Symbol.asyncDispose]());
 
+    it('while its volume moves, and takes rows during the copy', LONG, async () => {
+      const target = otherNode(user);
+      const moveUnderWrites = async (isInterrupted: boolean) => {
+        await using _ = await site.slowDown(user.home);
+        const expectNoOutage = await site.watchServer();
+        const command = user.start(`data move ${user.volume} --to ${target}`);
+        await site.until('progress', () => /^copying .* of .*\/s, \S+ left/m.test(command.text));
+        await site.writer.writesAgain();
+        if (isInterrupted) {
+          await command.interrupt(true);
+          await site.until('the clean-up', () => site.isAtRest(user.project));
+        }
+        await expectNoOutage();
+        return command;
+      };
+      await moveUnderWrites(true);
+      const outcome = await (await moveUnderWrites(false)).end();
+      expect(outcome).toMatchObject({ code: 0, text: expect.stringMatching(/the outage lasted \S+s\s*$/) });
+      await site.writer.writesAgain();
+      expect(user.home).toBe(target);
+      expect(await site.writer.missing([...site.writer.acknowledged])).toEqual([]);
+      notes.push(`${outcome.text}\n${site.writer.acknowledged.length} rows kept\n`);
+    });
+
     it.each(SEEDS === undefined ? SHORT_RUN : [])('when the user %s', LONG, async (name) => {
       const moves = MOVES.filter((move) => move.name === name);
       expect(moves).toHaveLength(1);

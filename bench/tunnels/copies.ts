@@ -3,7 +3,7 @@ import { converged } from '../../test/support/swarm.js';
 import { swarmctl } from '../../test/support/swarmctl.js';
 import type { Host } from '../../test/support/traffic/host.js';
 import { shell } from '../../test/support/traffic/shell.js';
-import type { TunnelSwarm } from './swarm.js';
+import { volumeDirectory, type TunnelSwarm } from './swarm.js';
 
 const WAIT_LIMIT = { timeoutMs: 600_000 };
 
@@ -28,21 +28,26 @@ export const PLAIN_TAR = fileCopy('tar over TCP', ({ worker, follower, directory
 );
 
 /** Unlike the others, it also stops a task, syncs the copy to the disk and reads it back. */
-const DATA_MOVE: Copy = {
-  name: 'data move',
-  prepare: async ({ leader, worker, directory }) => {
-    await swarmctl(leader.swarmd, words(`data assign large --node ${worker.name} --yes`));
-    await leader.docker.ok([
-      ...words('service create --detach --no-resolve-image --name db --label com.swarmkit.data=stay'),
-      ...words('--stop-grace-period 0s --mount source=large,target=/data busybox sleep 86400'),
-    ]);
-    await converged(leader.docker, 'db', 1);
-    await shell('cp "$directory/large" "$file"; sync -f "$file"', { directory, file: volumeFile(worker) });
-  },
-  run: ({ follower }) => swarmctl(follower.swarmd, words(`data move large --to ${follower.name} --detach`), WAIT_LIMIT),
-  check: ({ follower, directory }) =>
-    shell('cmp "$directory/large" "$file"', { directory, file: volumeFile(follower) }),
-};
+export function dataMove(volume: string): Copy {
+  const volumeFile = (host: Host): string => `${volumeDirectory(host, volume)}/large`;
+  return {
+    name: 'data move',
+    prepare: async ({ leader, worker, directory }) => {
+      await swarmctl(leader.swarmd, words(`data assign ${volume} --node ${worker.name} --yes`));
+      await leader.docker.ok([
+        ...words(`service create --detach --no-resolve-image --name ${volume} --label com.swarmkit.data=stay`),
+        ...words(`--stop-grace-period 0s --mount source=${volume},target=/data busybox sleep 86400`),
+      ]);
+      await converged(leader.docker, volume, 1);
+      // A move reads a file twice if it was written in the last five seconds.
+      await shell('cp "$directory/large" "$file"; sync -f "$file"; sleep 5', { directory, file: volumeFile(worker) });
+    },
+    run: ({ follower }) =>
+      swarmctl(follower.swarmd, words(`data move ${volume} --to ${follower.name} --detach`), WAIT_LIMIT),
+    check: ({ follower, directory }) =>
+      shell('cmp "$directory/large" "$file"', { directory, file: volumeFile(follower) }),
+  };
+}
 
 export const COPIES: readonly Copy[] = [
   fileCopy('task cp out, at the leader', ({ leader, directory }) =>
@@ -56,15 +61,10 @@ export const COPIES: readonly Copy[] = [
   fileCopy('docker cp in', ({ follower, directory }) =>
     follower.docker.ok(['cp', `${directory}/large`, 'web.1:/files/copy'], WAIT_LIMIT),
   ),
-  DATA_MOVE,
 ];
 
 function cp({ swarmd }: Host, source: string, target: string): Promise<string> {
   return swarmctl(swarmd, ['task', 'cp', source, target], WAIT_LIMIT);
-}
-
-function volumeFile({ dockerd }: Host): string {
-  return `${dockerd.directory}/data/volumes/large/_data/large`;
 }
 
 function fileCopy(name: string, run: Copy['run']): Copy {

@@ -1,14 +1,12 @@
 /** Measures exec and copies in one swarm, and sends the rows to its parent. */
-import { writeFileSync } from 'node:fs';
-
 import { Lab } from '../../test/support/lab.js';
 import { installedClis, missing } from '../../test/support/requirements.js';
 import { swarmctl } from '../../test/support/swarmctl.js';
-import { numberIn, textOf } from '../processes.js';
 import { IS_QUICK, setting } from '../quick.js';
 import type { Row } from '../row.js';
 import { median } from '../surroundings.js';
-import { COPIES, PLAIN_TAR, type Copy } from './copies.js';
+import { COPIES, PLAIN_TAR } from './copies.js';
+import { measure, timed, watchCosts } from './costs.js';
 import { limitLinks, startSwarm, type TunnelSwarm } from './swarm.js';
 
 const MEGABYTES = setting('BENCH_MEGABYTES', { usual: 1_000, quick: 100 });
@@ -28,10 +26,10 @@ try {
   if (MEGABITS > 0) await limitLinks(swarm, MEGABITS);
   await send(await execRows(swarm));
   const costRows = watchCosts(swarm);
-  const plain = await measure(PLAIN_TAR, swarm);
+  const plain = await measure(PLAIN_TAR, swarm, MEGABYTES);
   await send([{ name: `${PLAIN_TAR.name}, ${MEGABYTES} MB`, value: plain.rate, unit: 'MB/s' }]);
   for (const copy of COPIES) {
-    const { rate, secondsPerGb } = await measure(copy, swarm);
+    const { rate, secondsPerGb } = await measure(copy, swarm, MEGABYTES);
     await send([
       { name: copy.name, value: rate, unit: 'MB/s' },
       { name: `${copy.name}: rate beside tar (goal: 50)`, value: (100 * rate) / plain.rate, unit: '%' },
@@ -48,12 +46,6 @@ function send(rows: readonly Row[]): Promise<unknown> {
   return new Promise((resolve) => process.send?.(rows, resolve));
 }
 
-async function timed(work: () => Promise<unknown>): Promise<number> {
-  const startMs = performance.now();
-  await work();
-  return performance.now() - startMs;
-}
-
 async function execRows({ worker, follower }: TunnelSwarm): Promise<readonly Row[]> {
   const [id = ''] = (await worker.containers()).values();
   const engine = lab.cli(installedClis().at(-1)?.path ?? '', worker.dockerd);
@@ -64,44 +56,4 @@ async function execRows({ worker, follower }: TunnelSwarm): Promise<readonly Row
   }).map(([name, run]) => ({ name, run, times: [] as number[] }));
   for (let round = 0; round < EXECS; round++) for (const { run, times } of ways) times.push(await timed(run));
   return ways.map(({ name, times }) => ({ name, value: median(times), unit: 'ms' }));
-}
-
-async function measure(copy: Copy, swarm: TunnelSwarm): Promise<Record<'rate' | 'secondsPerGb', number>> {
-  const used = (): number => swarm.hosts.reduce((sum, { swarmd }) => sum + processorMs(swarmd.program.pid), 0);
-  await copy.prepare(swarm);
-  const beforeMs = used();
-  const tookMs = await timed(() => copy.run(swarm));
-  const secondsPerGb = (used() - beforeMs) / MEGABYTES;
-  await copy.check(swarm);
-  return { rate: (1_000 * MEGABYTES) / tookMs, secondsPerGb };
-}
-
-/** Fields 14 and 15 of `stat`, in ticks of 10 ms. */
-function processorMs(pid: number): number {
-  const fields = textOf(`/proc/${pid}/stat`)
-    .replace(/^.*\) /, '')
-    .split(' ');
-  return 10 * (Number(fields[11]) + Number(fields[12]));
-}
-
-/** Returns a function that tells what the swarm has suffered since. */
-function watchCosts({ hosts }: TunnelSwarm): () => readonly Row[] {
-  const count = (pattern: RegExp): number => hosts.flatMap(({ swarmd }) => swarmd.logged(pattern)).length;
-  const events = Object.entries({
-    elections: /"this manager leads"/,
-    'lost heartbeats and sessions': /"session failed"/,
-  });
-  const counts = events.map(([name, pattern]) => {
-    const before = count(pattern);
-    return (): Row => ({ name: `${name} (goal: 0)`, value: count(pattern) - before, unit: '' });
-  });
-  const memories = hosts.map(({ name, swarmd }) => {
-    const { pid } = swarmd.program;
-    // Resets the peak.
-    writeFileSync(`/proc/${pid}/clear_refs`, '5');
-    const peakMb = (): number => (numberIn(pid, 'status', 'VmHWM') * 1_024) / 1e6;
-    const before = peakMb();
-    return (): Row => ({ name: `memory added to swarmd: ${name} (goal: 100)`, value: peakMb() - before, unit: 'MB' });
-  });
-  return () => [...memories, ...counts].map((row) => row());
 }

@@ -10,6 +10,7 @@ export interface TunnelSwarm {
   readonly hosts: readonly Host[];
   readonly leader: Host;
   readonly follower: Host;
+  readonly third: Host;
   /** Runs the task `web.1`, which has `directory` as `/files`. */
   readonly worker: Host;
   /** Holds the file `large`. Copies go into its folder `copy`. */
@@ -35,11 +36,15 @@ export async function startSwarm(lab: Lab, megabytes: number): Promise<TunnelSwa
     ...words(`--mount type=bind,source=${directory},target=/files busybox sleep 86400`),
   ]);
   await converged(docker, 'web', 1);
-  return { hosts, leader, follower, worker, directory };
+  return { hosts, leader, follower, third, worker, directory };
 }
 
 /** Limits what each host sends, in megabits per second. */
 export async function limitLinks({ hosts }: TunnelSwarm, megabits: number): Promise<void> {
   const limit = `tc -n "$name" qdisc replace dev eth0 root tbf rate ${megabits}mbit burst 256kb latency 20ms`;
   for (const { namespace } of hosts) await shell(limit, { name: namespace.name });
+}
+
+export function volumeDirectory({ dockerd }: Host, volume: string): string {
+  return `${dockerd.directory}/data/volumes/${volume}/_data`;
 }

@@ -27,6 +27,7 @@ export interface Tunnel extends Disposable {
   /** These wait while the node is behind. They resolve with false once the tunnel has ended; the output says why. */
   write(data: Uint8Array): Promise<boolean>;
   resize(size: { readonly rows: number; readonly columns: number }): Promise<boolean>;
+  startPass(pass: { readonly isFinal: boolean }): Promise<boolean>;
   endInput(): Promise<boolean>;
   /** Sends the whole input and its end, while the caller reads the output. If the source fails, the output does. */
   feed(source: AsyncIterable<Uint8Array>): void;
@@ -68,6 +69,7 @@ export async function openTunnel(
     output,
     write: (value) => input.put({ case: 'data', value }),
     resize: (value) => input.put({ case: 'resize', value }),
+    startPass: (value) => input.put({ case: 'copyPass', value }),
     endInput: () => input.put({ case: 'endOfInput', value: true }),
     feed: (source) => void feed(tunnel, untilAborted(source, life.signal)).catch((error) => life.abort(error)),
     [Symbol.dispose]: close,

@@ -4,6 +4,7 @@ import type {
   Measurement,
   MountedFiles,
   OpenVolume,
+  PassReport,
   Stamp,
   VolumeStamps,
 } from '../agent/exec/index.js';
@@ -47,6 +48,7 @@ export class SimVolumes implements LocalVolumes {
    */
   disk: (typeof DISK_STATES)[number] = 'well';
   remapsUsers = false;
+  canCopyLive = true;
   /** Size of the disk. */
   capacityBytes = 10_000 * FILE_BYTES;
 
@@ -109,11 +111,17 @@ export class SimVolumes implements LocalVolumes {
     const volume = await this.inspect(name, signal);
     const stored = [...this.volumes.values()].reduce((sum, { files }) => sum + files.length, 0);
     const freeBytes = Math.max(0, this.capacityBytes - stored * FILE_BYTES);
-    const { remapsUsers } = this;
-    if (volume === undefined) return { volume, freeBytes, remapsUsers };
+    const { remapsUsers, canCopyLive } = this;
+    if (volume === undefined) return { volume, freeBytes, remapsUsers, canCopyLive };
     const inodes = this.volumes.get(name)?.files.length ?? 0;
     const bytes = inodes * FILE_BYTES;
-    return { volume, freeBytes, remapsUsers, sizes: { sizeBytes: bytes, usedBytes: bytes, copyBytes: bytes, inodes } };
+    return {
+      volume,
+      freeBytes,
+      remapsUsers,
+      canCopyLive,
+      sizes: { sizeBytes: bytes, usedBytes: bytes, copyBytes: bytes, inodes },
+    };
   }
 
   async classify(name: string): Promise<VolumeContent> {
@@ -155,14 +163,60 @@ export class SimVolumes implements LocalVolumes {
   async open(name: string, signal: AbortSignal): Promise<OpenVolume> {
     await sleep(this.clock, CALL_MS, signal);
     const { files, mounts } = this.#ensure(name);
-    const [running, mountsBefore] = [this.#usersOf(name).find(({ isRunning }) => isRunning), mounts.length];
+    const usersNow = () => [this.#usersOf(name).find(({ isRunning }) => isRunning), mounts.length] as const;
+    let [running, mountsBefore] = usersNow();
+    const sent: string[] = [];
     let written: readonly string[] = [];
     return {
       read: () => this.#read(name, [...files], written, signal),
       write: async (archive) => void (written = await this.#write(files, archive, signal)),
+      sendChanges: () => this.#sendChanges(files, sent, signal),
+      receiveChanges: (changes) => this.#receiveChanges(name, files, changes, signal),
+      forgetUsers: async () => void ([running, mountsBefore] = usersNow()),
       otherUser: async () => running?.name ?? mounts[mountsBefore],
       [Symbol.asyncDispose]: async () => undefined,
     };
+  }
+
+  /** A line has the position of a file and the file. The last line of a pass has only the number of files. */
+  async *#sendChanges(
+    files: readonly string[],
+    sent: string[],
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array | PassReport, void, undefined> {
+    const changed = [...files.entries()].filter(([at, file]) => file !== sent[at]);
+    const totalBytes = changed.length * FILE_BYTES;
+    sent.splice(0, Infinity, ...files);
+    await sleep(this.clock, CALL_MS, signal);
+    for (const [done, change] of changed.entries()) {
+      await sleep(this.clock, this.disk === 'slow' ? SLOW_FILE_MS : FILE_MS, signal);
+      yield new TextEncoder().encode(`${JSON.stringify(change)}\n`);
+      yield { bytes: (done + 1) * FILE_BYTES, totalBytes };
+    }
+    yield new TextEncoder().encode(`[${sent.length}]\n`);
+    yield { bytes: totalBytes, totalBytes, digest: JSON.stringify(sent) };
+  }
+
+  async *#receiveChanges(
+    name: string,
+    files: string[],
+    changes: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncGenerator<PassReport, void, undefined> {
+    for await (const data of changes) {
+      for (const line of new TextDecoder().decode(data).trimEnd().split('\n')) {
+        const [at, file] = JSON.parse(line) as [number, string?];
+        if (file === undefined) {
+          files.length = at;
+          await sleep(this.clock, FILE_MS, signal);
+          yield { bytes: 0, totalBytes: 0, digest: JSON.stringify(files) };
+          continue;
+        }
+        if (this.disk === 'faulty') throw missingFile(name, at);
+        files[at] = file;
+        await this.#afterWrite(signal);
+      }
+    }
   }
 
   async *#read(
@@ -177,7 +231,7 @@ export class SimVolumes implements LocalVolumes {
     }
     const missing = written.findIndex((file, at) => file !== files[at]);
     if (missing < 0) return JSON.stringify(files);
-    throw new SwarmError(Code.DATA_LOSS, `the copy of ${name} differs from its source: file ${missing + 1} is missing`);
+    throw missingFile(name, missing);
   }
 
   /** Returns the files of the archive. */
@@ -185,12 +239,16 @@ export class SimVolumes implements LocalVolumes {
     for await (const data of archive) {
       // Tunnels join pieces that wait together.
       files.push(...new TextDecoder().decode(data).trimEnd().split('\n'));
-      if (this.disk === 'full') throw new SwarmError(Code.INTERNAL, 'no space left on device');
-      while (this.disk === 'stuck') await sleep(this.clock, SLOW_FILE_MS, signal);
+      await this.#afterWrite(signal);
     }
     const written = [...files];
     if (this.disk === 'faulty') files.shift();
     return written;
+  }
+
+  async #afterWrite(signal: AbortSignal): Promise<void> {
+    if (this.disk === 'full') throw new SwarmError(Code.INTERNAL, 'no space left on device');
+    while (this.disk === 'stuck') await sleep(this.clock, SLOW_FILE_MS, signal);
   }
 
   #ensure(name: string, labels: LocalVolume['labels'] = {}): SimVolume {
@@ -204,4 +262,8 @@ export class SimVolumes implements LocalVolumes {
       .filter(([, { volumes }]) => volumes.includes(volume))
       .map(([name, { isTask, isRunning }]) => ({ name, isTask, isRunning: isRunning() }));
   }
+}
+
+function missingFile(volume: string, at: number): SwarmError {
+  return new SwarmError(Code.DATA_LOSS, `the copy of ${volume} differs from its source: file ${at + 1} is missing`);
 }

@@ -123,7 +123,7 @@ it('moves all volumes and services when one volume is named', async () => {
 
 it('is together again after a move that a new leader has abandoned', async () => {
   const home = await deployWithData();
-  await run(`data move pg --to ${otherThan(home)} &`, 'advance 500ms');
+  await run(`data move pg --to ${otherThan(home)} &`, 'advance 1200ms');
   expect(running()).toEqual([]);
   await dialogue.answer('change-leader');
   await dialogue.answer('advance 60s');

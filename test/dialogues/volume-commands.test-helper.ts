@@ -41,6 +41,9 @@ export function volumeCommands(
     capacity: ([node = '', megabytes]) => {
       on(node).capacityBytes = Number(megabytes) * 1_000_000;
     },
+    'direct-access': ([node = '', state]) => {
+      on(node).canCopyLive = state === 'on';
+    },
     userns: ([node = '', state]) => {
       on(node).remapsUsers = state === 'on';
     },

@@ -155,14 +155,14 @@ export function leavingTests(swarm: () => LeavingSwarm): void {
     const flags = '--label com.swarmkit.data=stay --mount src=rows,dst=/d --stop-signal KILL --no-resolve-image';
     await docker.ok(words(`service create -d --name db ${flags} --constraint node.hostname==w1 busybox sleep 3600`));
     await converged(docker, 'db', 1);
-    await docker.ok(words(`exec db.1 busybox truncate -s ${2 * LARGE_BYTES} /d/table`));
+    await docker.ok(words(`exec db.1 busybox fallocate -l ${2 * LARGE_BYTES} /d/table`));
     await docker.ok(words('service update -d --constraint-rm node.hostname==w1 db'));
     for (const { controlSocket } of [leader, follower]) {
       const client = start(SWARMCTL, `--socket ${controlSocket} data move rows --to m2`);
       await waitFor('the copy', async () => (await docker.ok(words('volume ls -q'))).split('\n').includes('rows'));
       client.kill('SIGKILL');
       await waitFor('the half copy to go', async () => (await docker.ok(words('volume ls -q'))) === '');
-      await waitFor('the volume to be ready', async () => /w1 +ready/.test(await swarmctl(leader, ['data', 'ls'])));
+      await waitFor('the volume to be ready', async () => /w1 +ready /.test(await swarmctl(leader, ['data', 'ls'])));
       await nothingIsLeft();
       expect(await converged(docker, 'db', 1)).toMatchObject([{ Node: 'w1' }]);
     }

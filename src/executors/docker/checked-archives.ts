@@ -1,7 +1,8 @@
 import { Code, SwarmError } from '../../base/index.js';
+import { shownPath } from '../../platform/changed-files/paths.js';
 import { BrokenArchive, withEntries, type ArchiveEntry } from './archive-entries.js';
 import { EntryList } from './entry-list.js';
-import { shownPath, walkFiles, type VolumeFile } from './volume-files.js';
+import { walkFiles, type VolumeFile } from './volume-files.js';
 
 /** The last time that all file systems can store, in 2038. Engines unpack times before 1970 and after 2262 as 1970. */
 const SECONDS_MAX = 2 ** 31 - 1;

@@ -1,7 +1,7 @@
 import { Code, SwarmError } from '../../base/index.js';
 import type { EngineInfo } from '../../platform/docker-client/index.js';
 
-export function hasSecurityOption({ SecurityOptions }: EngineInfo, name: 'userns' | 'selinux'): boolean {
+export function hasSecurityOption({ SecurityOptions }: EngineInfo, name: 'userns' | 'selinux' | 'rootless'): boolean {
   return SecurityOptions?.some((option) => option.split(',').includes(`name=${name}`)) === true;
 }
 

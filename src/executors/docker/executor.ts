@@ -83,7 +83,7 @@ export class DockerExecutor implements Executor {
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
     this.#grants = new Grants(options.allowed, deps);
     this.images = new EngineImages(this.#engine);
-    this.localVolumes = new EngineVolumes(this.#engine, options.stateDir);
+    this.localVolumes = new EngineVolumes(this.#engine, options.stateDir, options.copyProgram);
     this.#pauses = new ContainerPauses(this.#engine, options.stateDir);
     this.volumeChanges =
       options.copyProgram === undefined

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
+import { constants, existsSync } from 'node:fs';
+import { access, mkdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -18,7 +18,10 @@ import {
 } from '../../base/index.js';
 import { DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import { PRUNE_LABEL } from '../../features/disks/model/index.js';
+import { MoveProcess } from '../../platform/changed-files/moves/move-process.js';
+import type { Role } from '../../platform/changed-files/moves/protocol.js';
 import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
+import { loadKoffi } from '../../platform/koffi.js';
 import { measureDisk } from '../../platform/machine-usage.js';
 import { conflictsIn } from '../../platform/project-folders/kept-versions.js';
 import { CheckedArchives } from './checked-archives.js';
@@ -67,6 +70,7 @@ export class EngineVolumes implements LocalVolumes {
   constructor(
     private readonly engine: Engine,
     private readonly stateDir: string,
+    private readonly copyProgram: string | undefined,
   ) {
     this.stamps = new EngineStamps(engine, async (name, signal) =>
       (await this.#containersOf(name, signal)).map(userOf),
@@ -102,7 +106,14 @@ export class EngineVolumes implements LocalVolumes {
     const volume = found && stateOf(found, await this.#containersOf(name, signal));
     const root = found && (await directoryOf(this.engine, found));
     const files = root === undefined ? {} : await measureFiles(root, signal);
-    return { volume, ...files, ...(await this.#freeSpace()), remapsUsers: await this.#remapsUsers(signal) };
+    const canCopyLive = (found === undefined || root !== undefined) && (await this.#canCopyLive(signal));
+    return {
+      volume,
+      canCopyLive,
+      ...files,
+      ...(await this.#freeSpace()),
+      remapsUsers: await this.#remapsUsers(signal),
+    };
   }
 
   async classify(name: string, signal: AbortSignal): Promise<VolumeContent> {
@@ -155,9 +166,15 @@ export class EngineVolumes implements LocalVolumes {
     const archives = new CheckedArchives({ name, root, listPath: `${this.stateDir}/move-${id}` });
     const life = new LinkedController(outer);
     const { signal } = life;
+    let copier: MoveProcess | undefined;
+    const copierAs = (role: Role): MoveProcess => {
+      if (root === undefined || this.copyProgram === undefined) throw unreachable(name);
+      return (copier ??= new MoveProcess({ program: this.copyProgram, role, volume: name, directory: root }, signal));
+    };
     const close = async (): Promise<void> => {
       life.abort(canceled('the volume'));
       life[Symbol.dispose]();
+      await copier?.[Symbol.asyncDispose]();
       await archives.close();
       await within(clock, CLOSE_MS, NEVER, (limited) => this.removeContainer(id, limited)).catch((error: unknown) =>
         log.warn({ volume: name, error: errorText(error) }, 'cannot remove the container of a move'),
@@ -166,7 +183,9 @@ export class EngineVolumes implements LocalVolumes {
     const path = `${containerPath(id)}/archive`;
     try {
       return {
-        otherUser: await this.#watch(name, id, signal),
+        ...(await this.#watch(name, id, signal)),
+        sendChanges: (isFinal) => copierAs('send').sendChanges(isFinal),
+        receiveChanges: (changes) => copierAs('receive').receiveChanges(changes),
         read: () => archives.read(client.stream({ method: 'GET', path, query: { path: MOUNT_POINT } }, signal), signal),
         write: async (archive) => {
           await archives.write(archive, (body) =>
@@ -190,7 +209,21 @@ export class EngineVolumes implements LocalVolumes {
     if (folder && parent) await mkdir(`${parent}/${basename(folder)}`, { recursive: true });
     const directory = await directoryOf(this.engine, volume);
     if (directory !== undefined) return directory;
-    throw new SwarmError(Code.FAILED_PRECONDITION, `swarmd cannot reach the files of volume ${name}`);
+    throw unreachable(name);
+  }
+
+  /** The files of a rootless engine have other owners on the disk than in its containers. */
+  async #canCopyLive(signal: AbortSignal): Promise<boolean> {
+    if (this.copyProgram === undefined || process.getuid?.() !== 0 || loadKoffi() === undefined) return false;
+    if (hasSecurityOption(await this.engine.info(signal), 'rootless')) return false;
+    const directory = await this.engine.localPath(`${this.engine.dataDir}/volumes`);
+    return (
+      directory !== undefined &&
+      access(directory, constants.W_OK).then(
+        () => true,
+        () => false,
+      )
+    );
   }
 
   /** Such an engine reads archives with the ids of the host, and writes them with those of a container. */
@@ -223,7 +256,11 @@ export class EngineVolumes implements LocalVolumes {
   }
 
   /** Follows the events, because a container may start, write and be removed between two looks. */
-  async #watch(name: string, ownId: string, signal: AbortSignal): Promise<OpenVolume['otherUser']> {
+  async #watch(
+    name: string,
+    ownId: string,
+    signal: AbortSignal,
+  ): Promise<Pick<OpenVolume, 'otherUser' | 'forgetUsers'>> {
     const query = { filters: JSON.stringify({ type: ['volume'], event: ['mount'] }) };
     const events = await this.engine.client.open({ method: 'GET', path: '/events', query }, signal);
     const running = async (): Promise<string | undefined> =>
@@ -237,10 +274,17 @@ export class EngineVolumes implements LocalVolumes {
       }
     };
     void Promise.allSettled([follow()]).then(() => (isFollowing = false));
-    return async () => {
-      const user = (await running()) ?? seen;
-      if (!isFollowing) throw new SwarmError(Code.ABORTED, 'the engine was restarted during the move');
-      return user;
+    return {
+      forgetUsers: async () => {
+        seen = undefined;
+        const user = await running();
+        if (user !== undefined) seen = user;
+      },
+      otherUser: async () => {
+        const user = (await running()) ?? seen;
+        if (!isFollowing) throw new SwarmError(Code.ABORTED, 'the engine was restarted during the move');
+        return user;
+      },
     };
   }
 
@@ -260,6 +304,10 @@ export class EngineVolumes implements LocalVolumes {
     );
     return listed.filter(({ Labels, State }) => Labels[PRUNE_LABEL] === undefined || !HOLDER_STATES.includes(State));
   }
+}
+
+function unreachable(name: string): SwarmError {
+  return new SwarmError(Code.FAILED_PRECONDITION, `swarmd cannot reach the files of volume ${name}`);
 }
 
 function stateOf(volume: EngineVolume, containers: readonly ListedContainer[]): LocalVolume {

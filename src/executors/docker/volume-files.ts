@@ -4,6 +4,7 @@ import { getSystemErrorMessage } from 'node:util';
 
 import type { Measurement } from '../../agent/exec/index.js';
 import { Code, errorText, isSwarmError, SwarmError } from '../../base/index.js';
+import { shownPath } from '../../platform/changed-files/paths.js';
 
 /** Files that are looked at together. More would keep other users of the thread pool waiting. */
 const BATCH_FILES = 32;
@@ -14,9 +15,6 @@ const NAMES_MAX = 100_000;
 /** The unit in which the usual file systems give out room, and the unit of `Stats.blocks`. */
 const BLOCK_BYTES = 4_096;
 const SECTOR_BYTES = 512;
-
-/** Messages show the start and the end of a longer path. */
-const SHOWN_LENGTH_MAX = 160;
 
 /** Names need not be UTF-8, so paths in this file have one character for each byte. Those also sort as bytes do. */
 const RAW = 'latin1';
@@ -91,13 +89,6 @@ export async function measureFiles(
   // Sparse files can claim more bytes than the numbers of a report hold.
   const whole = (sum: number): number => Math.min(Math.round(sum), Number.MAX_SAFE_INTEGER);
   return { sizes: { sizeBytes: whole(size), usedBytes: whole(used), copyBytes: whole(copy), inodes: whole(inodes) } };
-}
-
-/** A path of a volume for a message: in quotes, on one line, and of limited length. */
-export function shownPath(path: string): string {
-  const half = SHOWN_LENGTH_MAX / 2;
-  const short = path.length > SHOWN_LENGTH_MAX ? `${path.slice(0, half)}…${path.slice(-half)}` : path;
-  return JSON.stringify(short || '/');
 }
 
 function decoded(path: string): string {

@@ -17,7 +17,8 @@ import {
 import { counted, humanSize, refusal } from '../../base/index.js';
 import { Descriptor, hasVanished, RAW } from './descriptors.js';
 import { copyContent, copyMetadata, reflink } from './file-copy.js';
-import { isSameVersion, scanFiles, versionOf, type FileVersion } from './file-scan.js';
+import { isSameVersion, scanFiles, typeOf, versionOf, type FileVersion } from './file-scan.js';
+import { nameOf, parentOf, shownRawPath } from './paths.js';
 import { tooSlow, type ChangedFilesOptions, type CopyResult, type Pause } from './protocol.js';
 import { ScratchSpace } from './scratch-space.js';
 
@@ -245,22 +246,10 @@ export class ChangedFiles implements Disposable {
 }
 
 function otherWriter(path: string): Error {
-  const shown = JSON.stringify(Buffer.from(path || '/', RAW).toString());
+  const shown = shownRawPath(path);
   return refusal(`${shown} changed during the pause, so a program outside the volume's containers writes to it`);
 }
 
 function copyOf(stats: Stats, isReliable: boolean): Copy {
   return { ...versionOf(stats), usedBytes: stats.blocks * SECTOR_BYTES, isReliable };
-}
-
-function typeOf(mode: number): number {
-  return mode & constants.S_IFMT;
-}
-
-function parentOf(path: string): string {
-  return path.slice(0, Math.max(0, path.lastIndexOf('/')));
-}
-
-function nameOf(path: string): string {
-  return path.slice(path.lastIndexOf('/') + 1);
 }

@@ -1,4 +1,4 @@
-import { closeSync, constants, fstatSync, mkdirSync, openSync } from 'node:fs';
+import { closeSync, constants, fstatSync, mkdirSync, openSync, readSync, writeSync } from 'node:fs';
 
 /** Opens an entry without touching a device or a pipe. Source: Linux, where it is the same on amd64 and arm64. */
 const O_PATH = 0o10_000_000;
@@ -42,11 +42,21 @@ export class Descriptor implements Disposable {
     return inner;
   }
 
+  /** An entry of any type, for its metadata. Calls on the `path` of a symbolic link reach the link itself. */
+  find(name: string): Descriptor {
+    return new Descriptor(openSync(this.entry(name), O_PATH | O_NOFOLLOW));
+  }
+
+  /** Only for a regular file. */
+  reopen(flags: 'r' | 'r+'): Descriptor {
+    return new Descriptor(openSync(this.path, flags));
+  }
+
   /** Throws ENOENT also if the entry is no regular file. */
   openFile(name: string, flags: 'r' | 'r+'): Descriptor {
-    using found = new Descriptor(openSync(this.entry(name), O_PATH | O_NOFOLLOW));
+    using found = this.find(name);
     if (!fstatSync(found.fd).isFile()) throw Object.assign(new Error('it is no longer a file'), { code: 'ENOENT' });
-    return new Descriptor(openSync(found.path, flags));
+    return found.reopen(flags);
   }
 
   createFile(name: string, mode = 0o600): Descriptor {
@@ -59,6 +69,39 @@ export class Descriptor implements Disposable {
 
   [Symbol.dispose](): void {
     closeSync(this.fd);
+  }
+}
+
+/** Keeps a directory open until another one is needed. */
+export class LastDirectory implements Disposable {
+  #last: { readonly path: string; readonly directory: Descriptor } | undefined;
+
+  constructor(private readonly root: Descriptor) {}
+
+  at(path: string): Descriptor {
+    if (this.#last?.path !== path) this[Symbol.dispose]();
+    this.#last ??= { path, directory: this.root.descend(path) };
+    return this.#last.directory;
+  }
+
+  [Symbol.dispose](): void {
+    this.#last?.directory[Symbol.dispose]();
+    this.#last = undefined;
+  }
+}
+
+/** Returns less than the length of the buffer only at the end of the file. */
+export function readFully(fd: number, buffer: Uint8Array, position: number | null): number {
+  let at = 0;
+  for (let length = 1; length > 0 && at < buffer.length; at += length) {
+    length = readSync(fd, buffer, at, buffer.length - at, position === null ? null : position + at);
+  }
+  return at;
+}
+
+export function writeFully(fd: number, data: Uint8Array, position: number | null): void {
+  for (let at = 0; at < data.length; ) {
+    at += writeSync(fd, data, at, data.length - at, position === null ? null : position + at);
   }
 }
 

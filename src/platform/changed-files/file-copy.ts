@@ -7,20 +7,17 @@ import {
   ftruncateSync,
   futimesSync,
   readSync,
-  writeSync,
 } from 'node:fs';
 
-import { loadKoffi } from '../koffi.js';
-import type { Descriptor } from './descriptors.js';
+import { writeFully, type Descriptor } from './descriptors.js';
+import { SystemCalls } from './system-calls.js';
 
 /** Two such buffers stay in the processor's cache. */
 const READ_BYTES = 256 * 1024;
 
 const BLOCK_BYTES = 4_096;
 
-/** The limit of Linux for a value, and for the list of names. */
-const ATTRIBUTE_BYTES_MAX = 65_536;
-
+const system = SystemCalls.load();
 const [wanted, found] = [Buffer.alloc(READ_BYTES), Buffer.alloc(READ_BYTES)];
 
 /** Lets the copy share the blocks of the source. False if the file system cannot. */
@@ -51,7 +48,7 @@ export function copyContent(
     beforeWrite(0);
     for (const [start, end] of differences(length)) {
       beforeWrite(end - start);
-      for (let at = start; at < end; ) at += writeSync(copy.fd, wanted, at, end - at, position + at);
+      writeFully(copy.fd, wanted.subarray(start, end), position + start);
     }
   }
 }
@@ -71,36 +68,8 @@ function differences(length: number): readonly (readonly [number, number])[] {
 export function copyMetadata(source: Descriptor, copy: Descriptor): void {
   const { uid, gid, mode, atimeMs, mtimeMs } = fstatSync(source.fd);
   fchownSync(copy.fd, uid, gid);
-  copyAttributes?.(source.fd, copy.fd);
+  const [refused] = system?.replaceAttributes(copy, system.attributesOf(source)) ?? [];
+  if (refused !== undefined) throw new Error(`the scratch space cannot store the extended attribute ${refused}`);
   fchmodSync(copy.fd, mode);
   futimesSync(copy.fd, atimeMs / 1_000, mtimeMs / 1_000);
-}
-
-const copyAttributes = attributeCopier();
-
-/** Copies extended attributes, which hold ACLs too. The label of SELinux stays, or the job could not read the copy. */
-function attributeCopier(): ((source: number, copy: number) => void) | undefined {
-  const koffi = loadKoffi();
-  if (koffi === undefined) return undefined;
-  const libc = koffi.load('libc.so.6');
-  const list = libc.func('long flistxattr(int, void *, size_t)');
-  const get = libc.func('long fgetxattr(int, const void *, void *, size_t)');
-  const set = libc.func('int fsetxattr(int, const void *, const void *, size_t, int)');
-  const remove = libc.func('int fremovexattr(int, const void *)');
-  const buffer = Buffer.alloc(ATTRIBUTE_BYTES_MAX);
-  const namesOf = (fd: number): readonly Buffer[] =>
-    buffer
-      .toString('latin1', 0, Math.max(0, list(fd, buffer, buffer.length)))
-      .split('\0')
-      .filter((name) => name !== '' && name !== 'security.selinux')
-      .map((name) => Buffer.from(`${name}\0`, 'latin1'));
-  return (source, copy) => {
-    for (const name of namesOf(copy)) remove(copy, name);
-    for (const name of namesOf(source)) {
-      const length = get(source, name, buffer, buffer.length);
-      if (length >= 0 && set(copy, name, buffer, length, 0) !== 0) {
-        throw new Error(`the scratch space does not take an extended attribute (error ${koffi.errno()})`);
-      }
-    }
-  };
 }

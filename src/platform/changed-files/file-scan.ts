@@ -1,4 +1,4 @@
-import { fstatSync, lstatSync, readdirSync, type Stats } from 'node:fs';
+import { constants, fstatSync, lstatSync, readdirSync, type Stats } from 'node:fs';
 
 import { hasVanished, RAW, type Descriptor } from './descriptors.js';
 
@@ -18,18 +18,22 @@ export function isSameVersion(a: FileVersion | undefined, b: FileVersion): boole
   return a?.ctimeMs === b.ctimeMs && a.ino === b.ino && a.size === b.size && a.mode === b.mode;
 }
 
+export function typeOf(mode: number): number {
+  return mode & constants.S_IFMT;
+}
+
 /**
  * Visits everything but sockets. A directory comes after its entries, so its time shows whether they changed meanwhile.
  * @param visit gets paths such as `/base/5`, and last the empty one.
  */
 export function scanFiles(
   directory: Descriptor,
-  skippedSuffix: string,
+  skippedSuffix: string | undefined,
   visit: (path: string, stats: Stats) => void,
   path = '',
 ): void {
   for (const name of readdirSync(directory.path, RAW)) {
-    if (name.endsWith(skippedSuffix)) continue;
+    if (skippedSuffix !== undefined && name.endsWith(skippedSuffix)) continue;
     try {
       const stats = lstatSync(directory.entry(name));
       if (stats.isDirectory()) {

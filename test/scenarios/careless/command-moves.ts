@@ -6,7 +6,16 @@ import { activateLater, disturb, otherNode, scaleBackLater, withoutHarm } from '
 import type { CarelessUser, Move } from './user.js';
 
 /** Lines of `data move`. */
-export const MOVE_MOMENTS = [/./, /^stopping/m, /^copying/m, /^comparing/m, /^comparing [^.]+ on/m] as const;
+export const MOVE_MOMENTS = [
+  /./,
+  /^copying/m,
+  /^comparing/m,
+  /^copying \S+ from/m,
+  /^copying the changes/m,
+  /^stopping/m,
+  /^copying the last/m,
+  /^(comparing [^.]+ on|copying the last changes in wal)/m,
+] as const;
 
 export const COMMAND_MOVES: readonly Move[] = [
   ...[2, 0].map(

@@ -52,7 +52,7 @@ export interface Stage {
 
   pass(ms: number): Promise<void>;
   /** @throws if the condition does not come true in time. */
-  until(what: string, holds: () => Promise<boolean> | boolean): Promise<void>;
+  until(what: string, holds: () => Promise<boolean> | boolean, periodMs?: number): Promise<void>;
 
   /** The node that has the newest files of a volume. */
   homeOf(volume: string): string;

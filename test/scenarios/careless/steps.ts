@@ -2,6 +2,9 @@ import { randomInt } from '../../../src/base/index.js';
 import type { Running } from './stage.js';
 import type { CarelessUser } from './user.js';
 
+/** The shortest steps of a simulated command take about this long. */
+const STEP_MS = 100;
+
 /** A wrong image must cost no request and no task, from the mistake until its correction. */
 export async function withoutHarm(user: CarelessUser, mistake: () => Promise<unknown>): Promise<void> {
   const judge = await user.stage.watchServer();
@@ -19,8 +22,8 @@ export async function disturb(user: CarelessUser, command: Running, moments: rea
   const { stage, habits } = user;
   for (let count = user.pick([1, 2]); count > 0; count--) {
     const moment = user.pick(moments);
-    await stage.until(`the command to print ${moment}`, () => command.isOver || moment.test(command.text));
-    await stage.pass(randomInt(user.random, 1_000));
+    await stage.until(`the command to print ${moment}`, () => command.isOver || moment.test(command.text), STEP_MS);
+    await stage.pass(randomInt(user.random, user.pick([STEP_MS, 1_000])));
     const trouble = randomInt(user.random, 6) === 0 ? undefined : user.pick(habits.troubles);
     await (trouble === undefined ? command.interrupt(user.pick([true, false])) : user.make(trouble));
   }

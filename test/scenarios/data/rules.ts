@@ -11,7 +11,7 @@ export const NODES = ['w1', 'w2', 'w3'] as const;
  * file when it starts, so a volume with other files than the last task left is the wrong one.
  */
 export class DataRules {
-  readonly seen = { starts: 0, moves: 0, handovers: 0 };
+  readonly seen = { starts: 0, moves: 0, handovers: 0, rows: 0 };
   /** The volumes that production's server has had, in order. */
   readonly written: string[] = [];
   /** By volume: what its last task left, and where. */
@@ -52,6 +52,19 @@ export class DataRules {
     return () => this.#starts(task, isServer(task) ? sharesDatabase : isPredecessor);
   }
 
+  /** Each running task overwrites a file of its volumes with a new row, also while it shuts down. */
+  writeRows(): void {
+    for (const [volume, { node, files: latest }] of this.#latest) {
+      const { users, volumes } = this.world.host(node).executor.localVolumes;
+      const files = volumes.get(volume)?.files;
+      const hasWriter = [...users].some(([id, user]) => files?.includes(id) && user.isRunning());
+      if (!hasWriter || files?.join(' ') !== latest) continue;
+      const at = files.findIndex((file) => file.startsWith('row='));
+      files[at < 0 ? files.length : at] = `row=${++this.seen.rows}`;
+      this.#wrote(node, volume, files.join(' '));
+    }
+  }
+
   /** The user has told the swarm to forget where the volume is. */
   forgotten(volume: string): void {
     this.#forgotten.add(volume);
@@ -74,6 +87,11 @@ export class DataRules {
       this.#invited.add(`${node} ${volume}`);
       allowed.add(this.#latest.get(volume)?.files);
     }
+  }
+
+  asksForDrain(node: string): void {
+    const volumes = [...this.world.host(node).executor.localVolumes.volumes.keys()];
+    for (const other of NODES) if (other !== node) this.asksForMove(volumes, other, []);
   }
 
   /** From now on the files of this node count, as they are. */

@@ -11,6 +11,7 @@ it(`a careless user loses no data, and all runs after the corrections (${SEEDS.m
     const { seen = {} } = await runData({ seed, tailLines: Number(process.env['SIM_TAIL'] ?? 60) });
     for (const [what, count] of Object.entries(seen)) if (count !== 0) happened.add(what);
   }
-  const wanted = REPLAYED === undefined ? ['starts', 'moves', 'handovers', 'remedies', 'leftVolumes'] : ['starts'];
+  const wanted =
+    REPLAYED === undefined ? ['starts', 'moves', 'rows', 'handovers', 'remedies', 'leftVolumes'] : ['starts'];
   expect([...happened]).toEqual(expect.arrayContaining(wanted));
 });

@@ -19,6 +19,9 @@ import { Shell } from './shell.js';
 const WAIT_MS_MAX = 150_000;
 const POLL_MS_MIN = 200;
 
+/** Shorter than any pass of a move. */
+const ROW_PERIOD_MS = 70;
+
 const STOP_MS = [0, 500, 3_000];
 
 /** The components of a leader and three real agents. */
@@ -48,6 +51,8 @@ export class SimStage implements Stage {
   async start(): Promise<void> {
     await this.world.start();
     for (const node of NODES) await this.world.addNode(node, {}, {});
+    // Moves from and to such a node stop the tasks for the whole copy.
+    this.world.host(NODES[2]).executor.localVolumes.canCopyLive = randomInt(this.random, 3) > 0;
     await this.pass(1_000);
   }
 
@@ -68,13 +73,16 @@ export class SimStage implements Stage {
       const together = named.flatMap((volume) => ['pg', 'wal'].map((kind) => volume.replace(/^(pg|wal)/, kind)));
       this.rules.asksForMove(together, args[args.indexOf('--to') + 1] ?? '', args.includes('--replace') ? named : []);
     }
+    if (args.includes('--move-data')) this.rules.asksForDrain(args[2] ?? '');
     if (args[0] === 'task' && args[1] === 'remove') {
       const named = this.world.store
         .view((tx) => tx.find('task', by.all()))
         .filter(({ serviceAnnotations, slot }) => args.includes(`${serviceAnnotations?.name}.${slot}`));
       for (const { id } of named) this.world.tasks.deletedByHand.add(id);
     }
-    return this.#shell.swarmctl(args);
+    const command = this.#shell.swarmctl(args);
+    if (args[1] === 'move' || args.includes('--move-data')) this.#writeDuring(command);
+    return command;
   }
 
   async docker(args: readonly string[], input?: string): Promise<Outcome> {
@@ -96,11 +104,11 @@ export class SimStage implements Stage {
     if (this.#broken !== undefined) throw this.#broken;
   }
 
-  async until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
+  async until(what: string, holds: () => Promise<boolean> | boolean, periodMs?: number): Promise<void> {
     await this.pass(0);
     for (let waitedMs = 0; !(await holds()); ) {
       assert(waitedMs < WAIT_MS_MAX, `waited in vain for ${what}`);
-      const stepMs = Math.max(POLL_MS_MIN, Math.floor(waitedMs / 3));
+      const stepMs = periodMs ?? Math.max(POLL_MS_MIN, Math.floor(waitedMs / 3));
       await this.pass(stepMs);
       waitedMs += stepMs;
     }
@@ -188,6 +196,11 @@ export class SimStage implements Stage {
     assert(await this.isAtRest(project), 'all ran after the last correction, but not for long');
     assert.deepEqual(this.rules.servers(), servers, 'the server was replaced after all had come to rest');
     this.rules.atRest();
+  }
+
+  #writeDuring(move: Running): void {
+    this.rules.writeRows();
+    if (!move.isOver) this.world.clock.setTimer(ROW_PERIOD_MS, () => this.#writeDuring(move));
   }
 
   #script(task: Task): SimScript {

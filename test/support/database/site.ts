@@ -18,6 +18,7 @@ import { importPostgres } from '../postgres-image.js';
 import { Program } from '../program.js';
 import { NEWEST_CLI, NEWEST_PLUGINS } from '../requirements.js';
 import { importRestic } from '../restic-image.js';
+import { throttle } from '../traffic/throttle.js';
 import { containersOf, nodeIs } from '../swarm.js';
 import { SWARMCTL, swarmctlInside } from '../swarmctl.js';
 import { SWARMD } from '../swarmd.js';
@@ -162,6 +163,10 @@ export class Site implements Stage {
     await this.#host(node).cutPower();
   }
 
+  slowDown(node: string): Promise<AsyncDisposable> {
+    return throttle(this.#host(node).namespace.name);
+  }
+
   boot(node: string): Promise<void> {
     return this.#host(node).boot();
   }
@@ -193,7 +198,7 @@ export class Site implements Stage {
     await delay(300);
     if (this.writer.acknowledged.length === rows || this.written.at(-1) !== volumesOf(project)[0]) return false;
     const { stdout } = await swarmctlInside(['--socket', this.manager.swarmd.controlSocket, 'data', 'ls']);
-    return !/moving|arriving|clean-up/.test(stdout);
+    return !/copying|moving|arriving|clean-up/.test(stdout);
   }
 
   async judge(project: Project): Promise<void> {

@@ -9,12 +9,14 @@ import {
   forgetVolume,
   listVolumes,
   moveVolumes,
+  outageMsOf,
   UNLESS_SWITCHED,
   type MoveEvent,
 } from '../../../features/data/client/volumes.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
+import { copyProgress, roundedTime } from '../render/copy-progress.js';
 import { ago } from '../render/human.js';
 import { backupText } from '../render/last-backup.js';
 import { redraw } from '../render/redraw.js';
@@ -74,7 +76,7 @@ export function addDataCommands(program: Program): void {
   noun.command(
     {
       usage: 'move <volumes...>',
-      description: 'Stop the tasks of volumes, copy and compare the files, and start the tasks on another node',
+      description: 'Copy volumes to another node while their tasks run, then restart the tasks there',
       options: [
         new Option('--to <node>', 'the new node'),
         new Option('--replace', 'replace volumes of these names that the new node has'),
@@ -168,22 +170,33 @@ async function move(session: Session, volumes: readonly string[], flags: MoveFla
   const node = await resolveReadyNode(session, flags.to);
   const [replace, ignoreRoom] = [flags.replace === true, flags.ignoreRoom === true];
   const request = { volumes: [...volumes], nodeId: node.id, replace, ignoreRoom, stallMs };
-  const serviceIds = await moveAndShow(session, request, flags.to);
-  if (flags.detach === true) return;
-  for (const serviceId of serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+  await moveAndShow(session, request, flags.to, { detach: flags.detach, timeoutMs });
 }
 
-/** Returns the ids of the services that now start on the new node. */
+/** Runs one move, waits for its tasks, and prints the length of their outage. Returns the ids of their services. */
 export async function moveAndShow(
   session: Session,
   request: Parameters<typeof moveVolumes>[1],
   nodeName: string,
+  {
+    detach = false,
+    timeoutMs,
+  }: { readonly detach?: boolean | undefined; readonly timeoutMs: ReturnType<typeof timeoutOf> },
 ): Promise<readonly string[]> {
   const moved = await moveVolumes(session, request, moveProgress(session)).catch(async (error: unknown) => {
     if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
     throw error;
   });
   for (const volume of moved.volumes) await session.print(`${volume} is on ${nodeName}`);
+  const awaited = detach ? [] : moved.serviceIds;
+  for (const serviceId of awaited) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+  if (moved.stoppedMs === undefined) return moved.serviceIds;
+  const [stoppedMs, outageMs] = [Number(moved.stoppedMs), detach ? undefined : await outageMsOf(session, moved)];
+  await session.note(
+    outageMs === undefined
+      ? `the outage has lasted ${roundedTime(stoppedMs)} so far, and ends when the tasks run`
+      : `the outage lasted ${roundedTime(Math.max(stoppedMs, outageMs))}`,
+  );
   return moved.serviceIds;
 }
 
@@ -197,11 +210,15 @@ function stallMsOf({ stallTimeout }: MoveFlags): bigint {
 function moveProgress(session: Session): Report<MoveEvent> {
   const width = session.terminal.errorColumns;
   let shown = { step: '', atMs: 0 };
-  return async ({ step, bytes }) => {
+  const startsMs = new Map<string, number>();
+  return async ({ step, bytes, totalBytes }) => {
     const atMs = session.clock.monotonicMs();
+    const startMs = startsMs.get(step) ?? atMs;
+    startsMs.set(step, startMs);
     const isSame = step === shown.step;
-    if (isSame && width === undefined && atMs - shown.atMs < LINE_PERIOD_MS) return;
-    const line = session.hinted(oneLine(isSame && bytes > 0n ? `${step}: ${humanSize(bytes)}` : step));
+    if (isSame && width === undefined && (bytes === 0n || atMs - shown.atMs < LINE_PERIOD_MS)) return;
+    const progress = copyProgress(bytes, totalBytes, atMs - startMs);
+    const line = session.hinted(oneLine(isSame && bytes > 0n ? `${step}: ${progress}` : step));
     await session.terminal.writeError(redraw(isSame && width !== undefined ? 1 : 0, [line], width));
     shown = { step, atMs };
   };

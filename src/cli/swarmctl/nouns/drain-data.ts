@@ -48,10 +48,7 @@ export async function drainWithData(
   try {
     const followed = new Set<string>();
     for (const { volumes, nodeId, hostname } of moves) {
-      for (const id of await moveAndShow(session, { volumes, nodeId }, hostname)) {
-        await followService(session, id, following);
-        followed.add(id);
-      }
+      for (const id of await moveAndShow(session, { volumes, nodeId }, hostname, following)) followed.add(id);
     }
     await checkNothingLeft(session, node);
     await drain();

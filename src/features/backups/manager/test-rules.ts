@@ -14,7 +14,7 @@ import { runsOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { isNodeLost, nodeName } from '../../data/manager/index.js';
-import { byLastUse, dataRecord, dataRecords, nodeTrouble } from '../../data/model/index.js';
+import { byLastUse, dataRecord, dataRecords, moveTarget, nodeTrouble } from '../../data/model/index.js';
 import { cronProblem, cronSettings, nextTime, parseSchedule, scheduleProblem } from '../../jobs/manager/index.js';
 import { allDeployments, isInTheWay } from '../../stacks/model/index.js';
 import { resticActionOf } from '../model/background-jobs.js';
@@ -116,7 +116,7 @@ function nextScheduled({ spec }: Service, schedule: string | undefined, afterMs:
 /** What a test on this node has to give way to, such as `a backup`. */
 export function otherWork(tx: ReadTransaction, nodeId: string): string | undefined {
   if (restores(tx).some((one) => isUnderWay(one) && one.request?.isAutomatic !== true)) return 'a restore';
-  if (dataRecords(tx).some(({ movingTo }) => movingTo !== '')) return 'a move';
+  if (dataRecords(tx).some((record) => moveTarget(record) !== '')) return 'a move';
   if (allDeployments(tx).some(isInTheWay)) return 'a deployment';
   const tasks = tx
     .find('service', by.all())

@@ -1,8 +1,15 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 
-import type { Executor, FetchWatcher, LocalVolumes, Measurement } from '../../../agent/exec/index.js';
+import type {
+  Executor,
+  FetchWatcher,
+  LocalVolumes,
+  Measurement,
+  OpenVolume,
+  PassReport,
+} from '../../../agent/exec/index.js';
 import { pullFailure, type VolumeAccess, type VolumeReportSchema } from '../../../api/index.js';
-import { canceled, Code, Handoff, invalid, SwarmError } from '../../../base/index.js';
+import { canceled, Code, Handoff, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js';
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
 import { isVolumeName } from '../model/index.js';
@@ -89,6 +96,13 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
       return sendVolume(volume, work);
     case 'receive':
       return report(work, { digest: await incoming.receive(action.value, inputData(input)) });
+    case 'sendChanges':
+      return sendChanges(volume, work);
+    case 'receiveChanges':
+      await incoming.prepare(action.value);
+      await report(work, { exists: true });
+      for await (const pass of incoming.receiveChanges(inputData(input))) await reportPass(work, pass);
+      return;
     case 'swap':
       return report(work, { exists: await swapFiles(volume, action.value, volumes, signal) });
     case 'discard':
@@ -120,17 +134,51 @@ async function reportState(name: string, work: Work): Promise<void> {
   await report(work, { ...volume, exists: volume !== undefined, canCheck: true });
 }
 
-function reportOf({ volume, sizes, unreadable = '', remapsUsers, ...capacity }: Measurement): Report {
+function reportOf({ volume, sizes, unreadable = '', remapsUsers, canCopyLive, ...capacity }: Measurement): Report {
   const numbers = Object.entries({ ...sizes, ...capacity }).map(([key, value]) => [key, BigInt(value)] as const);
-  return { ...volume, exists: volume !== undefined, unreadable, remapsUsers, ...Object.fromEntries(numbers) };
+  return {
+    ...volume,
+    exists: volume !== undefined,
+    unreadable,
+    remapsUsers,
+    canCopyLive,
+    ...Object.fromEntries(numbers),
+  };
 }
 
-async function sendVolume(name: string, work: Work): Promise<void> {
+async function openSource(name: string, work: Work): Promise<OpenVolume> {
   // The engine would make an empty one.
   if ((await work.volumes.inspect(name, work.signal))?.isPlain !== true) {
     throw new SwarmError(Code.NOT_FOUND, `volume ${name} is gone`);
   }
-  await using volume = await work.volumes.open(name, work.signal);
+  return work.volumes.open(name, work.signal);
+}
+
+async function sendChanges(name: string, work: Work): Promise<void> {
+  await using volume = await openSource(name, work);
+  for await (const part of work.input) {
+    if (part.case === 'endOfInput') return await checkAlone(volume, name);
+    if (part.case !== 'copyPass') continue;
+    const { isFinal } = part.value;
+    if (isFinal) await volume.forgetUsers();
+    for await (const item of volume.sendChanges(isFinal)) {
+      if (!isFinal && 'digest' in item) await checkStoppable(volume, name, work);
+      await ('bytes' in item ? reportPass(work, item) : work.send({ case: 'data', value: item }));
+    }
+  }
+  throw canceled('the input');
+}
+
+/** Finds what would fail the final pass, while the tasks still run. */
+async function checkStoppable(volume: OpenVolume, name: string, { volumes, signal }: Work): Promise<void> {
+  // This throws if the engine was restarted.
+  await volume.otherUser();
+  const user = (await volumes.stamps.usersOf(name, signal)).find(({ isRunning, isTask }) => isRunning && !isTask);
+  if (user !== undefined) throw refusal(`container ${user.name} uses volume ${name}: stop it first`);
+}
+
+async function sendVolume(name: string, work: Work): Promise<void> {
+  await using volume = await openSource(name, work);
   await checkAlone(volume, name);
   await report(work, { digest: await readVolume(volume, (value) => work.send({ case: 'data', value })) });
   await inputData(work.input).next();
@@ -167,6 +215,10 @@ function progressOf(work: Work): Progress {
     last = { step, bytes };
     await report(work, { step, bytes: BigInt(bytes) });
   };
+}
+
+function reportPass(work: Work, { bytes, totalBytes, digest = '' }: PassReport): Promise<void> {
+  return report(work, { bytes: BigInt(bytes), totalBytes: BigInt(totalBytes), digest });
 }
 
 function report({ send }: Work, value: Report): Promise<void> {

@@ -1,4 +1,4 @@
-import type { LocalVolume, LocalVolumes, OpenVolume } from '../../../agent/exec/index.js';
+import type { LocalVolume, LocalVolumes, OpenVolume, PassReport } from '../../../agent/exec/index.js';
 import type { VolumeCopy } from '../../../api/index.js';
 import { Code, refusal, SwarmError } from '../../../base/index.js';
 import { DATA_MOVE_LABEL } from '../model/index.js';
@@ -26,14 +26,29 @@ export class IncomingVolume {
   }
 
   /** Returns the digest of the archive, once the copy has been read back and equals it. */
-  async receive({ moveId, labels, replace }: VolumeCopy, archive: AsyncIterable<Uint8Array>): Promise<string> {
+  async receive(copy: VolumeCopy, archive: AsyncIterable<Uint8Array>): Promise<string> {
+    await this.prepare(copy);
+    return this.#fill(this.name, archive);
+  }
+
+  /** Follows `prepare`. */
+  async *receiveChanges(changes: AsyncIterable<Uint8Array>): AsyncGenerator<PassReport, void, undefined> {
+    await using target = await this.volumes.open(this.name, this.signal);
+    for await (const report of target.receiveChanges(changes)) {
+      if (report.digest !== undefined) await checkAlone(target, this.name);
+      yield report;
+    }
+    await checkAlone(target, this.name);
+  }
+
+  /** Makes an empty volume, in a way that `settle` can undo. */
+  async prepare({ moveId, labels, replace }: VolumeCopy): Promise<void> {
     const { name, volumes, signal } = this;
     const old = await volumes.inspect(name, signal);
     if (old === undefined) await this.#create(this.#mark, {}, moveId);
     else if (replace && old.isPlain) await this.#putAside(old, moveId);
     else throw new SwarmError(Code.ALREADY_EXISTS, `volume ${name} exists already`);
     await this.#create(name, labels, moveId);
-    return this.#fill(name, archive);
   }
 
   /** Keeps the copy if this move made it. Otherwise removes it, and brings back what it has replaced. */

@@ -1,5 +1,7 @@
 import {
   explainOlderLeader,
+  msFromTimestamp,
+  TaskState,
   type AssignDataRequest,
   type DataVolume,
   type MoveDataRequest,
@@ -11,12 +13,20 @@ import type { Connection, Report } from '../../connection.js';
 /** After a move that has not told how it ended. */
 export const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
 
+const OLDER_LEADER = 'warning: the leader runs an earlier swarmd, so the tasks are stopped for the whole copy';
+
 const explain = explainOlderLeader('keep track of local volumes');
 
 type Fields<T> = Partial<Omit<T, '$typeName' | '$unknown'>>;
 
 /** A step of a move, in the leader's words, and how much it has copied. */
-export type MoveEvent = { readonly kind: 'step'; readonly step: string; readonly bytes: bigint };
+export type MoveEvent = {
+  readonly kind: 'step';
+  readonly step: string;
+  readonly bytes: bigint;
+  /** 0 if it is unknown. */
+  readonly totalBytes: bigint;
+};
 
 /** @param measures whether the nodes measure the sizes now. */
 export async function listVolumes({ data, call }: Connection, measures: boolean): Promise<readonly DataVolume[]> {
@@ -36,16 +46,33 @@ export async function moveVolumes(
   request: Fields<MoveDataRequest>,
   report: Report<MoveEvent>,
 ): Promise<MoveDataResponse> {
+  let isFirst = true;
   try {
     for await (const message of data.moveData(request, stream)) {
       if (message.volumes.length > 0) return message;
-      await report({ kind: 'step', step: message.step, bytes: message.bytes });
+      const { step, bytes, totalBytes, canCopyLive } = message;
+      if (isFirst && !canCopyLive) await report({ kind: 'step', step: OLDER_LEADER, bytes: 0n, totalBytes: 0n });
+      isFirst = false;
+      await report({ kind: 'step', step, bytes, totalBytes });
     }
     throw new SwarmError(Code.UNAVAILABLE, 'the leader has ended the call');
   } catch (error) {
     if (!isSwarmError(error, Code.UNAVAILABLE)) return explain(error);
     throw new SwarmError(Code.ABORTED, `${error.message}; ${UNLESS_SWITCHED}`);
   }
+}
+
+/** The time from the stop of a move's tasks until the last of them ran again. Undefined while none runs. */
+export async function outageMsOf(
+  { control, call }: Connection,
+  { serviceIds, stoppedAt }: MoveDataResponse,
+): Promise<number | undefined> {
+  if (serviceIds.length === 0) return undefined;
+  const { tasks } = await control.listTasks({ filters: { serviceIds } }, call);
+  const delaysMs = tasks
+    .filter(({ status }) => status?.state === TaskState.RUNNING)
+    .map(({ status }) => msFromTimestamp(status?.appliedAt) - msFromTimestamp(stoppedAt));
+  return delaysMs.length === 0 ? undefined : Math.max(0, ...delaysMs);
 }
 
 /** Says which node has volumes. Returns the consequences, which a dry run only foresees. */

@@ -2,6 +2,7 @@ import {
   create,
   Data,
   MoveDataResponseSchema,
+  timestampFromMs,
   type MoveDataRequest,
   type MoveDataResponse,
 } from '../../../api/index.js';
@@ -77,10 +78,10 @@ export class DataServer implements Component {
     const { store } = this.#deps;
     return bindService(Data, {
       listData: async (request, { signal }) => ({ volumes: await this.#listing.list(request, signal) }),
-      moveData: (desired, { signal }) => this.#follow(desired, signal),
-      assignData: async (desired, { signal }) => {
-        using _ = this.#claims.claim(desired.volumes);
-        return { consequences: await assign(desired, this.#deps, signal) };
+      moveData: (request, { signal }) => this.#follow(request, signal),
+      assignData: async (request, { signal }) => {
+        using _ = this.#claims.claim(request.volumes);
+        return { consequences: await assign(request, this.#deps, signal) };
       },
       planDrain: (request, { signal }) => planDrain(request, this.#deps, this.#claims, signal),
       listStackData: ({ stack }, { signal }) => listStackVolumes(stack, this.#deps, signal),
@@ -102,14 +103,14 @@ export class DataServer implements Component {
   }
 
   /** The move does not wait for a caller who stops reading, because its services are down meanwhile. */
-  async *#follow(desired: MoveDataRequest, signal: AbortSignal): AsyncGenerator<MoveDataResponse, void, undefined> {
+  async *#follow(request: MoveDataRequest, signal: AbortSignal): AsyncGenerator<MoveDataResponse, void, undefined> {
     const { clock, store } = this.#deps;
     using life = new LinkedController(signal);
     const wakeUp = new WakeUp();
-    const untold = new Map<string, bigint>();
+    const untold = new Map<string, Pick<MoveDataResponse, 'bytes' | 'totalBytes'>>();
     const state = { step: '', isOver: false };
-    const moving = this.#move(desired, life, (step, bytes = 0n) => {
-      untold.set(step, bytes);
+    const moving = this.#move(request, life, (step, bytes = 0n, totalBytes = 0n) => {
+      untold.set(step, { bytes, totalBytes });
       if (step !== state.step) wakeUp.notify();
       state.step = step;
     });
@@ -122,11 +123,16 @@ export class DataServer implements Component {
         await wakeUp.waitUntil(clock, clock.monotonicMs() + PROGRESS_PERIOD_MS, signal);
         const steps = [...untold];
         untold.clear();
-        for (const [step, bytes] of steps) yield create(MoveDataResponseSchema, { step, bytes });
+        for (const [step, progress] of steps) {
+          yield create(MoveDataResponseSchema, { step, ...progress, canCopyLive: true });
+        }
       }
-      const volumes = [...new Set([...desired.volumes, ...(await moving)])];
+      const { copied, stoppedAtMs } = await moving;
+      const volumes = [...new Set([...request.volumes, ...copied])];
       const serviceIds = store.view((tx) => servicesRestartedWith(tx, volumes));
-      yield create(MoveDataResponseSchema, { volumes, serviceIds });
+      const ms = stoppedAtMs === undefined ? undefined : Math.round(clock.monotonicMs() - stoppedAtMs);
+      const outage = ms !== undefined && { stoppedMs: BigInt(ms), stoppedAt: timestampFromMs(clock.nowMs() - ms) };
+      yield create(MoveDataResponseSchema, { volumes, serviceIds, ...outage });
     } finally {
       life.abort(canceled('the move'));
       await over;
@@ -141,17 +147,20 @@ export class DataServer implements Component {
     }
   }
 
-  /** Returns the volumes that it has copied. */
-  async #move(desired: MoveDataRequest, life: LinkedController, tell: Tell): Promise<readonly string[]> {
+  async #move(
+    request: MoveDataRequest,
+    life: LinkedController,
+    tell: Tell,
+  ): Promise<{ readonly copied: readonly string[]; readonly stoppedAtMs?: number | undefined }> {
     await this.#deps.beforeMove?.(life.signal);
-    await this.#untilConnected(desired.nodeId, life.signal);
-    const records = this.#deps.store.view((tx) => planMove(tx, desired, this.#deps.obstacleOn));
+    await this.#untilConnected(request.nodeId, life.signal);
+    const records = this.#deps.store.view((tx) => planMove(tx, request, this.#deps.obstacleOn));
     const volumes = records.map(({ volume }) => volume);
     using _ = this.#claims.claim(volumes);
     this.#moves.add(life);
     try {
-      if (records.length > 0) await new Move(desired, records, { ...this.#deps, tell }, life).run();
-      return volumes;
+      if (records.length === 0) return { copied: [] };
+      return { copied: volumes, stoppedAtMs: await new Move(request, records, { ...this.#deps, tell }, life).run() };
     } finally {
       this.#moves.delete(life);
     }

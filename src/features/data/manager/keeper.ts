@@ -17,6 +17,7 @@ import {
   isPerSlot,
   localVolumesOf,
   mountsVolume,
+  moveTarget,
   putDataRecord,
   recordVolume,
   volumePatterns,
@@ -76,8 +77,8 @@ export class DataKeeper implements Component {
         dirty = new Set();
         await this.deps.store.batch((batch) => this.#keep(batch, serviceIds, pace, isolation));
         for (const id of serviceIds) if (isolation.hasFailed(id)) dirty.add(id);
-        for (const { volume, unsettledNodeIds } of this.deps.store.view(dataRecords)) {
-          for (const nodeId of unsettledNodeIds) settling.plan(nodeId, volume);
+        for (const { volume, unsettledNodeIds, copyingTo } of this.deps.store.view(dataRecords)) {
+          for (const nodeId of unsettledNodeIds) if (nodeId !== copyingTo) settling.plan(nodeId, volume);
         }
         return undefined;
       },
@@ -87,7 +88,7 @@ export class DataKeeper implements Component {
   async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace, isolation: Isolation): Promise<void> {
     const { random, log } = this.deps;
     for (const record of batch.update(dataRecords)) {
-      if (record.movingTo === '' || this.claims.has(record.volume)) continue;
+      if (moveTarget(record) === '' || this.claims.has(record.volume)) continue;
       isolation.run(`move of ${record.volume}`, () => {
         batch.update((tx) => putDataRecord(tx, random, abandoned(record)));
         log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');

@@ -58,6 +58,7 @@ function listed(
   const { volume, nodeId, earlierNodeIds } = record;
   const obstacles = obstaclesOf(tx, record, sight);
   const leftovers = record.movingTo === '' ? nodesWithLeftovers(record) : [];
+  const copying = record.copyingTo && !record.movingTo ? [`copying to ${nodeName(tx, record.copyingTo)}`] : [];
   const pending = leftovers.map((id) => `clean-up pending on ${nodeName(tx, id)}`);
   const left = leftDatabase(tx, record, users);
   const unused = left === undefined ? [] : [`left by ${left.service}`];
@@ -65,7 +66,7 @@ function listed(
     name: volume,
     nodeId,
     hostname: homeName(record, tx.get('node', nodeId)),
-    state: [...(obstacles.length === 0 ? ['ready'] : obstacles), ...pending, ...unused].join(', '),
+    state: [...(obstacles.length === 0 ? ['ready'] : obstacles), ...copying, ...pending, ...unused].join(', '),
     isUnavailable: obstacles.length > 0,
     services: users.declaring(volume).map(nameOf).sort(),
     stack: ownerOf(volume, record, users) ?? '',

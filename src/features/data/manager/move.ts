@@ -6,15 +6,19 @@ import type { Tunnel } from '../../../rpc/index.js';
 import { dataRecord, nodeTrouble } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
 import type { DataDeps } from './deps.js';
-import { checkReadiness, type Way } from './readiness.js';
-import { settled, switched, writeRecords } from './records.js';
+import { LiveCopy, needsAnotherPass } from './live-copy.js';
+import { canCopyLive, checkReadiness, type Way } from './readiness.js';
+import { copying, settled, switched, writeRecords } from './records.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
-import { checkEnds, checkReplacement, planMove, withCompanions } from './rules.js';
+import { checkEnds, checkReplacement, jobUsing, planMove, withCompanions } from './rules.js';
 import { StallWatch } from './stall-watch.js';
 import { evict, isDeclaredAs, liveTasksOf } from './users.js';
 
-/** Time between two looks at the tasks that stop. */
-const POLL_PERIOD_MS = 100;
+/** Time between two checks of the tasks that stop. It adds to the outage. */
+const POLL_PERIOD_MS = 25;
+
+/** A backup may begin during the copy. Waiting for it costs no outage, and failing would waste the copy. */
+const JOB_WAIT = { periodMs: 1_000, limitMs: 3_600_000 };
 
 /**
  * One move, from the checks to the switch of all its records. It only ever reads the sources. If it fails, it leaves its
@@ -23,6 +27,8 @@ const POLL_PERIOD_MS = 100;
 export class Move {
   readonly #id: string;
   readonly #volumes: readonly string[];
+  readonly #liveCopies = new Map<Way, LiveCopy>();
+  #stoppedAtMs: number | undefined;
   private readonly signal: AbortSignal;
 
   constructor(
@@ -36,18 +42,16 @@ export class Move {
     this.#volumes = records.map(({ volume }) => volume);
   }
 
-  async run(): Promise<void> {
-    const ways: Way[] = [];
-    for (const record of this.records) ways.push(await this.#check(record));
-    const existing = ways.flatMap(({ to, target }) => (target.exists ? to.volume : []));
-    checkReplacement(this.request, existing, ways[0]?.to.nodeName ?? '');
-    await checkReadiness(ways, this.request, this.deps, this.signal);
+  /** Returns the monotonic time at which it has stopped the tasks, if any ran. */
+  async run(): Promise<number | undefined> {
+    const found: Way[] = [];
+    for (const record of this.records) found.push(await this.#check(record));
+    const existing = found.flatMap(({ to, target }) => (target.exists ? to.volume : []));
+    checkReplacement(this.request, existing, found[0]?.to.nodeName ?? '');
+    const ways = await checkReadiness(found, this.request, this.deps, this.signal);
     this.#warnOfDirectories(ways[0]?.to.nodeName ?? '');
-    await this.#mark();
     const sources = [...new Set(ways.map(({ from }) => from.nodeName))].join(' and ');
-    await this.#untilStopped(ways)
-      .then(() => this.#copy(ways))
-      .catch(rethrowWith(`The move is abandoned, and the data stay on ${sources}`));
+    await this.#copy(ways).catch(rethrowWith(`The move is abandoned, and the data stay on ${sources}`));
     this.signal.throwIfAborted();
     const arriving = await this.#change(
       ({ movingTo }) => movingTo === this.request.nodeId,
@@ -62,6 +66,7 @@ export class Move {
       (record) => settled(record, record.nodeId),
     );
     this.deps.log.info({ volumes: this.#volumes, 'node.id': this.request.nodeId }, 'moved volumes');
+    return this.#stoppedAtMs;
   }
 
   async #check(record: DataRecord): Promise<Way> {
@@ -85,6 +90,46 @@ export class Move {
     }
   }
 
+  async #copy(ways: readonly Way[]): Promise<void> {
+    for (const way of ways.filter(canCopyLive)) this.#liveCopies.set(way, new LiveCopy(way, this.#id));
+    try {
+      if (this.#liveCopies.size > 0) await this.#copyWhileRunning();
+      const markedAtMs = this.deps.clock.monotonicMs();
+      await this.#mark();
+      if (await this.#untilStopped(ways)) this.#stoppedAtMs = markedAtMs;
+      await this.#copyWhileStopped(ways);
+    } finally {
+      for (const copy of this.#liveCopies.values()) copy[Symbol.dispose]();
+    }
+  }
+
+  async #copyWhileRunning(): Promise<void> {
+    const { clock, store, tell } = this.deps;
+    const job = () => store.view((tx) => jobUsing(tx, this.#volumes));
+    this.signal.throwIfAborted();
+    await this.#change(
+      () => true,
+      (record) => copying(record, this.request.nodeId),
+    );
+    const durationsMs: number[] = [];
+    while (needsAnotherPass(durationsMs)) durationsMs.push(await this.#passWhileRunning());
+    for (const untilMs = clock.monotonicMs() + JOB_WAIT.limitMs; clock.monotonicMs() < untilMs; ) {
+      const name = job();
+      if (name === undefined) return;
+      tell(`waiting for job ${name} to finish`);
+      await sleep(clock, JOB_WAIT.periodMs, this.signal);
+      if (job() === undefined) await this.#passWhileRunning();
+    }
+  }
+
+  /** Returns its duration. */
+  async #passWhileRunning(): Promise<number> {
+    const startMs = this.deps.clock.monotonicMs();
+    using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.life);
+    for (const copy of this.#liveCopies.values()) await copy.pass(false, watch);
+    return this.deps.clock.monotonicMs() - startMs;
+  }
+
   /** From this commit on, the scheduler gives no task of the volumes a node. */
   #mark(): Promise<unknown> {
     const { request, deps } = this;
@@ -102,15 +147,17 @@ export class Move {
     });
   }
 
-  async #untilStopped(ways: readonly Way[]): Promise<void> {
+  /** Returns whether there were tasks. */
+  async #untilStopped(ways: readonly Way[]): Promise<boolean> {
     const { store, clock, tell } = this.deps;
     const ends = ways.flatMap(({ from, to }) => [from, to]);
     let tasks = store
       .view((tx) => liveTasksOf(tx, this.#volumes))
       .filter((task) => ends.some(({ nodeId }) => nodeId === task.nodeId));
+    const hadTasks = tasks.length > 0;
     for (;;) {
       tasks = tasks.flatMap(({ id }) => store.view((tx) => tx.get('task', id)) ?? []).filter(isOnNode);
-      if (tasks.length === 0) return;
+      if (tasks.length === 0) return hadTasks;
       tell(`stopping ${[...new Set(tasks.map((task) => task.serviceAnnotations?.name ?? ''))].sort().join(', ')}`);
       for (const { nodeId, nodeName } of ends) {
         const trouble = nodeTrouble(store.view((tx) => tx.get('node', nodeId)));
@@ -121,22 +168,30 @@ export class Move {
   }
 
   /** Each source watches for other containers until the last volume is compared. */
-  async #copy(ways: readonly Way[]): Promise<void> {
+  async #copyWhileStopped(ways: readonly Way[]): Promise<void> {
     const sources = new Map<RemoteVolume, Tunnel>();
     using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.life);
+    const sendArchive = async ({ from, to, ...found }: Way): Promise<readonly [string, string]> => {
+      const step = `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;
+      watch.tell(step);
+      const source = await from.open({ case: 'send', value: true });
+      sources.set(from, source);
+      const value = { moveId: this.#id, labels: found.source.labels, replace: found.target.exists };
+      const totalBytes = found.source.sizeBytes;
+      return from.pour(source, { to, action: { case: 'receive', value }, step, totalBytes }, watch.tell);
+    };
     try {
-      for (const { from, to, ...found } of ways) {
-        const step = `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;
-        watch.tell(step);
-        const source = await from.open({ case: 'send', value: true });
-        sources.set(from, source);
-        const value = { moveId: this.#id, labels: found.source.labels, replace: found.target.exists };
-        const [sent, readBack] = await from.pour(source, { to, action: { case: 'receive', value }, step }, watch.tell);
+      for (const way of ways) {
+        const { from, to } = way;
+        const [sent, readBack] = await (this.#liveCopies.get(way)?.pass(true, watch) ?? sendArchive(way));
         if (sent === '' || sent !== readBack) {
           throw new SwarmError(Code.DATA_LOSS, `the copy of ${from.volume} on ${to.nodeName} differs from the source`);
         }
       }
-      for (const [from, source] of sources) await Promise.all([source.endInput(), from.result(source)]);
+      await Promise.all([
+        ...[...sources].map(([from, source]) => from.finish(source)),
+        ...[...this.#liveCopies.values()].map((copy) => copy.finish()),
+      ]);
     } finally {
       for (const source of sources.values()) source[Symbol.dispose]();
     }

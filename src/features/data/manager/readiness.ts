@@ -16,13 +16,13 @@ export interface Way {
   readonly target: VolumeReport;
 }
 
-/** Refuses a move that would fail, and brings the images to the target. The tasks still run meanwhile. */
+/** Refuses a move that would fail, and brings the images to the target. Returns the ways with their measurements. */
 export async function checkReadiness(
   found: readonly Way[],
   { ignoreRoom }: Pick<MoveDataRequest, 'ignoreRoom'>,
   deps: DataDeps & { readonly tell: Tell },
   signal: AbortSignal,
-): Promise<void> {
+): Promise<readonly Way[]> {
   const ways: Way[] = [];
   for (const way of found) {
     const { from, to } = way;
@@ -33,11 +33,25 @@ export async function checkReadiness(
   }
   for (const doubt of new Set(ways.flatMap(doubtsAbout))) deps.tell(`warning: ${doubt}`);
   const [last] = ways.slice(-1);
-  if (last === undefined) return;
+  if (last === undefined) return ways;
   if (!ignoreRoom) checkFreeSpace(ways, last);
   const hasBrought = await bringImages(ways, deps, signal);
   // Images mostly lie on the same disk.
   if (hasBrought && !ignoreRoom) checkFreeSpace(ways, { to: last.to, target: await measured(last.to, last.target) });
+  return ways;
+}
+
+export function canCopyLive({ source, target }: Way): boolean {
+  return source.canCopyLive === true && target.canCopyLive === true;
+}
+
+function outageWarning({ nodeName }: RemoteVolume, report: VolumeReport): readonly string[] {
+  if (report.canCopyLive === true) return [];
+  const reason =
+    report.canCopyLive === undefined
+      ? `${nodeName} runs an earlier swarmd`
+      : `swarmd on ${nodeName} has no direct access to the files of its volumes`;
+  return [`${reason}, so the tasks are stopped for the whole copy`];
 }
 
 export async function measured(end: RemoteVolume, state: VolumeReport): Promise<VolumeReport> {
@@ -70,6 +84,8 @@ function doubtsAbout({ from, to, source, target }: Way): readonly string[] {
   return [
     source.copyBytes === undefined ? (source.canCheck ? ofSource : earlier(from)) : [],
     target.freeBytes === undefined ? (target.canCheck ? `${blind(to)} free space is not checked` : earlier(to)) : [],
+    outageWarning(from, source),
+    outageWarning(to, target),
   ].flat();
 }
 

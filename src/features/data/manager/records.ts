@@ -1,6 +1,6 @@
 import type { DataRecord } from '../../../api/index.js';
 import { by, type Batch } from '../../../store/index.js';
-import { putDataRecord } from '../model/index.js';
+import { moveTarget, putDataRecord } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { hasLocalVolumes, repin } from './users.js';
 
@@ -16,12 +16,19 @@ export function writeRecords(batch: Batch, records: readonly DataRecord[], { ran
   for (const { id } of services) repin(batch, id);
 }
 
+/** The node gets a copy while the tasks run. Whichever leader follows has it clean up. */
+export function copying(record: DataRecord, nodeId: string): DataRecord {
+  const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, nodeId])];
+  const untoldNodeIds = record.earlierNodeIds.filter((id) => id === nodeId || record.untoldNodeIds.includes(id));
+  return { ...record, copyingTo: nodeId, unsettledNodeIds, untoldNodeIds };
+}
+
 /** The volume stays. Both nodes may have something to clean up. */
 export function abandoned(record: DataRecord): DataRecord {
-  const { movingTo, nodeId, earlierNodeIds } = record;
-  const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, movingTo, nodeId])];
+  const { nodeId, earlierNodeIds } = record;
+  const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, moveTarget(record), nodeId])];
   // An outdated copy that the target brings back has lost its stamp.
-  return { ...record, movingTo: '', unsettledNodeIds, untoldNodeIds: earlierNodeIds };
+  return { ...record, movingTo: '', copyingTo: '', unsettledNodeIds, untoldNodeIds: earlierNodeIds };
 }
 
 /** The copy is whole, and counts from now on. */
@@ -36,7 +43,7 @@ export function assigned(record: DataRecord, nodeId: string, others: readonly st
   const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
   const earlierNodeIds = [...earlier].filter((id) => id !== nodeId && id !== '').slice(0, EARLIER_MAX);
   const unchecked = { check: undefined, isNew: false, untoldNodeIds: earlierNodeIds };
-  return settled({ ...record, ...unchecked, nodeId, movingTo: '', earlierNodeIds }, nodeId);
+  return settled({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '', earlierNodeIds }, nodeId);
 }
 
 export function settled(record: DataRecord, nodeId: string): DataRecord {
@@ -45,6 +52,6 @@ export function settled(record: DataRecord, nodeId: string): DataRecord {
 }
 
 /** The other nodes that may have a half copy. */
-export function nodesWithLeftovers({ unsettledNodeIds, nodeId }: DataRecord): readonly string[] {
-  return unsettledNodeIds.filter((id) => id !== nodeId);
+export function nodesWithLeftovers({ unsettledNodeIds, nodeId, copyingTo }: DataRecord): readonly string[] {
+  return unsettledNodeIds.filter((id) => id !== nodeId && id !== copyingTo);
 }

@@ -9,7 +9,7 @@ import {
   type VolumeSight,
 } from '../../../api/index.js';
 import { argv, commandLine, refusal, SwarmError, toSwarmError } from '../../../base/index.js';
-import { isNodeFailure, openTunnel, type Tunnel } from '../../../rpc/index.js';
+import { isNodeFailure, openTunnel, type Tunnel, type TunnelPart } from '../../../rpc/index.js';
 import { DATA_MOVE_LABEL } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodeName } from './rules.js';
@@ -17,7 +17,7 @@ import { nodeName } from './rules.js';
 type Action = NonNullable<MessageInitShape<typeof VolumeAccessSchema>['action']>;
 
 /** Tells what is being done, and how far it is. */
-export type Tell = (step: string, bytes?: bigint) => void;
+export type Tell = (step: string, bytes?: bigint, totalBytes?: bigint) => void;
 
 /** Where an archive goes. */
 interface Inlet {
@@ -25,6 +25,7 @@ interface Inlet {
   readonly action: Action;
   readonly image?: string;
   readonly step: string;
+  readonly totalBytes?: bigint | undefined;
   readonly filter?: ((archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>) | undefined;
 }
 
@@ -99,20 +100,30 @@ export class RemoteVolume {
     return last;
   }
 
+  /** Undefined at the end of the output. Unlike a loop over the output, it leaves the tunnel open. */
+  async next({ output }: Tunnel): Promise<TunnelPart | undefined> {
+    const next = await output[Symbol.asyncIterator]()
+      .next()
+      .catch((error) => this.fail(error));
+    return next.done === true ? undefined : next.value;
+  }
+
+  /** Ends the input, and waits for the node's last checks. */
+  async finish(tunnel: Tunnel): Promise<void> {
+    await Promise.all([tunnel.endInput(), this.result(tunnel)]);
+  }
+
   /** Sends the output of one tunnel into one to another node, up to its end or its report. Returns both digests. */
   async pour(source: Tunnel, into: Inlet, tell: Tell): Promise<readonly [string, string]> {
     using target = await into.to.open(into.action, into.image);
-    // A loop over the output would close the tunnel.
-    const parts = source.output[Symbol.asyncIterator]();
-    const nextPart = () => parts.next().catch((error) => this.fail(error));
+    const next = () => this.next(source);
     let [digest, bytes] = ['', 0];
     async function* data(): AsyncGenerator<Uint8Array, void, undefined> {
-      for (let next = await nextPart(); next.done !== true; next = await nextPart()) {
-        const part = next.value;
+      for (let part = await next(); part !== undefined; part = await next()) {
         if (part.case === 'volumeReport') digest = part.value.digest;
         if (part.case !== 'data') return;
         bytes += part.value.length;
-        tell(into.step, BigInt(bytes));
+        tell(into.step, BigInt(bytes), into.totalBytes);
         yield part.value;
       }
     }

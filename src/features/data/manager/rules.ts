@@ -24,6 +24,7 @@ import {
   isPerSlot,
   isVolumeName,
   localVolumesOf,
+  moveTarget,
   nodeTrouble,
   servicesOf,
   slotOfVolume,
@@ -119,7 +120,7 @@ export function checkNoStrayTask(
 /** What stays of a record that is forgotten: nothing, unless a service that has left a database in it still needs it. */
 export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord | undefined {
   const record = requiredRecord(tx, volume);
-  if (record.movingTo !== '' || record.restoreId !== '') throw beingChanged(record);
+  if (moveTarget(record) !== '' || record.restoreId !== '') throw beingChanged(record);
   const keeper = servicesOf(tx, [volume]).find((service) => keepsRecords(tx, service) && needs(tx, service, volume));
   if (keeper !== undefined) {
     if (withUses(tx, record, volumeUsers(tx)).isLeft) return { ...record, uses: [], isLeft: false };
@@ -272,7 +273,17 @@ function checkUser(tx: ReadTransaction, task: Task, { volume, nodeId }: DataReco
   );
 }
 
+/** The name of a job, such as a backup, that has to end before the tasks of the volumes may stop. */
+export function jobUsing(tx: ReadTransaction, volumes: readonly string[]): string | undefined {
+  const task = tasksTiedTo(tx, volumes).find(isRunningJob);
+  return task && serviceNameOf(task);
+}
+
+function isRunningJob(task: Task): boolean {
+  return task.jobIteration !== undefined && isOnNode(task) && task.desiredState === TaskState.COMPLETE;
+}
+
 function checkNoJob(task: Task): void {
-  if (task.jobIteration === undefined || !isOnNode(task) || task.desiredState !== TaskState.COMPLETE) return;
+  if (!isRunningJob(task)) return;
   throw refusal(`job ${serviceNameOf(task)} is at work on the volume: wait until it has ended, or remove it`);
 }

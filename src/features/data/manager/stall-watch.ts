@@ -7,7 +7,7 @@ const STALL_MS = 5 * 60_000;
 /** Timers cannot wait for weeks. */
 const WAIT_MS_MAX = 3_600_000;
 
-/** Aborts a move whose copy makes no progress, because its services are down meanwhile. */
+/** Aborts a move whose copy makes no progress, because its services may be down meanwhile. */
 export class StallWatch implements Disposable {
   readonly #limitMs: number;
   #last: { readonly step: string; readonly atMs: number };
@@ -25,10 +25,14 @@ export class StallWatch implements Disposable {
   }
 
   /** Passes progress on, and takes note of it. */
-  readonly tell: Tell = (step, bytes) => {
+  readonly tell: Tell = (step, ...progress) => {
     this.#last = { step, atMs: this.deps.clock.monotonicMs() };
-    this.deps.tell(step, bytes);
+    this.deps.tell(step, ...progress);
   };
+
+  noteProgress(): void {
+    this.#last = { ...this.#last, atMs: this.deps.clock.monotonicMs() };
+  }
 
   [Symbol.dispose](): void {
     this.#timer?.cancel();

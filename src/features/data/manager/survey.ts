@@ -72,7 +72,7 @@ export class VolumeSurvey {
   }
 
   #obstacleTo(record: DataRecord): string {
-    if (isMoving(record)) return `it is being ${movingWord(record)}`;
+    if (isMoving(record) || record.copyingTo !== '') return `it is being ${movingWord(record)}`;
     const state = this.deps.store.view((tx) => tx.get('node', record.nodeId))?.status?.state;
     return state === NodeStatus_State.READY ? '' : 'its node cannot be reached';
   }

@@ -36,6 +36,11 @@ export function isMoving({ movingTo, arriving, restoreId }: DataRecord): boolean
   return movingTo !== '' || arriving || restoreId !== '';
 }
 
+/** The node to which a move copies the volume, whether or not its tasks still run. Empty without a move. */
+export function moveTarget({ movingTo, copyingTo }: DataRecord): string {
+  return movingTo || copyingTo;
+}
+
 /** What is being done to a volume that {@link isMoving}. */
 export function movingWord({ restoreId }: DataRecord): 'moved' | 'restored' {
   return restoreId === '' ? 'moved' : 'restored';

@@ -48,7 +48,7 @@ export async function resolveConflict(
   const [service, record] = deps.store.view((tx) => [tx.get('service', serviceId), dataRecord(tx, volume)] as const);
   if (service === undefined || !writesTo(service, volume))
     throw refusal(`no service may write to volume ${volume}: deploy one that mounts it without :ro`);
-  if (record !== undefined && (isMoving(record) || record.nodeId !== nodeId))
+  if (record !== undefined && (isMoving(record) || record.copyingTo !== '' || record.nodeId !== nodeId))
     throw refusal(`volume ${volume} is being moved: run the command again afterwards`);
   await new RemoteVolume(volume, nodeId, deps, signal).ask({ case: 'conflicts', value: choice ?? {} });
 }

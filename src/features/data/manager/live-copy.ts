@@ -1,0 +1,97 @@
+import { Code, SwarmError } from '../../../base/index.js';
+import type { Tunnel } from '../../../rpc/index.js';
+import type { Way } from './readiness.js';
+import type { StallWatch } from './stall-watch.js';
+
+/** A pass that takes less adds little to the outage. */
+const SHORT_PASS_MS = 500;
+
+/** Another pass is worthwhile while each takes at most this share of the time of the one before. */
+const SHRINKING = 0.7;
+
+const PASSES_MAX = 10;
+
+/** Whether one more pass beside the running tasks would shorten their outage. */
+export function needsAnotherPass(durationsMs: readonly number[]): boolean {
+  const [beforeMs, lastMs] = durationsMs.slice(-2);
+  if (beforeMs === undefined || lastMs === undefined) return true;
+  return durationsMs.length < PASSES_MAX && lastMs > SHORT_PASS_MS && lastMs <= SHRINKING * beforeMs;
+}
+
+/** The copy of one volume in several passes, of which only the final one needs the tasks to be stopped. */
+export class LiveCopy implements Disposable {
+  #source: Tunnel | undefined;
+  #target: Tunnel | undefined;
+  #passes = 0;
+
+  constructor(
+    private readonly way: Way,
+    private readonly moveId: string,
+  ) {}
+
+  /** Resolves when the changes are on the target's disk. Returns the digests of both nodes. */
+  async pass(isFinal: boolean, watch: StallWatch): Promise<readonly [string, string]> {
+    const { from } = this.way;
+    const step = this.#nextStep(isFinal);
+    const source = (this.#source ??= await from.open({ case: 'sendChanges', value: true }));
+    const target = this.#target ?? (await this.#openTarget(watch));
+    watch.tell(step);
+    const send = async (): Promise<string> => {
+      await source.startPass({ isFinal });
+      for (;;) {
+        const part = await from.next(source);
+        if (part === undefined) throw endedEarly(from.nodeName);
+        watch.noteProgress();
+        // The target's output says why it takes no more.
+        if (part.case === 'data' && !(await target.write(part.value))) return '';
+        if (part.case !== 'volumeReport') continue;
+        watch.tell(step, part.value.bytes, part.value.totalBytes);
+        if (part.value.digest !== '') return part.value.digest;
+      }
+    };
+    return Promise.all([send(), this.#untilTargetWaits(target, watch)]);
+  }
+
+  /** Fails if a container has used the source since the final pass began, or the copy at any time. */
+  async finish(): Promise<void> {
+    const { from, to } = this.way;
+    await Promise.all([this.#source && from.finish(this.#source), this.#target && to.finish(this.#target)]);
+  }
+
+  [Symbol.dispose](): void {
+    this.#source?.[Symbol.dispose]();
+    this.#target?.[Symbol.dispose]();
+  }
+
+  #nextStep(isFinal: boolean): string {
+    const { from, to } = this.way;
+    if (isFinal) return `copying the last changes in ${from.volume}`;
+    if (++this.#passes > 1) return `copying the changes in ${from.volume}, pass ${this.#passes}`;
+    return `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;
+  }
+
+  async #openTarget(watch: StallWatch): Promise<Tunnel> {
+    const { to, source, target } = this.way;
+    const value = { moveId: this.moveId, labels: source.labels, replace: target.exists };
+    this.#target = await to.open({ case: 'receiveChanges', value });
+    await this.#untilTargetWaits(this.#target, watch);
+    return this.#target;
+  }
+
+  /** Returns its digest, which is empty before the first pass. */
+  async #untilTargetWaits(target: Tunnel, watch: StallWatch): Promise<string> {
+    const { to } = this.way;
+    for (;;) {
+      const part = await to.next(target);
+      if (part?.case !== 'volumeReport') throw endedEarly(to.nodeName);
+      const { exists, digest, step, bytes } = part.value;
+      if (exists || digest !== '') return digest;
+      if (step === '') watch.noteProgress();
+      else watch.tell(`${step} on ${to.nodeName}`, bytes);
+    }
+  }
+}
+
+function endedEarly(nodeName: string): SwarmError {
+  return new SwarmError(Code.ABORTED, `${nodeName} has ended the copy early`);
+}
