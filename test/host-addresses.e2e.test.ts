@@ -2,6 +2,7 @@ import { afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 
 import type { Finding } from '../src/api/index.js';
 import { words } from './support/docker-cli.js';
+import { runOn } from './support/doctor.js';
 import { useLab } from './support/lab.js';
 import {
   addSwarmd,
@@ -33,7 +34,7 @@ async function filter(rules: string): Promise<void> {
 requires(MACHINES)('the addresses that overlay networks use between machines', () => {
   const lab = useLab();
   let manager: OurMachine;
-  let worker: Machine;
+  let worker: OurMachine;
 
   /** Each machine has a LAN of its own. The test's namespace routes between them. */
   const start = async (name: string, legacyFor: 'engine' | 'swarmd'): Promise<OurMachine> => {
@@ -104,6 +105,22 @@ requires(MACHINES)('the addresses that overlay networks use between machines', (
   it("sends both to a worker's advertised address, although it reaches the manager from another", async () => {
     await expectTasksToMeet(`--advertise-addr ${manager.address}`, `--advertise-addr ${DIRECT[1]} ${manager.address}`);
     await expectLinks(worker, 'direct', 'direct');
+  });
+
+  it('moves both to the addresses that swarmd set-address gives, while the tasks keep running', async () => {
+    await expectTasksToMeet(
+      `--advertise-addr ${manager.address}`,
+      `--advertise-addr ${worker.address} ${manager.address}`,
+    );
+    const tasks = await manager.docker.ok(words('service ps --quiet left right'));
+    for (const { swarmd, name } of [manager, worker]) {
+      const node = { swarmDir: `${swarmd.stateDir}/swarm`, netns: name };
+      expect(await runOn(node, words('swarmd set-address --advertise-addr direct'))).toMatchObject({ code: 0 });
+    }
+    await filter('meta l4proto { tcp, udp } drop');
+    onTestFinished(() => filter(''));
+    await expectLinks(worker, 'direct', 'direct');
+    expect(await manager.docker.ok(words('service ps --quiet left right'))).toBe(tasks);
   });
 
   it('opens published ports although the engine uses the other iptables, and restores its rule there', async () => {

@@ -1,12 +1,13 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 
 import { expect, it } from 'vitest';
 
 import { runCommand, words } from './support/docker-cli.js';
+import { doctorFinds, runOn } from './support/doctor.js';
 import { useLab } from './support/lab.js';
 import { requires } from './support/requirements.js';
 import { converged } from './support/swarm.js';
-import { init, join, shows, SLOW, swarmInfo, TestSwarm } from './support/test-swarm.js';
+import { configNames, init, join, restart, shows, SLOW, swarmInfo, TestSwarm } from './support/test-swarm.js';
 import { waitFor } from './support/wait.js';
 
 const SEGMENT = 'wal/0000000000000001.wal';
@@ -39,11 +40,54 @@ requires({ cli: true })('a manager with a damaged log', () => {
     expect(await m3.docker.refused(words('node ls'))).toContain(refusal);
     expect(await m3.docker.refused(['swarm', 'init', '--force-new-cluster', ...m3.flags])).toContain(refusal);
 
+    expect((await doctorFinds(m1, 'manager-needs-recovery')).what).toContain('its log is damaged');
+
     const result = await runCommand('sh', ['-c', refusal.split('run: ')[1] ?? 'false'], SLOW);
     expect(result).toMatchObject({ code: 0, stderr: '', stdout: expect.stringContaining('raft.damaged-1') });
     await shows(m3, { m1: 'Manager', m2: 'Manager', m3: 'Manager' });
     expect(await m3.docker.ok(words('node inspect --format {{.ID}},{{.Spec.Labels.zone}} self'))).toBe(`${NodeID},eu`);
     expect(await converged(m3.docker, 'web', 1)).toEqual(tasks);
     expect(damaged.equals(readFileSync(`${m3.swarmDir}/raft.damaged-1/${SEGMENT}`))).toBe(true);
+  });
+});
+
+requires({ cli: true })('a manager that goes back to a disk snapshot', () => {
+  // The leader must stay in office on a busy machine. Under a new one, the manager would simply catch up.
+  const options = { args: ['--raft-timing', 'stock'] };
+  const swarm = new TestSwarm(useLab());
+
+  it('stays out across a restart, and returns with the command that the doctor prints', async () => {
+    const [m1, m2, m3] = await Promise.all([
+      swarm.ours('m1', options),
+      swarm.ours('m2', options),
+      swarm.ours('m3', options),
+    ]);
+    await init(m1);
+    await join(m2, m1, 'manager');
+    await join(m3, m1, 'manager');
+    const { NodeID } = await swarmInfo(m3);
+    await m3.process.stop();
+    cpSync(m3.swarmDir, `${m3.swarmDir}.snapshot`, { recursive: true });
+    await m3.process.start();
+    // Without m2, the change needs the acknowledgement of m3.
+    await m2.process.stop();
+    await m1.docker.ok(words('config create later -'), { stdin: 'later' });
+    await m2.process.start();
+
+    await m3.process.kill();
+    rmSync(m3.swarmDir, { recursive: true });
+    renameSync(`${m3.swarmDir}.snapshot`, m3.swarmDir);
+    await m3.process.start();
+    const { what, command } = await doctorFinds(m1, 'manager-needs-recovery');
+    expect(what).toMatch(/^manager m3 .* disk snapshot$/);
+    await restart(m3);
+    expect((await swarmInfo(m3)).Error).toContain('has lost entries that this manager had acknowledged');
+
+    expect(await runOn(m3, command)).toMatchObject({ code: 0, stderr: '' });
+    await shows(m3, { m1: 'Manager', m2: 'Manager', m3: 'Manager' });
+    await m1.process.stop();
+    await shows(m3, { m1: 'Unreachable', m2: 'Manager', m3: 'Manager' });
+    expect(await configNames(m3)).toEqual(['later']);
+    expect(await swarmInfo(m3)).toMatchObject({ NodeID, Error: '' });
   });
 });

@@ -89,6 +89,8 @@ export interface AgentDeps extends FeatureDeps, Pick<CopyMarkDeps, 'copyFile' | 
   readonly onSessionFailed?: (error: unknown) => void;
   /** On a manager, the addresses of other nodes, `host:port`. */
   readonly otherNodes?: () => readonly string[];
+  /** Further engine labels for this node's description. */
+  readonly labels?: () => Readonly<Record<string, string>>;
   /** Facts about this node's certificate, for its description. */
   readonly tlsInfo?: () => NodeTLSInfo | undefined;
 }
@@ -404,6 +406,7 @@ export class Agent implements Component {
       const own = {
         ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, SINCE_0_11, SINCE_0_12, HOOKS_ABILITY]),
         ...(await this.features.labels(signal)),
+        ...this.#deps.labels?.(),
       };
       return {
         ...described,

@@ -97,7 +97,7 @@ describe('certificate files', () => {
     await expect(load()).rejects.toMatchObject({
       code: Code.DATA_LOSS,
       message:
-        '/c/swarm-node.key is damaged (the node key contains no PEM block): restore it from a backup, or leave the cluster and join again',
+        '/c/swarm-node.key is damaged (the node key contains no PEM block): restore it from a backup; only if other managers have a quorum, leave the cluster and join again',
     });
     await put(KEY, key.replace(/[A-Za-z0-9+/]{20}\n-----END/, '\n-----END'));
     expect(await problemOf(load())).toBe('damaged');
@@ -115,7 +115,9 @@ describe('certificate files', () => {
     await put(ROOT, (await RootCa.create(deps, nowMs)).root.bundle);
     await expect(load()).rejects.toMatchObject({
       code: Code.FAILED_PRECONDITION,
-      message: expect.stringContaining('is not signed by a trusted root: leave the cluster and join again'),
+      message: expect.stringContaining(
+        'is not signed by a trusted root: restore the certificates from a backup; only if',
+      ),
     });
     await put(ROOT, root.bundle);
     expect(await problemOf(load(undefined, nowMs + 91 * DAY))).toBe('expired');

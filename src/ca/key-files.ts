@@ -4,7 +4,7 @@ import type { WebCrypto } from './crypto.js';
 import { decryptKey, encryptKey, invalidUnlockKey } from './encrypted-key.js';
 import { keyPem, parsePrivateKey, type PrivateKey } from './keys.js';
 import { encodePem, parseOnePem, type PemBlock } from './pem.js';
-import { tlsProblem, tlsProblemOf } from './tls-problem.js';
+import { REJOIN_ADVICE, tlsProblem, tlsProblemOf } from './tls-problem.js';
 
 /** The key-encrypting key (KEK) of a manager. `key` is undefined while the cluster is not locked. */
 export interface Kek {
@@ -207,7 +207,7 @@ export class KeyFiles {
     }
     throw tlsProblem(
       'mismatch',
-      `${this.target} and ${NODE_KEY} do not belong together: restore both from the same moment, or leave the cluster and join again`,
+      `${this.target} and ${NODE_KEY} do not belong together: restore both from the same moment; ${REJOIN_ADVICE}`,
     );
   }
 
@@ -283,7 +283,7 @@ export class KeyFiles {
       if (!isSwarmError(error, Code.INVALID_ARGUMENT)) throw error;
       throw tlsProblem(
         'damaged',
-        `${this.#path(name)} is damaged (${error.message}): restore it from a backup, or leave the cluster and join again`,
+        `${this.#path(name)} is damaged (${error.message}): restore it from a backup; ${REJOIN_ADVICE}`,
         error,
       );
     }

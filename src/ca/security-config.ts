@@ -6,7 +6,7 @@ import { noEarlierThan, type Issuer } from './chain.js';
 import type { KeyFiles, KeyPair } from './key-files.js';
 import { keyPem } from './keys.js';
 import { RootCa, type CertificateDeps } from './root-ca.js';
-import { tlsProblem, tlsProblemOf } from './tls-problem.js';
+import { REJOIN_ADVICE, tlsProblem, tlsProblemOf } from './tls-problem.js';
 
 /** A node's certificate and key, verified against the trusted root. */
 export interface Credentials {
@@ -157,11 +157,7 @@ async function loadRoot(
   } catch (error) {
     if (tlsProblemOf(error) !== undefined) throw withAdvice(target, error);
     const why = error instanceof SwarmError ? error.message : 'it cannot be read';
-    throw tlsProblem(
-      'damaged',
-      `the root CA certificate is damaged (${why}): restore it, or leave the cluster and join again`,
-      error,
-    );
+    throw tlsProblem('damaged', `the root CA certificate is damaged (${why}): restore it; ${REJOIN_ADVICE}`, error);
   }
 }
 
@@ -170,9 +166,13 @@ function withAdvice(target: string, error: unknown): unknown {
   if (problem === undefined || !(error instanceof SwarmError)) return error;
   const advice =
     problem === 'expired'
-      ? 'check the clock of this machine; if it is right, leave the cluster and join again to replace it'
-      : 'leave the cluster and join again to replace it';
-  return tlsProblem(problem, `error while loading TLS certificate in ${target}: ${error.message}: ${advice}`, error);
+      ? 'check the clock of this machine; if this is a manager and no other one works, start it once with --force-new-cluster'
+      : 'restore the certificates from a backup';
+  return tlsProblem(
+    problem,
+    `error while loading TLS certificate in ${target}: ${error.message}: ${advice}; ${REJOIN_ADVICE}`,
+    error,
+  );
 }
 
 function identityOf(root: RootCa, { pair, peer }: Credentials): TlsIdentity {

@@ -36,3 +36,6 @@ export function tlsProblemOf(error: unknown): TlsProblem | undefined {
   const kind = isSwarmError(error) ? error.details['tlsProblem'] : undefined;
   return typeof kind === 'string' && kind in CODES ? (kind as TlsProblem) : undefined;
 }
+
+/** Leaving erases a manager's state, so no message advises it without this condition. */
+export const REJOIN_ADVICE = 'only if other managers have a quorum, leave the cluster and join again';

@@ -13,6 +13,7 @@ import { swarmdProgram } from './swarmd/program.js';
 import { recoverCommand } from './swarmd/recover.js';
 import { removeNetworksCommand } from './swarmd/remove-networks.js';
 import { restoreCommand } from './swarmd/restore-command.js';
+import { setAddressCommand } from './swarmd/set-address.js';
 import { setupCommand } from './swarmd/setup.js';
 import { stopTasksCommand } from './swarmd/stop-tasks.js';
 
@@ -23,6 +24,7 @@ delete process.env['SWARM_SOCKET'];
 const swarmd = swarmdProgram();
 swarmd.addCommand(setupCommand('swarmd', { flags: () => undefined, state: () => Promise.resolve() }));
 swarmd.addCommand(recoverCommand(swarmd));
+swarmd.addCommand(setAddressCommand(swarmd));
 swarmd.addCommand(restoreCommand(swarmd));
 swarmd.addCommand(removeNetworksCommand(swarmd));
 swarmd.addCommand(stopTasksCommand(swarmd));

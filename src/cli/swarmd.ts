@@ -11,6 +11,7 @@ import { swarmdProgram } from './swarmd/program.js';
 import { recoverCommand } from './swarmd/recover.js';
 import { removeNetworksCommand } from './swarmd/remove-networks.js';
 import { restoreCommand } from './swarmd/restore-command.js';
+import { setAddressCommand } from './swarmd/set-address.js';
 import { setupCommand } from './swarmd/setup.js';
 import { stopTasksCommand } from './swarmd/stop-tasks.js';
 
@@ -33,6 +34,7 @@ const setup = setupCommand(SWARMD_PATH, {
 });
 program.addCommand(setup.copyInheritedSettings(program));
 program.addCommand(recoverCommand(program).copyInheritedSettings(program));
+program.addCommand(setAddressCommand(program).copyInheritedSettings(program));
 program.addCommand(restoreCommand(program).copyInheritedSettings(program));
 program.addCommand(removeNetworksCommand(program).copyInheritedSettings(program));
 program.addCommand(stopTasksCommand(program).copyInheritedSettings(program));

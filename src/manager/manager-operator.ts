@@ -26,7 +26,7 @@ import { unservedUsers } from '../features/users/manager/index.js';
 import { createClient, LocalChannel, type BoundService, type RpcNetwork } from '../rpc/index.js';
 import type { ReplicatedStore } from '../store/index.js';
 
-export interface ManagerOperatorDeps {
+export interface ManagerOperatorDeps extends Pick<OperatorDeps, 'lostAddress' | 'sourceHost'> {
   readonly supervisor?: Supervisor | undefined;
   readonly stateDir: string;
   readonly group: RaftGroup;
@@ -68,6 +68,8 @@ export function managerOperator(deps: ManagerOperatorDeps): {
     version: deps.productVersion ?? '',
     ...(deps.dashboardLink === undefined ? {} : { dashboardLink: deps.dashboardLink }),
     listeners: deps.listeners,
+    lostAddress: deps.lostAddress,
+    sourceHost: deps.sourceHost,
     networkProblems: deps.networkProblems,
     nodeCopies: deps.nodeCopies,
     pathFindings: () => findingsResponse(deps.paths().findings).findings,

@@ -1,4 +1,4 @@
-import type { ManagerListeners, NodeSpec_Availability, SecretDrivers, TaskSpec } from '../api/index.js';
+import type { LostAddress, ManagerListeners, NodeSpec_Availability, SecretDrivers, TaskSpec } from '../api/index.js';
 import {
   aborted,
   canceled,
@@ -122,6 +122,8 @@ export interface ManagerDeps {
   readonly dashboardLink?: DashboardLink;
   /** What this program serves as a manager; undefined without the Engine API. */
   readonly listeners?: ManagerListeners | undefined;
+  /** Says so if this machine no longer has the address that the node advertises. */
+  readonly lostAddress?: (() => LostAddress | undefined) | undefined;
   /** Encrypts the backups of the swarm. If undefined, it makes none by itself. */
   readonly backupCrypto?: BackupCrypto;
 }
@@ -217,6 +219,7 @@ export class Manager implements Component {
       group: raft,
       meter,
       networkProblems,
+      sourceHost: (raftId) => transport.sourceHost(raftId),
       nodeCopies: () => services.nodeCopies(),
       disks: () => services.features.usage.disks(),
       paths: () => services.features.paths,

@@ -1,4 +1,4 @@
-import { Raft } from '../api/index.js';
+import { Raft, RaftStream } from '../api/index.js';
 import {
   aborted,
   canceled,
@@ -74,6 +74,7 @@ export class OwnAddress implements Component {
     try {
       for (;;) {
         signal.throwIfAborted();
+        if (this.#deps.group.status().hasLostQuorum) await this.#greetMoved(signal);
         const elsewhere = this.#recordedElsewhere() ?? (await this.#knownElsewhere(signal));
         if (elsewhere !== undefined) {
           await this.#deps.duplicates.refuse(elsewhere, signal);
@@ -87,6 +88,22 @@ export class OwnAddress implements Component {
     } catch (error) {
       if (!signal.aborted) throw error;
     }
+  }
+
+  /**
+   * Tells this member's address to the managers that the node knows and the log does not. If all managers have moved,
+   * they find each other through an address that the operator has named.
+   */
+  async #greetMoved(signal: AbortSignal): Promise<void> {
+    const { group, addr, managers } = this.#deps;
+    const { memberId: raftId, members } = group.status();
+    const greetings = managers()
+      .filter((at) => members.every((member) => member.addr !== at))
+      .map(async (at) => {
+        using channel = dialManager(this.#deps, at);
+        await createClient(RaftStream, channel).hello({ raftId, addr: addr() }, { signal, timeoutMs: ASK_MS });
+      });
+    await Promise.allSettled(greetings);
   }
 
   /** The address that this member's own log has for it, if it differs. */

@@ -1,5 +1,6 @@
 import { Code, sleep, SwarmError, type Clock, type Disk, type Logger } from '../base/index.js';
-import { damageIn } from '../manager/index.js';
+import type { LogFault } from '../features/operator/model/labels.js';
+import { damageIn, isOutdatedLog } from '../manager/index.js';
 import type { NodeOptions } from './options.js';
 
 /** Pause between two looks for the damaged log, and the looks after which the refusal is logged again. */
@@ -9,6 +10,8 @@ const POLLS_PER_REMINDER = 60;
 export const FROM_BACKUP =
   'restore a backup into an empty state directory, with swarmd --restore FILE --restore-key-file FILE';
 
+const FROM_OLD_STATE = 'continue from this older state with docker swarm init --force-new-cluster';
+
 export interface DamagedLogDeps {
   readonly disk: Disk;
   readonly clock: Clock;
@@ -17,7 +20,7 @@ export interface DamagedLogDeps {
   readonly command: () => string;
   readonly knowsOtherManagers: () => boolean;
   /** Called with the refusal when the wait begins, and with undefined when it ends. */
-  readonly onRefusal: (text: string | undefined) => void;
+  readonly onRefusal: (text?: string, fault?: LogFault) => void;
 }
 
 /**
@@ -33,9 +36,11 @@ export async function awaitRecovery(
 ): Promise<void> {
   const damage = damageIn(error);
   if (damage === undefined) throw error;
-  const text = `${damage}. Nothing was changed. Without other managers, ${FROM_BACKUP}. If they have a quorum, run: ${deps.command()}`;
+  const fault = isOutdatedLog(error) ? 'outdated' : 'damaged';
+  const alone = fault === 'outdated' ? FROM_OLD_STATE : FROM_BACKUP;
+  const text = `${damage}. Nothing was changed. Without other managers, ${alone}. If they have a quorum, run: ${deps.command()}`;
   if (forceNewCluster === true || !deps.knowsOtherManagers()) throw new SwarmError(Code.DATA_LOSS, text);
-  deps.onRefusal(text);
+  deps.onRefusal(text, fault);
   try {
     for (let attempt = 0; await deps.disk.exists(`${stateDir}/raft`); attempt++) {
       if (attempt % POLLS_PER_REMINDER === 0) deps.log.error({ error: text }, 'the manager cannot start; tasks go on');
@@ -51,7 +56,7 @@ export function lostLog(stateDir: string, cause: unknown): SwarmError {
   return new SwarmError(
     Code.DATA_LOSS,
     `${stateDir}/raft holds no cluster, although this node was part of one: restore the directory "raft" from a ` +
-      `backup, or empty ${stateDir} to start as a new node`,
+      `backup, or move ${stateDir} away to start as a new node`,
     { details: { path: `${stateDir}/raft` }, cause },
   );
 }

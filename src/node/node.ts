@@ -17,6 +17,7 @@ import {
   type SessionMessage,
   type ListSparedRequest,
   type ListSparedResponse,
+  type LostAddress,
   type ManagerListeners,
 } from '../api/index.js';
 import {
@@ -46,6 +47,7 @@ import {
 } from '../ca/index.js';
 import type { CredentialHelpers } from '../features/logins/model/index.js';
 import type { BackupCrypto, DashboardLink } from '../features/operator/manager/index.js';
+import { LOG_FAULT_LABEL, type LogFault } from '../features/operator/model/labels.js';
 import type { ManagerUsers } from '../features/users/manager/index.js';
 import {
   Manager,
@@ -119,6 +121,8 @@ export interface NodeDeps {
   readonly dashboardLink?: DashboardLink;
   /** What this program serves as a manager; undefined without the Engine API. */
   readonly listeners?: ManagerListeners | undefined;
+  /** Says so if this machine no longer has the address that the node advertises. */
+  readonly lostAddress?: (() => LostAddress | undefined) | undefined;
   /** Encrypts the backups of the swarm. If undefined, it makes none by itself. */
   readonly backupCrypto?: BackupCrypto;
   /** The command line that recovers this manager from a damaged log. */
@@ -133,6 +137,7 @@ interface Life {
   /** Set while this node is a manager. */
   manager: Manager | undefined;
   refusal?: string | undefined;
+  logFault?: LogFault | undefined;
 }
 
 /** One machine in a swarm. An instance runs only once. */
@@ -181,6 +186,7 @@ export class Node implements SwarmNode {
       agentReady: this.#agentReady,
       hasManager: this.#life?.manager !== undefined,
       refusal: this.#life?.refusal,
+      logFault: this.#life?.logFault,
       controlReady: serving !== undefined,
       listenAddr: serving?.listenAddr ?? '',
       advertiseAddr: serving?.advertiseAddr ?? '',
@@ -326,7 +332,7 @@ export class Node implements SwarmNode {
         this.#changed();
       },
     });
-    const agent = new Agent(
+    const agent: Agent = new Agent(
       { certificateErrorsAreFatal: this.#options.joinAddr !== undefined, noExec: this.#options.noExec === true },
       {
         connect: (signal) => this.#connect(security, signal),
@@ -346,6 +352,7 @@ export class Node implements SwarmNode {
         },
         catchUpWithRoot: (signal) => client.catchUpWithRoot(security, signal),
         otherNodes: () => this.store()?.view((tx) => addressesOfOthers(tx, security.peer.nodeId)) ?? [],
+        labels: () => (life.logFault === undefined ? {} : { [LOG_FAULT_LABEL]: life.logFault }),
         tlsInfo: () => security.tlsInfo,
       },
     );
@@ -407,7 +414,11 @@ export class Node implements SwarmNode {
       ...this.#deps,
       command: () => this.#deps.recoverLine?.(this.unlockKey() !== undefined) ?? 'swarmd recover',
       knowsOtherManagers: () => this.#otherManagers(life.security).length > 0,
-      onRefusal: (text: string | undefined) => this.#refuse(life, text),
+      onRefusal: (text?: string, fault?: LogFault) => {
+        life.logFault = fault;
+        life.agent.checkDescription();
+        this.#refuse(life, text);
+      },
     };
     return new ManagerSupervisor({
       security: life.security,

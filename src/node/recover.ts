@@ -1,6 +1,6 @@
 import { Code, isSwarmError, refusal, sleep, SwarmError, type DiskLock } from '../base/index.js';
 import { KeyFiles, loadSecurity } from '../ca/index.js';
-import { readMemberState } from '../consensus/member/index.js';
+import { OutdatedMark, readMemberState } from '../consensus/member/index.js';
 import { damageIn, DataKey, leaveGroup, storedDataKeys } from '../manager/index.js';
 import type { RpcNetwork } from '../rpc/index.js';
 import { FROM_BACKUP } from './damaged-log.js';
@@ -17,7 +17,7 @@ export interface RecoverDeps extends NewStateDeps {
 }
 
 /**
- * Has the other managers remove the member whose log is damaged, and then sets the log aside. The node, which may be
+ * Has the other managers remove the member whose log is damaged or outdated, and then sets the log aside. The node, which may be
  * running, joins them as a new member. In the other order, a leader could give it the old member id back, without the
  * votes and entries that this id has promised to keep. After a crash at any step, the caller repeats it.
  * @returns where the damaged files are now; undefined if the manager has no log.
@@ -38,7 +38,7 @@ export async function recoverManager(
   const lock = await lockLog(raft, deps, signal);
   if (lock === undefined) return undefined;
   try {
-    await requireDamage(stateDir, keyFiles, deps, signal);
+    if (!(await new OutdatedMark(stateDir, deps).isSet())) await requireDamage(stateDir, keyFiles, deps, signal);
     const others = (await new RemotesFile(stateDir, deps).load()).filter((peer) => peer.nodeId !== nodeId);
     const addrs = others.map(({ addr }) => addr);
     await leaveGroup(addrs, { ...deps, identity: loaded.security }, signal).catch(withWayBack);
@@ -92,6 +92,7 @@ function withWayBack(error: unknown): never {
   const lines = [
     `found no quorum of other managers (${error.message}). Nothing was changed.`,
     'If managers are stopped, locked or cut off: bring them back, and repeat this command.',
+    'If this node does not know their addresses: run "swarmd set-address --manager ADDRESS", and repeat this command.',
     'If too few are left: restart a sound one once with --force-new-cluster, and repeat this command.',
     `If none is left: ${FROM_BACKUP}`,
   ];

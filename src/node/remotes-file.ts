@@ -43,8 +43,14 @@ export class RemotesFile {
     }
   }
 
+  /** Adds a manager for the next start. The others stay until a session names the current ones. */
+  async add(addr: string): Promise<void> {
+    const others = (await this.load()).filter((peer) => peer.addr !== addr);
+    await this.save([...others, create(PeerSchema, { addr })].map((peer) => ({ peer })));
+  }
+
   /** Saves the managers if they have changed. */
-  async save(managers: readonly WeightedPeer[]): Promise<void> {
+  async save(managers: readonly Pick<WeightedPeer, 'peer'>[]): Promise<void> {
     const entries = managers.flatMap(({ peer }) =>
       peer === undefined ? [] : [{ node_id: peer.nodeId, addr: peer.addr }],
     );

@@ -1,6 +1,7 @@
 import type { ContainerAttachments } from '../agent/index.js';
 import type { Cluster, WeightedPeer, ListSparedRequest, ListSparedResponse } from '../api/index.js';
 import type { Component } from '../base/index.js';
+import type { LogFault } from '../features/operator/model/labels.js';
 import type { PeerRole, RpcChannel } from '../rpc/index.js';
 import type { Store } from '../store/index.js';
 
@@ -22,6 +23,8 @@ export interface NodeView {
   readonly hasManager: boolean;
   /** Why the manager does not start, or the agent of a copied machine does not register, with the remedy. */
   readonly refusal?: string | undefined;
+  /** Set if the manager's log is the reason for that. */
+  readonly logFault?: LogFault | undefined;
   /** Whether the local manager's control API is ready. */
   readonly controlReady: boolean;
   /** Actual and advertised address of the remote API. Empty unless this node is a manager. */

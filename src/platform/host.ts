@@ -30,7 +30,7 @@ const KERNEL_ARCHITECTURES: Readonly<Record<string, string>> = {
 };
 
 /** The network interfaces of this machine that are in operation and have an address. */
-function runningInterfaces(): readonly HostInterface[] {
+export function runningInterfaces(): readonly HostInterface[] {
   return Object.entries(networkInterfaces()).map(([name, addresses = []]) => ({
     ...kindOf(name),
     up: true,

@@ -161,6 +161,11 @@ export class RawNode {
     return this.#raft.log.lastIndex;
   }
 
+  /** The term of an entry; 0 if the log does not have it. */
+  termAt(index: bigint): bigint {
+    return this.#raft.log.termOrZero(index);
+  }
+
   /** Asks the leader to transfer leadership to this member. */
   transferLeader(transferee: RaftId): void {
     step(this.#raft, message(MessageType.MsgTransferLeader, { from: transferee }));

@@ -4,6 +4,7 @@ import { recoverManager } from '../../src/node/recover.js';
 import { SIM_AEAD } from '../../src/sim/aead.js';
 import type { SimCluster } from '../../src/sim/cluster.js';
 import { SIM_CRYPTO } from '../../src/sim/crypto.js';
+import type { SimDisk } from '../../src/sim/disk.js';
 import { STATE_DIR, type Life, type SimMachine } from '../../src/sim/machine.js';
 import { SeededRandom } from '../../src/sim/random.js';
 
@@ -11,6 +12,9 @@ import { SeededRandom } from '../../src/sim/random.js';
 const DAMAGE_SHARE = 0.15;
 const COMMAND_SHARE = 0.25;
 const CRASH_SHARE = 0.3;
+
+/** Share of steps that set a manager back to a snapshot of its disk. */
+const RESTORE_SHARE = 0.3;
 
 export const DAMAGES = ['header', 'record', 'snapshots', 'no segments'] as const;
 
@@ -44,7 +48,21 @@ export function recover(cluster: SimCluster, machine: SimMachine, unlockKey?: Ui
   return recoverManager({ stateDir: STATE_DIR, ...(unlockKey === undefined ? {} : { unlockKey }) }, deps, NEVER);
 }
 
-/** Damages the logs of a minority of the managers, and answers their refusals like an operator. */
+/** Ends the node, and gives its machine an earlier disk. */
+export function restoreDisk(cluster: SimCluster, machine: SimMachine, snapshot: SimDisk): void {
+  if (machine.life !== undefined) cluster.crash(machine, 'process', { kind: 'kept' });
+  cluster.trace.note(`${machine.name} goes back to a disk snapshot`);
+  machine.disk = snapshot.copy();
+}
+
+async function keyOn(disk: SimDisk): Promise<string> {
+  return new TextDecoder().decode(await disk.copy().readFile(`${STATE_DIR}/certificates/swarm-node.key`));
+}
+
+/**
+ * Damages the logs of a minority of the managers, or sets them back to disk snapshots. Answers their refusals like an
+ * operator.
+ */
 export class LogDamage {
   readonly #cluster: SimCluster;
   readonly #start: (machine: SimMachine) => void;
@@ -55,6 +73,10 @@ export class LogDamage {
   readonly #open = new Set<SimMachine>();
   /** Nodes beside which the command runs. */
   readonly #busy = new Map<Life, SimMachine>();
+  /** Disk snapshots, each with the members of its time. */
+  readonly #snapshots = new Map<SimMachine, { readonly disk: SimDisk; readonly members: string }>();
+  /** Members that were set back, and have neither refused their log nor caught up with this index. */
+  readonly #restored = new Map<SimMachine, { readonly memberId: bigint; readonly lastIndex: bigint }>();
   #roleChanges = 0;
 
   constructor(cluster: SimCluster, start: (machine: SimMachine) => void, seed: number) {
@@ -75,7 +97,8 @@ export class LogDamage {
   }
 
   async happen(): Promise<void> {
-    if (this.#random.float() >= DAMAGE_SHARE || this.#roleChanges > 0) return;
+    if (this.#roleChanges > 0) return;
+    if (this.#random.float() >= DAMAGE_SHARE) return this.#snapshotOrRestore();
     const choices = this.#dispensable();
     const machine = choices[randomInt(this.#random, choices.length)];
     const memberId = machine?.life?.node.group()?.status().memberId;
@@ -89,6 +112,33 @@ export class LogDamage {
     this.#start(machine);
   }
 
+  /** A snapshot with other members or keys is replaced: it may be beyond what a manager can detect or recover from. */
+  async #snapshotOrRestore(): Promise<void> {
+    for (const machine of this.#dispensable()) {
+      const status = machine.life?.node.group()?.status();
+      if (status === undefined || machine.disk.isFull) continue;
+      const members = status.members.map(({ raftId, addr }) => `${raftId}@${addr}`).join();
+      const snapshot = this.#snapshots.get(machine);
+      if (snapshot?.members !== members || (await keyOn(snapshot.disk)) !== (await keyOn(machine.disk))) {
+        this.#snapshots.set(machine, { disk: machine.disk.copy(), members });
+      } else if (this.#random.float() < RESTORE_SHARE / status.members.length) {
+        restoreDisk(this.#cluster, machine, snapshot.disk);
+        this.#restored.set(machine, status);
+        this.#open.add(machine);
+        return this.#start(machine);
+      }
+    }
+  }
+
+  #followRestored(): void {
+    for (const [machine, { memberId, lastIndex }] of this.#restored) {
+      const node = machine.life?.node;
+      if (node?.view().refusal !== undefined) this.#retired.add(memberId);
+      else if ((node?.group()?.status().appliedIndex ?? 0n) < lastIndex) continue;
+      this.#restored.delete(machine);
+    }
+  }
+
   /** A node ends, and is started again, if the command still holds the lock of its log. */
   excusesEnd(machine: SimMachine, error: unknown): boolean {
     return this.#open.has(machine) && errorText(error).includes('raft is in use by another process');
@@ -96,6 +146,7 @@ export class LogDamage {
 
   /** Gives the command now and then. @throws Error if a member that was damaged takes part again. */
   check(): void {
+    this.#followRestored();
     for (const [life, machine] of this.#busy) {
       if (life.ended === undefined) continue;
       // The command has ended with the clock of its node. Only a kill frees its lock.
@@ -106,7 +157,7 @@ export class LogDamage {
       const { life, name } = machine;
       const memberId = life?.node.group()?.status().memberId;
       if (this.#retired.has(memberId ?? 0n)) throw new Error(`${name} is member ${memberId} again, without its log`);
-      if (memberId !== undefined) this.#open.delete(machine);
+      if (memberId !== undefined && !this.#restored.has(machine)) this.#open.delete(machine);
       if (life?.node.view().refusal === undefined) continue;
       if (!this.#open.has(machine)) throw new Error(`${name} refuses a log that nobody has damaged`);
       if (!this.#busy.has(life) && this.#random.float() < COMMAND_SHARE) void this.#command(machine, life);

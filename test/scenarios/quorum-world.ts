@@ -54,6 +54,11 @@ export class QuorumWorld {
   }
 
   async createService(replicas: number): Promise<void> {
+    await this.storeService(replicas);
+    await this.settle();
+  }
+
+  async storeService(replicas: number): Promise<void> {
     const spec = create(ServiceSpecSchema, {
       annotations: { name: 'web' },
       task: { runtime: { case: 'container', value: { image: 'image' } } },
@@ -61,7 +66,6 @@ export class QuorumWorld {
     });
     const { service } = await this.cluster.wait(this.cluster.control().createService({ spec }, CALL));
     if (service !== undefined) this.acknowledged.stored(service);
-    await this.settle();
   }
 
   tasks(): readonly Task[] {

@@ -4,9 +4,10 @@ import { NodeRole } from '../../src/api/index.js';
 import { withoutDataKeys } from '../../src/manager/index.js';
 import { forgetMembership } from '../../src/node/forget-membership.js';
 import { PRESENT, STATE_DIR, type SimMachine, type StartOptions } from '../../src/sim/machine.js';
+import { by } from '../../src/store/index.js';
 import { recordedReleases } from '../support/releases/releases.js';
 import { earlierProgram } from './earlier-program.js';
-import { damage, DAMAGES, recover } from './log-damage.js';
+import { damage, DAMAGES, recover, restoreDisk } from './log-damage.js';
 import { removeNode, setRole } from './quorum-operator.js';
 import { QuorumWorld } from './quorum-world.js';
 
@@ -26,6 +27,27 @@ class World extends QuorumWorld {
     const { node } = this.cluster.start(machine, options);
     await this.cluster.until(() => node.view().refusal !== undefined, 10_000, 'the refusal');
     return memberId;
+  }
+
+  /** Starts a manager, and waits until it refuses its outdated log. */
+  async startOutdated(machine: SimMachine): Promise<void> {
+    const { node } = this.cluster.start(machine);
+    await this.cluster.until(() => node.view().logFault === 'outdated', 20_000, 'the refusal');
+  }
+
+  /** Acknowledges a service that only the leader and one follower have. The snapshots are from before. */
+  async writeWithoutOne() {
+    const [leader, others] = this.leaderAndOthers();
+    const [follower, lagging] = others as [SimMachine, SimMachine];
+    const snapshots = { leader: leader.disk.copy(), follower: follower.disk.copy() };
+    await this.cluster.stop(lagging);
+    await this.storeService(1);
+    await this.step(2_000);
+    return { leader, follower, lagging, snapshots };
+  }
+
+  services(): number {
+    return this.cluster.view((tx) => tx.find('service', by.all())).length;
   }
 
   recover(machine: SimMachine, unlockKey?: Uint8Array): Promise<string | undefined> {
@@ -184,6 +206,80 @@ describe('a manager with a damaged log', () => {
       expect(await world.removed()).toEqual([old]);
     },
   );
+});
+
+describe('a manager that goes back to a disk snapshot', () => {
+  it('forms no quorum with one that lags, also after a restart, and returns as a new member', async () => {
+    const world = await new World(11).begin(3, 0);
+    const { leader, follower, lagging, snapshots } = await world.writeWithoutOne();
+    const old = follower.life?.node.group()?.status().memberId;
+    restoreDisk(world.cluster, follower, snapshots.follower);
+    await world.startOutdated(follower);
+    for (const machine of [leader, follower]) world.cluster.crash(machine, 'machine');
+    world.cluster.start(lagging);
+    await world.startOutdated(follower);
+    await world.step(20_000);
+    expect(world.cluster.leader).toBeUndefined();
+    world.cluster.start(leader);
+    await world.recover(follower);
+    expect(await world.removed()).toEqual([old]);
+    expect(world.services()).toBe(1);
+  });
+
+  it.each([1, 2, 3, 4])(
+    'was the leader, and elects nobody who lacks what another has reported (seed %i)',
+    async (seed) => {
+      const world = await new World(seed).begin(3, 0);
+      const { leader, follower, lagging, snapshots } = await world.writeWithoutOne();
+      restoreDisk(world.cluster, leader, snapshots.leader);
+      world.cluster.start(leader);
+      await world.step(700);
+      world.cluster.crash(follower, 'machine');
+      world.cluster.start(lagging);
+      await world.step(10_000);
+      expect(world.cluster.leader).toBeUndefined();
+      world.cluster.start(follower);
+      expect(await world.removed()).toEqual([]);
+      expect(world.services()).toBe(1);
+    },
+  );
+
+  it('catches up by itself as one of two', async () => {
+    const world = await new World(12).begin(2, 0);
+    const snapshot = world.manager(1).disk.copy();
+    await world.createService(1);
+    restoreDisk(world.cluster, world.manager(1), snapshot);
+    world.cluster.start(world.manager(1));
+    expect(await world.removed()).toEqual([]);
+    expect(world.services()).toBe(1);
+  });
+
+  it('can force a new cluster if it is the last one, and then starts as usual', async () => {
+    const world = await new World(13).begin(3, 0);
+    const [machine, snapshot] = [world.manager(1), world.manager(1).disk.copy()];
+    await world.cluster.wait(world.cluster.addWorker().life?.node.ready ?? Promise.resolve());
+    restoreDisk(world.cluster, machine, snapshot);
+    await world.startOutdated(machine);
+    for (const other of [world.manager(0), world.manager(2)]) world.cluster.crash(other, 'machine');
+    for (const forceNewCluster of [true, false]) {
+      await world.cluster.stop(machine);
+      await world.cluster.wait(world.cluster.start(machine, { forceNewCluster }).node.ready);
+      expect(machine.life?.node.group()?.isLeading).toBe(true);
+    }
+  });
+
+  it('stops if it was the only manager at that time', async () => {
+    const world = await new World(14).begin(1, 0);
+    const [machine, snapshot] = [world.manager(0), world.manager(0).disk.copy()];
+    for (let i = 0; i < 2; i++)
+      await world.cluster.wait(world.cluster.addPeerManager().life?.node.ready ?? Promise.resolve());
+    await world.settle();
+    restoreDisk(world.cluster, machine, snapshot);
+    await world.step(5_000);
+    world.cluster.start(machine);
+    await world.cluster.until(() => machine.lastEnd !== undefined, 20_000, 'its end');
+    expect(machine.lastEnd?.error).toMatchObject({ message: expect.stringContaining('has lost entries') });
+  });
 });
 
 it('recovery refuses a running manager, a sound log, a wrong key of the log and an empty directory', async () => {

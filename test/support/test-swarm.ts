@@ -33,7 +33,7 @@ export interface Member {
   readonly addr: string;
   /** Directory with the member's certificates, Raft log and other swarm state. */
   readonly swarmDir: string;
-  /** The member's own network namespace; undefined for our daemons. */
+  /** The member's own network namespace; undefined for a daemon in that of the test. */
   readonly netns?: string;
   readonly process: {
     readonly program: { readonly isRunning: boolean; readonly output: string };
@@ -71,7 +71,7 @@ export class TestSwarm {
   }
 
   /** Starts one of our daemons. If there are Docker engines, our node is drained, so that those run the tasks. */
-  async ours(name: string, options: Pick<SwarmdOptions, 'env'> = {}): Promise<Member> {
+  async ours(name: string, options: Pick<SwarmdOptions, 'env' | 'args'> = {}): Promise<Member> {
     const host = this.#withStock ? (await this.#net()).address : '127.0.0.1';
     const process = this.#lab.swarmd(name, options);
     await process.start();
@@ -85,6 +85,24 @@ export class TestSwarm {
       flags: ['--listen-addr', addr, '--advertise-addr', addr, ...availability],
       controlSocket: process.controlSocket,
       swarmDir: `${process.stateDir}/swarm`,
+      process,
+    };
+  }
+
+  /** Starts one of our daemons in its own network namespace. It gets the flags that `swarmctl node add` gives. */
+  async machine(name: string): Promise<Member> {
+    const { name: netns, address } = await (await this.#net()).namespace();
+    const process = this.#lab.swarmd(name, { netns });
+    await process.start();
+    return {
+      ...this.#clients(process),
+      name,
+      kind: 'ours',
+      addr: `${address}:2377`,
+      flags: ['--advertise-addr', address],
+      controlSocket: process.controlSocket,
+      swarmDir: `${process.stateDir}/swarm`,
+      netns,
       process,
     };
   }

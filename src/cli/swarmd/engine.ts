@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 
-import { newId, orAborted } from '../../base/index.js';
+import { newId } from '../../base/index.js';
 import { rootIssuer } from '../../ca/index.js';
 import {
   auditedApi,
@@ -19,6 +19,7 @@ import {
   hostInterfaces,
   HttpServer,
   parseHttpAddress,
+  runningInterfaces,
   serveUpgraded,
   sourceAddress,
   systemInfo,
@@ -61,7 +62,7 @@ export async function runEngine(
   const { clock, random, log, disk } = deps;
   const address = parseHttpAddress(url);
   await disk.makeDirectory(flags.stateDir, 0o700);
-  const node = new LocalNode(
+  const node: LocalNode = new LocalNode(
     {
       stateDir: `${flags.stateDir}/${ENGINE_NODE_DIRECTORY}`,
       controlSocket,
@@ -78,7 +79,7 @@ export async function runEngine(
         const created = createNode(
           flags,
           { ...options, timing: raftTiming(flags) },
-          { ...deps, listeners: listenersOf(flags) },
+          { ...deps, listeners: listenersOf(flags), lostAddress: () => node.lostAddress(runningInterfaces()) },
         );
         observation.node = created;
         return created;
@@ -160,7 +161,7 @@ export async function runEngine(
         resumed.resolve();
         log.info({ 'engine.api': url }, 'Engine API is served');
       }),
-      orAborted(new Promise<never>(() => undefined), signal),
+      node.followAddressChanges(signal),
     ]);
   } finally {
     resumed.resolve();

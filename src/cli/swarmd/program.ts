@@ -160,7 +160,7 @@ function devices(value: string, previous: readonly string[] = []): readonly stri
   throw new InvalidArgumentError('Write only its path below /dev, without ".." or "*", such as /dev/ttyUSB0.');
 }
 
-function managerAddress(value: string): string {
+export function managerAddress(value: string): string {
   const address = value.trim() === '' ? '' : completeAddress(value, '--join-addr');
   return hostPort(address);
 }

@@ -16,7 +16,7 @@ type RecoverFlags = Pick<DaemonFlags, 'stateDir' | 'unlockKey' | 'unlockKeyFile'
 /** `swarmd recover`. It shares its flags with `parent`, and takes them on either side of its name. */
 export function recoverCommand(parent: Command): Command {
   const command = new Command('recover').description(
-    'Let a manager whose log or snapshot is damaged get the state from the other managers, which must have a quorum. ' +
+    'Let a manager whose log is damaged, or was set back by a disk snapshot, get the state from the other managers, which must have a quorum. ' +
       'The damaged files are kept. swarmd may be running.',
   );
   for (const option of parent.options)

@@ -102,7 +102,8 @@ async function hasManagerOf({ header }: ReadBackup, stateDir: string, disk: Disk
   if (!(await disk.exists(path))) return refuseUsed(stateDir, 'a restore', disk).then(() => false);
   const names = new X509Certificate(await disk.readFile(path)).subject.split('\n');
   if (names.includes(`O=${header.clusterId}`) && names.includes('OU=swarm-manager')) return true;
-  const remedy = 'take it out of its swarm with "docker swarm leave --force", or move that folder away';
+  const remedy =
+    'on a worker, run "docker swarm leave"; on a manager, stop swarmd and move that folder away, because it may be the only copy of its swarm';
   throw refusal(`${stateDir} holds a worker, or a node of another swarm: ${remedy}`);
 }
 

@@ -1,4 +1,4 @@
-import type { RaftMember } from '../../api/index.js';
+import type { LogReport, RaftMember } from '../../api/index.js';
 import type { Message, RaftId } from '../../raft/index.js';
 import type { MemberProgram } from './raft-group.js';
 
@@ -47,6 +47,8 @@ export interface RaftReceiver {
   /** Addresses of members, for `ResolveAddress`; undefined for an unknown one. */
   addressOf(id: RaftId): string | undefined;
   isRemoved(id: RaftId): boolean;
+  /** Undefined if the asker is no member: it may belong to the group that a forced new cluster has left behind. */
+  logReport?(asker: RaftId): LogReport | undefined;
   /**
    * Passes a message to the core. Resolves when the core has processed it, not when it is durable.
    * @throws SwarmError InvalidArgument for a malformed message; Unavailable once the member has stopped.

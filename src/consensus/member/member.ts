@@ -27,6 +27,7 @@ import { Durations } from './durations.js';
 import { HeldAppends } from './held-appends.js';
 import { IncomingSnapshots } from './incoming-snapshots.js';
 import { type LogDeps, stateDirectories } from './load-state.js';
+import { LossDetector } from './loss-detector.js';
 import { MemberCore, type CoreOwner, type CoreView } from './member-core.js';
 import type { MemoryLog } from './memory-log.js';
 import { checkOptions, type RaftNodeOptions, type SnapshotPolicy } from './options.js';
@@ -69,6 +70,8 @@ export interface MemberOwner {
   failed(error: SwarmError): void;
   /** The group has removed this member. */
   removed(what: Removed): void;
+  /** The log lacks entries that this member has acknowledged. */
+  outdated(): void;
 }
 
 export interface MemberStart extends StartState {
@@ -96,6 +99,7 @@ export class Member implements CoreOwner, TransportListener {
   readonly #givenAddr: string;
   readonly #sender: SnapshotSender;
   readonly #held: HeldAppends;
+  readonly #loss: LossDetector;
   /** By receiver: the newest append that tells of a change in {@link OpenChanges}. */
   readonly #withheld = new Map<RaftId, Message>();
   readonly #incoming = new IncomingSnapshots();
@@ -132,6 +136,7 @@ export class Member implements CoreOwner, TransportListener {
     this.changes = new ConfigurationChanges((change) => this.#proposeChange(change));
     this.reads = new Reads((context) => this.core.act((raw) => raw.readIndex(context)));
     this.#held = new HeldAppends({ clock, send: (messages) => transport.send(messages) });
+    this.#loss = new LossDetector(segments.hardState.term, timing.electionTicks);
     this.#sender = new SnapshotSender({
       clock,
       log: deps.log,
@@ -255,6 +260,9 @@ export class Member implements CoreOwner, TransportListener {
 
   /** Handles a message of another member. @throws SwarmError when it is refused. */
   async receive(message: Message): Promise<void> {
+    const loss = this.#judgeLoss(message);
+    if (loss === 'lost') this.#owner.outdated();
+    if (loss !== 'take') return;
     const reception = checkReceived(message, {
       memberId: this.id,
       lastIndex: this.core.lastIndex,
@@ -273,6 +281,20 @@ export class Member implements CoreOwner, TransportListener {
     if (read !== undefined && !this.#hasEnded) this.#step(read);
   }
 
+  #judgeLoss(message: Message): ReturnType<LossDetector['judge']> {
+    const { type, from, to } = message;
+    const { membership, confState } = this.machine;
+    if (!LEADERS_MESSAGES.has(type) || to !== this.id || from === to || membership.removed.has(from)) return 'take';
+    const { view, lastIndex } = this.core;
+    return this.#loss.judge(message, {
+      term: view.term,
+      committed: view.committed,
+      lastIndex,
+      voters: confState.voters.length,
+      hasAlwaysBeenAlone: this.isLeading && this.isAlone && membership.removed.size === 0,
+    });
+  }
+
   #heardLeader(): void {
     const wasSilent = this.isLeaderSilent;
     this.#silentTicks = 0;
@@ -289,6 +311,7 @@ export class Member implements CoreOwner, TransportListener {
   /** Advances time by one tick. */
   tick(): void {
     this.#silentTicks++;
+    this.#loss.tick();
     this.core.act((raw) => raw.tick());
     // Any other member has campaigned by now. One that has just joined cannot, and would wait for its leader forever.
     if (this.isLeaderSilent && this.#silentTicks >= 2 * this.timing.electionTicks) {
@@ -394,6 +417,7 @@ export class Member implements CoreOwner, TransportListener {
     // Combine acknowledgements to itself as well: only the newest matters.
     const ready = gathered(responses);
     const others = ready.filter(({ to }) => to !== this.id);
+    for (const response of others) this.#loss.sent(response);
     if (others.length > 0) this.send(others);
     this.core.actNow((raw) => {
       for (const response of ready) if (response.to === this.id) raw.step(response);

@@ -1,4 +1,4 @@
-import type { RaftMember } from '../../api/index.js';
+import type { LogReport, RaftMember } from '../../api/index.js';
 import {
   canceled,
   Code,
@@ -33,10 +33,11 @@ import { Member } from './member.js';
 import { MemoryLog } from './memory-log.js';
 import { Observers } from './observers.js';
 import { checkOptions, type RaftNodeOptions } from './options.js';
+import { isOutdatedLog, outdatedLog, OutdatedMark } from './outdated-log.js';
 import { secondMember } from './second-member.js';
 import { prepareStart } from './start-state.js';
 import { StateMachine } from './state-machine.js';
-import { canRemove } from './status.js';
+import { canRemove, logReportOf } from './status.js';
 import { Ticker } from './ticker.js';
 
 /** How long queued messages to other members may still be sent on closing. */
@@ -130,9 +131,9 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
       for (const path of [wal, snapshots]) await makeDurableDirectory(disk, path, DIRECTORY_MODE);
       await this.#start(signal);
     } catch (error) {
-      this.#state = { kind: 'closed' };
+      if (!isOutdatedLog(this.failure)) this.#state = { kind: 'closed' };
       await this.#release();
-      throw error;
+      throw this.failure ?? error;
     }
   }
 
@@ -299,6 +300,11 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
     return id === this.memberId ? this.addr : this.#state.member.peers.addressOf(id);
   }
 
+  /** @inheritdoc */
+  logReport(asker: RaftId): LogReport | undefined {
+    return this.nodeOf(asker) === undefined ? undefined : logReportOf(this.#opened().member);
+  }
+
   /** The node id of a member; undefined for an unknown member. */
   nodeOf(id: RaftId): string | undefined {
     return this.#state.kind === 'open' ? this.#state.member.machine.membership.members.get(id)?.nodeId : undefined;
@@ -339,6 +345,7 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
         changed: () => this.#changed(),
         failed: (error) => this.#fail(error),
         removed: (what) => this.#remove(what),
+        outdated: () => this.#fail(outdatedLog(options.stateDir)),
       },
     );
     this.#member = member;
@@ -428,11 +435,21 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
     for (const listener of this.#listeners) listener();
   }
 
+  /** Without the mark, a recovery would find no fault. So a failure to write it becomes this member's error. */
+  async #markOutdated(): Promise<void> {
+    try {
+      await new OutdatedMark(this.options.stateDir, this.deps).set();
+    } catch (error) {
+      this.#state = { kind: 'failed', error: toSwarmError(error) };
+    }
+  }
+
   async #release(): Promise<void> {
     const [member, segments, lock] = [this.#member, this.#segments, this.#lock];
     this.#member = undefined;
     this.#segments = undefined;
     this.#lock = undefined;
+    if (lock !== undefined && isOutdatedLog(this.failure)) await this.#markOutdated();
     if (this.#isConnected) await this.deps.transport.close(DRAIN_MS);
     this.#isConnected = false;
     // A snapshot that is being written, and the compaction after it, still use the directory.

@@ -6,6 +6,7 @@ import { SegmentLog } from '../log/index.js';
 import { type LoadedState, type LogDeps, loadState, logOptions } from './load-state.js';
 import { ENTRIES_ALONE_MAX, type MemoryLog } from './memory-log.js';
 import type { RaftNodeOptions, RaftStart } from './options.js';
+import { outdatedLog, OutdatedMark } from './outdated-log.js';
 import type { StateMachine } from './state-machine.js';
 import { bootstrap, forcedStart, newMemberId } from './term-start.js';
 
@@ -38,6 +39,10 @@ export async function prepareStart(
   parts: { readonly machine: StateMachine; readonly memory: MemoryLog },
   signal: AbortSignal,
 ): Promise<StartState> {
+  const mark = new OutdatedMark(options.stateDir, deps);
+  const isOutdated = await mark.isSet();
+  // An outdated log may be the last copy of the state.
+  if (isOutdated && options.forceNewCluster !== true) throw outdatedLog(options.stateDir);
   const loaded = await loadState(options, deps, signal);
   // A log without entries belongs to a member that was about to join. It asks to join again.
   const hasBegun = loaded !== undefined && (loaded.log.lastIndex > 0n || loaded.snapshot !== undefined);
@@ -64,6 +69,7 @@ export async function prepareStart(
       const forced = forcedStart(self, parts.machine.membership, segments.lastIndex, segments.hardState);
       await segments.append(forced.entries, forced.hardState);
       await replay.to(segments.lastIndex);
+      if (isOutdated) await mark.clear();
     }
     await replay.rest();
     const { term, vote } = segments.hardState;

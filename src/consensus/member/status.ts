@@ -1,3 +1,4 @@
+import { create, LogReportSchema, type LogReport } from '../../api/index.js';
 import type { GroupMember, GroupStatus } from '../group/index.js';
 import type { Member } from './member.js';
 import { compareIds, sortedMembers } from './membership.js';
@@ -22,6 +23,15 @@ export function statusOf(member: Member, hasLostQuorum: boolean): GroupStatus {
     members: membersOf(member),
     removed: [...machine.membership.removed].sort(compareIds),
   };
+}
+
+export function logReportOf({ core }: Member): LogReport {
+  const { committed } = core.view;
+  return create(LogReportSchema, {
+    committedIndex: committed,
+    committedTerm: core.ask((raw) => raw.termAt(committed)),
+    lastTerm: core.ask((raw) => raw.termAt(raw.lastIndex)),
+  });
 }
 
 function membersOf(member: Member): readonly GroupMember[] {

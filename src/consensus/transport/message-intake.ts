@@ -1,5 +1,5 @@
 import type { raftpb } from '../../api/index.js';
-import { Code, SwarmError, errorText, type Clock, type Logger } from '../../base/index.js';
+import { Code, SwarmError, errorText, splitHostPort, type Clock, type Logger } from '../../base/index.js';
 import { MessageType, type Message, type RaftId } from '../../raft/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import { RAFT_TEXTS, type RaftReceiver } from '../group/index.js';
@@ -14,7 +14,7 @@ export interface IntakeDeps {
   readonly clock: Clock;
   readonly log: Logger;
   /** Checks the health of candidates, and learns which members are back and at which address. */
-  readonly transport: Pick<PeerTransport, 'checkHealth' | 'heard' | 'reachedAt'>;
+  readonly transport: Pick<PeerTransport, 'checkHealth' | 'heard' | 'reachedAt' | 'isUnsafeCandidacy'>;
   /** Node id of a member; undefined if unknown. */
   readonly nodeOf: (id: RaftId) => string | undefined;
 }
@@ -67,7 +67,8 @@ export class MessageIntake {
   /** Handles a member's report of its present address. @throws SwarmError InvalidArgument when it is malformed. */
   reachedAt(id: RaftId, addr: string, { peer, remoteAddr }: CallContext): void {
     const reached = addressOfJoiner(addr, remoteAddr);
-    if (this.#isFrom(id, peer)) this.#deps.transport.reachedAt(id, reached);
+    const sourceHost = remoteAddr === '' ? undefined : splitHostPort(remoteAddr).host;
+    if (this.#isFrom(id, peer)) this.#deps.transport.reachedAt(id, reached, sourceHost);
   }
 
   /** Refuses messages that one node sends in the name of another node's member. */
@@ -86,7 +87,8 @@ export class MessageIntake {
   async #receiveVote(message: Message): Promise<void> {
     try {
       const receiver = this.ready();
-      if (reasonToDrop(message, receiver) === undefined) await receiver.receive(message);
+      if (this.#deps.transport.isUnsafeCandidacy(message)) this.#logDropped(message, 'other members may know more');
+      else if (reasonToDrop(message, receiver) === undefined) await receiver.receive(message);
     } catch (error) {
       this.#logDropped(message, errorText(error));
     }

@@ -1,4 +1,4 @@
-import { Raft, RaftStream, type RaftBatch, type StreamRaftMessageRequest } from '../../api/index.js';
+import { Raft, RaftStream, type LogReport, type RaftBatch, type StreamRaftMessageRequest } from '../../api/index.js';
 import { Code, LinkedController, SwarmError, canceled, isSwarmError, sleep, type Clock } from '../../base/index.js';
 import type { Message, RaftId } from '../../raft/index.js';
 import { createClient, type CallOptions, type RpcChannel } from '../../rpc/index.js';
@@ -17,17 +17,21 @@ const PROTOCOL = 1;
 /** The program of a member that has answered. */
 export type KnownProgram = Exclude<MemberProgram, 'unknown'>;
 
+interface LinkDeps extends TransportDeps {
+  readonly onReport: (report: LogReport) => void;
+}
+
 /** One connection to a member, until it is lost. Throws every failure; the peer decides what it means. */
 export class PeerLink {
   readonly #id: RaftId;
   readonly #options: Required<TransportOptions>;
-  readonly #deps: TransportDeps;
+  readonly #deps: LinkDeps;
   readonly #clock: Clock;
   readonly #channel: RpcChannel;
   /** False for very old members, which accept only single messages. */
   #takesStreams = true;
 
-  constructor(id: RaftId, addr: string, options: Required<TransportOptions>, deps: TransportDeps) {
+  constructor(id: RaftId, addr: string, options: Required<TransportOptions>, deps: LinkDeps) {
     this.#id = id;
     this.#options = options;
     this.#deps = deps;
@@ -44,6 +48,7 @@ export class PeerLink {
         const text = `the manager at this address is member ${reply.raftId}, not ${this.#id}`;
         throw new SwarmError(Code.FAILED_PRECONDITION, text);
       }
+      if (reply.log !== undefined) this.#deps.onReport(reply.log);
       return reply.protocol >= PROTOCOL ? 'ours' : 'stock';
     } catch (error) {
       if (isSwarmError(error, Code.UNIMPLEMENTED)) return 'stock';

@@ -1,4 +1,4 @@
-import type { RaftMember } from '../../api/index.js';
+import type { LogReport, RaftMember } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { MessageType, type Message, type RaftId } from '../../raft/index.js';
 import {
@@ -32,6 +32,9 @@ export class PeerTransport implements RaftTransport {
   readonly #unknownMembers: UnknownMembers;
   readonly #movedMembers: MovedMembers;
   #listener: TransportListener | undefined;
+  /** The connections that were opened at the start. */
+  #firstPeers: readonly Peer[] | undefined;
+  readonly #sourceHosts = new Map<RaftId, string>();
   #isClosed = false;
 
   constructor(options: TransportOptions, deps: TransportDeps) {
@@ -65,22 +68,41 @@ export class PeerTransport implements RaftTransport {
       if (wanted.get(id) === undefined) {
         this.#peers.delete(id);
         this.#recorded.delete(id);
+        this.#sourceHosts.delete(id);
         this.#movedMembers.forget(id);
         this.#retire(peer);
       }
     }
     for (const [id, addr] of wanted) this.#follow(id, addr);
+    this.#firstPeers ??= [...this.#peers.values()];
     for (const peer of this.#unknownMembers.forget(wanted)) this.#retire(peer);
   }
 
   send(messages: readonly Message[]): void {
     for (const message of messages) {
+      if (this.isUnsafeCandidacy(message)) continue;
       const peer = this.#peers.get(message.to);
       if (peer !== undefined) peer.send(message);
       else if (message.type === MessageType.MsgSnap) {
         queueMicrotask(() => this.#listener?.snapshotSent(message.to, 'failure'));
       } else if (!this.#isClosed) this.#unknownMembers.send(message);
     }
+  }
+
+  /**
+   * Whether this is a vote request, of another member or this one, that must be dropped. A member cannot know whether its
+   * disk was set back while it was down. So after a start it first tries to reach each other member, and it supports no
+   * candidate that their logs rule out.
+   */
+  isUnsafeCandidacy(message: Message): boolean {
+    if (message.type !== MessageType.MsgVote) return false;
+    if (this.#firstPeers?.some(({ isConnecting }) => isConnecting) === true) return true;
+    return [...this.#peers.values()].some(({ logReport }) => logReport !== undefined && rulesOut(logReport, message));
+  }
+
+  /** The host from which a member has last called. */
+  sourceHost(id: RaftId): string | undefined {
+    return this.#sourceHosts.get(id);
   }
 
   peer(id: RaftId): PeerView {
@@ -104,12 +126,13 @@ export class PeerTransport implements RaftTransport {
    * Handles a report of a member's present address. Connects to it there if its known address does not answer: only a
    * leader can change the record, and the group may need this member to elect one.
    */
-  reachedAt(id: RaftId, addr: string): void {
+  reachedAt(id: RaftId, addr: string, sourceHost?: string): void {
     const known = this.#peers.get(id);
     if (known === undefined) {
       if (!this.#isClosed) this.#unknownMembers.reachedAt(id, addr);
       return;
     }
+    if (sourceHost !== undefined) this.#sourceHosts.set(id, sourceHost);
     if (known.addr === addr || !known.isDown) return;
     this.#peers.set(id, this.#connect(id, addr, known.view.program));
     this.#retire(known);
@@ -152,4 +175,12 @@ export class PeerTransport implements RaftTransport {
     this.#retired.add(peer);
     void peer.end(this.#options.retireMs).then(() => this.#retired.delete(peer));
   }
+}
+
+/**
+ * Whether the term has had a leader already, or the candidate lacks a committed entry. Such a candidate can only win if
+ * a voter has forgotten something (Raft, sections 5.2 and 5.4.1).
+ */
+function rulesOut({ lastTerm, committedTerm, committedIndex }: LogReport, { term, logTerm, index }: Message): boolean {
+  return term <= lastTerm || logTerm < committedTerm || index < committedIndex;
 }

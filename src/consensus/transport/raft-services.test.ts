@@ -47,6 +47,7 @@ function services(snapshotBytesMax = 1_000_000): readonly BoundService[] {
       nodeOf: (id) => (two.receiver.addresses.has(id) ? `node-${id}` : undefined),
       transport: {
         heard: (id) => void heard.push(id),
+        isUnsafeCandidacy: () => false,
         reachedAt: (id, addr) => void reached.push(`${id} ${addr}`),
         checkHealth: () => {
           checks++;

@@ -50,7 +50,8 @@ export function raftServices(
       if (self?.isRemoved(raftId) === true) throw memberRemoved();
       const reached = addr === '' ? atCallersHost(self?.addressOf(raftId)) : addr;
       if (reached !== undefined) intake.reachedAt(raftId, reached, context);
-      return { raftId: self?.memberId ?? 0n, protocol: PROTOCOL };
+      const log = self?.logReport?.(raftId);
+      return { raftId: self?.memberId ?? 0n, protocol: PROTOCOL, ...(log && { log }) };
     },
     messages: async (batches, context) => {
       intake.ready();

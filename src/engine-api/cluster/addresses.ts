@@ -196,6 +196,18 @@ function severalAddresses(nameA: string, nameB: string, a: string, b: string): A
   );
 }
 
+/** The host of `host:port`. Empty stays empty. */
+export function hostOf(address: string): string {
+  return address === '' ? '' : splitHostPort(address).host;
+}
+
+/** The name of the interface that has this IP address, however it is spelled. */
+export function interfaceWith(host: string, interfaces: readonly HostInterface[]): string | undefined {
+  const value = parseIp(host)?.value;
+  if (value === undefined) return undefined;
+  return interfaces.find(({ addresses }) => addresses.some((one) => parseIp(one)?.value === value))?.name;
+}
+
 export function isUnspecifiedAddress(host: string): boolean {
   return isUnspecified(parseIp(host));
 }
@@ -204,7 +216,7 @@ function isUnspecified(address: IpAddress | undefined): boolean {
   return address?.value === 0n;
 }
 
-function isGlobalUnicast(address: IpAddress | undefined): boolean {
+export function isGlobalUnicast(address: IpAddress | undefined): boolean {
   if (address === undefined || address.value === 0n) return false;
   if (address.version === 4) {
     const first = Number(address.value >> 24n);

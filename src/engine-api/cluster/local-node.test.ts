@@ -266,8 +266,9 @@ describe('init', () => {
     await world.write('raft/data', 'x');
     await expect(world.init({ forceNewCluster: true })).rejects.toThrow('address in use');
     expect(world.node.status()).toMatchObject({ state: 'error', error: 'address in use' });
-    expect(await refusal(world.init())).toEqual([503, TEXTS.alreadyInSwarm]);
-    expect(await refusal(world.join())).toEqual([503, TEXTS.alreadyInSwarm]);
+    const refused = [503, 'This node is already part of a swarm, but has an error: address in use'];
+    expect(await refusal(world.init())).toEqual(refused);
+    expect(await refusal(world.join())).toEqual(refused);
     expect(await world.disk.exists(`${STATE_DIR}/raft/data`)).toBe(true);
     await world.init({ forceNewCluster: true });
     expect(world.last.options).toMatchObject({ forceNewCluster: true, unlockKey });

@@ -1,23 +1,32 @@
 import type { ContainerAttachments } from '../../agent/index.js';
-import { CA, Control, Logs, Tunnels, type ListSparedRequest, type ListSparedResponse } from '../../api/index.js';
 import {
+  CA,
+  Control,
+  Logs,
+  Tunnels,
+  type ListSparedRequest,
+  type ListSparedResponse,
+  type LostAddress,
+} from '../../api/index.js';
+import {
+  backOffMs,
   canceled,
   errorText,
   LinkedController,
   NEVER,
   OneAtATime,
   sleep,
-  splitHostPort,
   type Clock,
   type Disk,
   type Logger,
 } from '../../base/index.js';
 import { tlsProblemOf } from '../../ca/index.js';
-import type { NodeOptions, NodeView, SwarmNode } from '../../node/index.js';
+import { RemotesFile, type NodeOptions, type NodeView, type SwarmNode } from '../../node/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../../rpc/index.js';
 import type { Store } from '../../store/index.js';
 import { ApiError } from '../http/index.js';
-import type { HostInterface } from './addresses.js';
+import { AddressChangeFile, lostAddress, withChange, withInterface, type AddressChange } from './address-change.js';
+import { hostOf, type HostInterface } from './addresses.js';
 import { consequenceOfLeaving, leaveRefusal } from './leaving.js';
 import { NodeRunner, type LocalNodeState } from './node-runner.js';
 import {
@@ -33,13 +42,19 @@ import {
   type StartHost,
 } from './start-request.js';
 import { StateFile, type SavedStart } from './state-file.js';
-import { setbackText, TEXTS } from './texts.js';
+import { failedInSwarmText, setbackText, TEXTS } from './texts.js';
 
 /** How long a join or a restart waits until the node is ready. */
 const CONNECT_TIMEOUT_MS = 20_000;
 
 /** How long a stopping engine asks about the quorum. It has 15 s to stop. */
 const STOP_QUERY_TIMEOUT_MS = 1_000;
+
+/** Pause between two checks for a change of addresses. It grows after failures. */
+const ADDRESS_CHECK_BACK_OFF = { factorMs: 2_000, maxMs: 60_000 };
+
+/** A node with a new address may not become ready before other nodes have theirs. */
+const ADDRESS_READY_TIMEOUT_MS = 15_000;
 
 /** Deadline of every manager call. */
 export const REQUEST_TIMEOUT_MS = 20_000;
@@ -106,6 +121,7 @@ export class LocalNode {
   readonly #options: LocalNodeOptions;
   readonly #deps: LocalNodeDeps;
   readonly #stateFile: StateFile;
+  readonly #addressChange: AddressChangeFile;
   readonly #host: StartHost;
   #runner: NodeRunner | undefined;
   #start: SavedStart | undefined;
@@ -119,14 +135,16 @@ export class LocalNode {
     this.#options = options;
     this.#deps = deps;
     this.#stateFile = new StateFile(options.stateDir, deps);
+    this.#addressChange = new AddressChangeFile(options.stateDir, deps);
     this.#host = { ...deps, defaultAdvertiseAddr: options.defaultAdvertiseAddr };
   }
 
   /** Restarts the node of a previous process. If it is not ready in time, it continues to start in the background. */
   resume(signal: AbortSignal, resumption: Resumption = {}): Promise<void> {
     return this.#control.run(async () => {
-      const loaded = await this.#stateFile.load();
-      if (loaded === undefined) return;
+      const stored = await this.#stateFile.load();
+      if (stored === undefined) return;
+      const loaded = await this.#withWaitingChange(stored);
       const saved = { ...loaded, localAddr: loaded.localAddr || (await this.#presentAddress(loaded)) };
       const joining = saved.joinInProgress ? { joinAddr: saved.remoteAddr } : {};
       this.#run(saved, { ...joining, ...resumption }, { isResumed: true });
@@ -134,6 +152,65 @@ export class LocalNode {
         this.#deps.log.warn({ err: error }, 'swarm node is not ready yet');
       });
     });
+  }
+
+  /** Restarts the node whenever `swarmd set-address` has asked for a change. Its tasks keep running. */
+  async followAddressChanges(signal: AbortSignal): Promise<never> {
+    for (let failures = 0; ; ) {
+      await sleep(this.#deps.clock, backOffMs(failures + 1, ADDRESS_CHECK_BACK_OFF), signal);
+      try {
+        if (await this.#addressChange.exists()) await this.#control.run(() => this.#changeAddresses(signal));
+        failures = 0;
+      } catch (error) {
+        failures++;
+        this.#deps.log.error({ err: error }, 'cannot change the addresses of this node, will retry');
+      }
+    }
+  }
+
+  async #changeAddresses(signal: AbortSignal): Promise<void> {
+    const [runner, change] = [this.#runner, await this.#addressChange.load()];
+    let start = this.#start;
+    if (runner === undefined || start === undefined || change === undefined) return;
+    await runner.stop();
+    try {
+      start = await this.#storeAddresses(start, change);
+    } finally {
+      const { listenRemoteApi: _listen, advertiseRemoteApi: _advertise, ...kept } = runner.options;
+      this.#run(start, kept, { isResumed: true });
+    }
+    // The command ends with the file, and the user's next one should find the node running. Its status has any error.
+    await this.#readyWithin(ADDRESS_READY_TIMEOUT_MS, signal).catch(() => false);
+    await this.#addressChange.complete(change);
+  }
+
+  /** Applies the change that was made while the daemon was stopped. A failure must not prevent the start. */
+  async #withWaitingChange(stored: SavedStart): Promise<SavedStart> {
+    try {
+      const change = await this.#addressChange.load();
+      const start = await this.#storeAddresses(stored, change);
+      if (change !== undefined) await this.#addressChange.complete(change);
+      return start;
+    } catch (error) {
+      this.#deps.log.error({ err: error }, 'cannot update the addresses of this node');
+      return stored;
+    }
+  }
+
+  /** The node must be stopped, because it writes the list of managers too. */
+  async #storeAddresses(before: SavedStart, change: AddressChange | undefined): Promise<SavedStart> {
+    const interfaces = this.#deps.interfaces();
+    const start = withInterface(change === undefined ? before : withChange(before, change, interfaces), interfaces);
+    if (start !== before) await this.#stateFile.save(start);
+    if (change === undefined) return start;
+    if (change.managerAddr !== '') await new RemotesFile(this.#options.stateDir, this.#deps).add(change.managerAddr);
+    this.#deps.log.info({ ...change }, 'changed the addresses of this node');
+    return start;
+  }
+
+  /** See {@link lostAddress}. */
+  lostAddress(interfaces: readonly HostInterface[]): LostAddress | undefined {
+    return this.#start && lostAddress(this.#start, interfaces);
   }
 
   /** Creates a swarm and returns the node id. */
@@ -406,7 +483,8 @@ export class LocalNode {
     if (runner === undefined) return;
     if (!forceNewCluster) throw alreadyInSwarm(runner);
     if (runner.status().state === 'locked') throw new ApiError('unavailable', TEXTS.locked);
-    if (runner.view()?.refusal !== undefined) throw this.#notManager();
+    const { refusal, logFault } = runner.view() ?? {};
+    if (refusal !== undefined && logFault !== 'outdated') throw this.#notManager();
     if (!(await this.#isManagerNode(runner))) throw new ApiError('unavailable', TEXTS.worker);
   }
 
@@ -436,9 +514,9 @@ function setbackOf({ setback }: NodeRunner): string | undefined {
 }
 
 function alreadyInSwarm(runner: NodeRunner): ApiError {
-  return new ApiError('unavailable', setbackOf(runner) ?? TEXTS.alreadyInSwarm);
-}
-
-function hostOf(address: string): string {
-  return address === '' ? '' : splitHostPort(address).host;
+  const { state, error } = runner.status();
+  return new ApiError(
+    'unavailable',
+    setbackOf(runner) ?? (state === 'error' ? failedInSwarmText(error) : TEXTS.alreadyInSwarm),
+  );
 }

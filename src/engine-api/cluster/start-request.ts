@@ -5,6 +5,8 @@ import { ApiError } from '../http/index.js';
 import {
   checkAddressPools,
   completeAddress,
+  hostOf,
+  interfaceWith,
   isUnspecifiedAddress,
   resolveAdvertiseAddress,
   resolveDataPathAddress,
@@ -67,6 +69,7 @@ export function resolveInit(request: InitRequest, host: StartHost): SavedStart {
     remoteAddr: '',
     listenAddr: joinHostPort(listen.host, listen.port),
     advertiseAddr: joinHostPort(advertise.host, advertise.port),
+    advertiseInterface: interfaceWith(advertise.host, interfaces),
     dataPathAddr,
     defaultAddressPool: (request.defaultAddressPool ?? []).map((pool) => pool.trim()),
     subnetSize: request.subnetSize,
@@ -82,11 +85,13 @@ export async function resolveJoin(request: JoinRequest, host: StartHost): Promis
   if (remoteAddr === undefined) throw new ApiError('invalid-parameter', TEXTS.remoteNeeded);
   const interfaces = host.interfaces();
   const listen = resolveListenAddress(listenAddr, interfaces);
+  const advertiseAddr = advertiseForJoin(request.advertiseAddr, listen.port, host);
   return {
     localAddr: await localAddressForJoin(listen.host, remoteAddr, host),
     remoteAddr,
     listenAddr: joinHostPort(listen.host, listen.port),
-    advertiseAddr: advertiseForJoin(request.advertiseAddr, listen.port, host),
+    advertiseAddr,
+    advertiseInterface: interfaceWith(hostOf(advertiseAddr), interfaces),
     dataPathAddr: resolveDataPathAddress(request.dataPathAddr, interfaces),
     defaultAddressPool: [],
     subnetSize: 0,

@@ -10,6 +10,8 @@ export interface SavedStart {
   readonly remoteAddr: string;
   readonly listenAddr: string;
   readonly advertiseAddr: string;
+  /** The interface that has had the advertised address. Absent if none ever had it, as behind NAT. */
+  readonly advertiseInterface?: string | undefined;
   readonly dataPathAddr: string;
   readonly defaultAddressPool: readonly string[];
   readonly subnetSize: number;
@@ -48,10 +50,14 @@ export class StateFile {
     } catch (error) {
       throw new SwarmError(
         Code.DATA_LOSS,
-        `${path} is damaged: restore it from a backup, or empty ${this.#directory} to leave the swarm`,
+        `${path} is damaged: restore it from a backup, or write {"ListenAddr":"0.0.0.0:2377"} into it and run "swarmd set-address --advertise-addr ADDRESS"`,
         { cause: error },
       );
     }
+  }
+
+  exists(): Promise<boolean> {
+    return this.#disk.exists(`${this.#directory}/${FILE}`);
   }
 
   /** The node id in the certificate, even if that has expired or its key is locked; undefined without a valid id. */
@@ -71,6 +77,7 @@ export class StateFile {
       RemoteAddr: start.remoteAddr,
       ListenAddr: start.listenAddr,
       AdvertiseAddr: start.advertiseAddr,
+      ...(start.advertiseInterface !== undefined && { AdvertiseInterface: start.advertiseInterface }),
       DataPathAddr: start.dataPathAddr,
       DefaultAddressPool: start.defaultAddressPool,
       SubnetSize: start.subnetSize,
@@ -99,6 +106,7 @@ function decode(text: string): SavedStart {
     remoteAddr: json.string('RemoteAddr'),
     listenAddr: json.string('ListenAddr'),
     advertiseAddr: json.string('AdvertiseAddr'),
+    advertiseInterface: json.string('AdvertiseInterface') || undefined,
     dataPathAddr: json.string('DataPathAddr'),
     defaultAddressPool: json.strings('DefaultAddressPool'),
     subnetSize: json.unsigned32('SubnetSize'),

@@ -1,4 +1,4 @@
-/** Texts about the local node that clients show or match on, exactly as Docker words them. */
+/** Texts about the local node that clients show or match on, as Docker words them unless that risks the state. */
 export const TEXTS = {
   noSwarm:
     'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect this node to swarm and try again.',
@@ -7,7 +7,8 @@ export const TEXTS = {
     "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. Please run this command on a manager node or promote the current node to a manager.",
   locked:
     'Swarm is encrypted and needs to be unlocked before it can be used. Please use "docker swarm unlock" to unlock it.',
-  certificatesExpired: 'Swarm certificates have expired. To replace them, leave the swarm and join again.',
+  certificatesExpired:
+    'Swarm certificates have expired. Check the clock of this machine. If this is a manager and no other manager works, run "docker swarm init --force-new-cluster", which renews them and keeps the state of the swarm. Only if other managers have a quorum, leave the swarm and join again.',
   alreadyInSwarm:
     'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.',
   wrongName: 'swarm spec must be named "default"',
@@ -31,6 +32,11 @@ export const TEXTS = {
 /** In place of Docker's texts, which advise init and then leave: that would erase the state that only waits. */
 export function setbackText(reason: string): string {
   return `This node is part of a swarm, but has stopped: ${reason.replace(/\.$/, '')}. It keeps its state, and retries automatically.`;
+}
+
+/** The same for a node that needs the operator. */
+export function failedInSwarmText(error: string): string {
+  return `This node is already part of a swarm, but has an error: ${error}`;
 }
 
 /** The part of a refusal that says how many managers remain. */

@@ -163,8 +163,9 @@ function dialFailure(name: string, error: unknown, problem: string | undefined):
     return failure(Code.FAILED_PRECONDITION, `stock Docker or an older swarmd answers there: ${remedy}`);
   }
   if (isSwarmError(error, Code.PERMISSION_DENIED)) return failure(error.code, error.message);
+  const update = `docker context update ${name} --docker host=ssh://USER@HOST`;
   if (isSwarmError(error, Code.DEADLINE_EXCEEDED)) {
-    const remedy = `if its manager is down, choose another: docker context update ${name} --docker host=ssh://USER@HOST`;
+    const remedy = `if its manager is down, choose another: ${update}`;
     return failure(Code.UNAVAILABLE, `${error.message}; ${remedy}`);
   }
   if (isSwarmError(error)) return failure(Code.UNAVAILABLE, error.message);
@@ -174,5 +175,6 @@ function dialFailure(name: string, error: unknown, problem: string | undefined):
     return failure(Code.FAILED_PRECONDITION, `the login prints ${stray}, which docker cannot handle: ${QUIET_LOGIN}`);
   }
   const closed = `the connection was closed (${errorText(error)}): only managers serve users, each with its certificate`;
-  return failure(Code.UNAVAILABLE, `${problem || closed}; docker --context ${name} version must work first`);
+  const moved = problem?.includes('No route to host') ? `; if it has a new address: ${update}` : '';
+  return failure(Code.UNAVAILABLE, `${problem || closed}; docker --context ${name} version must work first${moved}`);
 }

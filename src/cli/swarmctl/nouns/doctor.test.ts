@@ -95,7 +95,7 @@ describe('cluster doctor', () => {
       WARNING: manager node3 (10.0.0.3:2377) does not answer: connection refused, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: it does not count towards the quorum
         do:  start it, or check the network path to its port
-             if its log reports damage, run there:
+             if its log reports damage or lost entries, run there:
                swarmd recover
              if it is permanently lost:
                swarmctl node demote node3

@@ -2,6 +2,7 @@ import {
   hasEnded,
   msFromTimestamp,
   nodeName,
+  NodeRole,
   NodeStatus_State,
   TaskState,
   taskState,
@@ -71,6 +72,7 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
   if (state === NodeStatus_State.READY) return [];
   const sinceMs = updatedMs(node);
   if (state === NodeStatus_State.UNKNOWN && nowMs - sinceMs < UNKNOWN_MS) return [];
+  const leader = tx.find('node', by.role(NodeRole.MANAGER)).find((one) => one.managerStatus?.leader)?.managerStatus;
   const subject = nodeName(node);
   return [
     {
@@ -82,6 +84,9 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
       why: whereTasksWent(tx, node),
       ...remedy(
         'check that its daemon runs and reaches its engine and a manager',
+        leader &&
+          node.managerStatus === undefined &&
+          remedy('if all managers have new addresses, run there:', argv`swarmd set-address --manager ${leader.addr}`),
         'if it is permanently gone:',
         ...(node.managerStatus === undefined ? [] : [argv`swarmctl node demote ${node.id}`, 'then']),
         argv`swarmctl node rm --force ${node.id}`,

@@ -14,6 +14,7 @@ import { images } from '../../images/feature.js';
 import { jobs } from '../../jobs/feature.js';
 import { logins } from '../../logins/feature.js';
 import { machines } from '../../machines/feature.js';
+import { operator } from '../../operator/feature.js';
 import { ports } from '../../ports/feature.js';
 import { proxy } from '../../proxy/feature.js';
 import { rebalance } from '../../rebalance/feature.js';
@@ -45,6 +46,7 @@ export const LOWER_FEATURES: readonly Feature[] = [
   images,
   logins,
   machines,
+  operator,
   proxy,
   tunnels,
   usage,

@@ -55,7 +55,10 @@ export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefin
   if (docker.state === 'locked') return ['it is a locked manager: run "docker swarm unlock" there'];
   const isOurs = docker.swarmdVersion !== undefined;
   if (nodeIds === undefined ? isOurs && docker.isManager : nodeIds.includes(nodeIdOf(facts) ?? '')) return [];
-  const leave = 'run "docker swarm leave --force" there, which ends its tasks';
+  const leave =
+    docker.isManager || facts.isSavedManager === true
+      ? 'first make sure that another manager or a backup has the state of that swarm, because "docker swarm leave --force" erases it there, and ends its tasks'
+      : 'run "docker swarm leave" there, which ends its tasks';
   if (docker.state === 'pending') return [`it is still trying to join a swarm: wait a minute, or ${leave}`];
   const which = nodeIds === undefined ? 'a swarm already' : 'another swarm, or was removed from this one';
   return [`${isOurs ? 'it' : 'its Docker Engine'} is in ${which}: to take it out of that swarm, ${leave}`];

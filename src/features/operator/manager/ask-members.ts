@@ -9,7 +9,16 @@ import {
   type Examination,
   type MemberExamination,
 } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, SwarmError, within, type Clock } from '../../../base/index.js';
+import {
+  Code,
+  errorText,
+  isSwarmError,
+  joinHostPort,
+  splitHostPort,
+  SwarmError,
+  within,
+  type Clock,
+} from '../../../base/index.js';
 import type { GroupMember } from '../../../consensus/group/index.js';
 import { createClient, dialManager, type CallOptions, type DialDeps, type RpcChannel } from '../../../rpc/index.js';
 
@@ -18,10 +27,22 @@ const ASK_TIMEOUT_MS = 2_000;
 
 export interface AskDeps extends DialDeps {
   readonly clock: Clock;
+  /** The host from which a member has last called this manager. */
+  readonly sourceHost?: ((raftId: bigint) => string | undefined) | undefined;
 }
 
 /** Asks a member for its state. A failure becomes part of the result; rejects only with the signal's reason. */
 export async function askMember(member: GroupMember, deps: AskDeps, signal: AbortSignal): Promise<MemberExamination> {
+  const answer = await askAtAddress(member, deps, signal);
+  const newHost = deps.sourceHost?.(member.raftId);
+  if (answer.error === '' || newHost === undefined) return answer;
+  const addr = joinHostPort(newHost, splitHostPort(member.addr).port);
+  if (addr === member.addr) return answer;
+  const { examination } = await askAtAddress({ ...member, addr }, deps, signal);
+  return examination?.raftId === member.raftId ? { ...answer, newHost } : answer;
+}
+
+async function askAtAddress(member: GroupMember, deps: AskDeps, signal: AbortSignal): Promise<MemberExamination> {
   using channel = dialManager(deps, member.addr);
   const { raftId, nodeId, addr, program } = member;
   const asked = { raftId, nodeId, addr };

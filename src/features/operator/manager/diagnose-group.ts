@@ -1,5 +1,6 @@
 import type { Examination, ExamineResponse, MemberExamination } from '../../../api/index.js';
 import { argv, counted, remedy, type Remedy } from '../../../base/index.js';
+import { diagnoseCause } from './diagnose-cause.js';
 import type { Diagnosis, ManagerReport } from './diagnosis.js';
 
 /** Maximum number of entries that a follower may be behind: some seconds of writes at full speed. */
@@ -52,7 +53,9 @@ export function diagnoseGroup(response: ExamineResponse): readonly Diagnosis[] {
   return [
     ...quorum(self, reports),
     ...number(reports),
-    ...reports.filter(({ answers }) => !answers).map((report) => unreachable(report, reports, self)),
+    ...reports.flatMap(
+      (report) => diagnoseCause(report, response) ?? (report.answers ? [] : unreachable(report, reports, self)),
+    ),
     ...locked(self),
     ...oneSided(response, reports),
     ...leaderless(response, reports),
@@ -180,7 +183,7 @@ function unreachable(
     why: 'it does not count towards the quorum',
     ...remedy(
       'start it, or check the network path to its port',
-      'if its log reports damage, run there:',
+      'if its log reports damage or lost entries, run there:',
       argv`swarmd recover`,
       autolock && remedy('if it runs, it may wait for its unlock key, so run there:', argv`docker swarm unlock`),
       remain && removal,

@@ -74,7 +74,9 @@ function certificate(said: Examination, { nowMs, name }: ManagerContext): readon
       ...(isOver
         ? remedy(
             'check its clock',
-            'else, on that machine:',
+            'if no other manager works, keep the state of the swarm by running there:',
+            argv`docker swarm init --force-new-cluster`,
+            'only if other managers have a quorum, erase its state with',
             argv`docker swarm leave --force`,
             'and join again with',
             argv`docker swarm join --token TOKEN MANAGER`,

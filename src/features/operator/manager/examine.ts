@@ -11,12 +11,14 @@ import {
   timestampFromMs,
   type Cluster,
   type Examination,
+  type LostAddress,
   type Node,
   type NodeCounts,
   type NodeProblems,
 } from '../../../api/index.js';
 import type { GroupStatus } from '../../../consensus/group/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { LOG_FAULT_LABEL } from '../model/labels.js';
 
 /** Maximum number of names of one kind in a response: enough to act on. */
 const NAMES_MAX = 20;
@@ -62,8 +64,9 @@ export interface Observed {
   readonly networkProblems: NodeProblems;
   readonly copiedNodes: Examination['copiedNodes'];
   readonly pathFindings: Examination['pathFindings'];
-  /** Hostnames of the members' nodes, by node id. */
-  readonly hostnames: ReadonlyMap<string, string>;
+  /** By node id. */
+  readonly memberNodes: ReadonlyMap<string, Node | undefined>;
+  readonly lostAddress: LostAddress | undefined;
 }
 
 /** A manager's report about itself. */
@@ -76,7 +79,8 @@ export function examination(observed: Observed): Examination {
     addr: self?.addr ?? '',
     version: observed.version,
     now: timestampFromMs(observed.nowMs),
-    ...standing(status, observed.hostnames),
+    ...standing(status, observed.memberNodes),
+    ...(observed.lostAddress && { lostAddress: observed.lostAddress }),
     certificateBegins: timestampFromMs(security.certificateBeginsMs),
     certificateExpires: timestampFromMs(security.certificateExpiresMs),
     rootExpires: timestampFromMs(security.rootExpiresMs),
@@ -97,7 +101,7 @@ export function examination(observed: Observed): Examination {
 
 function standing(
   status: GroupStatus,
-  hostnames: Observed['hostnames'],
+  nodes: Observed['memberNodes'],
 ): MessageInitShape<typeof ExaminationSchema> & object {
   const { memberId, role, leaderId, term, committedIndex, appliedIndex, lastIndex, snapshotIndex } = status;
   return {
@@ -117,7 +121,8 @@ function standing(
       reachable,
       program,
       matchIndex: matchIndex ?? 0n,
-      hostname: hostnames.get(nodeId) ?? '',
+      hostname: nodes.get(nodeId)?.description?.hostname ?? '',
+      logFault: nodes.get(nodeId)?.description?.engine?.labels[LOG_FAULT_LABEL] ?? '',
     })),
   };
 }

@@ -7,6 +7,7 @@ import {
   type Examination,
   type ExamineResponse,
   type ListFindingsResponse,
+  type LostAddress,
   type NodeCopy,
   type ProblemReport,
 } from '../../../api/index.js';
@@ -28,6 +29,7 @@ export interface OperatorDeps extends AskDeps, BackupSourceDeps {
   readonly figures: () => Promise<ManagerFigures>;
   /** By node id. */
   readonly networkProblems?: () => ReadonlyMap<string, ProblemReport>;
+  readonly lostAddress?: (() => LostAddress | undefined) | undefined;
   readonly nodeCopies?: () => readonly NodeCopy[];
   readonly pathFindings?: () => Examination['pathFindings'];
   readonly listFindings?: (fresh: boolean, signal: AbortSignal) => Promise<ListFindingsResponse>;
@@ -98,11 +100,10 @@ async function examineSelf(deps: OperatorDeps): Promise<Examination> {
   const security = deps.security();
   const { clock, version, group } = deps;
   const status = group.status();
-  const { cluster, nodes, hostnames } = deps.store.view((tx) => {
+  const { cluster, nodes, memberNodes } = deps.store.view((tx) => {
     const cluster = tx.get('cluster', clusterId);
-    const named = status.members.map(({ nodeId }) => [nodeId, tx.get('node', nodeId)?.description?.hostname] as const);
-    const hostnames = new Map(named.map(([nodeId, hostname]) => [nodeId, hostname ?? '']));
-    return { cluster, nodes: countNodes(tx, cluster, security.issuerOf), hostnames };
+    const memberNodes = new Map(status.members.map(({ nodeId }) => [nodeId, tx.get('node', nodeId)]));
+    return { cluster, nodes: countNodes(tx, cluster, security.issuerOf), memberNodes };
   });
   const observed = examination({
     nowMs: clock.nowMs(),
@@ -117,7 +118,8 @@ async function examineSelf(deps: OperatorDeps): Promise<Examination> {
     networkProblems: deps.store.view((tx) => listProblems(tx, deps.networkProblems?.() ?? new Map())),
     copiedNodes: deps.store.view((tx) => listCopiedNodes(tx, deps.nodeCopies?.() ?? [])),
     pathFindings: deps.pathFindings?.() ?? [],
-    hostnames,
+    memberNodes,
+    lostAddress: deps.lostAddress?.(),
   });
   return deps.listeners === undefined ? observed : { ...observed, listeners: deps.listeners };
 }

@@ -80,7 +80,7 @@ function closedAt(node: End, faults: readonly Fault[]): Diagnosis {
     nodeId: node.id,
     what: `nothing passes on ${paths.join(', nor on ')}`,
     ...remedy(
-      `allow ${rules.join(' and ')} ${FIREWALLS}, and likewise for nodes that were not checked; if an address is wrong, let its node join again with ${flags.join(' and ')}`,
+      `allow ${rules.join(' and ')} ${FIREWALLS}, and likewise for nodes that were not checked; if an address is wrong, run swarmd set-address on its node, with ${flags.join(' and ')}`,
     ),
   };
 }
