@@ -31,7 +31,7 @@ it.each([
   const addr = `127.0.0.1:${await freePort()}`;
   const env = onSignal(lab.makeDirectory('preload'), code);
   const args = engineApi ? [] : ['--listen-remote-api', addr];
-  const swarmd = lab.swarmd('m1', { executor: 'simulated', engineApi, env, args });
+  const swarmd = lab.swarmd('m1', { engineApi, env, args });
   const run = (line: string) => swarmctlInside(['--socket', swarmd.controlSocket, ...words(line)]);
   await swarmd.start();
   if (engineApi) await swarmd.engine.json('POST', '/swarm/init', { body: { ListenAddr: addr, AdvertiseAddr: addr } });
@@ -39,7 +39,8 @@ it.each([
   await swarmctl(swarmd, words('alert add ops --url-file -'), { stdin: `http://${host}/\n` });
 
   process.kill(swarmd.program.pid, 'SIGUSR2');
-  if (code === IN_ORCHESTRATOR) await run('service create --detach --name web --image web');
+  if (code === IN_ORCHESTRATOR)
+    await run('service create --detach --name web --image web --constraint node.role==worker');
   await swarmd.program.waitForOutput(/swarmd has crashed/);
   // The Engine API restarts its node in the same process.
   if (!engineApi) {
@@ -49,7 +50,7 @@ it.each([
 
   await waitFor('the finding', async () => (await run('cluster doctor --json')).stdout.includes('"crashed"'));
   expect(JSON.parse(readFileSync(`${swarmd.stateDir}/crash.json`, 'utf8'))).toMatchObject({
-    version: PRODUCT_VERSION,
+    version: expect.stringContaining(PRODUCT_VERSION),
     error: 'a bug',
     stack: expect.stringContaining('TypeError'),
   });

@@ -74,7 +74,7 @@ beforeAll(async () => {
   for (const name of Object.keys(ports)) Object.assign(ports, { [name]: await freePort() });
   const { remote, ...others } = ports;
   const args = Object.entries(others).flatMap(([name, port]) => [`--listen-${name}`, `127.0.0.1:${port}`]);
-  swarmd = lab.swarmd(HOSTNAME, { executor: 'simulated', args, env: onSignal(directory, COLLECT) });
+  swarmd = lab.swarmd(HOSTNAME, { args, env: onSignal(directory, COLLECT) });
   await swarmd.start();
   const addr = `127.0.0.1:${remote}`;
   await swarmd.engine.json('POST', '/swarm/init', { body: { ListenAddr: addr, AdvertiseAddr: addr } });

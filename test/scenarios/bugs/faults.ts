@@ -2,6 +2,9 @@ import assert from 'node:assert';
 
 import { randomInt, type Random } from '../../../src/base/index.js';
 
+/** The meter is part of the log's writes, which fail fast. The methods of the start gate hold its `catch` themselves. */
+const UNPROTECTED = /disk-meter.ts (measured|watchFile)|start-order.ts (load|observe|holds|admitted|act|fail)$/;
+
 export interface Fault {
   /** A file below `src/features`, and a function in it. */
   readonly point: string;
@@ -29,7 +32,7 @@ export class Faults implements Disposable {
 
   /** Breaks some of the functions that have been called since the last time. */
   begin(count: number): readonly Fault[] {
-    const calls = [...this.#calls];
+    const calls = [...this.#calls].filter(([point]) => !UNPROTECTED.test(point));
     assert(calls.length > 0, 'the code was bundled without fault points');
     while (this.#active.size < count) {
       const [point = '', times = 1] = calls[randomInt(this.random, calls.length)] ?? [];
@@ -48,4 +51,13 @@ export class Faults implements Disposable {
   [Symbol.dispose](): void {
     Reflect.deleteProperty(globalThis, 'faultPoint');
   }
+}
+
+/** For the test's own use of features. */
+export function withoutFaults<T>(work: () => T): T {
+  const point: unknown = Reflect.get(globalThis, 'faultPoint');
+  Reflect.deleteProperty(globalThis, 'faultPoint');
+  const result = work();
+  Reflect.set(globalThis, 'faultPoint', point);
+  return result;
 }

@@ -39,6 +39,8 @@ export function runBugs(options: SeedOptions): Promise<{ readonly trace: readonl
     }
     await cluster.step(260_000);
     await checkAllWorks(stage);
+    // Node.js reports a rejection without a handler only between turns of its event loop.
+    await new Promise(setImmediate);
   });
 }
 

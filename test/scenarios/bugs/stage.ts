@@ -1,6 +1,6 @@
 import assert from 'node:assert';
 
-import { type Finding, type Task } from '../../../src/api/index.js';
+import type { Finding, Task } from '../../../src/api/index.js';
 import { NEVER, Supervisor } from '../../../src/base/index.js';
 import { ACCOUNTS } from '../../../src/features/proxy/model/certificates.js';
 import { SimAcmeCa } from '../../../src/sim/acme-ca.test-helper.js';
@@ -9,6 +9,7 @@ import { abilityLabels, CONTAINERS_ABILITY } from '../../../src/specs/abilities.
 import { by } from '../../../src/store/index.js';
 import { filesOf, RestoreSwarm, SHOP } from '../restore-swarm.js';
 import type { Note } from '../seed-run.test-helper.js';
+import { withoutFaults } from './faults.js';
 
 /** The user interrupts a command after this long. */
 const COMMAND_MS = 60_000;
@@ -129,7 +130,9 @@ export class Stage {
 
   async #run(command: string) {
     const { cluster } = this.swarm;
-    const running = this.swarm.begin(command, { input: `https://hooks.example.org/${this.#rounds}` });
+    const running = withoutFaults(() =>
+      this.swarm.begin(command, { input: `https://hooks.example.org/${this.#rounds}` }),
+    );
     const result = await running.end(COMMAND_MS).catch(running.interrupt);
     this.output += result.out + result.err;
     this.note?.(`${Math.round(cluster.clock.monotonicMs())} ${command}: ${result.code} ${result.err}`);

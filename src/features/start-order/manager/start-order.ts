@@ -62,7 +62,13 @@ class StartOrder implements StartGate {
   }
 
   load(tx: ReadTransaction, services: Iterable<Service>, tasks: readonly Task[]): void {
-    for (const { id, spec } of services) if (afterNames(spec).length > 0) this.#due.add(id);
+    for (const { id, spec } of services) {
+      try {
+        if (afterNames(spec).length > 0) this.#due.add(id);
+      } catch (error) {
+        this.#fail(id, error);
+      }
+    }
     for (const task of tasks) if (hasWaitLabel(task)) this.#due.add(task.serviceId);
     for (const id of servicesWithImages(tx)) this.#due.add(id);
   }
@@ -75,11 +81,15 @@ class StartOrder implements StartGate {
     const { id, spec } = event.object;
     const before = event.kind === 'update' ? event.oldObject.spec : undefined;
     if (spec === before) return;
-    this.#quiet.observe(event, monotonicMs);
-    if (afterNames(spec).length + afterNames(before).length > 0) this.#due.add(id);
-    const stack = stackOf(spec);
-    if (stack === undefined) return;
-    for (const gate of this.#gates.values()) if (stackOf(gate.spec) === stack) gate.reconcileAtMs = monotonicMs;
+    try {
+      this.#quiet.observe(event, monotonicMs);
+      if (afterNames(spec).length + afterNames(before).length > 0) this.#due.add(id);
+      const stack = stackOf(spec);
+      if (stack === undefined) return;
+      for (const gate of this.#gates.values()) if (stackOf(gate.spec) === stack) gate.reconcileAtMs = monotonicMs;
+    } catch (error) {
+      this.#fail(id, error);
+    }
   }
 
   holds(tx: ReadTransaction, service: Service): boolean {
