@@ -20,8 +20,8 @@ import type { Swarmd } from './support/swarmd.js';
 
 const CONNECTIONS = Number(process.env['CUT_CONNECTIONS'] ?? 10_000);
 const AT_ONCE = 10;
-/** Compiled code and caches grow a little. A socket that is kept would take several kilobytes. */
-const GROWTH_BYTES_MAX = { heap: 3e6, resident: 60e6 };
+/** Compiled code and caches grow a little. A socket that is kept would take several kilobytes. V8 keeps freed pages. */
+const GROWTH_BYTES_MAX = { heap: 3e6, resident: 100e6 };
 const HOSTNAME = 'the-manager';
 const LIST_NODES = grpcCall(methodPath(Control.method.listNodes));
 const UPGRADE = `POST ${CONTROL_PATH} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n`;

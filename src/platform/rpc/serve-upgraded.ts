@@ -30,6 +30,8 @@ export async function* serveUpgraded(
   const end = (): void => {
     session.destroy();
     outer.destroy();
+    // Otherwise the session waits forever to send its last frames, and stays in memory.
+    inner.destroy();
   };
   session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
   session.on('stream', (stream, headers) => void beginServerCall(stream, headers, environment));
