@@ -1,6 +1,6 @@
 import { chmod, chown } from 'node:fs/promises';
 import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http';
-import { createServer as createTlsServer } from 'node:https';
+import { createServer as createTlsServer, type ServerOptions as TlsServerOptions } from 'node:https';
 import type { Socket } from 'node:net';
 
 import { peerOn, plainAddress } from './http-peer.js';
@@ -44,14 +44,21 @@ export function createHttpServer(options: ServerOptions, tls: HttpAccess['tls'],
   if (typeof tls === 'function') return createChoosingServer(options, tls, onRequest);
   const isDemanding = tls.ca !== undefined;
   const access = { ...tls, requestCert: isDemanding, rejectUnauthorized: isDemanding, minVersion: 'TLSv1.2' } as const;
-  // Plain servers do this by default: a client may close its half and still wait for the answer.
-  return createTlsServer({ ...options, ...access, allowHalfOpen: true }, onRequest);
+  return createSecureServer({ ...options, ...access }, onRequest);
+}
+
+/**
+ * As on a plain server, a client may close its half and still wait for the answer. That begins after the handshake, or
+ * a client that leaves during it would keep its socket open for two minutes.
+ */
+function createSecureServer(options: TlsServerOptions, onRequest: RequestListener) {
+  return createTlsServer(options, onRequest).on('secureConnection', (socket) => (socket.allowHalfOpen = true));
 }
 
 /** Node's own callback for this needs a server name, which clients do not send when they dial an address. */
 function createChoosingServer(options: ServerOptions, choose: TlsByAddress, onRequest: RequestListener): Server {
-  const access = { requestCert: true, rejectUnauthorized: false, allowHalfOpen: true };
-  const server = createTlsServer({ ...options, ...access }, onRequest);
+  const access = { requestCert: true, rejectUnauthorized: false };
+  const server = createSecureServer({ ...options, ...access }, onRequest);
   const handshakes = server.listeners('connection');
   let present: ServerTls | undefined;
   const secure = async (socket: Socket): Promise<void> => {

@@ -1,5 +1,14 @@
 import type { Finding } from '../../../api/index.js';
-import { errorText, isSwarmError, Pace, reportBug, runTogether, sleep, type Component } from '../../../base/index.js';
+import {
+  errorText,
+  isBug,
+  isSwarmError,
+  Pace,
+  reportBug,
+  runTogether,
+  sleep,
+  type Component,
+} from '../../../base/index.js';
 import { by, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
 import { lastBackups } from '../../backups/model/index.js';
 import { stackFindings } from '../../deployments/manager/index.js';
@@ -107,7 +116,7 @@ export class FindingsWatch implements Component {
   #examined = { atMs: -Infinity, standing: '', findings: [] as readonly Finding[] };
   #stored = { untilMs: -Infinity, findings: [] as readonly Finding[] };
   /** By the rule's index. A rule that fails keeps its findings, or alerts would call them resolved. */
-  readonly #results = new Map<number, { readonly findings: readonly Finding[]; readonly hasFailed: boolean }>();
+  readonly #results = new Map<number, { readonly findings: readonly Finding[]; readonly failure?: string }>();
   #latest: readonly Finding[] | undefined;
 
   constructor(deps: FindingsDeps) {
@@ -163,7 +172,8 @@ export class FindingsWatch implements Component {
     }
     const kept = await this.#apply('memory', signal);
     const found = [...this.#examined.findings, ...this.#stored.findings, ...kept];
-    if ([...this.#results.values()].some(({ hasFailed }) => hasFailed)) found.push(failedCheck(clock.nowMs()));
+    if ([...this.#results.values()].some(({ failure }) => failure !== undefined))
+      found.push(failedCheck(clock.nowMs()));
     const open = store.view((tx) => found.filter((finding) => !isDismissed(tx, finding)));
     this.#latest = listed(open, this.#latest ?? []);
     return this.#latest;
@@ -176,13 +186,13 @@ export class FindingsWatch implements Component {
     for (const [index, rule] of [...this.#storeRules, ...(this.#deps.rules?.() ?? [])].entries()) {
       if (rule.reads !== reads) continue;
       try {
-        this.#results.set(index, { findings: await rule.find({ ...scan, found }), hasFailed: false });
+        this.#results.set(index, { findings: await rule.find({ ...scan, found }) });
       } catch (error) {
-        if (signal.aborted || (reads === 'managers' && isSwarmError(error))) throw error;
-        const { findings = [], hasFailed = false } = this.#results.get(index) ?? {};
-        if (!hasFailed)
+        if (signal.aborted || (reads === 'managers' && isSwarmError(error) && !isBug(error))) throw error;
+        const { findings = [], failure } = this.#results.get(index) ?? {};
+        if (failure !== errorText(error))
           this.#deps.log.error({ error: errorText(error), stack: (error as Error).stack }, 'a check has failed');
-        this.#results.set(index, { findings, hasFailed: true });
+        this.#results.set(index, { findings, failure: errorText(error) });
       }
       found = superseded(found, this.#results.get(index)?.findings ?? []);
     }

@@ -1,5 +1,5 @@
 import { labelError, type ServiceSpec } from '../../../api/index.js';
-import { errorText, readDurationMs } from '../../../base/index.js';
+import { errorText, isBug, readDurationMs } from '../../../base/index.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { countOf, wrongLabel } from '../feature.js';
 import { CRON_DEADLINE_LABEL, CRON_OVERLAP_LABEL, CRON_TASKS_LABEL, CRON_ZONE_LABEL } from '../model/labels.js';
@@ -78,6 +78,7 @@ function scheduleOf(expression: string): Schedule {
   try {
     return parseSchedule(expression);
   } catch (error) {
+    if (isBug(error)) throw error;
     throw wrongLabel(CRON_LABEL, expression, errorText(error));
   }
 }
