@@ -60,7 +60,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
       const moveUnderWrites = async (isInterrupted: boolean) => {
         await using _ = await site.slowDown(user.home);
         const expectNoOutage = await site.watchServer();
-        const command = user.start(`data move ${user.volume} --to ${target}`);
+        const command = user.start(`data move ${user.volume} --to ${target} --timeout 4m`);
         await site.until('progress', () => /^copying .* of .*\/s, \S+ left/m.test(command.text));
         await site.writer.writesAgain();
         if (isInterrupted) {

@@ -18,6 +18,7 @@ interface StackFile {
 
 interface StackService {
   readonly image: string;
+  readonly hostname?: string;
   readonly command?: readonly string[];
   readonly environment?: Named<string>;
   readonly labels?: Named<string>;
@@ -123,6 +124,7 @@ export async function request(api: Api, method: string, target: string, body?: o
 function specOf(stack: string, key: string, file: StackFile, old: Listed | undefined): object {
   const {
     image,
+    hostname,
     command,
     environment = {},
     labels,
@@ -154,6 +156,7 @@ function specOf(stack: string, key: string, file: StackFile, old: Listed | undef
         // The docker command keeps the image of a service for as long as the file names the same one.
         Image: old?.Spec.Labels[IMAGE_LABEL] === image ? old.Spec.TaskTemplate.ContainerSpec.Image : image,
         Args: command,
+        Hostname: hostname,
         Env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
         Labels: { ...labels, ...namespace },
         Healthcheck: healthcheck && { Test: healthcheck.test },
