@@ -121,7 +121,7 @@ function conditions(): string {
   ].join(', ');
 }
 
-/** The other benchmarks go on. */
+/** The other benchmarks continue. */
 function reportFailure(error: unknown): readonly never[] {
   if (!stopping.aborted) process.stderr.write(`${inspect(error)}\n`);
   process.exitCode = 1;

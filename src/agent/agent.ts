@@ -60,7 +60,7 @@ const DESCRIPTION_PERIOD_MS = 20_000;
  * tasks. A mere restart of the engine is shorter.
  */
 const ABSENCES_MAX = 2;
-/** Time-out for the executor's answer, in milliseconds. */
+/** Timeout for the executor's answer, in milliseconds. */
 const DESCRIBE_TIMEOUT_MS = 20_000;
 
 export interface AgentOptions extends FeatureOptions {

@@ -71,7 +71,10 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
     prunes,
     /** Engine labels for the node's description. */
     labels: async (signal: AbortSignal) => ({
-      ...(await disk.labels(signal).catch((error: unknown) => void containBug(supervisor, 'disks', error))),
+      ...(await disk.labels(signal).catch((error: unknown) => {
+        containBug(supervisor, 'disks', error);
+        return {};
+      })),
       ...contained(deps, 'findings', () => failure.labels(labelDelayMs())),
     }),
     watchLabels: (onChange: () => void) => supervised(supervisor, 'disks', (signal) => disk.run(onChange, signal)),
@@ -101,7 +104,8 @@ function contained<T>({ supervisor }: FeatureDeps, feature: string, work: () => 
   try {
     return work();
   } catch (error) {
-    return void containBug(supervisor, feature, error);
+    containBug(supervisor, feature, error);
+    return undefined;
   }
 }
 

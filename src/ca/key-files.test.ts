@@ -307,7 +307,7 @@ describe('headers of the key', () => {
     expect([...(await files.headers()).keys()]).toEqual(['a', 'b', 'c']);
   });
 
-  it('go on after a write that failed', async () => {
+  it('continue after a write that failed', async () => {
     const { files, disk } = await written();
     disk.failNext('write', 'ENOSPC');
     await expect(files.updateHeaders(() => new Map([['a', '1']]))).rejects.toMatchObject({

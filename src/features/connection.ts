@@ -31,7 +31,7 @@ import {
 import { Code, isSwarmError, sleep, SwarmError, within, type Clock } from '../base/index.js';
 import { createClient, isErrorOfKind, type CallOptions, type RpcChannel, type RpcClient } from '../rpc/index.js';
 
-/** Time-out of a call. It must be longer than an election. */
+/** Timeout of a call. It must be longer than an election. */
 const CALL_TIMEOUT_MS = 30_000;
 
 /** For calls in which the leader goes through a whole stack before it answers. */
@@ -41,10 +41,13 @@ const LONG_CALL_TIMEOUT_MS = 120_000;
 const ATTEMPTS_MAX = 20;
 const RETRY_MS = 1_000;
 
-/** A look that is in progress at a deadline has this much more time, so that a slow manager can still tell how things stand. */
+/**
+ * A check that is in progress at a deadline has this much more time, so that a slow manager can still tell how things
+ * stand.
+ */
 const LAST_POLL_MS = 5_000;
 
-/** Takes the progress of a client's work. The work goes on when the event has been taken. */
+/** Takes the progress of a client's work. The work continues when the event has been taken. */
 export type Report<Event> = (event: Event) => void | Promise<void>;
 
 /** A client's refusal of what its caller has given, whatever the state of the swarm. */
@@ -54,7 +57,7 @@ export class ArgumentError extends SwarmError {
   }
 }
 
-/** The user's time-out has passed while the manager did not answer. */
+/** The user's timeout has passed while the manager did not answer. */
 export class ManagerSilent extends SwarmError {
   constructor() {
     super(Code.DEADLINE_EXCEEDED, 'gave up waiting, because the manager does not answer; the swarm continues');
@@ -91,9 +94,9 @@ export class Connection {
   readonly alertSender: RpcClient<typeof AlertSender>;
   /** Options for a unary call. */
   readonly call: CallOptions;
-  /** Options for a stream, which has no time-out. */
+  /** Options for a stream, which has no timeout. */
   readonly stream: CallOptions;
-  /** The user's time-out, which also limits the retries of a call. */
+  /** The user's timeout, which also limits the retries of a call. */
   retryTimeoutMs: number | undefined;
 
   constructor(
@@ -149,7 +152,8 @@ export async function withRetries<T>(
 }
 
 /**
- * One look of a wait that has a deadline, on the monotonic clock. The calls of the connection that `look` gets end then.
+ * One pass over a wait that has a deadline, on the monotonic clock. The calls of the connection that `look` gets end
+ * then.
  * @throws ManagerSilent
  */
 export async function pollBy<T>(

@@ -19,10 +19,10 @@ import type { DuplicateDetector } from './duplicate-detector.js';
 
 const RETRY_MS = 2_000;
 
-/** Time-out for each manager that is asked. */
+/** Timeout for each manager that is asked. */
 const ASK_TO_JOIN_MS = 5_000;
 
-/** Time-out for asking another member which address it has for this one. */
+/** Timeout for asking another member which address it has for this one. */
 const ASK_MS = 2_000;
 
 export interface OwnAddressDeps {
@@ -43,8 +43,8 @@ export interface OwnAddressDeps {
  * leader records its own address itself. Fails if another process answers as this node at the recorded address: one of
  * the two runs from a copy of the state directory.
  *
- * Reports nothing once the member has ended: a leader could take the report of a removed member for a wish to join. The
- * new member would never answer, and count for the quorum.
+ * Reports nothing once the member has ended: a leader could take the report of a removed member for a request to join.
+ * The new member would never answer, and count for the quorum.
  */
 export class OwnAddress implements Component {
   readonly #deps: OwnAddressDeps;
@@ -66,7 +66,7 @@ export class OwnAddress implements Component {
     });
     endWithMember();
     await this.#follow(life.signal);
-    // The manager's other parts go on until the log is closed.
+    // The manager's other parts continue until the log is closed.
     await aborted(signal);
   }
 

@@ -3,7 +3,7 @@ import type { LogFault } from '../features/operator/model/labels.js';
 import { damageIn, isOutdatedLog } from '../manager/index.js';
 import type { NodeOptions } from './options.js';
 
-/** Pause between two looks for the damaged log, and the looks after which the refusal is logged again. */
+/** Polling interval for the damaged log, and the checks after which the refusal is logged again. */
 const POLL_MS = 1_000;
 const POLLS_PER_REMINDER = 60;
 
@@ -25,7 +25,7 @@ export interface DamagedLogDeps {
 
 /**
  * Handles the error that ended a manager. If its log is damaged, waits until `recoverManager` has set it aside. The
- * agent goes on meanwhile: otherwise the swarm would replace its tasks long before an operator is there.
+ * agent continues meanwhile: otherwise the swarm would replace its tasks long before an operator is there.
  * @throws any other error; the refusal if no other manager can have the state.
  */
 export async function awaitRecovery(
@@ -43,7 +43,8 @@ export async function awaitRecovery(
   deps.onRefusal(text, fault);
   try {
     for (let attempt = 0; await deps.disk.exists(`${stateDir}/raft`); attempt++) {
-      if (attempt % POLLS_PER_REMINDER === 0) deps.log.error({ error: text }, 'the manager cannot start; tasks go on');
+      if (attempt % POLLS_PER_REMINDER === 0)
+        deps.log.error({ error: text }, 'the manager cannot start; its tasks keep running');
       await sleep(deps.clock, POLL_MS, signal);
     }
   } finally {

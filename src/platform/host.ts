@@ -97,7 +97,7 @@ export async function sourceAddress(remote: string): Promise<string> {
 
 /**
  * The address of this host for other machines. Falls back to loopback. Throws FailedPrecondition naming the candidates
- * if a new cluster could have several: the wrong one would keep other nodes out. An existing cluster goes on with the
+ * if a new cluster could have several: the wrong one would keep other nodes out. An existing cluster continues with the
  * first one, preferably of IPv4.
  */
 export function hostAddress(isNewCluster: boolean, interfaces = runningInterfaces()): string {

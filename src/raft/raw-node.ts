@@ -194,7 +194,7 @@ export class RawNode {
     step(this.#raft, message(MessageType.MsgSnapStatus, { from: id, reject: outcome === 'failure' }));
   }
 
-  /** Sets the election time-out until the next change of role, for tests that must not depend on chance. */
+  /** Sets the election timeout until the next change of role, for tests that must not depend on chance. */
   setRandomizedElectionTicks(ticks: number): void {
     this.#raft.randomizedElectionTicks = ticks;
   }

@@ -18,7 +18,7 @@ import type { TableName } from './tables.js';
 /** Wait before the state is read again after a refused change, so that a full log does not get constant requests. */
 const RETRY_MS = 1000;
 
-/** A reconciler that has run this long starts its back-off anew. */
+/** A reconciler that has run this long starts its back-off again. */
 const STABLE_MS = 120_000;
 
 /**
@@ -53,7 +53,7 @@ export interface ReconcilerDeps {
  *
  * After a queue overflow or a refused change, a new reconciler begins with the current state, as after a change of
  * leader. Rejects when the store accepts no more changes, or when an invariant is broken. The reconciler of a
- * supervised feature begins anew after these errors too, with back-off, so that the feature's other loops go on.
+ * supervised feature starts over after these errors too, with back-off, so that the feature's other loops continue.
  * @param begin reads the state that precedes the first event. It must only look things up: `act` does the work.
  */
 export async function runReconciler(

@@ -36,9 +36,11 @@ const TIMELY = new Set([
 ]);
 const timeless = files.filter((name) => !TIMELY.has(name) && !/^(cron|stack|stock|versions)/.test(name));
 
-/** Removes ages, because they depend on the wall clock. */
+/** Removes ages and the exact length of outages, because they depend on the wall clock. */
 function withoutAges(text: string): string {
-  return text.replaceAll(/ for (\d+ (d|h|min|s) )+/g, ' for some time ');
+  return text
+    .replaceAll(/ for (\d+ (d|h|min|s) )+/g, ' for some time ')
+    .replaceAll(/lasted \d\.\ds/g, 'lasted some seconds');
 }
 
 describe.each([

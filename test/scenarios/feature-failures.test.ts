@@ -83,7 +83,7 @@ it.each([
   shop.cluster.program = SUPERVISED;
   await RestoreSwarm.start(1, SHOP, shop);
   const [files, before] = [shop.files('shop_pg'), shop.starts.length];
-  const { stop } = Replacer.prototype;
+  const stop = Reflect.get(Replacer.prototype, 'stop');
   vi.spyOn(Replacer.prototype, step).mockImplementation(async function (this: Replacer) {
     await stop.call(this, ['shop_pg']);
     throw new TypeError('a bug');

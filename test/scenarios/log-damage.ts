@@ -85,7 +85,7 @@ export class LogDamage {
     this.#random = new SeededRandom(~seed >>> 0);
   }
 
-  /** While true, a manager that is lost, or fails to finish its join, could cost the quorum for good. */
+  /** While true, a manager that is lost, or fails to finish its join, could cost the quorum permanently. */
   get isOpen(): boolean {
     return this.#open.size > 0;
   }

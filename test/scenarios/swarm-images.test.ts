@@ -6,7 +6,7 @@ import type { ImageStore } from '../../src/agent/exec/index.js';
 import { BackupPipeSchema, create, Tunnels } from '../../src/api/index.js';
 import { NEVER, sleep } from '../../src/base/index.js';
 import { allOf } from '../../src/classic/cluster/cluster-world.test-helper.js';
-import { pipeParts } from '../../src/features/backups/model/pipe.js';
+import { pipeParts, scratchIn } from '../../src/features/backups/model/pipe.js';
 import { fetchImage } from '../../src/features/images/manager/fetch-image.js';
 import { createClient, type CallContext } from '../../src/rpc/index.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../src/sim/machine.js';
@@ -89,7 +89,11 @@ it('gives the image of a database to the node that loads its dump, and to no oth
   await world.step(2_000);
   const tunnels = createClient(Tunnels, cluster.network.host(manager.host).dialSocket(CONTROL_SOCKET));
   const fetch = async (nodeId = '') => {
-    const parts = fetchImage(IMAGE, { peer: { nodeId }, signal: NEVER } as CallContext, { store, tunnels });
+    const parts = fetchImage(IMAGE, { peer: { nodeId }, signal: NEVER } as CallContext, {
+      store,
+      tunnels,
+      companionOf: scratchIn,
+    });
     return Buffer.concat((await cluster.wait(allOf(parts))).map(({ data }) => data)).toString();
   };
   expect(await fetch(cluster.workers[0]?.nodeId)).toBe('from a manager');

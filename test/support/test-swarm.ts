@@ -14,7 +14,7 @@ import { waitFor, type WaitOptions } from './wait.js';
 const ELECTION: WaitOptions = { timeoutMs: 60_000 };
 /** An election among Docker managers takes 10 to 20 s, and sometimes there are two. */
 export const STOCK_ELECTION: WaitOptions = { timeoutMs: 90_000 };
-/** For commands that wait for an election, for a joining node, or for the API's time-out of 20 s. */
+/** For commands that wait for an election, for a joining node, or for the API's timeout of 20 s. */
 export const SLOW = { timeoutMs: 60_000 };
 /** Arguments of Docker engines that start sooner, for labs whose containers all have `--network host`. */
 export const HOST_NETWORK_ONLY = ['--bridge=none', ...NO_FIREWALL];

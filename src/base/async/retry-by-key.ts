@@ -81,7 +81,7 @@ export class RetryByKey {
     }
   }
 
-  /** Starts the keys that are due and have room in their lane. Returns when the next one is due. */
+  /** Starts the keys that are due and have space in their lane. Returns when the next one is due. */
   #begin(signal: AbortSignal): number | undefined {
     const nowMs = this.#deps.clock.monotonicMs();
     let nextMs = Number.POSITIVE_INFINITY;

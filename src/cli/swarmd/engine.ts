@@ -137,7 +137,7 @@ export async function runEngine(
   const audited = auditedApi(router, node, () => users()?.audit);
   const resumed = Promise.withResolvers<void>();
   let isResumed = false;
-  // Requests wait until the node of a previous run is ready, or its time-out has passed.
+  // Requests wait until the node of a previous run is ready, or its timeout has passed.
   const answers: Pick<Router, 'handle'> = {
     handle: (request) => (isResumed ? audited.handle(request) : resumed.promise.then(() => audited.handle(request))),
   };

@@ -11,7 +11,7 @@ export interface TransportListener {
   unreachable(id: RaftId): void;
   /** Reports the outcome of a snapshot, once for every MsgSnap given to {@link RaftTransport.send}. */
   snapshotSent(id: RaftId, outcome: 'finish' | 'failure'): void;
-  /** A peer reports that this member was removed from the group, or its whole node from the swarm, for good. */
+  /** A peer reports that this member was removed from the group, or its whole node from the swarm, permanently. */
   removed(what: Removed): void;
   /** {@link RaftTransport.peer} now returns something else. */
   peerChanged(id: RaftId): void;

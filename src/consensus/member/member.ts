@@ -202,12 +202,12 @@ export class Member implements CoreOwner, TransportListener {
     return only === this.id && others.length === 0 && this.machine.confState.votersOutgoing.length === 0;
   }
 
-  /** The present election time-out, in milliseconds. */
+  /** The current election timeout, in milliseconds. */
   get electionMs(): number {
     return this.timing.electionTicks * this.tickMs;
   }
 
-  /** The present duration of a tick, in milliseconds. */
+  /** The current duration of a tick, in milliseconds. */
   get tickMs(): number {
     return tickMs(this.timing, this.peers.programs());
   }
@@ -440,7 +440,7 @@ export class Member implements CoreOwner, TransportListener {
       this.#deps.log.warn(fields, 'ignored a committed change of the membership that no longer applies');
     }
     this.changes.applied(entry, applied);
-    // A leader goes on until another member knows of its removal and says so. Otherwise that one could need its vote.
+    // A leader continues until another member knows of its removal and says so. Otherwise that one could need its vote.
     if (this.#isOut && this.core.view.role !== 'leader') this.#owner.removed('member');
   }
 

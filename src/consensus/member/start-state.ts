@@ -18,7 +18,7 @@ const STEP_BYTES = 1_024;
 /** A member's state, from which the core continues. */
 export interface StartState {
   readonly segments: SegmentLog;
-  /** This member with its present address. */
+  /** This member with its current address. */
   readonly self: RaftMember;
   /** The members that a joining member was told about. */
   readonly firstPeers: readonly RaftMember[];

@@ -12,11 +12,11 @@ import {
 import { createClient, dialManager, isErrorOfKind, type RpcNetwork, type TlsIdentitySource } from '../../rpc/index.js';
 
 /**
- * Time-out of all attempts together. Stock allows the same for its single attempt. Source: SwarmKit (5 s + 20 ticks).
+ * Timeout of all attempts together. Stock allows the same for its single attempt. Source: SwarmKit (5 s + 20 ticks).
  */
 const JOIN_TIMEOUT_MS = 25_000;
 
-/** Minimum time-out for each manager: the leader's health check of the caller may take this long. */
+/** Minimum timeout for each manager: the leader's health check of the caller may take this long. */
 const ASK_MS_MIN = 5_000;
 
 /** Pause before the next manager is asked. Source: SwarmKit's search for a new leader. */

@@ -26,7 +26,7 @@ import { checkRaftHealth } from './health-check.js';
 import { MEMBER_HEADER, NO_LOG_HEADER } from './join-group.js';
 import { memberRemoved } from './removed-member.js';
 
-/** Time-out of the health check of a joining manager, at its own address. Source: SwarmKit. */
+/** Timeout of the health check of a joining manager, at its own address. Source: SwarmKit. */
 const HEALTH_TIMEOUT_MS = 5_000;
 
 /**

@@ -64,7 +64,7 @@ export class MessageIntake {
     else await receiver.receive(includeReceiver(message, receiver.memberId));
   }
 
-  /** Handles a member's report of its present address. @throws SwarmError InvalidArgument when it is malformed. */
+  /** Handles a member's report of its current address. @throws SwarmError InvalidArgument when it is malformed. */
   reachedAt(id: RaftId, addr: string, { peer, remoteAddr }: CallContext): void {
     const reached = addressOfJoiner(addr, remoteAddr);
     const sourceHost = remoteAddr === '' ? undefined : splitHostPort(remoteAddr).host;

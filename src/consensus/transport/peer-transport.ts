@@ -123,7 +123,7 @@ export class PeerTransport implements RaftTransport {
   }
 
   /**
-   * Handles a report of a member's present address. Connects to it there if its known address does not answer: only a
+   * Handles a report of a member's current address. Connects to it there if its known address does not answer: only a
    * leader can change the record, and the group may need this member to elect one.
    */
   reachedAt(id: RaftId, addr: string, sourceHost?: string): void {

@@ -12,7 +12,7 @@ import type { TransportDeps, TransportOptions } from './transport-options.js';
 /** Snapshots that may wait for one member, besides the one in progress. */
 const WAITING_SNAPSHOTS_MAX = 1;
 
-/** State of the connection. At first it is unknown whether the member can be reached. */
+/** State of the connection. Initially it is unknown whether the member can be reached. */
 type State = 'connecting' | 'connected' | 'down';
 
 /** Another member at one address. Keeps a connection to it and sends its messages. */

@@ -283,7 +283,7 @@ describe('a snapshot in pieces', () => {
     expect(two.receiver.received[0]?.snapshot?.metadata.confState.voters).toEqual([]);
   });
 
-  it('that breaks off changes nothing and takes no room', async () => {
+  it('that breaks off changes nothing and takes no space', async () => {
     for (let i = 0; i < 3; i++) {
       const life = new AbortController();
       const broken = async function* (): AsyncGenerator<Piece> {

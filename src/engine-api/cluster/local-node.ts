@@ -76,7 +76,7 @@ export interface LocalNodeDeps {
   /** The local address that the host uses to reach `host:port`. Needed for joins. */
   readonly sourceAddress: (remote: string) => Promise<string>;
   readonly createNode: (options: NodeOptions, dataPathAddr: string) => SwarmNode;
-  /** Removes what tasks of this node left behind. Called after the node has stopped for good. */
+  /** Removes what tasks of this node left behind. Called after the node has stopped permanently. */
   readonly removeTasks: (nodeId: string) => Promise<void>;
   readonly onError?: (error: unknown) => void;
 }
@@ -298,7 +298,7 @@ export class LocalNode {
 
   /**
    * Starts a locked manager with the unlock key that the user typed. It may have to wait for other managers that are
-   * locked too: after a time-out it continues in the background.
+   * locked too: after a timeout it continues in the background.
    */
   unlock(keyText: string): Promise<void> {
     return this.#control.run(async () => {

@@ -201,7 +201,7 @@ export class EngineVolumes implements LocalVolumes {
     }
   }
 
-  /** Makes the folder that a volume is bound to anew, if somebody has removed it. */
+  /** Makes the folder that a volume is bound to again, if somebody has removed it. */
   async #directory(name: string, signal: AbortSignal): Promise<string> {
     const volume = await this.engine.call<EngineVolume>({ method: 'GET', path: volumePath(name) }, signal);
     const folder = isPlain(volume) ? volume.Options?.['device'] : undefined;
@@ -255,7 +255,7 @@ export class EngineVolumes implements LocalVolumes {
     return (await this.engine.call<{ readonly Id: string }>(request, NEVER)).Id;
   }
 
-  /** Follows the events, because a container may start, write and be removed between two looks. */
+  /** Follows the events, because a container may start, write and be removed between two checks. */
   async #watch(
     name: string,
     ownId: string,

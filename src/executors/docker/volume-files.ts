@@ -12,7 +12,7 @@ const BATCH_FILES = 32;
 /** Names of a directory that are sorted at once. A larger directory is read once more for each such part. */
 const NAMES_MAX = 100_000;
 
-/** The unit in which the usual file systems give out room, and the unit of `Stats.blocks`. */
+/** The unit in which the usual file systems give out space, and the unit of `Stats.blocks`. */
 const BLOCK_BYTES = 4_096;
 const SECTOR_BYTES = 512;
 

@@ -14,7 +14,7 @@ import { errorOfKind, type RpcChannel, type RpcNetwork, type TlsIdentitySource }
 /** How often to check for a leader if no event announces one. Source: SwarmKit. */
 const POLL_PERIOD_MS = 1_000;
 
-/** Maximum time that a call waits for a leader: SwarmKit's time-out for a request, 5 s plus 20 ticks. */
+/** Maximum time that a call waits for a leader: SwarmKit's timeout for a request, 5 s plus 20 ticks. */
 const LEADER_WAIT_MS = 25_000;
 
 /** Time for calls in progress at a former leader to finish. */

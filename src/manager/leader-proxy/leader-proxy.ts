@@ -41,7 +41,7 @@ const NO_ADDRESS = '@';
 /** Wait between checks for a new leader after the connection to the old one failed. Source: SwarmKit. */
 const RETRY_PERIOD_MS = 500;
 
-/** Time-out for a new leader's response to a health check. */
+/** Timeout for a new leader's response to a health check. */
 const HEALTH_TIMEOUT_MS = 2_000;
 
 /** Maximum number of checks for a new leader per call. SwarmKit continues until the caller gives up. */

@@ -19,7 +19,13 @@ it('repeats no change of a user', () => {
     (service) => service.methods,
   );
   const others = methods.filter(isRepeatable).filter(({ localName }) => !/^(get|list)/.test(localName));
-  expect(others.map(({ name }) => name)).toEqual(['ReportPruned', 'ExplainTask', 'PlanService', 'CompareSecret']);
+  expect(others.map(({ name }) => name)).toEqual([
+    'ReportPruned',
+    'PlanDrain',
+    'ExplainTask',
+    'PlanService',
+    'CompareSecret',
+  ]);
 });
 
 it('repeats reads, and what nodes need to come back', () => {

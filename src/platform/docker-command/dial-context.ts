@@ -25,7 +25,7 @@ import { contextTarget, dialCommand, DockerRelay } from './docker-relay.js';
 import { firstToAnswer } from './first-to-answer.js';
 import { OtherManagers, type KnownManager } from './other-managers.js';
 
-/** Shorter than the time-out of a call, so that the error says where it hangs. */
+/** Shorter than the timeout of a call, so that the error says where it hangs. */
 const DIAL_TIMEOUT_MS = 25_000;
 /** How long a command that has done its work waits for the list of managers. */
 const REMEMBER_TIMEOUT_MS = 2_000;

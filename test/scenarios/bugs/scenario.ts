@@ -14,7 +14,7 @@ const FAULTS_MAX = 40;
 const FAILURE_CODES = new Set(['feature-failed', 'check-failed']);
 const WITH_VOLUMES = ['shop_db', 'shop_web'];
 
-/** Random functions of the features throw, once or for good, on managers and nodes, while a user works. */
+/** Random functions of the features throw, once or permanently, on managers and nodes, while a user works. */
 export function runBugs(options: SeedOptions): Promise<{ readonly trace: readonly string[] }> {
   return runSeed(options, async (note) => {
     const random = new SeededRandom(options.seed);

@@ -4,7 +4,7 @@ import type { HttpCall, HttpReply, HttpService } from './types.js';
 interface Entry {
   readonly Value: string;
   readonly Flags: number;
-  readonly ConsulSession?: string;
+  readonly Session?: string;
 }
 
 /** The query parameters that the stand-in follows. Others would change a call's meaning, so it refuses them. */
@@ -53,7 +53,7 @@ export class ConsulStandIn implements HttpService {
     const session = this.#sessions.get(id);
     this.#sessions.delete(id);
     for (const [key, entry] of this.#keys) {
-      if (entry.ConsulSession !== id) continue;
+      if (entry.Session !== id) continue;
       if (session?.behavior === 'delete') this.#keys.delete(key);
       else this.#keys.set(key, { Value: entry.Value, Flags: entry.Flags });
     }
@@ -108,12 +108,12 @@ export class ConsulStandIn implements HttpService {
     const Flags = Number(query.get('flags') ?? 0);
     const acquire = query.get('acquire');
     const release = query.get('release');
-    const held = this.#keys.get(key)?.ConsulSession;
+    const held = this.#keys.get(key)?.Session;
     if (acquire !== null && !this.#sessions.has(acquire)) return this.#reply(500, `invalid session "${acquire}"`);
     if (acquire !== null && held !== undefined && held !== acquire) return this.#reply(200, 'false');
     if (release !== null && held !== release) return this.#reply(200, 'false');
-    const ConsulSession = acquire ?? (release === null ? held : undefined);
-    this.#keys.set(key, { Value, Flags, ...(ConsulSession === undefined ? {} : { ConsulSession }) });
+    const Session = acquire ?? (release === null ? held : undefined);
+    this.#keys.set(key, { Value, Flags, ...(Session === undefined ? {} : { Session }) });
     this.#change();
     return this.#reply(200, 'true');
   }

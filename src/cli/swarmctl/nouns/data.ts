@@ -187,15 +187,18 @@ export async function moveAndShow(
     if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
     throw error;
   });
+  const switchedMs = session.clock.monotonicMs();
   for (const volume of moved.volumes) await session.print(`${volume} is on ${nodeName}`);
   const awaited = detach ? [] : moved.serviceIds;
   for (const serviceId of awaited) await followService(session, serviceId, { aim: 'restart', timeoutMs });
   if (moved.stoppedMs === undefined) return moved.serviceIds;
   const [stoppedMs, outageMs] = [Number(moved.stoppedMs), detach ? undefined : await outageMsOf(session, moved)];
+  // The times of tasks are exact, unless a manager's clock has jumped.
+  const observedMs = stoppedMs + session.clock.monotonicMs() - switchedMs;
   await session.note(
     outageMs === undefined
       ? `the outage has lasted ${roundedTime(stoppedMs)} so far, and ends when the tasks run`
-      : `the outage lasted ${roundedTime(Math.max(stoppedMs, outageMs))}`,
+      : `the outage lasted ${roundedTime(outageMs < stoppedMs ? observedMs : Math.min(outageMs, observedMs))}`,
   );
   return moved.serviceIds;
 }

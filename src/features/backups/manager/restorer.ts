@@ -46,7 +46,7 @@ import {
 } from './restore-records.js';
 import { bindWarnings, missingSettings } from './restore-settings.js';
 
-/** Time between two looks at a restore: while it works, after an obstacle, and when it has ended. */
+/** Polling interval for a restore: while it works, after an obstacle, and when it has ended. */
 const POLL_MS = { working: 200, hindered: 2_000, ended: 5_000 };
 
 /** How long the result waits for a command that is run again, and after that for others that follow it too. */
@@ -61,7 +61,9 @@ const FAILURES_MAX = 5;
 
 const SERVER_FAILURES = [BACKUP_FAILURES.notLoaded, BACKUP_FAILURES.notStarted];
 
-/** Carries each stored restore through. Every step follows from the record, so a new leader goes on from any point. */
+/**
+ * Carries each stored restore through. Every step follows from the record, so a new leader continues from any point.
+ */
 export class Restorer implements Component {
   /** The restores whose volumes this leader holds, and for which no node has been asked to swap files yet. */
   readonly #unswapped = new Set<string>();

@@ -67,7 +67,7 @@ const SCHEDULE_DEFAULT = '0 * * * *';
 const BACKUP_KEY = secretKind('com.swarmkit.backup/key', secretText);
 const REPOSITORY_KEYS = secretKind(SWARM_KEYS_PREFIX, ({ id }) => id);
 
-/** Time between two looks for changes. A new leader waits as long, so that the agents have reached it. */
+/** Polling interval for changes. A new leader waits as long, so that the agents have reached it. */
 const POLL_MS = 20_000;
 
 export interface SwarmBackupDeps extends SessionDeps, StoreStateDeps {

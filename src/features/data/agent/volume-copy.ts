@@ -78,7 +78,7 @@ export class IncomingVolume {
     // The restored files get another id, so that nobody takes them for the copy.
     const undoId = `${moveId}.undone`;
     if (present !== undefined && moveOf(present) !== moveId && moveOf(present) !== undoId) {
-      // This is the original, or somebody has made the volume anew.
+      // This is the original, or somebody has recreated the volume.
       if (!isMarked || spare === undefined || (await this.#digest(name)) === (await this.#digest(this.#spare))) return;
       throw refusal(`volume ${name} differs from ${this.#spare}, its content before a failed move: remove one of them`);
     }

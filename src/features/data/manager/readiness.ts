@@ -4,7 +4,7 @@ import type { DataDeps } from './deps.js';
 import { bringImages } from './move-images.js';
 import type { RemoteVolume, Tell } from './remote-volume.js';
 
-/** Room beyond the files: a twentieth for the file system's own records, and some for the tasks to start with. */
+/** Space beyond the files: a twentieth for the file system's own records, and some for the tasks to start with. */
 const MARGIN_DIVISOR = 20n;
 const MARGIN = { bytes: 32n << 20n, inodes: 100n };
 
@@ -78,7 +78,7 @@ export function checkCopying({ from, to, source, target }: Way): void {
 /** What cannot be checked does not forbid a move. */
 function doubtsAbout({ from, to, source, target }: Way): readonly string[] {
   const earlier = ({ nodeName }: RemoteVolume): string =>
-    `${nodeName} runs an earlier swarmd, so its files, its room and userns-remap are not checked`;
+    `${nodeName} runs an earlier swarmd, so its files, its free space and userns-remap are not checked`;
   const blind = ({ nodeName }: RemoteVolume): string => `swarmd on ${nodeName} cannot see the disk of its engine, so`;
   const ofSource = `${blind(from)} the size is not checked, and the copy is compared only with what that engine sends`;
   return [

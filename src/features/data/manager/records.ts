@@ -7,7 +7,7 @@ import { hasLocalVolumes, repin } from './users.js';
 /** Number of earlier nodes that a record remembers. */
 const EARLIER_MAX = 8;
 
-/** Writes records in one transaction, and the pins with them as far as it has room. */
+/** Writes records in one transaction, and the pins with them as far as it has space. */
 export function writeRecords(batch: Batch, records: readonly DataRecord[], { random }: DataDeps): void {
   const services = batch.update((tx) => {
     for (const record of records) putDataRecord(tx, random, record);

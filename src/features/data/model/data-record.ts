@@ -46,7 +46,7 @@ export function movingWord({ restoreId }: DataRecord): 'moved' | 'restored' {
   return restoreId === '' ? 'moved' : 'restored';
 }
 
-/** What the record's present node has last seen; undefined if it has not looked since the volume came there. */
+/** What the record's current node has last seen; undefined if it has not looked since the volume came there. */
 export function checkOf({ check, nodeId, moveId }: DataRecord): VolumeCheck | undefined {
   return check?.nodeId === nodeId && check.moveId === moveId ? check : undefined;
 }

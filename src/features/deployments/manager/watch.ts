@@ -26,7 +26,7 @@ import { judgeUrls, type CheckUrls } from './judge-urls.js';
 import { judgeIn } from './judge.js';
 import { spareParts, writeNextPart, type WriteDeps } from './parts.js';
 
-/** Time between two looks at a deployment. It grows with its age, and with the tasks that a look reads. */
+/** Polling interval for a deployment. It grows with its age, and with the tasks that a check reads. */
 const POLL_MS_MIN = 100;
 const POLL_MS_MAX = 5_000;
 const POLL_MS_PER_MS = 0.05;
@@ -47,7 +47,7 @@ interface Followed {
   readonly stack: string;
   readonly number: number;
   readonly sinceMs: number;
-  /** When the checks of its URLs began. Their answers usually come at once, so the looks become frequent again. */
+  /** When the checks of its URLs began. Their answers usually come at once, so the checks become frequent again. */
   checkedSinceMs?: number;
   dueMs: number;
 }
@@ -95,7 +95,7 @@ export class DeploymentWatch implements Reconciler {
     return times.length === 0 ? undefined : Math.min(...times);
   }
 
-  /** Returns the pause before the next look; undefined if the deployment has ended. */
+  /** Returns the pause before the next check; undefined if the deployment has ended. */
   async #reconcile(followed: Followed): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     if (store.view((tx) => recordOf(tx, followed))?.state === Deployment_State.WRITING) {
@@ -138,7 +138,7 @@ export class DeploymentWatch implements Reconciler {
     try {
       await whileWriting((tx, deployment) => writeNextPart(tx, deployment, this.deps));
     } catch (error) {
-      // Without the leadership the next change fails too, and the next leader goes on.
+      // Without the leadership the next change fails too, and the next leader continues.
       if (!isSwarmError(error) || isTransient(error)) throw error;
       const reason = `it is only partly applied, because the swarm has changed since its check: ${errorText(error)}`;
       const endedAt = timestampFromMs(clock.nowMs());

@@ -31,14 +31,14 @@ import { failedCheck, failureFindings } from './failure-rules.js';
 import { identified, listed, superseded } from './listing.js';
 import { ServiceFindings } from './service-findings.js';
 
-/** Time between two looks while nobody asks. They give findings their start times, and feed the metrics. */
+/** Polling interval while nobody asks. They give findings their start times, and feed the metrics. */
 const PERIOD_MS = 5_000;
 
 /** How long an examination holds while somebody asks, and while nobody does. Each one calls every manager. */
 const EXAMINED_MS = 15_000;
 const EXAMINED_IDLE_MS = 60_000;
 
-/** A look at the store holds this many times as long as it took, so that a large swarm spends little on it. */
+/** A check of the store holds this many times as long as it took, so that a large swarm spends little on it. */
 const REST_FACTOR = 50;
 const REST_MS_MAX = 15_000;
 
@@ -125,7 +125,7 @@ export class FindingsWatch implements Component {
     this.#storeRules = storeRules(deps.store, this.#services);
   }
 
-  /** The result of the last look; undefined before the first. */
+  /** The result of the last check; undefined before the first. */
   get latest(): readonly Finding[] | undefined {
     return this.#latest;
   }

@@ -23,7 +23,7 @@ export class ServiceFindings implements Component {
 
   constructor(private readonly deps: ReconcilerDeps) {}
 
-  /** Of the last look, by the id of the service. */
+  /** Of the last check, by the id of the service. */
   get shortages(): ReadonlyMap<string, Shortage> {
     return this.#shortages;
   }

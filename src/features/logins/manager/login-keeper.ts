@@ -29,7 +29,7 @@ const RENEW_MS = 5 * 60_000;
 const RETRY_MS = 30_000;
 const WAIT_MS_MAX = 2 * HELPER_TIMEOUT_MS;
 
-/** Time between two looks at paused updates, while there are logins. */
+/** Polling interval for paused updates, while there are logins. */
 const POLL_MS = 5_000;
 
 type KeeperDeps = ReconcilerDeps & HelperDeps & { readonly random: Random };

@@ -30,7 +30,7 @@ function dockerProblems({ missingPrograms, docker, hasSocketUnit, savedNodeId }:
     return isOld ? [`Docker ${docker.version} is too old: upgrade it to 20.10 or later`] : [];
   }
   if (!hasSocketUnit) return ['Docker is not running: start it with "systemctl enable --now docker"'];
-  // A setup was cut off, and the next one completes it. A node must not be restarted without a look at the quorum.
+  // A setup was cut off, and the next one completes it. A node must not be restarted without a check of the quorum.
   return savedNodeId === undefined ? [] : ['its swarmd does not answer: see "journalctl --unit swarmd --unit docker"'];
 }
 
@@ -56,7 +56,7 @@ export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefin
   const isOurs = docker.swarmdVersion !== undefined;
   if (nodeIds === undefined ? isOurs && docker.isManager : nodeIds.includes(nodeIdOf(facts) ?? '')) return [];
   const leave =
-    docker.isManager || facts.isSavedManager === true
+    docker.isManager || facts.isSavedManager
       ? 'first make sure that another manager or a backup has the state of that swarm, because "docker swarm leave --force" erases it there, and ends its tasks'
       : 'run "docker swarm leave" there, which ends its tasks';
   if (docker.state === 'pending') return [`it is still trying to join a swarm: wait a minute, or ${leave}`];

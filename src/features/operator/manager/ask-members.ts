@@ -22,7 +22,7 @@ import {
 import type { GroupMember } from '../../../consensus/group/index.js';
 import { createClient, dialManager, type CallOptions, type DialDeps, type RpcChannel } from '../../../rpc/index.js';
 
-/** Time-out for a member's response, for which an operator waits. All members are asked at the same time. */
+/** Timeout for a member's response, for which an operator waits. All members are asked at the same time. */
 const ASK_TIMEOUT_MS = 2_000;
 
 export interface AskDeps extends DialDeps {

@@ -9,7 +9,7 @@ export function diagnoseCause(report: ManagerReport, { self, members }: ExamineR
   const newHost = member?.newHost || lost?.newHost;
   if (newHost !== undefined) return moved(report, newHost);
   const fault = self?.seen.find(({ raftId }) => raftId === report.raftId)?.logFault;
-  return report.answers || !fault ? undefined : needsRecovery(report, fault, self?.autolock === true);
+  return report.answers || !fault ? undefined : needsRecovery(report, fault, self.autolock);
 }
 
 function moved({ name, addr }: ManagerReport, newHost: string): Diagnosis {

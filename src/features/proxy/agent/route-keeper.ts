@@ -24,9 +24,9 @@ import { STATUS_COMMAND } from '../model/traefik.js';
 import { askProxy, runningProxy } from './proxy-task.js';
 import { TrafficMeter } from './traffic-meter.js';
 
-/** Between two questions to a proxy that serves the present routes. Each also tries the ports of the services. */
+/** Between two questions to a proxy that serves the current routes. Each also tries the ports of the services. */
 const STATUS_PERIOD_MS = 15_000;
-/** Between looks at a proxy that starts, or has yet to read its file. */
+/** Between checks of a proxy that starts, or has yet to read its file. */
 const POLL_BACK_OFF = { baseMs: 100, factorMs: 50, maxMs: 2_000 };
 const RETRY_MS = 1_000;
 

@@ -54,7 +54,7 @@ const REPROBE_MS_PER_NAME = 500;
 /** An order waits this long for all proxies to answer its challenge. One that is stuck must not stop the orders. */
 const ROUTES_WAIT_MS_MAX = 15_000;
 const ROUTES_POLL_MS = 250;
-/** After a visit whose result could not be stored. */
+/** After a reconcile whose result could not be stored. */
 const REST_MS = 10_000;
 
 export type KeeperDeps = ReconcilerDeps &
@@ -71,16 +71,18 @@ interface Setting {
   readonly client: AcmeClient;
 }
 
-/** Probes the routed names, and orders and renews their certificates. Each step is stored, so any leader can go on. */
+/**
+ * Probes the routed names, and orders and renews their certificates. Each step is stored, so any leader can continue.
+ */
 export class CertificateKeeper implements Component {
   readonly #deps: KeeperDeps;
   readonly #wakeUp = new WakeUp();
   readonly #reconciles = new Map<string, Promise<void>>();
-  /** By name, on the monotonic clock: when the next visit is due, and before which time there is none. */
+  /** By name, on the monotonic clock: when the next reconcile is due, and before which time there is none. */
   readonly #next = new Map<string, Partial<Record<'probeAtMs' | 'restUntilMs' | 'failures', number>>>();
   /** The names whose last probe has failed. */
   readonly #failing = new Set<string>();
-  /** Caches, so that the end of one visit does not read the records of all names. */
+  /** Caches, so that the end of one reconcile does not read the records of all names. */
   #sites: { readonly all: readonly RoutedHost[]; readonly fromMs: number; readonly untilMs: number } | undefined;
   readonly #dueMs = new Map<string, number>();
   #client: { readonly digest: string; readonly client: AcmeClient } | undefined;
@@ -158,7 +160,7 @@ export class CertificateKeeper implements Component {
     return (this.#sites = { all, fromMs: nowMs, untilMs: Math.min(Math.ceil(nextChangeMs(routed)), nowMs + PROBE_MS) });
   }
 
-  /** Returns the time of the name's next visit, on the monotonic clock. */
+  /** Returns the time of the name's next reconcile, on the monotonic clock. */
   #schedule({ name, isOrdered }: RoutedHost, { settings, account }: Setting): number {
     const { clock } = this.#deps;
     const { probeAtMs = -Infinity, restUntilMs = -Infinity } = this.#next.get(name) ?? {};

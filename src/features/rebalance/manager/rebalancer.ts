@@ -47,9 +47,9 @@ export interface RebalanceOptions {
 }
 
 /**
- * Moves tasks safely between nodes: away from nodes to drain, to their group, and to spread a service better. It creates
- * the new task first, and stops the old one when the new one runs or is ready to. The store holds the whole state of the
- * moves, so a new leader continues them. Only requests to spread a service are lost.
+ * Moves tasks safely between nodes: away from nodes to drain, to their group, and to spread a service better. It
+ * creates the new task first, and stops the old one when the new one runs or is ready to. The store holds the whole
+ * state of the moves, so a new leader continues them. Only requests to spread a service are lost.
  */
 export class Rebalancer implements Component {
   readonly #deps: RebalancerDeps;

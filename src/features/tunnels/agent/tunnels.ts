@@ -58,7 +58,7 @@ export class AgentTunnels implements RequestTaker {
   readonly takes = { tunnelOffer: this.take.bind(this) };
   readonly #deps: AgentTunnelsDeps;
   readonly #open = new Map<string, LinkedController>();
-  /** The ids of the open tunnels that lead to a volume. */
+  /** The ids of the open tunnels that go to a volume. */
   readonly #toVolumes = new Set<string>();
   #lastEndMs = -Infinity;
   #own: RpcChannel | undefined;

@@ -34,7 +34,7 @@ type FileState = Record<'mode' | 'uid' | 'gid' | 'size' | 'mtimeMs', number>;
 
 export interface ChangeReceiverDeps {
   readonly system: SystemCalls;
-  /** Called often while the work goes on. */
+  /** Called often while the work continues. */
   readonly progress: () => void;
   /** Called at the end of a pass, when the files are on the disk. */
   readonly onEnd: (digest: string) => void;
