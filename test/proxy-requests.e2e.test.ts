@@ -4,6 +4,7 @@ import { createServer } from 'node:http';
 import { connect as connectHttp2, type IncomingHttpHeaders } from 'node:http2';
 import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
@@ -60,6 +61,7 @@ async function get(url: string, ...flags: readonly string[]): Promise<string> {
 requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's flags and routes", () => {
   const lab = useLab();
   const folder = lab.makeDirectory();
+  let traefik: Program;
   let world: CertificateWorld;
   let received: IncomingHttpHeaders[];
   const backends = ['web', 'api'].map((name) =>
@@ -69,8 +71,13 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
     }),
   );
 
-  const start = (command: string, args: readonly string[]): void =>
-    lab.keepKilled(new Program({ name: command, command: 'env', args: ['-C', folder, command, ...args] })).start();
+  function start(command: string, args: readonly string[]): Program {
+    const program = lab.keepKilled(
+      new Program({ name: command, command: 'env', args: ['-C', folder, command, ...args] }),
+    );
+    program.start();
+    return program;
+  }
 
   async function publish(): Promise<void> {
     await world.pass(MINUTE_MS);
@@ -120,7 +127,7 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
     for (const [name, text] of Object.entries(PLUGIN_FILES))
       await writeFile(`${folder}/${PLUGIN_FOLDER}/${name}`, text);
     const args = containerOfSpec(proxyServiceSpec(create(ProxySettingsSchema, SETTINGS)).task)?.args ?? [];
-    start(
+    traefik = start(
       TRAEFIK,
       args.map((arg) => arg.replace(PROXY_FOLDER, folder).replace('address=:', 'address=127.0.0.1:')),
     );
@@ -293,5 +300,17 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
       code: 1,
       err: expect.stringContaining('negative serial number'),
     });
+  });
+
+  it('answers a client that has connected just before the stop signal', async () => {
+    await addCertificate('own', ['shop.test'], 90);
+    await route('web', 'shop.test:9000');
+    const socket = connect({ host: '127.0.0.1', port: 8443, servername: 'shop.test', rejectUnauthorized: false });
+    await once(socket, 'secureConnect');
+    const [answer, stopped] = [buffer(socket), traefik.stop()];
+    await sleep(200);
+    socket.write('GET /late HTTP/1.0\r\nHost: shop.test\r\n\r\n');
+    expect(String(await answer)).toContain('web /late');
+    await stopped;
   });
 });

@@ -21,8 +21,8 @@ import type { Host } from './support/traffic/host.js';
 
 const HOST = 'com.swarmkit.host';
 const SHOP = 'https://shop.test';
-/** The other nodes answer everything again this long after one has lost its power. */
-const RECOVERY_MS = 3_000;
+/** Overloaded nodes avoid a dead one after this time, which is still before a manager marks it as down. */
+const RECOVERY_MS = 14_000;
 /** Longer than Traefik's own limit for a request. */
 const UPLOAD_MS = 65_000;
 
@@ -220,7 +220,7 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     expect(seen).toMatchObject({ client: `192.0.2.7, ${swarm.lan.address}` });
   });
 
-  it('answers everything within 3 s after the leader has lost its power, with no new order', IN_FULL_RUN, async () => {
+  it('answers everything again after the leader has lost its power, with no new order', IN_FULL_RUN, async () => {
     const leader = /(\S+) Leader/.exec(
       await swarm.manager.docker.ok(['node', 'ls', '--format', '{{.Hostname}} {{.ManagerStatus}}']),
     );

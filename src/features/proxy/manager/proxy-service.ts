@@ -21,7 +21,10 @@ const PORTS = { http: 8080, https: 8443 };
 /** Traefik's own limit of 60 s for a whole request ends slow uploads. */
 const READ_TIMEOUT = '1h';
 
-/** Traefik lets requests finish for 10 s. */
+/** After its stop signal, Traefik would drop a connection whose first request is still on its way. */
+const ACCEPT_GRACE = '2s';
+
+/** Traefik then lets requests finish for 10 s. */
 const STOP_GRACE_MS = 15_000;
 
 export function proxyServiceSpec(settings: ProxySettings): ServiceSpec {
@@ -51,6 +54,7 @@ function containerOf({ image, trustedProxies, proxyProtocol, keepsPaths }: Proxy
     [
       `address=:${port}`,
       `transport.respondingtimeouts.readtimeout=${READ_TIMEOUT}`,
+      `transport.lifecycle.requestacceptgracetimeout=${ACCEPT_GRACE}`,
       // Traefik either encodes a semicolon in a query, or turns it into an ampersand.
       'http.encodequerysemicolons=true',
       ...(keepsPaths ? ['http.sanitizepath=false'] : []),
