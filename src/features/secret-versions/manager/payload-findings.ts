@@ -11,6 +11,7 @@ import {
 import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
+import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import { IGNORED_LABEL, VERSION_LABEL, VERSIONS_LABEL } from '../model/labels.js';
 import { referencesOf } from './references.js';
 import { fallbacksOf } from './payload-fallback.js';
@@ -27,6 +28,8 @@ import {
 
 /** New data are late after this time, which leaves space for a deployment and an ordinary update before them. */
 const LATE_MS = 300_000;
+
+const KNOWN_LABELS = [VERSIONS_LABEL, TRACKED_LABEL, ...MANAGERS_LABELS];
 
 export const EMPTY_DATA_WARNING = 'the update had no data, as from an empty file, so the old data stay';
 
@@ -49,8 +52,7 @@ export function payloadFindings(tx: ReadTransaction, nowMs: number): readonly Fi
 /** Why labels of a stored secret or config have no effect. */
 export function payloadLabelWarning(spec: PayloadSpec | undefined): string | undefined {
   const labels = spec?.annotations?.labels ?? {};
-  const isUnknown = (label: string): boolean =>
-    isOwnLabel(label) && label !== VERSIONS_LABEL && !MANAGERS_LABELS.includes(label);
+  const isUnknown = (label: string): boolean => isOwnLabel(label) && !KNOWN_LABELS.includes(label);
   const unknown = labels[IGNORED_LABEL] === VERSION_LABEL ? VERSION_LABEL : Object.keys(labels).find(isUnknown);
   if (unknown === undefined) return payloadProblem(spec);
   return `label ${unknown} has no effect: to let the data change, write ${VERSIONS_LABEL}="3"`;
