@@ -56,6 +56,11 @@ it('spreads the volumes, keeps a group together, and drains the node', async () 
   expect(await run(DRAIN)).toContain(DONE);
 });
 
+it('lists a cron job in the plan without its runs', async () => {
+  await run(service('a', '--replicas 0', ',com.swarmkit.cron=@daily'), 'service run a --detach', 'advance 5s');
+  expect(await run('nodes w2', 'node drain w1 --move-data --plan')).toMatch(/va .* w2 +a\n/);
+});
+
 it('adds up the reservations of its moves, and changes nothing unless all fit', async () => {
   await run(service('a', '--cpu-reservation 2'), service('b', '--cpu-reservation 2'), 'nodes w2 cpus=3', 'advance 5s');
   expect(await dialogue.answer(DRAIN)).toMatch(

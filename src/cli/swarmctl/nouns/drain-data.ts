@@ -1,4 +1,4 @@
-import { explainOlderLeader, NodeRole, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
+import { explainOlderLeader, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
 import { argv, commandLine, humanSize, listOf, oneLine, refusal } from '../../../base/index.js';
 import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { DATA_LABEL } from '../../../features/data/model/index.js';
@@ -10,6 +10,7 @@ import { timeoutOf } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { moveAndShow } from './data.js';
+import { removalSteps } from './removal-steps.js';
 
 const COLUMNS = [
   { title: 'Volumes', weight: 4 },
@@ -59,7 +60,8 @@ export async function drainWithData(
     await session.note(`do not remove node ${given} yet; to continue, repeat this command`);
     throw error;
   }
-  for (const line of removalSteps(node, given)) await session.print(line);
+  const { nodes } = await session.control.listNodes({}, session.call);
+  await session.print(removalSteps(node, given, nodes, session.flags));
 }
 
 /** @throws if a volume fits nowhere. */
@@ -94,14 +96,4 @@ async function checkNothingLeft(session: Session, node: Node): Promise<void> {
 
 function untrackedText(volumes: readonly string[]): string {
   return `${listOf(volumes, Infinity)} cannot be moved, because the swarm only moves the volumes of services with the label ${DATA_LABEL}=stay: add that label`;
-}
-
-function removalSteps(node: Node, given: string): readonly string[] {
-  return [
-    `Node ${given} is drained, and can be removed:`,
-    ...(node.spec?.desiredRole === NodeRole.MANAGER ? [`  ${commandLine(argv`swarmctl node demote ${given}`)}`] : []),
-    '  docker swarm leave    # on that machine',
-    `  ${commandLine(argv`swarmctl node rm ${given}`)}`,
-    'Before you delete its disk, save what was not moved: bind mounts, and volumes that swarmctl data ls does not list.',
-  ];
 }

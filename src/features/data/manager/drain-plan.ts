@@ -15,6 +15,7 @@ import {
   type VolumeReport,
 } from '../../../api/index.js';
 import { argv, commandLine, compareTexts, pollUntil, refusal, SwarmError } from '../../../base/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords, isMoving, nodeTrouble } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
@@ -78,7 +79,7 @@ class DrainPlan {
   async add(sources: readonly Source[]): Promise<void> {
     const { store } = this.deps;
     const volumes = sources.map(({ from }) => from.volume);
-    const services = store.view((tx) => servicesTiedTo(tx, volumes).map(nameOf).sort());
+    const services = store.view((tx) => servicesTiedTo(tx, volumes).filter(isDeclared).map(nameOf).sort());
     const move = { ...create(VolumeMoveSchema, { volumes, services }), sizeBytes: sizeOf(sources) };
     const refusals = new Set<string>();
     for (const { nodeId, hostname } of store.view((tx) => this.#candidates(tx, move))) {
