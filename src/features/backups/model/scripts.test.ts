@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 
@@ -38,6 +38,17 @@ it.each<[string | string[], string]>([
   const script = scriptOf(printer, 'dump', serverSettings({ args }));
   expect(execFileSync('sh', ['-c', script], { cwd, env, encoding: 'utf8' })).toBe(settings);
   expect([readdirSync(cwd), readFileSync(`${cwd}/a.conf`, 'utf8')]).toEqual([['a.conf'], 'kept\n']);
+});
+
+it("reports the storage's refusal without restic's message about being stopped", () => {
+  const work = mkdtempSync(`${tmpdir()}/repository-`);
+  onTestFinished(() => rmSync(work, { recursive: true }));
+  const script = `${readFileSync(new URL('../scripts/parts/repository.sh', import.meta.url), 'utf8')}
+    timeout() { printf '%s\\n' 'Access Denied' 'signal terminated received, cleaning up' >&2; return 1; }
+    fail() { echo "$1"; exit; }
+    is_there`;
+  const result = spawnSync('sh', ['-c', script], { env: { PATH: process.env['PATH'], work }, encoding: 'utf8' });
+  expect(result).toMatchObject({ stdout: 'keys\n', stderr: 'Access Denied\n' });
 });
 
 it('has the same failures, paths and tags in the scripts as in the code that reads them', () => {

@@ -28,7 +28,7 @@ is_there() {
   kill "$watcher" 2>/dev/null
   [ $code != 0 ] || return 0
   [ $code != 10 ] && ! grep -Eqi "$no_bucket" "$work/said" || return 1
-  head -n 3 "$work/said" >&2
+  grep -v 'signal terminated received' "$work/said" | head -n 3 >&2
   [ $code != 12 ] || fail password "$cut"
   ! grep -Eqi "$refused" "$work/said" || fail keys
   fail unreachable
