@@ -110,7 +110,7 @@ onServers('swarmctl node add', () => {
   });
 
   it('refuses a context that leads elsewhere, and a user for whom it would not work', async () => {
-    expect(await refused(`${JOIN} ann@node2 --init`)).toMatch(/2 reasons:\n.*leads to ssh:..root@node1.*\n.*usermod/);
+    expect(await refused(`${JOIN} ann@node2 --init`)).toMatch(/2 reasons:\n.*points to ssh:..root@node1.*\n.*usermod/);
   });
 
   it('completes a command that was killed in each step, by sudo and with the tarball', async () => {

@@ -128,15 +128,16 @@ function isLeftToRestore({ request }: AddContext, facts: Facts): boolean {
   return request.restore !== undefined && (!isInSwarm(facts) || facts.docker?.state === 'locked');
 }
 
-function contextProblems({ machine }: AddContext, name: string, host: string | undefined): readonly string[] {
+function contextProblems({ machine, request }: AddContext, name: string, host: string | undefined): readonly string[] {
   const remedy = 'choose another name with --context NAME';
+  const orJoin = request.restore === undefined ? ', or leave out --init to join that swarm' : '';
   const { user = 'USER' } = machine.target;
   const group = `a docker context needs a user who may use Docker without sudo: run "sudo usermod -aG docker ${user}" there`;
   return [
     ...(isContextName(name) && name.length > 1 ? [] : [`a docker context cannot be named ${name}: ${remedy}`]),
     ...((host ?? sshUrl(machine.target)) === sshUrl(machine.target)
       ? []
-      : [`the docker context ${name} points to ${host}: ${remedy}, or leave out --init to join that swarm`]),
+      : [`the docker context ${name} points to ${host}: ${remedy}${orJoin}`]),
     ...(machine.mayUseDocker ? [] : [group]),
   ];
 }

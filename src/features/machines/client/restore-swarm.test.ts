@@ -56,6 +56,12 @@ describe('node add --restore', () => {
     },
   );
 
+  it('does not suggest joining the lost swarm if the context points to it', async () => {
+    fleet.contexts.set('old', 'ssh://root@lost');
+    const { err } = await fleet.run('--context old node add root@m1 --restore /recovery.env');
+    expect(err).toContain('choose another name with --context NAME. Nothing was changed');
+  });
+
   it('changes nothing if the backup cannot be read', async () => {
     fleet.backup = refusal('the password does not open the repository');
     expect(await fleet.run(RESTORE)).toMatchObject({ code: 1, err: expect.stringContaining('the password does not') });
