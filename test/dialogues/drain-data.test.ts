@@ -57,7 +57,8 @@ it('spreads the volumes, keeps a group together, and drains the node', async () 
 });
 
 it('lists a cron job in the plan without its runs', async () => {
-  await run(service('a', '--replicas 0', ',com.swarmkit.cron=@daily'), 'service run a --detach', 'advance 5s');
+  await run('image db:1 ends=10s');
+  await run(service('a', '--replicas 0', ',com.swarmkit.cron=@daily'), 'service run a', 'advance 30s');
   expect(await run('nodes w2', 'node drain w1 --move-data --plan')).toMatch(/va .* w2 +a\n/);
 });
 
