@@ -85,7 +85,9 @@ requires({ ...MACHINES, newestClients: true, ssh: true })('a laptop', () => {
       const listed = await nodeLs();
       console.info({ tookMs: Date.now() - startMs });
       expect(listed).toMatchObject({ code: 0, stdout: expect.stringContaining('m2') });
-      expect(listed.stderr).toContain(`${m1.address} has not answered in time, so the manager ${m3.address} is used`);
+      expect(listed.stderr).toContain(
+        `${m1.address} did not answer as a manager in time, so the manager ${m3.address} is used`,
+      );
       await m3.engine.ok(['tag', 'busybox', IMAGE]);
       const deploy = { placement: { constraints: ['node.hostname==m3'] }, update_config: { monitor: '1ms' } };
       const web = { image: IMAGE, command: ['sleep', '999'], stop_signal: 'SIGKILL', deploy };

@@ -247,6 +247,29 @@ describe('nodes', () => {
     });
   });
 
+  test('are demoted only when they have left the quorum', async () => {
+    const spec = create(NodeSpecSchema, { desiredRole: NodeRole.MANAGER });
+    const names = ['alpha', 'beta', 'gamma'];
+    for (const [at, name] of names.entries()) {
+      await world.put('node', { ...workerNode(`node${at + 1}`, name), role: NodeRole.MANAGER, spec });
+    }
+    world.members = names.map((_, at) => groupMember(`node${at + 1}`, `10.0.0.${at + 1}`, { leader: at === 0 }));
+    const demote = async () => {
+      let isOver = false;
+      const result = world.run('node demote gamma').finally(() => (isOver = true));
+      await world.clock.runUntil(() => isOver, 60_000);
+      return result;
+    };
+    expect(await demote()).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('may not be complete'),
+    });
+    await world.run('node promote gamma');
+    world.clock.setTimer(3_000, () => (world.members = world.members.slice(0, 2)));
+    expect(await demote()).toMatchObject({ code: 0, out: 'gamma\n', err: '' });
+    expect(world.members).toHaveLength(2);
+  });
+
   test('that cannot be removed are reported, and the others are still removed', async () => {
     const refusal = await world.run('node rm alpha');
     expect(refusal.code).toBe(1);

@@ -108,7 +108,7 @@ export function dialContext(
 
 function switchNote(name: string, silent: SshTarget | undefined, { target }: KnownManager): string {
   const update = commandLine(argv`docker context update ${name} --docker ${`host=${sshUrl(target)}`}`);
-  return `context ${name}: ${silent?.host} has not answered in time, so the manager ${target.host} is used. If ${silent?.host} is permanently lost, run: ${update}`;
+  return `context ${name}: ${silent?.host} did not answer as a manager in time, so the manager ${target.host} is used. If ${silent?.host} is permanently lost, run: ${update}`;
 }
 
 /** A remembered machine may belong to another swarm by now, so it must first tell which node it is. */

@@ -13,7 +13,7 @@ import {
   shownNodeName,
   type NodeSpec,
 } from '../../../api/index.js';
-import { Code, compareTexts, isSwarmError } from '../../../base/index.js';
+import { Code, compareTexts, isSwarmError, pollUntil } from '../../../base/index.js';
 import { refusedRemovalAdvice, removalAdvice } from '../../../features/data/client/node-advice.js';
 import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
@@ -41,6 +41,8 @@ const COLUMNS: readonly Column[] = [
   { title: 'Manager Status', weight: 4, widthMin: 11 },
 ];
 
+const DEMOTION = { periodMs: 200, timeoutMs: 15_000 };
+
 /** Commands that set one property. */
 const SETTERS: readonly (readonly [command: string, description: string, change: (spec: NodeSpec) => NodeSpec])[] = [
   ['activate', 'Make nodes available for tasks; cancels a drain in progress', activatedNode],
@@ -50,7 +52,6 @@ const SETTERS: readonly (readonly [command: string, description: string, change:
     setting({ availability: NodeSpec_Availability.PAUSE }),
   ],
   ['promote', 'Promote nodes to managers', setting({ desiredRole: NodeRole.MANAGER })],
-  ['demote', 'Demote managers to workers', setting({ desiredRole: NodeRole.WORKER })],
 ];
 
 function setting(change: Partial<NodeSpec>): (spec: NodeSpec) => NodeSpec {
@@ -66,6 +67,7 @@ export function addNodeCommands(program: Program, world: World): void {
       forEach(session, nodes, (given) => changeNode(session, given, change)),
     );
   }
+  noun.command({ usage: 'demote <nodes...>', description: 'Demote managers to workers' }, demote);
   addDrainCommand(noun, changeNode);
   addNodeTop(noun);
   addNodePrune(noun);
@@ -95,6 +97,21 @@ export function addNodeCommands(program: Program, world: World): void {
       options: [new Option('-f, --force', 'remove even if the node is up')],
     },
     (session, nodes, flags) => forEach(session, nodes, (given) => remove(session, given, flags.force === true)),
+  );
+}
+
+/** Waits until the nodes have left the quorum, because users remove or stop them next. */
+async function demote(session: Session, names: readonly string[]): Promise<void> {
+  await forEach(session, names, (given) => changeNode(session, given, setting({ desiredRole: NodeRole.WORKER })));
+  const { clock, signal } = session;
+  const poll = async () => {
+    const nodes = await Promise.all(names.map((given) => resolveNode(session, given)));
+    return nodes.every(({ managerStatus }) => managerStatus === undefined) || undefined;
+  };
+  // A manager that demotes itself stops answering.
+  if (await pollUntil(poll, { ...DEMOTION, clock, signal }).catch(() => false)) return;
+  await session.note(
+    'the demotion may not be complete: do not stop a node while swarmctl node ls shows its manager status',
   );
 }
 

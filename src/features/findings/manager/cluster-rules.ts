@@ -86,7 +86,10 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
         'check that its daemon runs and reaches its engine and a manager',
         leader &&
           node.managerStatus === undefined &&
-          remedy('if all managers have new addresses, run there:', argv`swarmd set-address --manager ${leader.addr}`),
+          remedy(
+            'if all managers have new addresses, set those first, and then run on this node:',
+            argv`swarmd set-address --manager ${leader.addr}`,
+          ),
         'if it is permanently gone:',
         ...(node.managerStatus === undefined ? [] : [argv`swarmctl node demote ${node.id}`, 'then']),
         argv`swarmctl node rm --force ${node.id}`,
