@@ -44,7 +44,7 @@ export function addCaCommand(noun: Noun): void {
       description: 'Show the root certificate, or replace it',
       options: [
         new Option('--rotate', 'replace the root: every node gets a new certificate, no task is touched'),
-        new Option('--ca-cert <file>', 'the new root (default: generate one)'),
+        new Option('--ca-cert <file>', 'the new root (default: one is made)'),
         new Option('--ca-key <file>', 'its key'),
         repeatedOption('--external-ca <ca>', 'service that signs with the new root: protocol=cfssl,url=https://…'),
         new Option('--cert-expiry <duration>', 'validity of node certificates'),

@@ -96,7 +96,7 @@ function addRunCommand(noun: Noun, world: World): void {
       description: "Run a command once with a service's image, networks, secrets and volumes, and exit with its code",
       endsWithCommand: true,
       options: [
-        new Option('-t, --tty', 'allocate a pseudo-TTY (default: if input and output are a terminal)'),
+        new Option('-t, --tty', 'allocate a terminal (default: if input and output are one)'),
         new Option('-T, --no-tty', 'do not allocate a pseudo-TTY'),
         new Option('-i, --interactive').hideHelp(),
         new Option('--rm').hideHelp(),

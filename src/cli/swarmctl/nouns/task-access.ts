@@ -22,7 +22,7 @@ export function addAccessCommands(noun: Noun): void {
       description: 'Run a command (default: sh) in a task on any node, and exit with its code',
       endsWithCommand: true,
       options: [
-        new Option('-t, --tty', 'allocate a pseudo-TTY (default: if input and output are a terminal)'),
+        new Option('-t, --tty', 'allocate a terminal (default: if input and output are one)'),
         new Option('-T, --no-tty', 'do not allocate a pseudo-TTY'),
         new Option('-i, --interactive').hideHelp(),
         new Option('-d, --detach', 'start the command, and do not wait for it'),
