@@ -213,6 +213,13 @@ describe('nodes', () => {
     expect(spec()).toMatchObject({ annotations: { labels: { disk: 'ssd', rack: '1' } } });
   });
 
+  async function demote(names: string) {
+    let isOver = false;
+    const result = world.run(`node demote ${names}`).finally(() => (isOver = true));
+    await world.clock.runUntil(() => isOver, 60_000);
+    return result;
+  }
+
   test('show the status of managers, and refuse demotions that would lose the quorum', async () => {
     const manager = (id: string, name: string): Node => ({
       ...workerNode(id, name),
@@ -240,10 +247,12 @@ describe('nodes', () => {
     expect((await world.run('node rm -f beta')).err).toContain('It must be demoted to worker before removal');
     await world.put('node', manager('node3', 'gamma'));
     world.members = [...world.members, groupMember('node3', '10.0.0.3')];
-    expect(await world.run('node demote alpha beta gamma')).toMatchObject({
+    expect(await demote('alpha beta gamma')).toMatchObject({
       code: 1,
       out: 'alpha\nbeta\n',
-      err: 'swarmctl: attempting to demote the last manager of the swarm\n',
+      err: expect.stringMatching(
+        /^swarmctl: attempting to demote the last manager of the swarm\n.*may not be complete/,
+      ),
     });
   });
 
@@ -254,19 +263,13 @@ describe('nodes', () => {
       await world.put('node', { ...workerNode(`node${at + 1}`, name), role: NodeRole.MANAGER, spec });
     }
     world.members = names.map((_, at) => groupMember(`node${at + 1}`, `10.0.0.${at + 1}`, { leader: at === 0 }));
-    const demote = async () => {
-      let isOver = false;
-      const result = world.run('node demote gamma').finally(() => (isOver = true));
-      await world.clock.runUntil(() => isOver, 60_000);
-      return result;
-    };
-    expect(await demote()).toMatchObject({
+    expect(await demote('gamma')).toMatchObject({
       code: 0,
       err: expect.stringContaining('may not be complete'),
     });
     await world.run('node promote gamma');
     world.clock.setTimer(3_000, () => (world.members = world.members.slice(0, 2)));
-    expect(await demote()).toMatchObject({ code: 0, out: 'gamma\n', err: '' });
+    expect(await demote('gamma')).toMatchObject({ code: 0, out: 'gamma\n', err: '' });
     expect(world.members).toHaveLength(2);
   });
 

@@ -102,7 +102,18 @@ export function addNodeCommands(program: Program, world: World): void {
 
 /** Waits until the nodes have left the quorum, because users remove or stop them next. */
 async function demote(session: Session, names: readonly string[]): Promise<void> {
-  await forEach(session, names, (given) => changeNode(session, given, setting({ desiredRole: NodeRole.WORKER })));
+  const accepted: string[] = [];
+  try {
+    await forEach(session, names, async (given) => {
+      await changeNode(session, given, setting({ desiredRole: NodeRole.WORKER }));
+      accepted.push(given);
+    });
+  } finally {
+    if (accepted.length > 0) await waitForDemotion(session, accepted);
+  }
+}
+
+async function waitForDemotion(session: Session, names: readonly string[]): Promise<void> {
   const { clock, signal } = session;
   const poll = async () => {
     const nodes = await Promise.all(names.map((given) => resolveNode(session, given)));
@@ -113,6 +124,7 @@ async function demote(session: Session, names: readonly string[]): Promise<void>
   await session.note(
     'the demotion may not be complete: do not stop a node while swarmctl node ls shows its manager status',
   );
+  signal.throwIfAborted();
 }
 
 async function remove(session: Session, given: string, force: boolean): Promise<void> {
