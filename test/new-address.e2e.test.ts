@@ -84,6 +84,8 @@ requires(NEEDS)('a single manager with a fixed address', () => {
     const mistyped = await runOn(manager, words(`swarmd set-address --advertise-addr ${hostOf(manager, 101)}`));
     expect(mistyped).toMatchObject({ code: 1, stderr: expect.stringContaining(`it has ${host}`) });
     await apply(manager, (await doctorFinds(manager, 'manager-moved')).command);
+    const misled = await runOn(worker, words(`swarmd set-address --manager ${hostOf(manager, 101)}`));
+    expect(misled.stderr).toContain(`no manager answers at ${hostOf(manager, 101)}:2377`);
     await apply(worker, (await doctorFinds(manager, 'nodes-not-ready')).command);
     await waitFor(
       'both nodes',

@@ -2,11 +2,11 @@ import { resolve } from 'node:path';
 
 import { Command } from 'commander';
 
-import { invalid, NEVER, parseIp, refusal, sleep, type Clock } from '../../base/index.js';
+import { errorText, invalid, NEVER, parseIp, refusal, sleep, type Clock } from '../../base/index.js';
 import { AddressChangeFile } from '../../engine-api/cluster/address-change.js';
 import { interfaceWith, isUnspecifiedAddress, resolveDataPathAddress } from '../../engine-api/cluster/addresses.js';
 import { StateFile } from '../../engine-api/index.js';
-import { hostInterfaces, NodeDisk, SystemClock } from '../../platform/index.js';
+import { hostInterfaces, NodeDisk, SystemClock, tlsTarget } from '../../platform/index.js';
 import { ENGINE_NODE_DIRECTORY } from './engine.js';
 import { managerAddress } from './program.js';
 
@@ -68,10 +68,24 @@ async function setAddress({ stateDir, advertiseAddr, dataPathAddr, manager = '',
   const file = new AddressChangeFile(directory, { disk });
   await file.add(change);
   process.stdout.write('The change is stored. Waiting for swarmd to apply it; start swarmd if it is stopped.\n');
-  const outcome = (await isApplied(file, new SystemClock()))
+  const clock = new SystemClock();
+  const outcome = (await isApplied(file, clock))
     ? 'swarmd has applied it. "swarmctl cluster doctor" shows whether all nodes are back.'
     : 'swarmd has not applied it yet. It does so at its next start. If it is running, see its log.';
   process.stdout.write(`${outcome}\n${change.advertiseHost && AFTER_MOVE}`);
+  if (manager !== '') await warnIfUnreachable(manager, clock);
+}
+
+/** This is no refusal: when all managers have moved, the others may not listen at their new addresses yet. */
+async function warnIfUnreachable(addr: string, clock: Clock): Promise<void> {
+  try {
+    (await tlsTarget(addr, { kind: 'unverified' }).connect(clock, NEVER)).destroy();
+  } catch (error) {
+    process.stderr.write(
+      `warning: --manager: no manager answers at ${addr} (${errorText(error)}). ` +
+        'If the address is wrong, repeat this command with the right one. Otherwise check that manager and its firewall.\n',
+    );
+  }
 }
 
 /** A manager would pass a mistyped address on to all nodes, which then could not reach it to learn the right one. */

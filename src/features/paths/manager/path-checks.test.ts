@@ -23,11 +23,11 @@ import { checkPaths } from './path-report.js';
 const hostOf = (id: string): string => `10.0.${Number(id) >> 8}.${Number(id) & 255}`;
 
 /** Nodes with the ids 0000, 0001 and so on. `loses` gets the receiver of a probe. */
-function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => boolean) {
+function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => boolean, sourceOf = hostOf) {
   const clock = new SimClock();
   const store = new MemoryStore({}, { clock });
-  const status = { state: NodeStatus_State.READY };
-  const nodes = Array.from({ length }, (_, at) => ({ id: `${at}`.padStart(4, '0'), status }));
+  const ids = Array.from({ length }, (_, at) => `${at}`.padStart(4, '0'));
+  const nodes = ids.map((id) => ({ id, status: { state: NodeStatus_State.READY, addr: sourceOf(id) } }));
   const networks = [
     { id: 'in', spec: { ingress: true, annotations: { name: 'in' } }, driverState: { name: 'overlay' } },
   ];
@@ -81,6 +81,19 @@ it('gives one finding for one firewalled node among 50', async () => {
   ]);
   const { findings } = await swarmOf(50, (_, { host }) => host === hostOf('0020')).check();
   expect(findings).toMatchObject([{ nodeId: '0020', action: expect.stringContaining('from 10.0.0.20 to all nodes') }]);
+});
+
+it('names the address from which an unreachable node connects', async () => {
+  const actionWith = async (source: string, closedWays: RegExp) => {
+    const sourceOf = (id: string) => (id === '0001' ? source : hostOf(id));
+    const { findings } = await swarmOf(2, (_, { way }) => closedWays.test(way), sourceOf).check();
+    return findings?.[0]?.action;
+  };
+  expect(await actionWith('10.0.9.9', /./)).toMatch(
+    /^0001 advertises 10.0.0.1, but connects from 10.0.9.9; .*--advertise-addr 10.0.9.9.*otherwise allow /,
+  );
+  expect(await actionWith('10.0.9.9', /udp|tunnel/)).toMatch(/^allow /);
+  for (const source of ['', '127.0.0.1', '0.0.0.0']) expect(await actionWith(source, /./)).toMatch(/^allow /);
 });
 
 it('gives one finding for a port that is closed everywhere', async () => {

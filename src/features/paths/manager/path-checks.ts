@@ -126,7 +126,7 @@ export class PathChecks implements Component {
     const later = new Set(able.splice(NODES_MAX));
     const survey = new PathSurvey(newId(random).slice(0, ID_LETTERS), (...order) => this.#ask(order, signal));
     const { faults, losses, checked, unchecked } = await survey.run(able, this.#faults);
-    const diagnoses = store.view((tx) => pathFindings(faults, tx.find('network', by.all())));
+    const diagnoses = store.view((tx) => pathFindings(faults, tx.find('network', by.all()), tx.find('node', by.all())));
     const found = identified([...diagnoses, ...lossFindings(losses)], clock.nowMs());
     [this.findings, this.#faults] = [listed([...found, ...this.findings.filter(isWayFinding)], this.findings), faults];
     if (later.size > 0 && diagnoses.length === 0) this.#lastId = able.at(-1)?.id ?? '';

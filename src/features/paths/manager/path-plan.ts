@@ -1,4 +1,5 @@
 import type { PathEnd, TunnelEnd } from '../../../api/index.js';
+import { parseIp } from '../../../base/index.js';
 
 /** Nodes form a ring in the order of their ids, which are random. Each probes this many on either side. */
 const NEIGHBOURS = 8;
@@ -39,6 +40,11 @@ export function wayKey(trial: Trial): string {
 
 export function isLarge({ bytes }: Trial): boolean {
   return bytes > SMALL_BYTES;
+}
+
+/** Whether other nodes could reach a node there. */
+export function isUsableHost(host: string): boolean {
+  return parseIp(host) !== undefined && !/^(127\.|0\.|::1?$)/.test(host);
 }
 
 export function hostOf(end: End, { networkId }: Trial): string {

@@ -1,8 +1,8 @@
-import { isIngressNetwork, MTU_OPTION, mtuOf, networkName, type Network } from '../../../api/index.js';
+import { isIngressNetwork, MTU_OPTION, mtuOf, networkName, type Network, type Node } from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
 import { GOSSIP_PORT } from '../../../gossip/index.js';
 import { named, type Diagnosis } from '../../operator/manager/index.js';
-import { hostOf, isLarge, pathKey, type End, type Fault } from './path-plan.js';
+import { hostOf, isLarge, isUsableHost, pathKey, type End, type Fault } from './path-plan.js';
 import type { Loss } from './path-survey.js';
 import { isWayFinding } from './way-rules.js';
 
@@ -43,12 +43,17 @@ export function lossFindings(losses: readonly Loss[]): readonly Diagnosis[] {
   ];
 }
 
-export function pathFindings(faults: readonly Fault[], networks: readonly Network[]): readonly Diagnosis[] {
-  return [...closedPaths(faults.filter((fault) => !isLarge(fault))), ...narrowPaths(faults.filter(isLarge), networks)];
+export function pathFindings(
+  faults: readonly Fault[],
+  networks: readonly Network[],
+  nodes: readonly Node[],
+): readonly Diagnosis[] {
+  const [small, large] = [faults.filter((fault) => !isLarge(fault)), faults.filter(isLarge)];
+  return [...closedPaths(small, nodes), ...narrowPaths(large, networks)];
 }
 
 /** Blames as few nodes as it can: first the one with the most faults, and a receiver rather than a sender. */
-function closedPaths(faults: readonly Fault[]): readonly Diagnosis[] {
+function closedPaths(faults: readonly Fault[], nodes: readonly Node[]): readonly Diagnosis[] {
   const findings: Diagnosis[] = [];
   for (let left = faults; ; ) {
     const ends = [...left.map(({ to }) => to), ...left.map(({ from }) => from)];
@@ -56,12 +61,12 @@ function closedPaths(faults: readonly Fault[]): readonly Diagnosis[] {
     if (node === undefined) return findings;
     if (findings.length === BLAMED_MAX) return [closedWidely(faults)];
     const isOwn = ({ from, to }: Fault): boolean => from.id === node.id || to.id === node.id;
-    findings.push(closedAt(node, left.filter(isOwn)));
+    findings.push(closedAt(node, left.filter(isOwn), nodes));
     left = left.filter((fault) => !isOwn(fault));
   }
 }
 
-function closedAt(node: End, faults: readonly Fault[]): Diagnosis {
+function closedAt(node: End, faults: readonly Fault[], nodes: readonly Node[]): Diagnosis {
   const byPort = [...Map.groupBy(faults, ({ way, to }) => `${way} ${to.id === node.id}`).values()];
   /** Names the ports with the same ends together. */
   const clauses = (side: (own: readonly Fault[], end: 'from' | 'to') => string): readonly string[] => {
@@ -74,15 +79,29 @@ function closedAt(node: End, faults: readonly Fault[]): Diagnosis {
     return hosts.length > NAMES_MAX ? 'all nodes' : hosts.join(', ');
   });
   const flags = distinct(faults.map(({ networkId }) => (networkId === '' ? '--advertise-addr' : '--data-path-addr')));
+  const allow = `allow ${rules.join(' and ')} ${FIREWALLS}, and likewise for nodes that were not checked`;
+  const moved = possiblyMoved(faults, nodes);
   return {
     ...closed(faults),
     subject: node.name,
     nodeId: node.id,
     what: `nothing passes on ${paths.join(', nor on ')}`,
-    ...remedy(
-      `allow ${rules.join(' and ')} ${FIREWALLS}, and likewise for nodes that were not checked; if an address is wrong, run swarmd set-address on its node, with ${flags.join(' and ')}`,
-    ),
+    ...(moved === undefined
+      ? remedy(`${allow}; if an address is wrong, run swarmd set-address on its node, with ${flags.join(' and ')}`)
+      : remedy(
+          `${moved.name} advertises ${moved.gossipHost}, but connects from ${moved.sourceHost}; if its address has changed, run there:`,
+          argv`swarmd set-address --advertise-addr ${moved.sourceHost}`,
+          `otherwise ${allow}`,
+        )),
   };
+}
+
+/** A node that is not reached at its address, and connects from another. NAT or a second interface can cause that too. */
+function possiblyMoved(faults: readonly Fault[], nodes: readonly Node[]) {
+  return faults
+    .filter(({ way }) => way === 'tcp')
+    .map(({ to }) => ({ ...to, sourceHost: nodes.find(({ id }) => id === to.id)?.status?.addr || to.gossipHost }))
+    .find(({ sourceHost, gossipHost }) => sourceHost !== gossipHost && isUsableHost(sourceHost));
 }
 
 function closedWidely(faults: readonly Fault[]): Diagnosis {

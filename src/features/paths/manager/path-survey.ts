@@ -1,8 +1,8 @@
 import type { PathProbe, ReportProbesRequest } from '../../../api/index.js';
-import { parseIp } from '../../../base/index.js';
 import {
   hostOf,
   isLarge,
+  isUsableHost,
   pathKey,
   planTrials,
   SMALL_BYTES,
@@ -94,8 +94,7 @@ export class PathSurvey {
   async #describe(node: Named): Promise<readonly End[]> {
     const end = (await this.#ask(node.id, 'describe', []))?.end;
     if (end === undefined) return [];
-    const isUsable = (host: string): boolean => parseIp(host) !== undefined && !/^(127\.|::1$)/.test(host);
-    if (isUsable(end.gossipHost) && isUsable(end.dataHost)) return [{ ...end, ...node }];
+    if (isUsableHost(end.gossipHost) && isUsableHost(end.dataHost)) return [{ ...end, ...node }];
     this.#absent.set(node.id, 'no address that other nodes could reach: see --advertise-addr');
     return [];
   }
