@@ -7,6 +7,7 @@ import { ServiceDialogue } from './dialogue.test-helper.js';
 
 const DRAIN = 'node drain w1 --move-data --yes';
 const DONE = 'Node w1 is drained, and can be removed';
+const IN_STACK = ',com.docker.stack.namespace=shop';
 
 let dialogue: ServiceDialogue;
 
@@ -89,6 +90,14 @@ it('keeps replicas with volumes of their own on different nodes', async () => {
   await run('nodes w2', service('a', '--replicas 2').replace('va:', 'va{{.Task.Slot}}:'), 'nodes w3');
   await run(...['b', 'c'].map((name) => service(name, '--constraint node.hostname==w3')), 'advance 5s', DRAIN);
   expect([places()['va1'], places()['va2']].sort((a = '', b = '') => a.localeCompare(b))).toEqual(['w2', 'w3']);
+});
+
+it.each([
+  ['was removed', ['service rm a']],
+  ['has replaced one of them', ['service rm a', service('a', '--volume log2:/log', IN_STACK)]],
+])('keeps the volumes of a service together that %s', async (_, changes) => {
+  await run(service('a', '--volume log:/log', IN_STACK), 'advance 5s', ...changes, 'advance 5s', 'nodes w2 w3', DRAIN);
+  expect(places()).toMatchObject({ va: 'w2', log: 'w2' });
 });
 
 it('does not drain a service that would lose its volume, until it has the label', async () => {

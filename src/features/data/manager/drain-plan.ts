@@ -8,6 +8,7 @@ import {
   TaskState,
   TaskStatusSchema,
   VolumeMoveSchema,
+  type DataRecord,
   type PlanDrainRequest,
   type PlanDrainResponse,
   type Task,
@@ -17,7 +18,7 @@ import {
 import { argv, commandLine, compareTexts, pollUntil, refusal, SwarmError } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { dataRecords, isMoving, nodeTrouble } from '../model/index.js';
+import { dataRecords, isMoving, nodeTrouble, servicesOf } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps, TrialScheduler } from './deps.js';
 import { checkCopying, checkFreeSpace, measured, type Way } from './readiness.js';
@@ -180,7 +181,8 @@ function isSettled(tx: ReadTransaction, nodeId: string, claims: VolumeClaims): b
 
 /** The node's volumes, in groups that must move together. */
 function groupsOn(tx: ReadTransaction, nodeId: string): readonly (readonly string[])[] {
-  const own = dataRecords(tx).flatMap((record) => (record.nodeId === nodeId ? record.volume : []));
+  const records = dataRecords(tx).filter((record) => record.nodeId === nodeId);
+  const own = records.map(({ volume }) => volume);
   if (own.length > 0 && nodeTrouble(tx.get('node', nodeId)) === 'down') {
     throw refusal(
       `node ${nodeName(tx, nodeId)} is down, so its volumes cannot be copied: start it, or restore their backups with swarmctl data restore`,
@@ -189,10 +191,31 @@ function groupsOn(tx: ReadTransaction, nodeId: string): readonly (readonly strin
   const left = new Set(own.sort((a, b) => Number(isFollower(tx, a)) - Number(isFollower(tx, b)) || compareTexts(a, b)));
   const groups: string[][] = [];
   for (const volume of left) {
-    groups.push(whatMovesWith(tx, [volume]).filter((other) => left.has(other)));
-    for (const companion of withCompanions(tx, [volume])) left.delete(companion);
+    const together = withFormerCompanions(tx, volume, records);
+    groups.push(together.filter((other) => left.has(other)));
+    for (const companion of withCompanions(tx, together)) left.delete(companion);
   }
   return groups;
+}
+
+/** A rollback, or a stack that is deployed again, needs the volumes that a service had on one node. */
+function withFormerCompanions(tx: ReadTransaction, first: string, records: readonly DataRecord[]): readonly string[] {
+  const isUnused = ({ volume }: DataRecord): boolean => servicesOf(tx, [volume]).length === 0;
+  const group = new Set(whatMovesWith(tx, [first]));
+  for (const volume of group) {
+    const record = records.find((one) => one.volume === volume);
+    if (record === undefined) continue;
+    const former = records
+      .filter((other) => mayHaveSharedTask(record, other) && [record, other].some(isUnused))
+      .map((other) => other.volume)
+      .filter((other) => !group.has(other) && !isFollower(tx, other));
+    for (const other of whatMovesWith(tx, former)) group.add(other);
+  }
+  return [...group];
+}
+
+function mayHaveSharedTask(a: DataRecord, b: DataRecord): boolean {
+  return a.uses.some((one) => b.uses.some(({ service, target }) => service === one.service && target !== one.target));
 }
 
 /** Only the user knows which node has a copy of such a directory. */
