@@ -193,6 +193,12 @@ requires(MACHINES)('what a container sees', () => {
       await client.sees({ 'cat /tmp/far': far, 'cat /tmp/near': near });
     });
 
+    it('finds its own full name at its very start, as a plain container', async () => {
+      const plain = await runPlain(here, 'early', '--network na', firstLookUps('early.na'));
+      await plain.sees({ 'cat /tmp/early.na': await addressIn('na', plain) });
+      await here.docker.ok(words('rm --force early'));
+    });
+
     it('finds services and tasks of its own networks only', async () => {
       const task = await taskName('far');
       const names = ['far', 'FAR', 'far.na', 'tasks.far', 'tasks.far.na', 'tasks.db', task, `${task}.na`];

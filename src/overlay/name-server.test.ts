@@ -39,6 +39,7 @@ async function ask(name: string, { plans = [BLUE], tasks = 1, asker, isEngineAwa
   };
   const record = (id: string, at: number) =>
     create(gossip.EndpointRecordSchema, { serviceName: 'web', endpointIp: `10.0.${id === 'blue' ? 1 : 2}.${at + 10}` });
+  let hasWaited = false;
   const server = new NameServer({
     machine: {
       askEngine: async () => (isEngineAway ? 'away' : pass('engine', 0)),
@@ -56,12 +57,12 @@ async function ask(name: string, { plans = [BLUE], tasks = 1, asker, isEngineAwa
         Array.from({ length: tasks }, (_, at) => record(id, at)),
       ),
     }),
-    until: async () => undefined,
+    until: async () => (hasWaited = true),
   });
   const additionals = bytes === undefined ? [] : [{ type: 'OPT', name: '.', udpPayloadSize: bytes } as never];
   const message = encode({ type: 'query', id: 7, questions: [{ type: 'A', name }], additionals });
   const answer = await server.answer({ network: 'blue', server: '10.0.1.1', asker: '10.0.1.5', way: 'udp', message });
-  return { ...decode(answer ?? Buffer.alloc(0)), size: answer?.length, asked };
+  return { ...decode(answer ?? Buffer.alloc(0)), size: answer?.length, asked, hasWaited };
 }
 
 describe('the name server', () => {
@@ -89,6 +90,16 @@ describe('the name server', () => {
     ['by the end of the name', 'web.blue', AMBER, '10.0.1.10'],
   ])('searches networks %s', async (_, name, other, data) => {
     expect(await ask(name, { plans: [BLUE, other] })).toMatchObject({ answers: [{ data }], asked: [] });
+  });
+
+  it.each([
+    ['me.BLUE', { serviceId: '', state: 'starting' }, true],
+    ['web.blue', { serviceId: '', state: 'starting' }, false],
+    ['books.example', { serviceId: '', state: 'starting' }, false],
+    ['me.blue', { serviceId: '', state: 'ready' }, false],
+    ['me.blue', { state: 'starting' }, false],
+  ] as const)("waits only for what may be a new plain container's name: %s from %j", async (name, asker, hasWaited) => {
+    expect(await ask(name, { asker })).toMatchObject({ hasWaited });
   });
 
   it('passes other names to the engine, unless it is away or has asked itself', async () => {

@@ -107,7 +107,8 @@ export class NameServer {
     const sandbox = this.#askerOf(question)?.container.sandbox ?? '';
     try {
       if (this.#count(sandbox, 1) > WAITING_MAX) return empty(REFUSED);
-      if (!this.#knowsEnough(question)) await this.deps.until(() => this.#knowsEnough(question), LEARNING_MAX_MS);
+      const knowsEnough = (): boolean => this.#knowsEnough(question, packet);
+      if (!knowsEnough()) await this.deps.until(knowsEnough, LEARNING_MAX_MS);
       const [own, asker] = [this.#own(question, packet), this.#askerOf(question)];
       if (own !== undefined || asker === undefined) return own ?? empty(SERVFAIL);
       if (this.#isUnready(packet, asker)) return empty(NXDOMAIN);
@@ -124,8 +125,12 @@ export class NameServer {
     return count;
   }
 
-  #knowsEnough(question: Question): boolean {
-    return this.#askerOf(question)?.networks.every(({ id }) => this.deps.view(id)?.isSynced) ?? false;
+  #knowsEnough(question: Question, { questions }: Packet): boolean {
+    const [asker, asked = ''] = [this.#askerOf(question), questions?.[0]?.name.toLowerCase()];
+    if (asker === undefined) return false;
+    // The engine resolves a container's own names too, but not with the name of the network behind them.
+    if (asker.isUnnamed && asker.networks.some(({ name }) => asked.endsWith(`.${name.toLowerCase()}`))) return false;
+    return asker.networks.every(({ id }) => this.deps.view(id)?.isSynced);
   }
 
   /** Whether the name is that of another task here that takes no connections. */

@@ -14,6 +14,8 @@ export interface Asker {
   readonly nameServers: readonly string[];
   /** Whether all its networks are internal. */
   readonly isInternal: boolean;
+  /** A plain container that swarmd has yet to inspect. The engine holds that back while the container starts. */
+  readonly isUnnamed: boolean;
 }
 
 /** What name servers know about the containers here. Keys begin with the key of the network and a space. */
@@ -49,6 +51,7 @@ export function wantedContainers(
       asksGateway: own.some(({ owner }) => owner?.task.asksGateway),
       nameServers: task?.nameServers ?? [],
       isInternal: own.every(({ plan }) => plan.isInternal),
+      isUnnamed: own.some(({ owner }) => owner?.task.serviceId === '' && owner.task.state === 'starting'),
     };
     for (const { plan, address } of named) askers.set(`${plan.key} ${address}`, asker);
     if (!own.some(({ isPresent }) => isPresent)) continue;
