@@ -44,13 +44,7 @@ export function balancerRules({ isInternal, balancer, services, ports, endpoints
       ...strayedToServices(services),
       ...strayedToPorts(ports),
     ]),
-    chain('services', 'nat hook prerouting priority dstnat - 10', [
-      ...services.map(serviceRule),
-      ...ports.map(({ targets, ...port }) => {
-        const to = inTurn(targets.map((target) => `${target.address} . ${target.port}`));
-        return `iifname "${OUT}" ${toPort(port)} ct mark set ${MARK} dnat ip addr . port to ${to}`;
-      }),
-    ]),
+    chain('services', 'nat hook prerouting priority dstnat - 10', destinationRules(services, ports)),
     chain('closed', 'filter hook forward priority filter', [
       // From outside, only connections to published ports may enter.
       `iifname "${OUT}" ct state new ct mark != ${MARK} drop`,
@@ -68,10 +62,10 @@ export function balancerRules({ isInternal, balancer, services, ports, endpoints
 
 /** Rules of every kind, in a table of their own, to find out whether this machine accepts them. */
 export function sampleRules(): string {
-  const [balancer, virtualAddress, address] = ['192.0.2.1', '192.0.2.2', '192.0.2.3'] as const;
-  const services = [{ virtualAddress, backends: [address] }];
-  const ports = [{ protocol: 'udp', port: 53, targets: [{ address, port: 53 }] }] as const;
-  const rules = balancerRules({ isInternal: true, balancer, services, ports, endpoints: [address] });
+  const [balancer, virtualAddress, ...backends] = ['192.0.2.1', '192.0.2.2', '192.0.2.3', '192.0.2.4'] as const;
+  const services = [{ virtualAddress, backends }];
+  const ports = [{ protocol: 'udp', port: 53, targets: backends.map((address) => ({ address, port: 53 })) }] as const;
+  const rules = balancerRules({ isInternal: true, balancer, services, ports, endpoints: backends });
   return tableText(`${TABLE}-check`, rules, 'check');
 }
 
@@ -133,8 +127,24 @@ function keptSources(ports: readonly PublishedPort[]): readonly string[] {
   });
 }
 
-function serviceRule({ virtualAddress, backends }: BalancedService): string {
-  return `iifname "${BRIDGE}" ip daddr ${virtualAddress} ct mark set ${MARK} dnat to ${inTurn(backends)}`;
+/**
+ * While the table is replaced, a packet can meet the old rules with maps that are already empty, and would be refused.
+ * So a rule without a map follows, which leads to the first task.
+ */
+function destinationRules(services: readonly BalancedService[], ports: readonly PublishedPort[]): readonly string[] {
+  const [balanced, direct]: [string[], string[]] = [[], []];
+  for (const { virtualAddress, backends } of services) {
+    const dnat = `iifname "${BRIDGE}" ip daddr ${virtualAddress} ct mark set ${MARK} dnat`;
+    if (backends.length > 1) balanced.push(`${dnat} to ${inTurn(backends)}`);
+    direct.push(`${dnat} to ${backends[0]}`);
+  }
+  for (const { targets, ...published } of ports) {
+    const dnat = `iifname "${OUT}" ${toPort(published)} ct mark set ${MARK} dnat`;
+    const pairs = targets.map(({ address, port }) => `${address} . ${port}`);
+    if (targets.length > 1) balanced.push(`${dnat} ip addr . port to ${inTurn(pairs)}`);
+    direct.push(`${dnat} to ${targets[0]?.address}:${targets[0]?.port}`);
+  }
+  return [...balanced, ...direct];
 }
 
 function toPort({ protocol, port }: Port): string {
