@@ -28,10 +28,11 @@ export async function unreached(world: World, containers: readonly EngineContain
       if (fault !== undefined) return [fault];
     }
   }
-  return [...changedAddresses(world, containers), ...openPrivatePorts(containers), ...wrongClients(world, containers)];
+  return [...openPrivatePorts(containers), ...wrongClients(world, containers)];
 }
 
-function changedAddresses({ cluster }: World, containers: readonly EngineContainer[]): readonly string[] {
+/** Needs a running manager. */
+export function changedAddresses({ cluster }: World, containers: readonly EngineContainer[]): readonly string[] {
   const hasOwn = ({ serviceId, networks }: Task): boolean =>
     cluster.view((tx) => tx.get('service', serviceId))?.endpoint?.virtualIps[0]?.addr === networks[0]?.addresses[0];
   return containers

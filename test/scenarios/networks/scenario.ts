@@ -8,7 +8,7 @@ import { Faults } from './faults.js';
 import type { Host } from './host.js';
 import { leftovers } from './leftovers.js';
 import { nameOf, Operator } from './operator.js';
-import { serviceOf, unreached, watchRequests } from './requests.js';
+import { changedAddresses, serviceOf, unreached, watchRequests } from './requests.js';
 import { World } from './world.js';
 
 const HARMLESS_EVENTS = 6;
@@ -165,6 +165,7 @@ class Scenario {
     await world.meet('healthy tasks are reached', this.#endMs(REACHED_MS_MAX), async () => [
       ...this.#unsettled(),
       ...this.#problems(),
+      ...changedAddresses(world, this.#judged()),
       ...(await unreached(world, this.#judged())),
     ]);
   }
