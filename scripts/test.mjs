@@ -8,7 +8,7 @@ import { fail, root } from './steps.mjs';
 import { changedPaths, touchedFiles } from './testing/changes.mjs';
 import { recordDurations, storedDurations } from './testing/durations.mjs';
 import { filesOf, PATTERNS } from './testing/files.mjs';
-import { installFor } from './testing/install.mjs';
+import { installFor, installForApplications } from './testing/install.mjs';
 import { shortName, summarize } from './testing/results.mjs';
 import { isJourney, selectEndToEnd, selectQuick } from './testing/selection.mjs';
 import { runVitest } from './testing/vitest.mjs';
@@ -18,7 +18,7 @@ const IS_LINUX = process.platform === 'linux';
 const FOR_LINUX = ['src/executors', 'src/platform', 'src/cli/swarmd'];
 
 const plan = adaptToMachine(planOf(process.argv.slice(2)));
-for (const note of plan.notes) process.stdout.write(`${note}\n`);
+process.stdout.write(plan.notes.map((note) => `${note}\n`).join(''));
 if (process.argv[2] !== 'plan') process.exitCode = (await run(plan)) ? 0 : 1;
 
 /** In the result, `runs` has the arguments of vitest for each project. */
@@ -88,6 +88,7 @@ function adaptToMachine({ runs, notes = [], seeds = process.env.SIM_SEEDS, ...re
 
 async function run({ runs, env, ...options }) {
   await installFor(Object.keys(runs), options.isShort);
+  if (runs.e2e !== undefined && !options.isShort) await installForApplications(runs.e2e);
   const [results, notes] = [[], [...options.notes]];
   // In parallel, projects compete for processor caches and take 50% more processor time.
   for (const [project, args] of Object.entries(runs)) {

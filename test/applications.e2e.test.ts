@@ -11,7 +11,6 @@ import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from './support/machines.js';
-import { ROOT } from './support/package.js';
 import { importPostgres } from './support/postgres-image.js';
 import { eventually } from './support/probes.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
@@ -48,8 +47,6 @@ requires(NEEDED)('real applications', () => {
     let fresh: OurMachine;
 
     beforeAll(async () => {
-      const installed = await runCommand(process.execPath, [`${ROOT}scripts/application-programs.mjs`], COMMAND);
-      process.stderr.write(installed.stdout + installed.stderr);
       const network = await lab.network();
       const start = async (name: string) => addSwarmd(lab, await startMachine(lab, network, name));
       [manager, lost, fresh] = await Promise.all([start('m1'), start('lost'), start('fresh')]);
