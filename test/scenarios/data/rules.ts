@@ -38,6 +38,12 @@ export class DataRules {
     );
   }
 
+  /** A server that has outlasted a later one is the last to write again. */
+  noteSoleServer(): void {
+    const [only, ...others] = this.servers().map((id) => this.#tasks.get(id));
+    if (only !== undefined && others.length === 0) this.#noteWriter(only);
+  }
+
   /** Call it when a node gets the task, and its result just before the task writes. */
   judgeOf(task: Task): () => void {
     const removed = this.world.store.view((tx) =>
@@ -140,7 +146,11 @@ export class DataRules {
       if (isServer(task) && last !== undefined && last.serviceId !== task.serviceId) this.seen.handovers++;
       this.#wrote(task.nodeId, volume, `${files} ${task.id}`.trim());
     }
-    const volume = databaseOf(task);
+    this.#noteWriter(task);
+  }
+
+  #noteWriter(task: Task): void {
+    const [volume, name = ''] = [databaseOf(task), task.serviceAnnotations?.name];
     if (isServer(task) && name.startsWith('shop') && this.written.at(-1) !== volume) this.written.push(volume);
   }
 

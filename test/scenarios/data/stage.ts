@@ -180,6 +180,7 @@ export class SimStage implements Stage {
         desiredState === TaskState.RUNNING ? (serviceAnnotations?.name ?? '') : [],
       );
     const wanted = [serviceNameOf(project), ...['dump', 'kv', 'kv'].map((name) => `${project.stack}_${name}`)];
+    this.rules.noteSoleServer();
     return (
       running.length === wanted.length &&
       names.sort().join() === wanted.join() &&
