@@ -129,7 +129,7 @@ function taskSteps(deps: FeatureDeps, images: SwarmImages, gate: VolumeGate, tas
         tasks,
         changes: deps.executor.volumeChanges,
       }),
-    ownerOf: owningTaskId,
+    ownerOf: (id) => contained(deps, 'backups', () => owningTaskId(id)),
     release: (taskId) => contained(deps, 'data', () => gate.release(taskId)),
   };
 }

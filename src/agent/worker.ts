@@ -67,8 +67,8 @@ export interface TaskSteps {
   before(task: Task, expanded: Task, mountVolumes: Step | undefined): Record<'prepare' | 'start', Steps>;
   /** Wraps the executor's controller, and may create helper tasks. */
   controller(task: Task, create: (task: Task, more: Partial<Dependencies>) => Controller): Controller;
-  /** The id of the task that a helper task belongs to; otherwise the same id. */
-  ownerOf(taskId: string): string;
+  /** The id of the task that a helper task belongs to; otherwise the same id. Undefined if that is unknown. */
+  ownerOf(taskId: string): string | undefined;
   /** Called when the task has ended or was removed. */
   release(taskId: string): void;
 }
@@ -182,7 +182,8 @@ export class Worker {
   removeUnknown(present: readonly Task[]): Promise<void> {
     return this.#inTurn(async () => {
       for (const task of present) {
-        const ownerId = this.#deps.steps?.ownerOf(task.id) ?? task.id;
+        const ownerId = this.#deps.steps === undefined ? task.id : this.#deps.steps.ownerOf(task.id);
+        if (ownerId === undefined) continue;
         if (this.#life.signal.aborted || this.#tasks.has(ownerId) || this.#removals.has(task.id)) continue;
         this.#deps.log.warn({ 'task.id': task.id }, 'removing what is left of a task that this node does not have');
         this.#removeLeftover(task);

@@ -110,7 +110,7 @@ export function featureLog(supervisor: Supervisor | undefined, feature: string, 
 }
 
 /** For a `catch` that expects errors of the outside world, so that it does not hide a bug. */
-export function reportBug(log: Logger | undefined, error: unknown): void {
+export function reportBug(log: Logger | undefined, error: unknown): undefined {
   if (isBug(error)) log?.reportFailure?.(error);
 }
 

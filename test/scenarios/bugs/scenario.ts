@@ -68,6 +68,8 @@ async function checkTasks(stage: Stage, faults: readonly Fault[]): Promise<void>
     for (const { volume, movingTo } of cluster.view(dataRecords)) assert(movingTo === '', `a move holds ${volume}`);
   }
   if (breaks(faults, /^(data|tunnels)\/|^backups\/manager\/restore(r|-records)/)) return;
+  // A restore holds its tasks back until it can finish, and tells the user why.
+  if (faults.some(({ isLasting, text }) => isLasting && stage.output.includes(`waiting: ${text}`))) return;
   for (const name of WITH_VOLUMES) assert.equal(stage.running(name).length, 1, `${name} does not run`);
 }
 

@@ -1,5 +1,5 @@
 import type { DataRecord } from '../../../api/index.js';
-import { backOffMs, within, type Component, type Isolation } from '../../../base/index.js';
+import { backOffMs, reportBug, within, type Component, type Isolation } from '../../../base/index.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import { isNodeLost } from '../../data/manager/index.js';
 import { DATA_KIND, dataRecord, dataRecords, isMoving, putDataRecord } from '../../data/model/index.js';
@@ -53,7 +53,9 @@ export class ContentSearch implements Component {
     const { store, clock, random, replacer } = this.deps;
     const ask = (limited: AbortSignal) => replacer.on(nodeId, volume, limited).ask({ case: 'classify', value: true });
     // Stock and older nodes refuse.
-    const report = await within(clock, ANSWER_MS, signal, ask).catch(() => undefined);
+    const report = await within(clock, ANSWER_MS, signal, ask).catch((error: unknown) =>
+      reportBug(this.deps.log, error),
+    );
     signal.throwIfAborted();
     if (report === undefined) return;
     await store.update((tx) => {

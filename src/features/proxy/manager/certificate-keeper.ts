@@ -13,6 +13,7 @@ import {
   LinkedController,
   noteFailure,
   orAborted,
+  reportBug,
   sleep,
   WakeUp,
   type Component,
@@ -253,7 +254,9 @@ export class CertificateKeeper implements Component {
     if (ordered?.directory !== settings.acmeDirectory || ordered.renewalId === '' || ordered.askAtMs > clock.nowMs())
       return;
     // Without an answer, the time of the renewal stays.
-    const window = await client.renewalWindow(ordered.renewalId, signal).catch(() => undefined);
+    const window = await client
+      .renewalWindow(ordered.renewalId, signal)
+      .catch((error: unknown) => reportBug(this.#deps.log, error));
     const change = (record: HostRecord): HostRecord => ({
       ...record,
       ordered: record.ordered && afterAsking(record.ordered, window, random.float(), clock.nowMs()),
