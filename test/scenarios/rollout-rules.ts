@@ -92,7 +92,9 @@ export class RolloutRules implements StoreWatcher {
     // A running task that should run counts, even if the service has just changed.
     const isUp = taskState(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
     const isNewest = isUp || !isOutdated(this.#services.get(task.serviceId), task);
-    if (!(isThrough && isNewest) && !isGivenUp) return;
+    // The update goes on, and may stop the next task after this one has found a node.
+    const isPassedOver = isUnschedulable(task) && this.#lacksCapacity(task.serviceId, slotOf(task));
+    if (!(isThrough && isNewest) && !isGivenUp && !isPassedOver) return;
     this.#down.get(task.serviceId)?.delete(slotOf(task));
   }
 
