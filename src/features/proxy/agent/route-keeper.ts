@@ -29,6 +29,8 @@ const STATUS_PERIOD_MS = 15_000;
 /** Between checks of a proxy that starts, or has yet to read its file. */
 const POLL_BACK_OFF = { baseMs: 100, factorMs: 50, maxMs: 2_000 };
 const RETRY_MS = 1_000;
+/** An engine cannot cancel a command. With a short limit, commands pile up on a slow node until health checks fail. */
+const STATUS_TIMEOUT_MS = 120_000;
 
 type Leader = RpcClient<typeof SwarmProxy>;
 
@@ -119,8 +121,9 @@ export class RouteKeeper {
         await this.#wakeUps.report.wait(signal);
         continue;
       }
+      const startMs = clock.monotonicMs();
       try {
-        const report = await within(clock, RPC_TIMEOUT_MS, signal, (inner) => this.#read(proxy, inner));
+        const report = await within(clock, STATUS_TIMEOUT_MS, signal, (inner) => this.#read(proxy, inner));
         await callWithin(clock, RPC_TIMEOUT_MS, signal, (call) => leader.reportRoutes(report, call));
         misses = report.version === wanted ? 0 : misses + 1;
       } catch (error) {
@@ -129,7 +132,9 @@ export class RouteKeeper {
         log.debug({ error: errorText(error) }, 'cannot report what the proxy serves, will retry');
         misses++;
       }
-      const waitMs = misses === 0 ? STATUS_PERIOD_MS : backOffMs(misses, POLL_BACK_OFF);
+      // A slow node gets as long a pause as the command took.
+      const tookMs = Math.min(clock.monotonicMs() - startMs, STATUS_PERIOD_MS);
+      const waitMs = misses === 0 ? STATUS_PERIOD_MS : Math.max(tookMs, backOffMs(misses, POLL_BACK_OFF));
       await this.#wakeUps.report.waitUntil(clock, clock.monotonicMs() + waitMs, signal);
     }
   }
