@@ -44,3 +44,20 @@ it('reads no faster than the reader, and no further', async () => {
   const { code, given, aheadMax } = await piped([...Array<string>(1_000).fill('many rows'), 'END000'], 100);
   expect([code, given < 103, aheadMax < 3]).toEqual([undefined, true, true]);
 });
+
+it('ends without any output, although the engine loses the end of an empty input', async () => {
+  const printing = (text: string): ContainerScript => ({
+    script: '',
+    container: {
+      async *access(action, input) {
+        yield { case: 'data', value: Buffer.from(text) };
+        if (action.case === 'exec' && action.value.takesInput) {
+          for await (const part of input) if (part.case === 'data') break;
+        }
+        yield { case: 'exitCode', value: 0 };
+      },
+    },
+  });
+  const outcome = await pipeScripts(printing('END003'), printing(''), 'END', NEVER);
+  expect(outcome).toMatchObject({ source: { code: 3 }, sink: { code: 0 }, bytes: 0 });
+});

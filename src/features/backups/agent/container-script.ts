@@ -9,6 +9,7 @@ const ERROR_CHARACTERS_MAX = 20_000;
 const CODE_DIGITS = 3;
 
 const END_OF_INPUT: TunnelPart = { case: 'endOfInput', value: true };
+const EMPTY_LINE: TunnelPart = { case: 'data', value: Buffer.from('\n') };
 
 /** A script for `sh` in the container of a task. */
 export interface ContainerScript {
@@ -26,15 +27,13 @@ export interface ScriptResult {
 
 /** Runs a script that takes no input. Its output is dropped. */
 export function runScript(script: ContainerScript, signal: AbortSignal): Promise<ScriptResult> {
-  const input = new Handoff<TunnelPart>();
-  void input.put(END_OF_INPUT);
-  return exchange(script, input, async () => true, signal);
+  return exchange(script, undefined, async () => true, signal);
 }
 
 /**
  * Passes the output of one script to the input of another, no faster than that reads it. Engines drop what a slow
  * reader has not taken two seconds after a command's end. So the source ends with a mark and its exit code, and stays
- * until they have arrived.
+ * until they have arrived. Engines also sometimes lose the end of an empty input, so neither script waits for that.
  * @param mark a text that the data are unlikely to hold.
  */
 export async function pipeScripts(
@@ -47,6 +46,7 @@ export async function pipeScripts(
   const script = `(${source.script}\n) </dev/null; printf '${mark}%0${CODE_DIGITS}d' $?; read -r _`;
   const used = new UsedBuffers();
   let [held, bytes] = [Buffer.alloc(0), 0];
+  let writing: Promise<ScriptResult> | undefined;
   const codeInMark = (): number | undefined =>
     held.toString('latin1', 0, mark.length) === mark ? Number(held.toString('latin1', mark.length)) : undefined;
   const pass = async (chunk: Uint8Array): Promise<boolean> => {
@@ -55,13 +55,19 @@ export async function pipeScripts(
     held = all.subarray(value.length);
     bytes += value.length;
     used.add(2 * chunk.length);
-    if (held.length === mark.length + CODE_DIGITS && codeInMark() !== undefined) void toSource.put(END_OF_INPUT);
-    return value.length === 0 || toSink.put({ case: 'data', value });
+    if (held.length === mark.length + CODE_DIGITS && codeInMark() !== undefined) void toSource.put(EMPTY_LINE);
+    if (value.length === 0) return true;
+    writing ??= exchange(sink, toSink, async () => true, signal).catch((error: unknown) => ({
+      code: undefined,
+      errors: errorText(error),
+    }));
+    return toSink.put({ case: 'data', value });
   };
-  const [read, written] = await Promise.all([
-    exchange({ ...source, script }, toSource, pass, signal).finally(() => void toSink.put(END_OF_INPUT)),
-    exchange(sink, toSink, async () => true, signal),
-  ]);
+  const read = await exchange({ ...source, script }, toSource, pass, signal).finally(
+    () => void toSink.put(END_OF_INPUT),
+  );
+  const written = await (writing ?? runScript(sink, signal));
+  signal.throwIfAborted();
   return { source: { ...read, code: codeInMark() }, sink: written, bytes };
 }
 
@@ -71,12 +77,13 @@ export async function pipeScripts(
  */
 async function exchange(
   { container, script, env = [] }: ContainerScript,
-  input: Handoff<TunnelPart>,
+  given: Handoff<TunnelPart> | undefined,
   take: (data: Uint8Array) => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<ScriptResult> {
   const command = ['sh', '-c', 'eval "$SWARMKIT_SCRIPT"'];
-  const value = create(TaskExecSchema, { command, env: [...env, `SWARMKIT_SCRIPT=${script}`], takesInput: true });
+  const [input, takesInput] = [given ?? new Handoff<TunnelPart>(), given !== undefined];
+  const value = create(TaskExecSchema, { command, env: [...env, `SWARMKIT_SCRIPT=${script}`], takesInput });
   let [code, errors]: [number | undefined, string] = [undefined, ''];
   try {
     if (container.access === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'the task cannot run commands');
