@@ -1,7 +1,7 @@
 // The options of `npm run sim`.
 import { parseArgs } from 'node:util';
 
-/** The simulators with their default numbers of seeds. Together, these take about six minutes of processor time. */
+/** The simulators with their default numbers of seeds. */
 export const SIMULATORS = {
   quorum: { seeds: 50, about: 'several managers under random operators and faults' },
   scenario: { seeds: 100, about: 'one manager under random operators and faults' },
