@@ -291,8 +291,12 @@ it('a simulated cluster is released from memory at its end, with its killed proc
   };
   const simulated = await simulate();
   setFlagsFromString('--expose-gc');
-  // The target of a new WeakRef stays in memory until the event loop continues.
-  await setImmediate();
-  (runInNewContext('gc') as () => void)();
-  expect(simulated.deref()).toBeUndefined();
+  const isReleased = async (): Promise<boolean> => {
+    // After each use of a WeakRef, its target stays in memory until the event loop continues.
+    await setImmediate();
+    (runInNewContext('gc') as () => void)();
+    return simulated.deref() === undefined;
+  };
+  // One collection need not free it: background work, such as V8's compiler, can still refer to it.
+  await expect.poll(isReleased, { timeout: 20_000 }).toBe(true);
 });

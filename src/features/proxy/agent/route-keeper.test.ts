@@ -23,15 +23,15 @@ it('runs one command at a time in a slow proxy, and reports its answer', async (
     yield { task, controller: { access } } as unknown as WorkerTask;
   }
   const leader = bindService(SwarmProxy, {
-    async *followRoutes(_request: unknown, { signal }: { readonly signal: AbortSignal }) {
+    async *followRoutes(_request, { signal }) {
       yield { version: 'v1' };
       await aborted(signal);
     },
-    reportRoutes: async ({ version }: { readonly version: string }) => {
+    reportRoutes: async ({ version }) => {
       reported.add(version);
       return {};
     },
-  } as never);
+  });
   const channel = new LocalChannel([leader], () => ({ nodeId: 'n', role: 'swarm-worker', clusterId: 'c' }), { clock });
   const life = new AbortController();
   const keeping = new RouteKeeper({ worker: { tasks }, clock, log: SILENT_LOGGER }).run(channel, life.signal);
