@@ -2,6 +2,8 @@ import {
   hasEnded,
   isDown,
   isDrained,
+  isOnNode,
+  isStandingBy,
   NodeSpec_Availability,
   statusMs,
   TaskState,
@@ -115,7 +117,7 @@ export class Moves {
   isMovable(tx: ReadTransaction, task: Task, service: Service): boolean {
     if (!isLive(task) || this.#leaving.has(task.id) || this.#replacements.has(task.id)) return false;
     if (dataOfTask(tx, task).length > 0) return false;
-    if (taskWait(task) !== undefined) return false;
+    if (waitsForOthers(tx, task)) return false;
     return updateWait(service) !== undefined || !this.#check.isDirty(service, task, tx.get('node', task.nodeId));
   }
 
@@ -233,6 +235,14 @@ export class Moves {
     if (old !== undefined && this.#leaving.get(old) === replacementId) this.#leaving.delete(old);
     if (this.ofService(replacement.serviceId).length === 0) this.#budgets.delete(replacement.serviceId);
   }
+}
+
+/** Whether the task waits for another service, or for an older task of its slot. Its copy would not. */
+function waitsForOthers(tx: ReadTransaction, task: Task): boolean {
+  if (taskWait(task) !== undefined || isStandingBy(task)) return true;
+  if (task.desiredState >= TaskState.RUNNING) return false;
+  const others = tx.find('task', by.slot(task.serviceId, task.slot)).filter(({ id }) => id !== task.id);
+  return others.some((other) => isOnNode(other) && !isLost(tx.get('node', other.nodeId)));
 }
 
 /** When to give up a move that makes no progress. */
