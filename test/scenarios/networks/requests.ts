@@ -1,4 +1,4 @@
-import { isIngressNetwork, taskName, type Task } from '../../../src/api/index.js';
+import { createdMs, isIngressNetwork, taskName, type Task } from '../../../src/api/index.js';
 import { withoutPrefixLength } from '../../../src/base/index.js';
 import { keepsAddress } from '../../../src/features/ports/model/index.js';
 import type { Device, Sandbox } from '../../../src/sim/kernel.js';
@@ -51,7 +51,9 @@ export function watchRequests(world: World): () => void {
     if (world.onChanged === undefined) return;
     const { running } = world;
     for (const fault of openPrivatePorts(running)) world.fail(new Error(fault));
-    const clients = running.filter(({ state }) => state === 'running' || (state === 'healthy' && world.chance(0.15)));
+    const clients = running
+      .filter(({ state }) => state === 'running' || (state === 'healthy' && world.chance(0.15)))
+      .filter(({ task }) => !hasLostAddress(world, task));
     for (const request of SERVICE_NAMES.flatMap((name) => requestsFor(world, name, clients, running))) {
       if (!request.targets.some(({ isInService }) => isInService)) continue;
       faultOf(request, 1).then(
@@ -65,6 +67,16 @@ export function watchRequests(world: World): () => void {
     isPlanned = true;
   };
   return () => (world.onChanged = undefined);
+}
+
+/** A node whose swarmd stays away counts as lost. A task there is cut off when its replacement takes its address. */
+function hasLostAddress({ hosts }: World, old: Task): boolean {
+  const isReplacement = ({ task, state }: EngineContainer): boolean =>
+    task.serviceId === old.serviceId &&
+    task.nodeId !== old.nodeId &&
+    createdMs(task) > createdMs(old) &&
+    state !== 'created';
+  return keepsAddress(old.spec) && hosts.some(({ engine }) => [...engine.containers.values()].some(isReplacement));
 }
 
 async function faultOf({ what, targets, send }: Request, reachedMin: number): Promise<string | undefined> {
