@@ -12,7 +12,7 @@ import { readLines } from './testing/results.mjs';
 const DIRECTORY = `${root}.tmp/release`;
 const LOG = `${DIRECTORY}/parts.jsonl`;
 /** Variables that would narrow the tests. */
-const NARROWING = /^(SIM|FOLDER|DATA|SOAK|E2E|DIALOGUE|CUT)_/;
+const NARROWING = /^((SIM|FOLDER|DATA|SOAK|E2E|DIALOGUE|CUT|BUSY)_|APPLICATIONS$)/;
 
 const { commit } = currentCommit();
 /** Each commit has new seeds, but a second attempt cannot pass by drawing others. */

@@ -1,13 +1,13 @@
-import { basename } from 'node:path';
+import { normalize } from 'node:path';
 
 import { installCondaPrograms, installGitea } from '../conda-programs.mjs';
+import { root } from '../steps.mjs';
 import {
   installApplications,
   installEmulatorAndKernel,
   installSystemPackages,
   installVirtualMachines,
 } from '../system-packages.mjs';
-import { filesOf } from './files.mjs';
 
 /** Installs what these projects of vitest need. `isShort` leaves out what only their slow tests need. */
 export async function installFor(projects, isShort = false) {
@@ -20,8 +20,11 @@ export async function installFor(projects, isShort = false) {
 
 /** Installs what only one slow file needs, if vitest's arguments select it. Tests have no network to do that. */
 export async function installForApplications(args) {
-  const files = filesOf('e2e').filter((file) => args.some((arg) => /[a-z]/.test(arg) && file.includes(basename(arg))));
-  if (files.length > 0 && !files.includes('test/applications.e2e.test.ts')) return;
+  // Not at the top, because CI loads this file before the npm packages are installed.
+  const { parseCLI } = await import('vitest/node');
+  const { filter } = parseCLI(['vitest', ...args]);
+  if (filter.length > 0 && !filter.some((part) => `${root}test/applications.e2e.test.ts`.includes(normalize(part))))
+    return;
   await installApplications();
   await installGitea();
 }
