@@ -9,7 +9,7 @@ import { makeTraefik, SITE_IMAGE, TRAEFIK_IMAGE } from '../support/proxy-lab.js'
 import { requires, TCPDUMP } from '../support/requirements.js';
 import { Server } from './server.js';
 import { inTask, prepareShop } from './shop.js';
-import { withRetries, Workstation } from './workstation.js';
+import { SLOW, withRetries, Workstation } from './workstation.js';
 
 const REQUESTS = 5;
 const repeated = (command: string): string => `for _ in ${'x '.repeat(REQUESTS)}; do ${command}; done`;
@@ -22,6 +22,8 @@ const BODY_SUM = `${hash('md5', Buffer.alloc(BODY_BYTES))}  -`;
 const REINSTALL = 'DEBIAN_FRONTEND=noninteractive apt-get install --quiet --yes --reinstall';
 const DOMAIN = 'shop.example.org';
 const ROWS = 1_000;
+/** For the tests that set up servers, which takes three long steps. */
+const INSTALLATION = { timeout: 3 * SLOW.timeoutMs };
 
 const NEEDS = { root: true, netns: true, newestClients: true, postgres: true, https: true, virtualMachines: true };
 
@@ -76,7 +78,7 @@ requires(NEEDS)('a swarm on Debian 13', () => {
     }),
   );
 
-  it('is made by node add, and encrypts its networks', async () => {
+  it('is made by node add, and encrypts its networks', INSTALLATION, async () => {
     const engine = await node1.ok("docker info --format '{{.CgroupDriver}} {{.CgroupVersion}} {{.SecurityOptions}}'");
     expect(engine).toMatch(/^systemd 2 .*apparmor/);
     // The server that is not being added has time to take an image.
@@ -175,7 +177,7 @@ requires(NEEDS)('a swarm on Debian 13', () => {
     expect(await node2.ok('swarmd setup --undo >&2; pgrep --count --full "sleep 1d$" || true')).toBe('0');
   });
 
-  it('takes a worker with arm64, which runs a container', async () => {
+  it('takes a worker with arm64, which runs a container', INSTALLATION, async () => {
     await node2.powerOff();
     await workstation.ok('docker node rm --force node2');
     const node3 = await Server.boot('node3', 'arm64', site);
