@@ -13,7 +13,7 @@ export function faultPoints() {
         const file = FEATURE_FILE.exec(id)[1];
         let code = source;
         for (const { name, body } of this.parse(source, { lang: 'ts' }).body.flatMap(functionsIn).toReversed()) {
-          if (!body || !name) continue;
+          if (!body || !name || onlyReturnsFunction(body)) continue;
           const at = body.start + 1;
           code = `${code.slice(0, at)}globalThis.faultPoint?.('${file} ${name}');${code.slice(at)}`;
         }
@@ -28,4 +28,9 @@ function functionsIn(node) {
   if (node.type === 'ClassDeclaration') return node.body.body.flatMap(functionsIn);
   if (node.type === 'FunctionDeclaration') return [{ name: node.id.name, body: node.body }];
   return node.kind === 'method' ? [{ name: node.key.name, body: node.value.body }] : [];
+}
+
+/** It cannot throw. An error in it would leave `work().catch(handlerFor(…))` without a handler, as no real bug does. */
+function onlyReturnsFunction({ body: [first] }) {
+  return first?.type === 'ReturnStatement' && first.argument?.type === 'ArrowFunctionExpression';
 }
