@@ -191,6 +191,10 @@ requires({ ...MACHINES, newestClients: true, compose5: true, etcd: true, redis: 
 
         it('leads to the replacement of a task that goes on running on a lost node', LONG, async () => {
           const old = await inside(worker, back());
+          // The node then knows the task from its database. The update shows that its agent is at work again.
+          await worker.swarmd.stop();
+          await worker.swarmd.start();
+          await manager.docker.ok(words(`service update --force --quiet ${project.setting.name}_fixed`), HEAVY);
           await worker.swarmd.stop();
           await manager.docker.ok(words('node rm --force w1'));
           await manager.docker.ok(words(`service update --detach --constraint-rm node.hostname==w1 ${back()}`));

@@ -2,7 +2,7 @@ import type { Task, TaskStatus } from '../api/index.js';
 
 /** A task as the agent stores it across restarts. */
 export interface StoredTask {
-  /** Without status and meta. The status is stored separately because it changes far more often. */
+  /** Without its status, which is stored separately because it changes far more often. */
   readonly task: Task;
   readonly status: TaskStatus | undefined;
   /** False when the task's removal has begun but not finished. */
@@ -73,7 +73,7 @@ export class MemoryAgentDatabase implements AgentDatabase {
   }
 }
 
-/** A task in its stored form: definition and desired state. */
+/** A task in its stored form: definition, desired state and creation time. */
 export function storedForm(task: Task): Task {
-  return { ...task, status: undefined, meta: undefined };
+  return { ...task, status: undefined, meta: task.meta && { ...task.meta, version: undefined, updatedAt: undefined } };
 }

@@ -4,6 +4,7 @@ import {
   isOverlayNetwork,
   PortConfig_Protocol,
   PortConfig_PublishMode,
+  statusMs,
   taskName,
   type Network,
   type Task,
@@ -68,7 +69,8 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
     serviceName: task.serviceAnnotations?.name ?? '',
     attachments,
     ...portLabelsOf(task),
-    ...(keepsAddress(task.spec) ? { heirSinceMs: Math.floor(createdMs(task)) } : {}),
+    // Agents up to 0.11.0 stored their tasks without the creation time.
+    ...(keepsAddress(task.spec) ? { heirSinceMs: Math.floor(createdMs(task) || statusMs(task)) } : {}),
   };
 }
 

@@ -33,7 +33,10 @@ export function wantedNetwork(
     ...plan.subnets.map(({ gateway, prefixLength }) => `${gateway}/${prefixLength}`),
     ...[balancer, ...virtual].map((address) => `${address}/32`),
   ]);
-  const kept = namesOf(found, 'cable').filter((name) => !spec.isComplete || name === MACVLAN_CABLE);
+  const known = new Set(facts.endpoints.map(({ cable }) => cable));
+  const kept = namesOf(found, 'cable').filter(
+    (name) => name === MACVLAN_CABLE || !(spec.isComplete || known.has(name)),
+  );
   const cables = new Set([...kept, ...endpoints.map(({ cable }) => cable)]);
   const items: FoundItem[] = [
     { kind: 'bridge', name: '', mac: bridgeMac(network, found) },

@@ -61,15 +61,17 @@ describe('the wanted state', () => {
     expect([namesOf(itemsAt(facts), 'cable'), tablesOfWeb(facts)]).toEqual([[], []]);
   });
 
-  it('cuts a task off whose replacement runs on another node', () => {
+  it.each([true, false])('cuts a task off whose replacement runs elsewhere; all tasks are listed: %s', (isComplete) => {
     const [facts, old] = [withCables(WEB.cable), testEndpoint(BLUE, 5, { heirSinceMs: 2 })];
-    const unpluggedBy = (heirSinceMs: number) => {
+    const resultWith = (heirSinceMs: number) => {
       const views = new Map(
         [...facts.views].map(([id, view]) => [id, { ...view, heirs: new Map([[old.address, heirSinceMs]]) }]),
       );
-      return wantedState({ ...facts, views, endpoints: [old] }).unplugged;
+      const told = { ...facts, spec: { ...facts.spec, isComplete }, views, endpoints: [old] };
+      return { unplugged: wantedState(told).unplugged, cables: namesOf(itemsAt(told), 'cable') };
     };
-    expect([unpluggedBy(1), unpluggedBy(3)]).toEqual([[], [old]]);
+    expect(resultWith(1)).toEqual({ unplugged: [], cables: [old.cable] });
+    expect(resultWith(3)).toEqual({ unplugged: [old], cables: [] });
   });
 
   it('keeps unknown cables until all tasks are listed, and that of a macvlan permanently', () => {

@@ -26,7 +26,7 @@ const task = create(TaskSchema, {
   spec: { runtime: { case: 'container', value: { image: 'i', env: ['A=b'] } } },
   desiredState: TaskState.RUNNING,
   status: { state: TaskState.ASSIGNED },
-  meta: { version: { index: 5n } },
+  meta: { version: { index: 5n }, createdAt: { seconds: 7n } },
 });
 const running = create(TaskStatusSchema, { state: TaskState.RUNNING, message: 'started' });
 
@@ -50,7 +50,8 @@ describe.each<readonly [string, () => AgentDatabase]>([
     expect(stored[1]?.status).toEqual(running);
     expect(stored[1]?.task).toMatchObject({ serviceId: 's', desiredState: TaskState.RUNNING, spec: task.spec });
     expect(stored[1]?.task.status).toBeUndefined();
-    expect(stored[1]?.task.meta).toBeUndefined();
+    expect(stored[1]?.task.meta?.version).toBeUndefined();
+    expect(stored[1]?.task.meta?.createdAt?.seconds).toBe(7n);
     await database.close();
   });
 
