@@ -82,12 +82,16 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
     /** The parts that run as long as one session. */
     inSession: (connection: ManagerConnection): SessionHandlers['beside'] => {
       const { channel } = connection;
-      tunnels = new AgentTunnels({ connection, handlers, clock, log: logOf('tunnels') });
+      tunnels = contained(
+        deps,
+        'tunnels',
+        () => new AgentTunnels({ connection, handlers, clock, log: logOf('tunnels') }),
+      );
       const takers = [
-        executor.usage && new UsageReports({ ...deps, log: logOf('usage') }),
-        executor.images && imageTaker(channel, { ...deps, cleaner }),
-        probeTaker(channel, deps),
-        urlTaker(channel, { worker, clock, log: logOf('proxy') }),
+        contained(deps, 'usage', () => executor.usage && new UsageReports({ ...deps, log: logOf('usage') })),
+        contained(deps, 'images', () => executor.images && imageTaker(channel, { ...deps, cleaner })),
+        contained(deps, 'paths', () => probeTaker(channel, deps)),
+        contained(deps, 'proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
         tunnels,
         cleaner,
       ].filter((taker) => taker !== undefined);

@@ -1,5 +1,14 @@
 import { AgentRequests } from '../api/index.js';
-import { aborted, Code, isSwarmError, runTogether, untilAborted, supervised, type Supervisor } from '../base/index.js';
+import {
+  aborted,
+  Code,
+  containBug,
+  isSwarmError,
+  runTogether,
+  untilAborted,
+  supervised,
+  type Supervisor,
+} from '../base/index.js';
 import { createClient, type RpcChannel } from '../rpc/index.js';
 import type { RequestTaker, Take } from './request-taker.js';
 
@@ -50,7 +59,13 @@ async function listen(
       running.add(tracked);
     }
   } finally {
-    for (const taker of takers) taker.endSession?.();
+    for (const taker of takers) {
+      try {
+        taker.endSession?.();
+      } catch (error) {
+        containBug(supervisor, FEATURE, error);
+      }
+    }
     await Promise.all(running);
   }
 }

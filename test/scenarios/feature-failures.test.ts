@@ -9,6 +9,7 @@ import { DiskWatch } from '../../src/features/disks/agent/disk-watch.js';
 import { ServiceFindings } from '../../src/features/findings/manager/service-findings.js';
 import { RouteKeeper } from '../../src/features/proxy/agent/route-keeper.js';
 import { CertificateKeeper } from '../../src/features/proxy/manager/index.js';
+import { AgentTunnels } from '../../src/features/tunnels/agent/tunnels.js';
 import { UsageServer } from '../../src/features/usage/manager/index.js';
 import { PRESENT } from '../../src/sim/machine.js';
 import { SUPERVISED } from './bugs/stage.js';
@@ -54,6 +55,16 @@ it.each([
   expect(runs.mock.calls.length).toBeLessThan(12);
   isBroken = false;
   expect(await after(330)).toEqual([]);
+});
+
+it('runs tasks although a feature cannot be set up for a session', async () => {
+  // The constructor reads this method.
+  vi.spyOn(AgentTunnels.prototype as { take: unknown }, 'take', 'get').mockImplementation(() => {
+    throw new TypeError('a bug');
+  });
+  const { service, after } = await supervisedSwarm();
+  await service('create --name web --image sound --replicas 2');
+  expect(await after(120)).toEqual([expect.stringContaining('the feature "tunnels" has failed')]);
 });
 
 it('keeps the findings of a rule that fails, and lists those of the others', async () => {

@@ -1,4 +1,4 @@
-import { errorText, isObject, oneLine, readJson, sleep, within, type Clock } from '../../../base/index.js';
+import { errorText, isBug, isObject, oneLine, readJson, sleep, within, type Clock } from '../../../base/index.js';
 import { createCsrFor, parsePrivateKey, signingAlgorithm, type PrivateKey, type WebCrypto } from '../../../ca/index.js';
 import type { OutsideWeb, WebAnswer, WebRequest } from './outside-web.js';
 
@@ -148,6 +148,7 @@ export class AcmeClient {
   #open(signal: AbortSignal) {
     return (this.#session ??= this.#register(signal).catch((error: unknown) => {
       this.#session = undefined;
+      if (isBug(error)) throw error;
       throw new AcmeError(errorText(error), 'unusable', error instanceof AcmeError ? error.waitMs : 0);
     }));
   }

@@ -9,7 +9,7 @@ import { AgentTunnels } from '../agent/tunnels.js';
 import { TunnelServer } from './tunnel-server.js';
 
 /** A leader, and an agent whose commands never read their input. */
-function setUp(agent: 'answers' | 'silent' | 'stock') {
+function setUp(agent: 'answers' | 'silent' | 'stock', onOffer?: (offer: TunnelOffer) => void) {
   const clock = new SimClock();
   const offers: TunnelOffer[] = [];
   const running = new Set<AbortSignal>();
@@ -21,6 +21,7 @@ function setUp(agent: 'answers' | 'silent' | 'stock') {
     task: (id) => create(TaskSchema, { id, nodeId: 'n1', slot: 1n, serviceAnnotations: { name: 'web' } }),
     offer: (_nodeId, offer) => {
       offers.push(offer);
+      onOffer?.(offer);
       if (agent === 'answers') void tunnels.take(offer, NEVER);
       return agent !== 'stock';
     },
@@ -60,6 +61,15 @@ describe('TunnelServer', () => {
     await clock.advance(2_000);
     expect(await opening).toContain('node w1 did not answer within 10 s');
     await expect(join('n1')).rejects.toThrow('no such tunnel');
+  });
+
+  it('survives a bug in its clean-up', async () => {
+    const { clock, open } = setUp('silent', ({ isWithdrawn }) => {
+      if (isWithdrawn) throw new TypeError('a bug');
+    });
+    const opening = open().catch(errorText);
+    await clock.advance(11_000);
+    expect(await opening).toContain('did not answer');
   });
 
   it('lets the node join only once', async () => {

@@ -91,7 +91,7 @@ export class TunnelServer {
     const to = this.#admit(start);
     const id = newId(this.#deps.random);
     const pair: Pair = { id, to, start, input, output: Promise.withResolvers(), life, isJoined: false };
-    const keeping = this.#keep(pair);
+    const keeping = this.#keep(pair).catch((error: unknown) => life.abort(error));
     try {
       for await (const message of untilAborted(await orAborted(pair.output.promise, life.signal), life.signal)) {
         const { part } = message;
