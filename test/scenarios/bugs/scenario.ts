@@ -21,7 +21,7 @@ export function runBugs(options: SeedOptions): Promise<{ readonly trace: readonl
     const stage = new Stage(options.seed, note);
     const { cluster } = stage.swarm;
     await stage.start(1 + (options.seed % 2));
-    using faults = new Faults(random);
+    using faults = new Faults(random, cluster.clock);
     await checkAllWorks(stage);
     for (let round = 0; round < ROUNDS; round++) {
       const active = faults.begin(1 + randomInt(random, FAULTS_MAX));
@@ -80,17 +80,22 @@ async function checkReports(stage: Stage, faults: readonly Fault[]): Promise<voi
   await cluster.step(25_000);
   const findings = await stage.findings();
   const tasks = cluster.view((tx) => tx.find('task', by.all()));
-  const hidden: string[] = [];
-  for (const { text } of repeated) {
-    const report = cluster.errors.findLast(({ fields }) => String(fields['error']).includes(text));
-    const isShown = stage.output.includes(text) || tasks.some(({ status }) => status?.err.includes(text));
-    if (!isShown && report === undefined) hidden.push(text);
-    if (isShown || report === undefined || faults.some(({ point }) => /^(findings|operator)\//.test(point))) continue;
+  const isReported = ({ text }: Fault) => cluster.errors.some(({ fields }) => String(fields['error']).includes(text));
+  const isShown = ({ text }: Fault) =>
+    stage.output.includes(text) || tasks.some(({ status }) => status?.err.includes(text));
+  for (const fault of repeated) {
+    if (isShown(fault) || !isReported(fault) || faults.some(({ point }) => /^(findings|operator)\//.test(point)))
+      continue;
     assert(
       findings?.some(({ code }) => FAILURE_CODES.has(code)),
-      `${text} is no finding`,
+      `${fault.text} is no finding`,
     );
   }
+  // Work that fails in two places at once ends with only one of the errors.
+  const toldMs = new Set(
+    faults.filter((one) => isShown(one) || isReported(one)).flatMap(({ timesMs }) => [...timesMs]),
+  );
+  const hidden = repeated.filter(({ timesMs }) => !timesMs.isSubsetOf(toldMs)).map(({ text }) => text);
   assert(hidden.length === 0, `hidden errors: ${hidden.join()}`);
 }
 
