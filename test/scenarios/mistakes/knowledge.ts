@@ -42,6 +42,8 @@ export interface Standing {
   /** Its last change that was no automatic rollback. */
   tried: Version;
   triedMs: number;
+  /** Whether that change was a rollback by the user, which the swarm never undoes. */
+  isUsersRollback: boolean;
   /** Whether it has been part of a stack that was wholly sound, and left alone for long enough to prove it. */
   hasWayBack: boolean;
   /** Whether its last change brought other data. */
@@ -149,6 +151,7 @@ export class Knowledge {
       service.deployments = [...(isRetry ? service.deployments : []), this.#deployment.number];
     service.tried = to;
     service.triedMs = nowMs;
+    service.isUsersRollback = false;
     this.declare(service, to);
   }
 
@@ -169,6 +172,7 @@ export class Knowledge {
       declaredMs: this.journal.nowMs,
       tried: version,
       triedMs: 0,
+      isUsersRollback: false,
       hasWayBack: false,
       hasTriedData: false,
       deployments: [],

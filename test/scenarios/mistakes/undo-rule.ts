@@ -74,14 +74,14 @@ function goBack(known: Knowledge, service: Standing, to: Version): void {
 export function checkGoesBack(known: Knowledge): void {
   const services = known.stack.filter(({ app }) => app.goesBack && !app.schedule && known.calmMs(app) >= DECIDE_MS);
   if (services.every(({ declared }) => isSound(declared))) for (const service of services) service.hasWayBack = true;
-  for (const { app, tried, triedMs, declared, hasWayBack } of services) {
+  for (const { app, tried, triedMs, declared, hasWayBack, isUsersRollback } of services) {
     const all = known.containers.of(app.name);
     const replaced = all.filter(({ startMs, endMs }) => startMs < triedMs && endMs > triedMs);
     const wasWell = replaced.length === app.replicas && replaced.every(({ version }) => isSound(version));
     const [crash] = known.containers.crashes(app.name, tried);
     const hasFailed =
       crash !== undefined && crash.startMs > triedMs && known.reportedMs(crash.endMs) < triedMs + MONITOR_MS;
-    if (!hasWayBack || !wasWell || !hasFailed || app.failureAction === 'CONTINUE') continue;
+    if (!hasWayBack || !wasWell || !hasFailed || isUsersRollback || app.failureAction === 'CONTINUE') continue;
     const subject = `${app.name} ${textOf(tried)}`;
     known.journal.judge('undo: a failed update goes back', subject, !isSame(tried, declared), 'it stays');
   }

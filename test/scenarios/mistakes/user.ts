@@ -104,8 +104,10 @@ export class User {
 
   async #rollBack(): Promise<void> {
     const { known, dice } = this.deps;
-    const { app, previous } = dice.pick(known.stack.filter((each) => each.app.secret === undefined));
-    if (previous !== undefined) await this.#commands.rollBack(app, previous);
+    const service = dice.pick(known.stack.filter((each) => each.app.secret === undefined));
+    if (service.previous === undefined) return;
+    await this.#commands.rollBack(service.app, service.previous);
+    service.isUsersRollback = true;
   }
 
   #writeSecret(name: string, risk: number): Promise<void> {
