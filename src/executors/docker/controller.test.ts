@@ -430,6 +430,24 @@ it('lists the containers of tasks so that they can be removed, and leaves out co
   expect([...engine.containers.keys()]).toEqual(['copy']);
 });
 
+it.each([
+  [200, '{"message":"no metrics received"}'],
+  [200, '{"memory_stats":{}}'],
+  [200, ''],
+  [404, '{"message":"No such container"}'],
+])('measures the other tasks if the answer for one that is ending is %i %s', async (status, body) => {
+  engine.lists = {
+    'containers/json': ['ending', 'other'].map((Id) => ({ Id, Labels: { 'com.docker.swarm.task.id': Id } })),
+    'containers/other/stats': { cpu_stats: { cpu_usage: { total_usage: 2e6 } }, memory_stats: { usage: 5 } },
+  };
+  engine.mishap = ({ url = '' }, response) => {
+    if (!url.includes('/ending/stats')) return false;
+    response.writeHead(status).end(body);
+    return true;
+  };
+  expect((await executor.usage(NEVER)).tasks).toEqual(new Map([['other', { cpuMs: 2, memoryBytes: 5 }]]));
+});
+
 describe('leaving a swarm', () => {
   it('removes containers and copies of networks, even if some cannot be removed', async () => {
     const removed: string[] = [];

@@ -12,7 +12,7 @@ const NS_PER_MS = 1e6;
 
 interface ContainerStats {
   readonly cpu_stats: { readonly cpu_usage: { readonly total_usage: number } };
-  readonly memory_stats: { readonly usage?: number; readonly stats?: Readonly<Record<string, number>> };
+  readonly memory_stats?: { readonly usage?: number; readonly stats?: Readonly<Record<string, number>> };
 }
 
 interface RunningContainer {
@@ -49,8 +49,8 @@ async function measureWithFullerDisk({ dataDir }: Engine, imageDisk: ImageDisk):
 
 async function measureContainer(engine: Engine, id: string, signal: AbortSignal): Promise<TaskSample | undefined> {
   const stats = await engine.find<ContainerStats>(`${containerPath(id)}/stats?stream=false&one-shot=true`, signal);
-  // A container that has just ended reports no memory usage.
-  if (stats?.memory_stats.usage === undefined) return undefined;
+  // A container that has just ended reports no memory usage. Engine 28 may send an error instead, with status 200.
+  if (stats?.memory_stats?.usage === undefined) return undefined;
   const { usage, stats: details = {} } = stats.memory_stats;
   // Cached files do not count, because the kernel frees them when memory is short. Docker's CLI does the same.
   const cached = details['total_inactive_file'] ?? details['inactive_file'] ?? 0;
