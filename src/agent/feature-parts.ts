@@ -1,5 +1,6 @@
 import {
   containBug,
+  contained,
   featureLog,
   isTransient,
   supervised,
@@ -75,23 +76,23 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
         containBug(supervisor, 'disks', error);
         return {};
       })),
-      ...contained(deps, 'findings', () => failure.labels(labelDelayMs())),
+      ...contained(supervisor, 'findings', () => failure.labels(labelDelayMs())),
     }),
     watchLabels: (onChange: () => void) => supervised(supervisor, 'disks', (signal) => disk.run(onChange, signal)),
-    onAssignments: () => contained(deps, 'proxy', () => routes.reconcile()),
+    onAssignments: () => contained(supervisor, 'proxy', () => routes.reconcile()),
     /** The parts that run as long as one session. */
     inSession: (connection: ManagerConnection): SessionHandlers['beside'] => {
       const { channel } = connection;
       tunnels = contained(
-        deps,
+        supervisor,
         'tunnels',
         () => new AgentTunnels({ connection, handlers, clock, log: logOf('tunnels') }),
       );
       const takers = [
-        contained(deps, 'usage', () => executor.usage && new UsageReports({ ...deps, log: logOf('usage') })),
-        contained(deps, 'images', () => executor.images && imageTaker(channel, { ...deps, cleaner })),
-        contained(deps, 'paths', () => probeTaker(channel, deps)),
-        contained(deps, 'proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
+        contained(supervisor, 'usage', () => executor.usage && new UsageReports({ ...deps, log: logOf('usage') })),
+        contained(supervisor, 'images', () => executor.images && imageTaker(channel, { ...deps, cleaner })),
+        contained(supervisor, 'paths', () => probeTaker(channel, deps)),
+        contained(supervisor, 'proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
         tunnels,
         cleaner,
       ].filter((taker) => taker !== undefined);
@@ -102,15 +103,6 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
       return parts.map((run) => (_sessionId, signal) => run(signal));
     },
   };
-}
-
-function contained<T>({ supervisor }: FeatureDeps, feature: string, work: () => T): T | undefined {
-  try {
-    return work();
-  } catch (error) {
-    containBug(supervisor, feature, error);
-    return undefined;
-  }
 }
 
 function taskSteps(deps: FeatureDeps, images: SwarmImages, gate: VolumeGate, tasks: () => WorkerTask[]): TaskSteps {
@@ -133,7 +125,7 @@ function taskSteps(deps: FeatureDeps, images: SwarmImages, gate: VolumeGate, tas
         tasks,
         changes: deps.executor.volumeChanges,
       }),
-    ownerOf: (id) => contained(deps, 'backups', () => owningTaskId(id)),
-    release: (taskId) => contained(deps, 'data', () => gate.release(taskId)),
+    ownerOf: (id) => contained(deps.supervisor, 'backups', () => owningTaskId(id)),
+    release: (taskId) => contained(deps.supervisor, 'data', () => gate.release(taskId)),
   };
 }

@@ -2,7 +2,7 @@ import { AgentRequests } from '../api/index.js';
 import {
   aborted,
   Code,
-  containBug,
+  contained,
   isSwarmError,
   runTogether,
   untilAborted,
@@ -59,13 +59,7 @@ async function listen(
       running.add(tracked);
     }
   } finally {
-    for (const taker of takers) {
-      try {
-        taker.endSession?.();
-      } catch (error) {
-        containBug(supervisor, FEATURE, error);
-      }
-    }
+    for (const taker of takers) contained(supervisor, FEATURE, () => taker.endSession?.());
     await Promise.all(running);
   }
 }

@@ -96,6 +96,16 @@ export function containBug(supervisor: Supervisor | undefined, feature: string, 
   supervisor.report(feature, error);
 }
 
+/** Returns undefined if {@link containBug} has reported an error of the work. */
+export function contained<T>(supervisor: Supervisor | undefined, feature: string, work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    containBug(supervisor, feature, error);
+    return undefined;
+  }
+}
+
 /** The logger of a feature, through which its loops report the errors that they survive. */
 export function featureLog(supervisor: Supervisor | undefined, feature: string, log: Logger): Logger {
   if (supervisor === undefined) return log;
