@@ -33,7 +33,7 @@ export function wantedNetwork(
     ...plan.subnets.map(({ gateway, prefixLength }) => `${gateway}/${prefixLength}`),
     ...[balancer, ...virtual].map((address) => `${address}/32`),
   ]);
-  const known = new Set(facts.endpoints.map(({ cable }) => cable));
+  const known = new Set(spec.isComplete ? [] : facts.endpoints.map(({ cable }) => cable));
   const kept = namesOf(found, 'cable').filter(
     (name) => name === MACVLAN_CABLE || !(spec.isComplete || known.has(name)),
   );
