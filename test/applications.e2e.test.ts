@@ -50,15 +50,7 @@ requires(NEEDED)('real applications', () => {
       const network = await lab.network();
       const start = async (name: string) => addSwarmd(lab, await startMachine(lab, network, name));
       [manager, lost, fresh] = await Promise.all([start('m1'), start('lost'), start('fresh')]);
-      const workers = [lost.engine, fresh.engine];
-      await importRestic(lab.makeDirectory(), [manager.engine, ...workers]);
-      const bases = CHOSEN.flatMap(([, { base }]) => base ?? []);
-      const images = CHOSEN.flatMap(([, { services }]) => Object.values(services).flatMap(({ image }) => image ?? []));
-      for (const name of new Set([...bases, ...images])) {
-        const engines = [...(images.includes(name) ? workers : []), ...(bases.includes(name) ? [manager.engine] : [])];
-        const [recipe, directory] = [RECIPES[name], lab.makeDirectory()];
-        await (recipe ? importRecipe(name, recipe, directory, engines) : importPostgres(name, directory, engines));
-      }
+      await importRestic(lab.makeDirectory(), [manager.engine, lost.engine, fresh.engine]);
       for (const [stack] of CHOSEN) repositories.set(stack, await startResticServer(network.address));
       await manager.docker.ok(words(`swarm init --advertise-addr ${manager.address}`));
       await joinWorker(manager, lost);
@@ -66,9 +58,21 @@ requires(NEEDED)('real applications', () => {
       await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);
     }, LONG.timeout);
 
+    const bases = CHOSEN.flatMap(([, { base }]) => base ?? []);
+    const images = CHOSEN.flatMap(([, { services }]) => Object.values(services).flatMap(({ image }) => image ?? []));
+    // Each image has its own time limit: beside other tests, all of them take longer than one limit.
+    for (const name of new Set([...bases, ...images])) beforeAll(() => importImage(name), LONG.timeout);
+
     afterAll(() => {
       for (const repository of repositories.values()) repository[Symbol.dispose]();
     });
+
+    async function importImage(name: string): Promise<void> {
+      const machines = [...(images.includes(name) ? [lost, fresh] : []), ...(bases.includes(name) ? [manager] : [])];
+      const engines = machines.map(({ engine }) => engine);
+      const [recipe, directory] = [RECIPES[name], lab.makeDirectory()];
+      await (recipe ? importRecipe(name, recipe, directory, engines) : importPostgres(name, directory, engines));
+    }
 
     async function control(command: string, cwd = home): Promise<string> {
       const { socketPath, controlSocket } = manager.swarmd;
