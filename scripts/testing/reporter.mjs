@@ -1,4 +1,5 @@
 import { appendFileSync } from 'node:fs';
+import { relative } from 'node:path';
 
 /**
  * A reporter for vitest that writes one line of JSON as soon as a file has ended, so that an interrupted run keeps its
@@ -20,11 +21,20 @@ export default class Reporter {
     const seconds = module.diagnostic().duration / 1000;
     write({ file: module.relativeModuleId, state: module.state(), seconds, tests });
     // An interruption must not hide these errors from the run that resumes.
-    if (this.#vitest.state.getUnhandledErrors().length > 0) write(FAILED_RUN, [process.env.TEST_JOURNAL]);
+    this.#journal(this.#vitest.state.getUnhandledErrors());
   }
 
   onTestRunEnd(_modules, unhandledErrors) {
-    if (unhandledErrors.length > 0) write(FAILED_RUN);
+    if (unhandledErrors.length > 0) write(FAILED_RUN, [process.env.TEST_REPORT]);
+    this.#journal(unhandledErrors);
+  }
+
+  /** An unhandled error fails the file during which it was thrown, or else the whole run. */
+  #journal(unhandledErrors) {
+    for (const { message, VITEST_TEST_PATH: path } of unhandledErrors) {
+      const file = path === undefined ? FAILED_RUN.file : relative(this.#vitest.config.root, path);
+      write({ ...FAILED_RUN, file, error: message }, [process.env.TEST_JOURNAL]);
+    }
   }
 }
 
