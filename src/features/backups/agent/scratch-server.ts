@@ -7,8 +7,17 @@ import {
   type BackupPipe,
   type Task,
 } from '../../../api/index.js';
-import { Code, errorText, runTogether, sleep, SwarmError, type Clock } from '../../../base/index.js';
-import { runScript } from './container-script.js';
+import {
+  Code,
+  errorText,
+  isSwarmError,
+  runTogether,
+  sleep,
+  SwarmError,
+  within,
+  type Clock,
+} from '../../../base/index.js';
+import { runScript, type ScriptResult } from './container-script.js';
 
 /** Ends the id of a scratch server, after that of its job's task. */
 const SUFFIX = '-scratch';
@@ -17,6 +26,9 @@ const POLL_MS = 300;
 
 /** For the first start of a database on a slow disk, and for Redis to read a large dump. */
 const READY_MS = 20 * 60_000;
+
+/** An engine cannot cancel a command, so a short limit would pile them up on a slow node. */
+const PROBE_TIMEOUT_MS = 5 * 60_000;
 
 const LOG_LINES = 8n;
 
@@ -86,13 +98,20 @@ export class ScratchServer {
     const endMs = clock.monotonicMs() + READY_MS;
     if (script === '') return;
     for (;;) {
-      const { code, errors } = await runScript({ container, script }, signal);
+      const { code, errors } = await within(clock, PROBE_TIMEOUT_MS, signal, (inner) =>
+        runScript({ container, script }, inner),
+      ).catch(timeoutAsResult);
       if (code === 0) return;
       if (clock.monotonicMs() > endMs)
         throw new SwarmError(Code.DEADLINE_EXCEEDED, `its server does not answer: ${errors}`);
       await sleep(clock, POLL_MS, signal);
     }
   }
+}
+
+function timeoutAsResult(error: unknown): ScriptResult {
+  if (!isSwarmError(error, Code.DEADLINE_EXCEEDED)) throw error;
+  return { code: undefined, errors: errorText(error) };
 }
 
 async function ended(server: Controller, cause: unknown, signal: AbortSignal): Promise<never> {
