@@ -1,9 +1,12 @@
 import type { Controller } from '../../../agent/exec/index.js';
 import type { Worker } from '../../../agent/worker.js';
 import { create, TaskExecSchema, TaskState, taskState } from '../../../api/index.js';
-import { AsyncQueue } from '../../../base/index.js';
+import { AsyncQueue, within, type Clock } from '../../../base/index.js';
 import type { TunnelPart } from '../../../rpc/index.js';
 import { isProxyTask } from '../../../specs/labels.js';
+
+/** An engine cannot cancel a command. With a short limit, commands pile up on a slow node until health checks fail. */
+const COMMAND_TIMEOUT_MS = 120_000;
 
 export function runningProxy(worker: Pick<Worker, 'tasks'>): Controller | undefined {
   return [...worker.tasks()].findLast(({ task }) => isProxyTask(task.spec) && taskState(task) === TaskState.RUNNING)
@@ -11,7 +14,16 @@ export function runningProxy(worker: Pick<Worker, 'tasks'>): Controller | undefi
 }
 
 /** Runs a command in the proxy's container, and returns the lines of its output. */
-export async function askProxy(proxy: Controller, command: string[], signal: AbortSignal): Promise<readonly string[]> {
+export function askProxy(
+  proxy: Controller,
+  command: string[],
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  return within(clock, COMMAND_TIMEOUT_MS, signal, (inner) => outputOf(proxy, command, inner));
+}
+
+async function outputOf(proxy: Controller, command: string[], signal: AbortSignal): Promise<readonly string[]> {
   const input = new AsyncQueue<TunnelPart>(1);
   const action = { case: 'exec', value: create(TaskExecSchema, { command }) } as const;
   let output = '';

@@ -13,7 +13,6 @@ import {
   sleep,
   untilAborted,
   WakeUp,
-  within,
   type Clock,
   type Logger,
 } from '../../../base/index.js';
@@ -29,8 +28,6 @@ const STATUS_PERIOD_MS = 15_000;
 /** Between checks of a proxy that starts, or has yet to read its file. */
 const POLL_BACK_OFF = { baseMs: 100, factorMs: 50, maxMs: 2_000 };
 const RETRY_MS = 1_000;
-/** An engine cannot cancel a command. With a short limit, commands pile up on a slow node until health checks fail. */
-const STATUS_TIMEOUT_MS = 120_000;
 
 type Leader = RpcClient<typeof SwarmProxy>;
 
@@ -123,7 +120,7 @@ export class RouteKeeper {
       }
       const startMs = clock.monotonicMs();
       try {
-        const report = await within(clock, STATUS_TIMEOUT_MS, signal, (inner) => this.#read(proxy, inner));
+        const report = await this.#read(proxy, signal);
         await callWithin(clock, RPC_TIMEOUT_MS, signal, (call) => leader.reportRoutes(report, call));
         misses = report.version === wanted ? 0 : misses + 1;
       } catch (error) {
@@ -143,7 +140,8 @@ export class RouteKeeper {
   async #read(proxy: Controller, signal: AbortSignal) {
     const nowMs = this.deps.clock.monotonicMs();
     const isDue = this.#meters.get(proxy)?.isDue(nowMs) ?? true;
-    const lines = await askProxy(proxy, isDue ? [...STATUS_COMMAND, METRICS_URL] : STATUS_COMMAND, signal);
+    const command = isDue ? [...STATUS_COMMAND, METRICS_URL] : STATUS_COMMAND;
+    const lines = await askProxy(proxy, command, this.deps.clock, signal);
     const end = lines.findIndex((line) => line.startsWith('#'));
     const [version = '', ...refused] = end < 0 ? lines : lines.slice(0, end);
     if (end < 0) return { version, refused, ...(this.#meters.has(proxy) && { traffic: {} }) };

@@ -2,12 +2,15 @@ import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { RequestTaker } from '../../../agent/request-taker.js';
 import type { Worker } from '../../../agent/worker.js';
 import { SwarmProxy, type UrlOrder } from '../../../api/index.js';
-import { cutAt, errorText, within, type Clock, type Logger } from '../../../base/index.js';
+import { cutAt, errorText, type Clock, type Logger } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { checkPath } from '../model/traefik-monitoring.js';
 import { statusCommand } from '../model/traefik.js';
-import { ANSWER_TIMEOUT_MS } from '../model/url-checks.js';
+import { ORDERS_MAX } from '../model/url-checks.js';
 import { askProxy, runningProxy } from './proxy-task.js';
+
+/** The leader sends more orders only after it has given up on earlier ones, whose commands still run. */
+const COMMANDS_MAX = ORDERS_MAX.awaited + ORDERS_MAX.background;
 
 interface UrlOrderDeps {
   readonly worker: Pick<Worker, 'tasks'>;
@@ -19,8 +22,14 @@ export function urlTaker(channel: RpcChannel, deps: UrlOrderDeps): RequestTaker 
   const note = (error: unknown): undefined => {
     deps.log.debug({ error: errorText(error) }, 'cannot check URLs');
   };
+  let commands = 0;
+  const check = async (order: UrlOrder, signal: AbortSignal): Promise<number[]> => {
+    if (commands >= COMMANDS_MAX) return [];
+    commands++;
+    return statusesOf(order, deps, signal).finally(() => commands--);
+  };
   const urlOrder = async (order: UrlOrder, signal: AbortSignal): Promise<void> => {
-    const statuses = (await statusesOf(order, deps, signal).catch(note)) ?? [];
+    const statuses = (await check(order, signal).catch(note)) ?? [];
     await callWithin(deps.clock, RPC_TIMEOUT_MS, signal, (call) =>
       createClient(SwarmProxy, channel).reportUrls({ orderId: order.id, statuses }, call),
     ).catch(note);
@@ -31,9 +40,7 @@ export function urlTaker(channel: RpcChannel, deps: UrlOrderDeps): RequestTaker 
 async function statusesOf({ targets }: UrlOrder, { worker, clock }: UrlOrderDeps, signal: AbortSignal) {
   const proxy = runningProxy(worker);
   if (proxy === undefined) return [];
-  const lines = await within(clock, ANSWER_TIMEOUT_MS + RPC_TIMEOUT_MS, signal, (inner) =>
-    askProxy(proxy, statusCommand(checkPath(targets)), inner),
-  );
+  const lines = await askProxy(proxy, statusCommand(checkPath(targets)), clock, signal);
   const statuses = new Map(lines.map((line) => cutAt(line, ' ')));
   return targets.map((_target, at) => Number(statuses.get(`${at}`)) || 0);
 }

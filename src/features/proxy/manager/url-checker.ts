@@ -1,15 +1,12 @@
 import { create, UrlOrderSchema, type ReportUrlsRequest } from '../../../api/index.js';
 import { backOffMs, newId, runTogether, WakeUp, type Clock, type Random } from '../../../base/index.js';
 import { AwaitedReports, type AgentRequests } from '../../../manager/agent-requests/index.js';
-import { ANSWER_TIMEOUT_MS, isServerError } from '../model/url-checks.js';
+import { ANSWER_TIMEOUT_MS, isServerError, ORDERS_MAX } from '../model/url-checks.js';
 import type { Answer } from './site-rules.js';
 import type { WatchedSite } from './watched-site.js';
 
 /** Each order starts a process in a proxy's container, which sends its requests at the same time. */
 const TARGETS_PER_ORDER_MAX = 25;
-
-/** Orders in progress. Deployments have their own, so that sites which time out do not delay them. */
-const ORDERS_MAX = { awaited: 4, background: 2 };
 
 const REPORT_TIMEOUT_MS = ANSWER_TIMEOUT_MS + 5_000;
 

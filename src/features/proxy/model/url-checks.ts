@@ -3,6 +3,9 @@ import { CHECK_LABEL, CHECK_TIMEOUT_LABEL } from './labels.js';
 
 export const ANSWER_TIMEOUT_MS = 10_000;
 
+/** Orders in progress. Deployments have their own, so that sites which time out do not delay them. */
+export const ORDERS_MAX = { awaited: 4, background: 2 };
+
 /** Stands for a request that timed out. */
 export const NO_ANSWER = 599;
 
