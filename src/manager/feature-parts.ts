@@ -110,7 +110,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     readBarrier: (signal) => group.readBarrier(signal),
     checkUrls: (tx, id, services) => proxy.sites.waits.check(tx, id, services),
   });
-  const tunnels = createTunnels(deps, agents);
+  const tunnels = createTunnels(baseOf('tunnels'), agents);
   const loginFor = logins.authFor.bind(logins);
   const data: DataServer = new DataServer({
     ...baseOf('data'),
@@ -241,12 +241,13 @@ export function createDeployments(deps: Omit<DeploymentDeps, 'rehearse' | 'permi
 }
 
 export function createTunnels(
-  { store, clock, random }: Pick<FeatureDeps, 'store' | 'clock' | 'random'>,
+  { store, clock, random, log }: Pick<FeatureDeps, 'store' | 'clock' | 'random' | 'log'>,
   agents: AgentRequests,
 ): TunnelServer {
   return new TunnelServer({
     clock,
     random,
+    log,
     node: (id) => store.view((tx) => tx.get('node', id)),
     task: (id) => store.view((tx) => tx.get('task', id)),
     offer: (nodeId, value) =>

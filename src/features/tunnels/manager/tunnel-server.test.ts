@@ -13,10 +13,12 @@ function setUp(agent: 'answers' | 'silent' | 'stock', onOffer?: (offer: TunnelOf
   const clock = new SimClock();
   const offers: TunnelOffer[] = [];
   const running = new Set<AbortSignal>();
+  const bugs: string[] = [];
   const labels = agent === 'stock' ? {} : abilityLabels([LABELS_ABILITY]);
   const server = new TunnelServer({
     clock,
     random: new SeededRandom(1),
+    log: { ...SILENT_LOGGER, reportFailure: (error) => bugs.push(errorText(error)) },
     node: (id) => create(NodeSchema, { id, description: { hostname: 'w1', engine: { labels } } }),
     task: (id) => create(TaskSchema, { id, nodeId: 'n1', slot: 1n, serviceAnnotations: { name: 'web' } }),
     offer: (_nodeId, offer) => {
@@ -45,7 +47,13 @@ function setUp(agent: 'answers' | 'silent' | 'stock', onOffer?: (offer: TunnelOf
     const requests = ReadableStream.from([{ part: { case: 'join', value: offers[0]?.tunnelId ?? '' } } as const]);
     return createClient(Tunnels, channelOf(nodeId)).join(requests, { signal: NEVER })[Symbol.asyncIterator]().next();
   };
-  return { clock, running, join, open: () => openTask(server.opener, 't1', { case: 'attach', value: {} }, NEVER) };
+  return {
+    clock,
+    bugs,
+    running,
+    join,
+    open: () => openTask(server.opener, 't1', { case: 'attach', value: {} }, NEVER),
+  };
 }
 
 describe('TunnelServer', () => {
@@ -63,13 +71,14 @@ describe('TunnelServer', () => {
     await expect(join('n1')).rejects.toThrow('no such tunnel');
   });
 
-  it('survives a bug in its clean-up', async () => {
-    const { clock, open } = setUp('silent', ({ isWithdrawn }) => {
+  it('survives and reports a bug in its clean-up', async () => {
+    const { clock, bugs, open } = setUp('silent', ({ isWithdrawn }) => {
       if (isWithdrawn) throw new TypeError('a bug');
     });
     const opening = open().catch(errorText);
     await clock.advance(11_000);
     expect(await opening).toContain('did not answer');
+    expect(bugs).toEqual(['a bug']);
   });
 
   it('lets the node join only once', async () => {

@@ -16,10 +16,12 @@ import {
   LinkedController,
   newId,
   orAborted,
+  reportBug,
   sleep,
   SwarmError,
   untilAborted,
   type Clock,
+  type Logger,
   type Random,
 } from '../../../base/index.js';
 import {
@@ -46,6 +48,7 @@ const POLL_PERIOD_MS = 500;
 export interface TunnelServerDeps {
   readonly clock: Clock;
   readonly random: Random;
+  readonly log: Logger;
   readonly node: (id: string) => Node | undefined;
   readonly task: (id: string) => Task | undefined;
   /** Sends an offer to an agent. Returns false if none listens that takes tunnels. */
@@ -91,7 +94,10 @@ export class TunnelServer {
     const to = this.#admit(start);
     const id = newId(this.#deps.random);
     const pair: Pair = { id, to, start, input, output: Promise.withResolvers(), life, isJoined: false };
-    const keeping = this.#keep(pair).catch((error: unknown) => life.abort(error));
+    const keeping = this.#keep(pair).catch((error: unknown) => {
+      reportBug(this.#deps.log, error);
+      life.abort(error);
+    });
     try {
       for await (const message of untilAborted(await orAborted(pair.output.promise, life.signal), life.signal)) {
         const { part } = message;
