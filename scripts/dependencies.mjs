@@ -1,6 +1,7 @@
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 
-import { checkWritable, hashOf, npm, readStamp, root, say, writeStamp } from './steps.mjs';
+import { lockCheckout } from './checkout-lock.mjs';
+import { hashOf, npm, readStamp, root, say, writeStamp } from './steps.mjs';
 
 const INSTALL_ATTEMPTS = 3;
 const INSTALL = ['ci', '--include=dev', '--include=optional', '--no-audit', '--no-fund', '--loglevel=error'];
@@ -8,15 +9,20 @@ const INSTALL = ['ci', '--include=dev', '--include=optional', '--no-audit', '--n
 /** Runs `npm ci`, unless node_modules matches the lock file, whoever installed it. */
 export async function installDependencies() {
   const lock = hashOf(['package-lock.json']);
+  if (isInstalled(lock)) return;
+  await lockCheckout();
+  if (isInstalled(lock)) return;
+  say('installing dependencies (npm ci): some 600 MB, about a minute');
+  await replaceDependencies();
+  writeStamp('dependencies', lock);
+}
+
+function isInstalled(lock) {
   // A registry may lack an optional package permanently. The stamp says that it was tried.
   const wasTried = readStamp('dependencies') === lock;
   // npm writes this file last.
   const isFinished = existsSync(`${root}node_modules/.package-lock.json`);
-  if (isFinished && missingIn(root).every(({ optional }) => optional && wasTried)) return;
-  checkWritable();
-  say('installing dependencies (npm ci): some 600 MB, about a minute');
-  await replaceDependencies();
-  writeStamp('dependencies', lock);
+  return isFinished && missingIn(root).every(({ optional }) => optional && wasTried);
 }
 
 /** The entries of the lock file that this machine needs, each with its `path`. */
@@ -39,7 +45,6 @@ export function hasGlibc() {
 
 /** Installs in another directory, because `npm ci` empties node_modules before it downloads anything. */
 async function replaceDependencies() {
-  mkdirSync(`${root}.tmp`, { recursive: true });
   const staging = `${mkdtempSync(`${root}.tmp/install-`)}/`;
   process.on('exit', () => rmSync(staging, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 }));
   for (const name of ['package.json', 'package-lock.json', '.npmrc']) {

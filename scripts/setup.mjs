@@ -2,9 +2,10 @@
 // With --this-commit it also builds if only the commit has changed, because the programs name it as their version.
 import { existsSync, readdirSync, statSync } from 'node:fs';
 
+import { lockCheckout } from './checkout-lock.mjs';
 import { currentCommit } from './commit.mjs';
 import { hasGlibc, installDependencies } from './dependencies.mjs';
-import { checkWritable, fail, hashOf, npm, readStamp, root, say, writeStamp } from './steps.mjs';
+import { fail, hashOf, npm, readStamp, root, say, writeStamp } from './steps.mjs';
 
 if (process.platform === 'win32') fail('On Windows, run this in WSL: the commands need sh and OpenSSH.');
 const major = Number(process.versions.node.split('.')[0]);
@@ -35,16 +36,21 @@ async function build() {
     ...filesBelow('proto'),
     ...filesBelow('src').filter((file) => !file.startsWith('src/api/gen/') && !/\.(test|gen)\.ts$/.test(file)),
   ]);
-  const isBuilt = existsSync(`${root}dist`) && existsSync(`${root}src/api/gen`) && readStamp('build') === sources;
   const { commit } = currentCommit();
-  if (isBuilt && (!process.argv.includes('--this-commit') || readStamp('commit') === commit)) return;
-  checkWritable();
+  if (isBuilt(sources, commit)) return;
+  await lockCheckout();
+  if (isBuilt(sources, commit)) return;
   say('building (npm run build)');
   // An interrupted build leaves an empty stamp, so the next call builds again.
   writeStamp('build', '');
   await npm(['run', '--silent', 'build']);
   writeStamp('commit', commit);
   writeStamp('build', sources);
+}
+
+function isBuilt(sources, commit) {
+  if (process.argv.includes('--this-commit') && readStamp('commit') !== commit) return false;
+  return existsSync(`${root}dist`) && existsSync(`${root}src/api/gen`) && readStamp('build') === sources;
 }
 
 function filesBelow(directory) {

@@ -9,6 +9,7 @@ import {
   readFileSync,
   rmSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,6 +21,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 /** An npm that installs version 2 of two packages. With a stuck network, not even Ctrl-C ends it. */
 const NPM = `#!/bin/sh
 echo "$1$npm_config_global" | tee -a "$ROOT/calls"
+[ -z "$SLOW" ] || sleep 1
 [ "$1" = ci ] || exit 0
 trap '' INT
 rm -rf node_modules
@@ -67,8 +69,8 @@ function checkout(more: Readonly<Record<string, string>> = {}, name = 'setup-'):
     mkdirSync(dirname(`${root}/${name}`), { recursive: true });
     writeFileSync(`${root}/${name}`, text, { mode: 0o755 });
   }
-  for (const name of ['setup.mjs', 'prepare.mjs', 'dependencies.mjs', 'steps.mjs', 'children.mjs', 'commit.mjs']) {
-    copyFileSync(fileURLToPath(new URL(name, import.meta.url)), `${root}/scripts/${name}`);
+  for (const name of ['setup', 'prepare', 'dependencies', 'steps', 'children', 'commit', 'checkout-lock']) {
+    copyFileSync(fileURLToPath(new URL(`${name}.mjs`, import.meta.url)), `${root}/scripts/${name}.mjs`);
   }
   return root;
 }
@@ -126,6 +128,21 @@ it.each([
   const args = ['--require', `${root}/disguise.cjs`, `${root}/scripts/setup.mjs`];
   const { status, stderr } = spawnSync(process.execPath, args, { env: envIn(root), encoding: 'utf8' });
   expect([status, stderr, existsSync(`${root}/calls`)]).toEqual([1, expect.stringContaining(remedy), false]);
+});
+
+it('set-ups that start together install and build once', async () => {
+  const root = checkout({ 'dist/a': '', 'src/api/gen/a': '' });
+  const ends = await Promise.all([1, 2, 3].map(() => once(setUp(root, { SLOW: 'yes' }), 'exit')));
+  expect(ends.map(([code]) => code)).toEqual([0, 0, 0]);
+  expect(callsIn(root)).toEqual(['ci', 'run']);
+});
+
+it.each([-60_000, 3_600_000])('a set-up takes over an abandoned lock, dated %d ms from now', async (offsetMs) => {
+  const root = checkout({ '.tmp/setup.lock': '' });
+  const time = new Date(Date.now() + offsetMs);
+  utimesSync(`${root}/.tmp/setup.lock`, time, time);
+  expect(await once(setUp(root), 'exit')).toEqual([0, null]);
+  expect(readdirSync(`${root}/.tmp`)).toEqual([]);
 });
 
 it('a set-up needs no network after the user has installed the dependencies', async () => {
