@@ -3,6 +3,7 @@ import { Duplex } from 'node:stream';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 
 import { frame } from './raw-call.js';
+import { TIMEOUT_MS } from './time-limits.js';
 
 /** What an ordinary client does on one connection. */
 export interface Exchange {
@@ -42,12 +43,18 @@ export function exchange(
     if (rest.length > 0) client.write(rest.shift() ?? '');
     else if (received.includes(answer)) socket.destroy();
   });
-  return new Promise((resolve) =>
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      const state = JSON.stringify({ bytes, bytesMax, socket: socket.readyState, received });
+      reject(new Error(`the connection to ${to} has stalled: ${state}`));
+      socket.destroy();
+    }, TIMEOUT_MS);
     socket.once('close', () => {
+      clearTimeout(timer);
       client.destroy();
       resolve({ bytes, received });
-    }),
-  );
+    });
+  });
 }
 
 /** All that a client sends for one gRPC call. Source: RFC 9113, and RFC 7541 for literal headers. */
