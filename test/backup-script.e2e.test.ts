@@ -11,6 +11,7 @@ import { runCommand, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { IN_FULL_RUN } from './support/long-tests.js';
 import { requires, RESTIC, SHELLCHECK } from './support/requirements.js';
+import { HEAVY } from './support/time-limits.js';
 
 const LONG = { timeout: 240_000 };
 
@@ -25,7 +26,10 @@ requires({ shellcheck: true })('the shell scripts of backups', () => {
   it('pass ShellCheck', async () => {
     const cwd = `${import.meta.dirname}/../src/features/backups/scripts`;
     const files = (await readdir(cwd)).filter((file) => file.endsWith('.sh'));
-    expect(await runCommand(SHELLCHECK, ['--check-sourced', ...files], { cwd })).toMatchObject({ code: 0, stdout: '' });
+    expect(await runCommand(SHELLCHECK, ['--check-sourced', ...files], { cwd, ...HEAVY })).toMatchObject({
+      code: 0,
+      stdout: '',
+    });
   });
 });
 
