@@ -37,6 +37,8 @@ export * from './gen/swarmkit/v1/cleanup_pb.js';
 export * from './gen/swarmkit/v1/prunes_pb.js';
 export * from './gen/swarmkit/v1/engine_connections_pb.js';
 export * from './gen/swarmkit/v1/explain_pb.js';
+export * from './gen/swarmkit/v1/adopted_projects_pb.js';
+export * from './gen/swarmkit/v1/adoptions_pb.js';
 export * from './gen/swarmkit/v1/agent_requests_pb.js';
 export * from './gen/swarmkit/v1/heartbeats_pb.js';
 export * from './gen/swarmkit/v1/images_pb.js';

@@ -1,0 +1,11 @@
+import { AdoptedProjectSchema, withCaseKept } from '../../../api/index.js';
+import { resourceKind } from '../../../store/index.js';
+
+export const ADOPTED_KIND = 'com.swarmkit.adopted';
+
+export const adoptedProjects = resourceKind(
+  { name: ADOPTED_KIND, description: 'What stacks have taken over from Compose projects' },
+  AdoptedProjectSchema,
+  ({ stack }) => stack,
+  (stack) => `${ADOPTED_KIND}/${withCaseKept(stack)}`,
+);
