@@ -12,3 +12,5 @@ export { by } from './store/index.js';
 
 const tooOld = nodeVersionProblem('the simulation');
 if (tooOld !== undefined) throw new Error(tooOld);
+// The messages have one of this name too.
+export type { HostPort } from './base/index.js';

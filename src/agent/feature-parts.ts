@@ -18,6 +18,7 @@ import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from '../feature
 import { FailureLabel } from '../features/findings/agent/failure-label.js';
 import { imageTaker } from '../features/images/agent/image-offers.js';
 import { SwarmImages } from '../features/images/agent/swarm-images.js';
+import { inventoryTaker } from '../features/inventory/agent/inventory-orders.js';
 import { probeTaker } from '../features/paths/agent/probe-orders.js';
 import { RouteKeeper } from '../features/proxy/agent/route-keeper.js';
 import { urlTaker } from '../features/proxy/agent/url-orders.js';
@@ -91,6 +92,7 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
       const takers = [
         contained(supervisor, 'usage', () => executor.usage && new UsageReports({ ...deps, log: logOf('usage') })),
         contained(supervisor, 'images', () => executor.images && imageTaker(channel, { ...deps, cleaner })),
+        contained(supervisor, 'inventory', () => inventoryTaker(channel, deps)),
         contained(supervisor, 'paths', () => probeTaker(channel, deps)),
         contained(supervisor, 'proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
         tunnels,

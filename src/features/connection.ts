@@ -11,6 +11,7 @@ import {
   Folders,
   Health,
   Images,
+  Inventory,
   Logs,
   Operator,
   Paths,
@@ -86,6 +87,7 @@ export class Connection {
   readonly audit: RpcClient<typeof Audit>;
   readonly cleanup: RpcClient<typeof Cleanup>;
   readonly images: RpcClient<typeof Images>;
+  readonly inventory: RpcClient<typeof Inventory>;
   readonly registries: RpcClient<typeof Registries>;
   readonly certificates: RpcClient<typeof SiteCertificates>;
   readonly restores: RpcClient<typeof Restores>;
@@ -124,6 +126,7 @@ export class Connection {
     this.audit = createClient(Audit, channel);
     this.cleanup = createClient(Cleanup, channel);
     this.images = createClient(Images, channel);
+    this.inventory = createClient(Inventory, channel);
     this.registries = createClient(Registries, channel);
     this.certificates = createClient(SiteCertificates, channel);
     this.restores = createClient(Restores, channel);

@@ -23,6 +23,7 @@ import type { ExplainDeps } from '../features/explain/manager/index.js';
 import type { FindingRule } from '../features/findings/manager/index.js';
 import { FolderKeeper, folderServices } from '../features/folders/manager/index.js';
 import { ImageServer } from '../features/images/manager/index.js';
+import { InventoryServer } from '../features/inventory/manager/index.js';
 import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
 import type { BackupCrypto } from '../features/operator/manager/index.js';
 import { PathChecks } from '../features/paths/manager/index.js';
@@ -110,6 +111,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     readBarrier: (signal) => group.readBarrier(signal),
     checkUrls: (tx, id, services) => proxy.sites.waits.check(tx, id, services),
   });
+  const inventory = new InventoryServer({ store, clock, random, agents });
   const tunnels = createTunnels(baseOf('tunnels'), agents);
   const loginFor = logins.authFor.bind(logins);
   const data: DataServer = new DataServer({
@@ -157,6 +159,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'rebalance', services: [planning.explain.service()], onLeader: [rebalancer] },
     { name: 'automation', services: [], onLeader: automation.components },
     { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
+    { name: 'inventory', services: [inventory.service()] },
     { name: 'data', services: [data.service(), data.checks()], onLeader: [data] },
     { name: 'folders', services: folderServices(folders), onLeader: [new FolderKeeper(folders)] },
     { name: 'restores', services: [restores.service()], onLeader: [restores] },

@@ -15,18 +15,27 @@ import {
   HealthWait,
   LogStream,
   NodeDescriptionSchema,
+  NodeInventorySchema,
   TaskSchema,
   timestampFromMs,
   type ContainerStatus,
   type EncryptionKey,
+  type InventoryQuery,
   type LogSubscriptionOptions,
   type Node,
   type NodeDescription,
+  type NodeInventory,
   type Task,
   type Mount,
 } from '../api/index.js';
 import { Code, orAborted, sleep, SwarmError, type Clock } from '../base/index.js';
 import { localVolumeSources } from '../features/data/model/index.js';
+import {
+  composeContainerOf,
+  engineVolumeOf,
+  holdersOf,
+  type ContainerEntry,
+} from '../features/inventory/model/index.js';
 import { SimVolumes } from './local-volumes.js';
 import { simulatedAccess, type SimCommand } from './task-access.js';
 
@@ -110,6 +119,8 @@ export class SimExecutor implements Executor {
   imageSpace: Executor['imageSpace'];
   description: NodeDescription;
   localVolumes: SimVolumes;
+  /** Containers that are no tasks. Only the inventory shows them. */
+  plainContainers: readonly ContainerEntry[] = [];
   readonly options: SimExecutorOptions;
   readonly clock: Clock;
 
@@ -133,6 +144,7 @@ export class SimExecutor implements Executor {
     const next = new SimExecutor(this.options, this);
     next.#engine = this.#engine;
     next.localVolumes = this.localVolumes;
+    next.plainContainers = this.plainContainers;
     next.trace = this.trace;
     next.intercept = this.intercept;
     next.storage = this.storage;
@@ -166,6 +178,17 @@ export class SimExecutor implements Executor {
   async describe(): Promise<NodeDescription> {
     this.checkEngine();
     return this.description;
+  }
+
+  async inventory({ ports, volumes, compose }: InventoryQuery): Promise<NodeInventory> {
+    this.checkEngine();
+    return create(NodeInventorySchema, {
+      holders: holdersOf(ports, [], this.plainContainers),
+      volumes: [...this.localVolumes.volumes]
+        .map(([Name, { labels }]) => engineVolumeOf({ Name, Driver: 'local', Labels: labels }))
+        .filter(({ name, project }) => volumes.includes(name) || (compose && project !== '')),
+      containers: compose ? this.plainContainers.flatMap((entry) => composeContainerOf(entry) ?? []) : [],
+    });
   }
 
   async configure(node: Node): Promise<void> {

@@ -1,4 +1,14 @@
-import type { Config, EncryptionKey, FolderCheck, Node, NodeDescription, Secret, Task } from '../../api/index.js';
+import type {
+  Config,
+  EncryptionKey,
+  FolderCheck,
+  InventoryQuery,
+  Node,
+  NodeDescription,
+  NodeInventory,
+  Secret,
+  Task,
+} from '../../api/index.js';
 import type { Controller } from './controller.js';
 import type { ImageStore } from './images.js';
 import type { JoinedNetwork } from './joined-network.js';
@@ -82,6 +92,8 @@ export interface Executor {
   readonly imageSpace?: (() => Promise<DiskSpace | undefined>) | undefined;
   /** Measures this machine and its running tasks. Absent when the executor cannot. */
   usage?(signal: AbortSignal): Promise<UsageSample>;
+  /** What this machine has besides tasks. Absent when the executor cannot tell. */
+  inventory?(query: InventoryQuery, signal: AbortSignal): Promise<NodeInventory>;
   /** Releases the executor's resources. Tasks that should outlive the agent keep running. */
   close(): Promise<void>;
 }

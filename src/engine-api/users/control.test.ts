@@ -112,7 +112,8 @@ describe('the control connection', () => {
     }
     expect([...answers.keys()].sort().join(' ')).toBe(
       'Check ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
-        'ListConfigs ListData ListNetworks ListNodes ListResources ListSecrets ListServiceStatuses ListServices ' +
+        `ListConfigs ListData ${role === 'deploy' ? 'ListInventory ' : ''}` +
+        'ListNetworks ListNodes ListResources ListSecrets ListServiceStatuses ListServices ' +
         'ListTasks ListVolumes ReadProxy ReadUsage ReadUsageHistory SubscribeLogs',
     );
     // Only the labels of services, which proxies need.

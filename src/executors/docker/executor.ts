@@ -13,8 +13,10 @@ import {
   pluginSpecOf,
   TaskSchema,
   type EncryptionKey,
+  type InventoryQuery,
   type Node,
   type NodeDescription,
+  type NodeInventory,
   type Task,
 } from '../../api/index.js';
 import { errorText, NEVER } from '../../base/index.js';
@@ -35,6 +37,7 @@ import type { DockerExecutorDeps, DockerExecutorOptions } from './options.js';
 import { Grants } from './grants.js';
 import { ImageDisk } from './image-disk.js';
 import { EngineImages } from './images.js';
+import { engineInventory } from './inventory.js';
 import { NodeNetworks } from './node-networks.js';
 import { PluginClaims } from './plugin-claims.js';
 import { PluginController } from './plugin-controller.js';
@@ -147,6 +150,10 @@ export class DockerExecutor implements Executor {
 
   async setNetworkBootstrapKeys(keys: readonly EncryptionKey[]): Promise<void> {
     this.#overlay?.setKeys(keys);
+  }
+
+  inventory(query: InventoryQuery, signal: AbortSignal): Promise<NodeInventory> {
+    return engineInventory(this.#engine, query, signal);
   }
 
   usage(signal: AbortSignal): Promise<UsageSample> {

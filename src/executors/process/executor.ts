@@ -1,11 +1,20 @@
 import { readdir, rm } from 'node:fs/promises';
 
 import type { Dependencies, Executor, UsageSample } from '../../agent/exec/index.js';
-import { create, stopGraceMs, TaskSchema, type NodeDescription, type Task } from '../../api/index.js';
+import {
+  create,
+  stopGraceMs,
+  TaskSchema,
+  type InventoryQuery,
+  type NodeDescription,
+  type NodeInventory,
+  type Task,
+} from '../../api/index.js';
 import { measureDisk } from '../../platform/machine-usage.js';
 import { forAll } from '../for-all.js';
 import { ProcessController } from './controller.js';
 import { describeHost } from './host.js';
+import { processInventory } from './inventory.js';
 import type { ProcessExecutorDeps, ProcessExecutorOptions } from './options.js';
 import { taskPaths } from './paths.js';
 import { loadPlan } from './plan.js';
@@ -42,6 +51,11 @@ export class ProcessExecutor implements Executor {
   async setNetworkBootstrapKeys(): Promise<void> {}
 
   readonly space: Executor['space'] = () => measureDisk(this.#host.directories.tasks);
+
+  async inventory(query: InventoryQuery, signal: AbortSignal): Promise<NodeInventory> {
+    await this.#host.ready();
+    return processInventory(this.#host.directories, query, signal);
+  }
 
   async usage(): Promise<UsageSample> {
     await this.#host.ready();

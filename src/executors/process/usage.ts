@@ -18,13 +18,22 @@ type ProcessSample = TaskSample & { readonly session: number };
 export async function measureProcesses(directories: Directories): Promise<UsageSample> {
   const sessions = totalsBySession(HAS_PROC ? await samplesInProc() : samplesByPs());
   const tasks = new Map<string, TaskSample>();
-  for (const taskId of await readdir(directories.tasks)) {
-    const text = await readIfExists(taskPaths(directories, taskId).supervisor);
-    const supervisor = text === undefined ? undefined : (readJson(text) as ProcessIdentity | undefined);
-    const sample = supervisor === undefined ? undefined : sessions.get(supervisor.pid);
+  for (const [taskId, session] of await taskSessions(directories)) {
+    const sample = sessions.get(session);
     if (sample !== undefined) tasks.set(taskId, sample);
   }
   return { machine: await measureMachine(directories.tasks), tasks };
+}
+
+/** By the id of the task. */
+export async function taskSessions(directories: Directories): Promise<ReadonlyMap<string, number>> {
+  const sessions = new Map<string, number>();
+  for (const taskId of await readdir(directories.tasks)) {
+    const text = await readIfExists(taskPaths(directories, taskId).supervisor);
+    const supervisor = text === undefined ? undefined : (readJson(text) as ProcessIdentity | undefined);
+    if (supervisor !== undefined) sessions.set(taskId, supervisor.pid);
+  }
+  return sessions;
 }
 
 /** The size of a memory page, in which /proc counts memory. Kernels for arm64 may have 16 or 64 KiB. */

@@ -11,6 +11,7 @@ import { folders } from '../../folders/feature.js';
 import { groups } from '../../groups/feature.js';
 import { hooks } from '../../hooks/feature.js';
 import { images } from '../../images/feature.js';
+import { inventory } from '../../inventory/feature.js';
 import { jobs } from '../../jobs/feature.js';
 import { logins } from '../../logins/feature.js';
 import { machines } from '../../machines/feature.js';
@@ -44,6 +45,7 @@ export const LOWER_FEATURES: readonly Feature[] = [
   groups,
   hooks,
   images,
+  inventory,
   logins,
   machines,
   operator,

@@ -8,6 +8,7 @@ import {
   Folders,
   Health,
   Images,
+  Inventory,
   Logs,
   SwarmProxy,
   SwarmBackups,
@@ -30,6 +31,7 @@ import { guardedControl, guardedExplain, guardedLogs, guardedRemovalCheck, guard
 import { guardedDeployments, inNameOf, type PlanRefused } from './guarded-deployments.js';
 import { guardedFolders } from './guarded-folders.js';
 import { guardedImages } from './guarded-images.js';
+import { guardedInventory } from './guarded-inventory.js';
 import { withHiddenLogins } from './hidden-logins.js';
 import type { Pass } from './passes.js';
 import { needsRole } from './refusal.js';
@@ -56,6 +58,7 @@ export function guardedServices(
     entry(Deployments, (all) => guardedDeployments(all, guard, planRefused)),
     entry(Folders, (all) => guardedFolders(all, guard)),
     entry(Images, (all) => guardedImages(all, guard)),
+    entry(Inventory, (all) => guardedInventory(all, guard)),
     entry(Data, ({ listData }) => ({ listData })),
     entry(SwarmBackups, ({ hasRepository }) => ({ hasRepository })),
     entry(Usage, ({ readUsage, readUsageHistory }) => ({ readUsage, readUsageHistory })),

@@ -1,0 +1,1 @@
+export { listInventory } from './list-inventory.js';

@@ -1,0 +1,14 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+
+import type { InventoryQuerySchema, NodeInventory } from '../../../api/index.js';
+import { withRetries, type Connection } from '../../connection.js';
+import { unlessUnknown } from '../../leader-abilities.js';
+
+/** Undefined under a stock or older leader. */
+export async function listInventory(
+  connection: Connection,
+  query: MessageInitShape<typeof InventoryQuerySchema>,
+): Promise<readonly NodeInventory[] | undefined> {
+  const { inventory, call } = connection;
+  return (await withRetries(connection, () => inventory.listInventory(query, call)).catch(unlessUnknown))?.nodes;
+}

@@ -1,0 +1,1 @@
+export { InventoryServer } from './inventory-server.js';

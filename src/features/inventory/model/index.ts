@@ -1,0 +1,2 @@
+export * from './engine-entries.js';
+export * from './port-holders.js';
