@@ -32,8 +32,8 @@ import { Program } from './support/program.js';
 import { ETCD, NGINX, requires, TRAEFIK } from './support/requirements.js';
 import { HEAVY } from './support/time-limits.js';
 
-const [BALANCER, CLIENT] = ['127.0.0.5', '127.0.0.9'];
-const SETTINGS = { httpsPort: 443, keepsPaths: true, proxyProtocol: [BALANCER] };
+const [BALANCER, TRUSTED, CLIENT] = ['127.0.0.5', '127.0.0.7', '127.0.0.9'];
+const SETTINGS = { httpsPort: 443, keepsPaths: true, proxyProtocol: [BALANCER], trustedProxies: [TRUSTED] };
 const CHALLENGE = '/.well-known/acme-challenge/';
 
 /** Of the password "myPassword". Source: Apache's manual, Password Formats. */
@@ -185,6 +185,22 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
     expect(received.map((headers) => 'authorization' in headers)).toEqual([false, false, false, false]);
     expect(await get(`https://shop.test${CHALLENGE}token`)).toMatch(/^200 token\./);
     expect(await readFile(`${folder}/${ROUTES_FILE}`, 'utf8')).not.toContain('tëa');
+  });
+
+  it('asks for the password and merges slashes behind a load balancer that terminates TLS', async () => {
+    await putUsers(Buffer.from('ann:tea'));
+    await route('web', 'shop.test:9000');
+    await route('api', 'shop.test:9001/admin staging.test:9001', { [AUTH_LABEL]: 'users' });
+    const from = (address: string, scheme: string) =>
+      words(`--interface ${address} --header X-Forwarded-Proto:${scheme}`);
+    for (const site of ['shop.test/admin', 'staging.test/admin']) {
+      expect(await get(`http://${site}`, ...from(TRUSTED, 'https'))).toMatch(/^401/);
+      expect(await get(`http://${site}`, ...from(TRUSTED, 'https'), '--user', 'ann:tea')).toBe('200 api /admin');
+      expect(await get(`http://${site}`, ...from(TRUSTED, 'http'))).toBe(`301 https://${site}`);
+      expect(await get(`http://${site}`, ...from(CLIENT, 'https'))).toBe(`301 https://${site}`);
+    }
+    expect(await get('http://shop.test//a//b', ...from(TRUSTED, 'https'))).toBe('200 web /a/b');
+    expect(received.map((headers) => 'authorization' in headers)).toEqual([false, false, false]);
   });
 
   it('lets nobody in while the secret is missing or malformed, and serves other routes', async () => {

@@ -77,11 +77,10 @@ function routersOf(route: Route, id: string, handling: RouteHandling): readonly 
     ...(middlewares.length > 0 && { middlewares }),
   };
   if (!isHttps) return [[`http-${id}`, { ...router, entryPoints: ['http'] }]];
+  // The redirect to HTTPS passes a request on if a trusted proxy has terminated TLS.
+  const overHttp = redirectTo === undefined ? ['secure', ...middlewares] : middlewares;
   return [
-    [
-      `http-${id}`,
-      { ...router, entryPoints: ['http'], middlewares: redirectTo === undefined ? ['secure'] : middlewares },
-    ],
+    [`http-${id}`, { ...router, entryPoints: ['http'], middlewares: overHttp }],
     [`https-${id}`, { ...router, entryPoints: ['https'], tls: {} }],
   ];
 }
