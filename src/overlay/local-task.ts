@@ -4,6 +4,7 @@ import {
   isOverlayNetwork,
   PortConfig_Protocol,
   PortConfig_PublishMode,
+  stackOf,
   statusMs,
   taskName,
   type Network,
@@ -17,6 +18,8 @@ import {
   listensOnHostname,
   privatePortsOf,
 } from '../features/ports/model/index.js';
+import { isAddedNetwork } from '../features/proxy/model/attachment.js';
+import { PROXY_NAME } from '../features/proxy/model/records.js';
 import type { LocalTask, Port, TaskAttachment } from './node-spec.js';
 import { version4Of } from './plan.js';
 
@@ -46,6 +49,8 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
   };
   const hostname = task.spec?.runtime.case === 'container' ? task.spec.runtime.value.hostname : '';
   const overlays = overlaysOf(task);
+  // Services without a stack may have no other network in which they find each other.
+  const shortNames = stackOf({ annotations: task.serviceAnnotations }) === undefined ? 'all' : [PROXY_NAME];
   const attachments = task.networks.flatMap(({ network, addresses, aliases }): TaskAttachment[] => {
     const address = version4Of(addresses);
     if (network === undefined || address === undefined || !overlays.includes(network)) return [];
@@ -59,6 +64,7 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
         ownAliases: hostname === '' ? [] : [hostname],
         ports: isIngressNetwork(network) ? ingressPortsOf(task) : [],
         ...endpoints?.[network.id],
+        ...(isAddedNetwork(task, network) && { ownAliases: [], added: { shortNames } }),
       },
     ];
   });

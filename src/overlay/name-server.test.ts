@@ -21,12 +21,17 @@ interface Setting {
   readonly tasks?: number;
   readonly asker?: Partial<LocalTask>;
   readonly isEngineAway?: boolean;
+  /** The address that the engine answers with. */
+  readonly ofEngine?: string;
   /** The size of datagrams that the client accepts. */
   readonly bytes?: number;
 }
 
 /** Asks as `web.5`, beside `web.6` that is starting. `asked` lists those to whom the question was passed. */
-async function ask(name: string, { plans = [BLUE], tasks = 1, asker, isEngineAway = false, bytes }: Setting = {}) {
+async function ask(
+  name: string,
+  { plans = [BLUE], tasks = 1, asker, isEngineAway = false, ofEngine, bytes }: Setting = {},
+) {
   const spec = testSpec(plans);
   const endpoints = [
     ...plans.map((plan) => testEndpoint(plan, 5, asker)),
@@ -35,10 +40,15 @@ async function ask(name: string, { plans = [BLUE], tasks = 1, asker, isEngineAwa
   const asked: string[] = [];
   const pass = async (to: string, flags = CODES[to]) => {
     asked.push(to);
-    return flags === undefined ? undefined : encode({ type: 'response', flags });
+    const answers = to === 'engine' && ofEngine ? [{ type: 'A' as const, name, data: ofEngine }] : [];
+    return flags === undefined ? undefined : encode({ type: 'response', flags, answers });
   };
   const record = (id: string, at: number) =>
-    create(gossip.EndpointRecordSchema, { serviceName: 'web', endpointIp: `10.0.${id === 'blue' ? 1 : 2}.${at + 10}` });
+    create(gossip.EndpointRecordSchema, {
+      serviceName: 'web',
+      taskAliases: [`host-${id}`],
+      endpointIp: `10.0.${id === 'blue' ? 1 : 2}.${at + 10}`,
+    });
   let hasWaited = false;
   const server = new NameServer({
     machine: {
@@ -129,5 +139,37 @@ describe('the name server', () => {
   it('hides a task that is not ready from all but itself', async () => {
     expect(await ask('web.6')).toMatchObject({ rcode: 'NXDOMAIN', asked: [] });
     expect((await ask('web.5', { asker: { state: 'starting' } })).asked).toEqual(['engine']);
+  });
+});
+
+describe('in a network that the swarm has added, the name server', () => {
+  const sharing = (shortNames: readonly string[] | 'all', plan = BLUE) => ({
+    attachments: [{ ...testEndpoint(plan, 5).owner.attachment, added: { shortNames } }],
+  });
+
+  it.each([
+    ['web', [], 0],
+    ['tasks.web', [], 0],
+    ['WEB.blue', [], 1],
+    ['tasks.web.blue', [], 1],
+    ['web', ['web'], 1],
+    ['web', 'all', 1],
+    ['host-blue', 'all', 0],
+    ['host-blue.blue', 'all', 0],
+  ] as const)('answers %s, given the short names %j, with %i addresses', async (name, shortNames, count) => {
+    expect((await ask(name, { asker: sharing(shortNames) })).answers).toHaveLength(count);
+  });
+
+  it.each(['web', 'host-blue'])("finds %s in the task's own network first, even an internal one", async (name) => {
+    const plans = [{ ...BLUE, isInternal: true }, AMBER];
+    expect((await ask(name, { plans, asker: sharing('all', AMBER) })).answers).toMatchObject([{ data: '10.0.1.10' }]);
+  });
+
+  it.each([
+    ['10.0.1.9', ['engine', 'good'], []],
+    ['10.0.1.5', ['engine'], [{ data: '10.0.1.5' }]],
+    ['192.0.2.1', ['engine'], [{ data: '192.0.2.1' }]],
+  ])('asks outside only if the engine names another container there: %s', async (ofEngine, asked, answers) => {
+    expect(await ask('books.example', { asker: sharing([]), ofEngine })).toMatchObject({ asked, answers });
   });
 });

@@ -5,7 +5,7 @@ import { errorText, randomInt, type Logger, type Random } from '../base/index.js
 import type { NetworkMachine, Question } from './machine.js';
 import { encodeAnswer } from './name-answers.js';
 import type { NodeSpec } from './node-spec.js';
-import type { OverlayPlan } from './plan.js';
+import { hasAddress, type OverlayPlan } from './plan.js';
 import type { NetworkView } from './view.js';
 import type { Asker, LocalNames } from './wanted-containers.js';
 
@@ -76,15 +76,22 @@ export class NameServer {
     if (asked === undefined) return undefined;
     const { name, type } = asked;
     for (const plan of this.#networksOf(question)) {
-      const answers = type === 'PTR' ? this.#pointers(plan, name) : this.#addresses(plan, name, type);
+      const answers =
+        type === 'PTR' ? this.#pointers(plan, name) : this.#addresses(this.#find(question, plan, name), name, type);
       if (answers !== undefined) return encodeAnswer(packet, answers, FLAGS | AUTHORITATIVE_ANSWER, question.way);
     }
     return undefined;
   }
 
+  #find(question: Question, { id }: OverlayPlan, name: string): readonly string[] | undefined {
+    const [names, shared] = [this.deps.view(id)?.names, this.#askerOf(question)?.shared];
+    return shared?.added && shared.networkId === id
+      ? names?.findUnique(name, shared.added.shortNames)
+      : names?.find(name);
+  }
+
   /** Rotates the addresses randomly, because clients use the first one. Names known here have no IPv6 addresses. */
-  #addresses({ id }: OverlayPlan, name: string, type: string): Answer[] | undefined {
-    const found = this.deps.view(id)?.names.find(name);
+  #addresses(found: readonly string[] | undefined, name: string, type: string): Answer[] | undefined {
     if (found === undefined) return undefined;
     if (type === 'AAAA' || type === 'MX') return [];
     // A container may be named like a public domain, and still needs that domain's TXT or SOA records.
@@ -143,7 +150,7 @@ export class NameServer {
     const { machine } = this.deps;
     if (!asker.asksGateway) {
       const answer = await machine.askEngine(asker.container, question);
-      if (answer !== 'away') return answer;
+      if (answer !== 'away' && !leadsToNeighbour(answer, asker)) return answer;
     }
     if (asker.isInternal) return undefined;
     for (const host of asker.nameServers.length > 0 ? asker.nameServers : await machine.nameServers()) {
@@ -152,6 +159,24 @@ export class NameServer {
       if (code !== SERVFAIL && code !== REFUSED) return answer;
     }
     return undefined;
+  }
+}
+
+/** The engine resolves the hostname of every container here that shares a network with the asker, whatever its stack. */
+function leadsToNeighbour(answer: Buffer | undefined, { shared, networks }: Asker): boolean {
+  const plan = networks.find(({ id }) => id === shared?.networkId);
+  if (answer === undefined || plan === undefined) return false;
+  return addressesIn(answer).some(
+    (address) => address !== shared?.address && plan.subnets.some((subnet) => hasAddress(subnet, address)),
+  );
+}
+
+/** None if the answer cannot be decoded. It then comes from a server outside, and the client may understand it. */
+function addressesIn(answer: Buffer): readonly string[] {
+  try {
+    return (decode(answer).answers ?? []).flatMap((record) => (record.type === 'A' ? record.data : []));
+  } catch {
+    return [];
   }
 }
 

@@ -10,6 +10,8 @@ export const NO_ADDRESS = '<nil>';
 /** The names in a network: services, tasks and aliases. */
 export class NetworkNames {
   readonly #addresses = new Map<string, Set<string>>();
+  /** Only the names of services and tasks, which are unique in the swarm. */
+  readonly #unique = new Map<string, Set<string>>();
   readonly #names = new Map<string, string>();
 
   constructor(
@@ -25,9 +27,16 @@ export class NetworkNames {
   /** Addresses for a name. Undefined when the name is unknown here. */
   find(name: string): readonly string[] | undefined {
     const plain = name.toLowerCase();
-    const suffix = `.${this.network.toLowerCase()}`;
-    const short = plain.endsWith(suffix) ? plain.slice(0, -suffix.length) : plain;
-    const found = this.#addresses.get(plain) ?? this.#addresses.get(short);
+    const found = this.#addresses.get(plain) ?? this.#addresses.get(this.#withoutSuffix(plain));
+    return found === undefined ? undefined : [...found];
+  }
+
+  /** Finds no hostname or alias. All but the `shortNames` must end with the network's name. */
+  findUnique(name: string, shortNames: readonly string[] | 'all'): readonly string[] | undefined {
+    const plain = name.toLowerCase();
+    const isShort = shortNames === 'all' || shortNames.includes(plain);
+    const short = this.#withoutSuffix(plain);
+    const found = isShort || short !== plain ? this.#unique.get(short) : undefined;
     return found === undefined ? undefined : [...found];
   }
 
@@ -37,22 +46,29 @@ export class NetworkNames {
     return name === undefined ? undefined : `${name}.${this.network}`;
   }
 
+  #withoutSuffix(name: string): string {
+    const suffix = `.${this.network.toLowerCase()}`;
+    return name.endsWith(suffix) ? name.slice(0, -suffix.length) : name;
+  }
+
   #add({ name, serviceName, virtualIp, endpointIp, aliases, taskAliases }: gossip.EndpointRecord): void {
     const services = [serviceName, ...aliases].filter((service) => service !== '');
     const virtual = this.taken.has(virtualIp) ? undefined : virtualAddressOf(virtualIp);
     for (const service of services) {
-      this.#put(`${TASKS}${service}`, endpointIp);
-      this.#put(service, virtual ?? endpointIp);
+      this.#put(`${TASKS}${service}`, endpointIp, service === serviceName);
+      this.#put(service, virtual ?? endpointIp, service === serviceName);
     }
-    for (const own of [name, ...taskAliases]) this.#put(own, endpointIp);
+    for (const own of [name, ...taskAliases]) this.#put(own, endpointIp, own === name);
     this.#names.set(endpointIp, name);
     if (virtual !== undefined && serviceName !== '') this.#names.set(virtual, serviceName);
   }
 
-  #put(name: string, address: string): void {
+  #put(name: string, address: string, isUnique: boolean): void {
     if (name === '') return;
-    const addresses = this.#addresses.get(name.toLowerCase()) ?? new Set<string>();
-    this.#addresses.set(name.toLowerCase(), addresses.add(address));
+    const plain = name.toLowerCase();
+    for (const table of isUnique ? [this.#addresses, this.#unique] : [this.#addresses]) {
+      table.set(plain, (table.get(plain) ?? new Set<string>()).add(address));
+    }
   }
 }
 

@@ -91,6 +91,11 @@ export interface TaskAttachment {
   /** Further names of the service, and of this container. */
   readonly aliases: readonly string[];
   readonly ownAliases: readonly string[];
+  /**
+   * Present if the swarm has added this network, which other stacks share. The task finds no hostname or alias there,
+   * and only these services without the network's name as a suffix.
+   */
+  readonly added?: { readonly shortNames: readonly string[] | 'all' };
   readonly ports: readonly (IngressPort & { readonly name: string; readonly ipv6?: Ipv6Relay })[];
   /** Absent unless the container runs. */
   readonly endpoint?: Pick<Endpoint, 'id' | 'mac' | 'cable'>;

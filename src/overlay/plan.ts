@@ -104,12 +104,12 @@ export function withPrefixLength(plan: OverlayPlan, address: string): string {
 /** The subnet with this address; the first one if there is none. */
 export function subnetWith({ subnets }: Pick<OverlayPlan, 'subnets'>, address: string): PlannedSubnet {
   if (subnets.length === 1) return subnets[0];
-  const parsed = parseIp(address);
-  const isAround = ({ subnet }: PlannedSubnet): boolean => {
-    const range = parseSubnet(subnet);
-    return range !== undefined && parsed !== undefined && subnetContains(range, parsed);
-  };
-  return subnets.find(isAround) ?? subnets[0];
+  return subnets.find((subnet) => hasAddress(subnet, address)) ?? subnets[0];
+}
+
+export function hasAddress({ subnet }: PlannedSubnet, address: string): boolean {
+  const [range, parsed] = [parseSubnet(subnet), parseIp(address)];
+  return range !== undefined && parsed !== undefined && subnetContains(range, parsed);
 }
 
 /**

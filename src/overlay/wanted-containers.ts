@@ -1,6 +1,6 @@
 import type { Facts, LocalEndpoint, WantedPlace } from './facts.js';
 import type { Item } from './items.js';
-import type { Container, GatewayBridge, LocalTask } from './node-spec.js';
+import type { Container, GatewayBridge, LocalTask, TaskAttachment } from './node-spec.js';
 import { subnetWith, type OverlayPlan } from './plan.js';
 import { returnRoutesOf } from './wanted-clients.js';
 
@@ -9,6 +9,8 @@ export interface Asker {
   readonly container: Container;
   /** In the order of the search. */
   readonly networks: readonly OverlayPlan[];
+  /** Its place in the network that the swarm has added. That one is searched last. */
+  readonly shared: TaskAttachment | undefined;
   /** Whether its questions have passed the engine's resolver already. */
   readonly asksGateway: boolean;
   readonly nameServers: readonly string[];
@@ -45,9 +47,12 @@ export function wantedContainers(
     const container = own.find((one) => one.container.process !== undefined)?.container ?? { sandbox };
     const named = own.filter(({ plan }) => !plan.isIngress);
     const task = own.find(({ owner }) => owner !== undefined)?.owner?.task;
+    const shared = task?.attachments.find(({ added }) => added !== undefined);
+    const rank = ({ id }: OverlayPlan): number => Number(id === shared?.networkId);
     const asker: Asker = {
       container,
-      networks: named.map(({ plan }) => plan).sort(inSearchOrder),
+      networks: named.map(({ plan }) => plan).sort((a, b) => rank(a) - rank(b) || inSearchOrder(a, b)),
+      shared,
       asksGateway: own.some(({ owner }) => owner?.task.asksGateway),
       nameServers: task?.nameServers ?? [],
       isInternal: own.every(({ plan }) => plan.isInternal),

@@ -1,14 +1,17 @@
 import {
   create,
+  nameOf,
   NetworkAttachmentConfigSchema,
   serviceNetworks,
+  type Network,
   type ProxySettings,
   type ServiceSpec,
+  type Task,
 } from '../../../api/index.js';
 import { isProxyTask } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { hasHostLabel } from './labels.js';
-import { storedSettings } from './records.js';
+import { PROXY_NAME, storedSettings } from './records.js';
 
 /**
  * Puts a service into the proxy's network if it has a host label, and takes it out otherwise. It gets no alias there,
@@ -23,6 +26,12 @@ export function withProxyNetwork(tx: ReadTransaction, spec: ServiceSpec): Servic
   if (!joins && own.length === given.length) return spec;
   const added = joins ? [create(NetworkAttachmentConfigSchema, { target: settings.networkId })] : [];
   return { ...spec, networks: [], task: { ...spec.task, networks: [...own, ...added] } };
+}
+
+/** Whether `withProxyNetwork` has added this network. Nodes lack the settings, and a user's network may have that name. */
+export function isAddedNetwork({ spec, serviceAnnotations: annotations }: Task, network: Network): boolean {
+  const isLast = spec?.networks.at(-1)?.target === network.id;
+  return isLast && hasHostLabel({ annotations }) && nameOf(network).replace(/-\d+$/, '') === PROXY_NAME;
 }
 
 export function isProxyNetwork(settings: ProxySettings | undefined, id: string): boolean {
