@@ -9,6 +9,7 @@ import {
   type Random,
   type Supervisor,
 } from '../base/index.js';
+import { ProjectOrders } from '../features/adoption/agent/project-orders.js';
 import { withBackupPipe } from '../features/backups/agent/piped-controller.js';
 import { owningTaskId } from '../features/backups/agent/scratch-server.js';
 import { volumeAccess } from '../features/data/agent/volume-access.js';
@@ -58,6 +59,8 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
   const [storage, file] = [executor.storage, deps.imageFile];
   const cleaner = storage && file && new Cleaner({ executor, storage, file, worker, clock, log: logOf('disks') });
   const prunes = new PruneQuestions();
+  const projects =
+    executor.composeProjects && new ProjectOrders(executor.composeProjects, { clock, log: logOf('adoption') });
   const handlers = {
     image: (name: string, _input: unknown, signal: AbortSignal) => images.send(name, signal),
     task: taskAccess(options, { worker, log }),
@@ -95,6 +98,7 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
         contained(supervisor, 'inventory', () => inventoryTaker(channel, deps)),
         contained(supervisor, 'paths', () => probeTaker(channel, deps)),
         contained(supervisor, 'proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
+        contained(supervisor, 'adoption', () => projects?.taker(channel)),
         tunnels,
         cleaner,
       ].filter((taker) => taker !== undefined);

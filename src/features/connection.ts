@@ -1,4 +1,5 @@
 import {
+  Adoptions,
   AlertSender,
   Audit,
   CA,
@@ -73,6 +74,7 @@ export class Connection {
   readonly ca: RpcClient<typeof CA>;
   readonly data: RpcClient<typeof Data>;
   readonly deployments: RpcClient<typeof Deployments>;
+  readonly adoptions: RpcClient<typeof Adoptions>;
   readonly engineConnections: RpcClient<typeof EngineConnections>;
   readonly explain: RpcClient<typeof Explain>;
   readonly folders: RpcClient<typeof Folders>;
@@ -112,6 +114,7 @@ export class Connection {
     this.ca = createClient(CA, channel);
     this.data = createClient(Data, channel);
     this.deployments = createClient(Deployments, channel);
+    this.adoptions = createClient(Adoptions, channel);
     this.engineConnections = createClient(EngineConnections, channel);
     this.explain = createClient(Explain, channel);
     this.folders = createClient(Folders, channel);

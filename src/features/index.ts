@@ -1,3 +1,4 @@
+import { adoption } from './adoption/feature.js';
 import { deployments } from './deployments/feature.js';
 import { explain } from './explain/feature.js';
 import type { LeaderService } from './feature.js';
@@ -6,5 +7,7 @@ import { paths } from './paths/feature.js';
 import { users } from './users/feature.js';
 
 export function featureServices(): readonly LeaderService[] {
-  return [...LOWER_FEATURES, deployments, explain, paths, users].flatMap(({ services }) => services?.() ?? []);
+  return [...LOWER_FEATURES, adoption, deployments, explain, paths, users].flatMap(
+    ({ services }) => services?.() ?? [],
+  );
 }

@@ -11,6 +11,7 @@ import {
 } from '../base/index.js';
 import type { SecurityConfig, WebCrypto } from '../ca/index.js';
 import { isLostLeadership, type RaftGroup } from '../consensus/group/index.js';
+import { TakeoverServer } from '../features/adoption/manager/takeover-server.js';
 import { alertReadings, managerAlerts } from '../features/alerts/manager/index.js';
 import { RestoreServer, SwarmBackupServer } from '../features/backups/manager/index.js';
 import { lastBackups } from '../features/backups/model/index.js';
@@ -109,6 +110,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     checkTemplate,
     automation,
     readBarrier: (signal) => group.readBarrier(signal),
+    around: (request, deploy, signal) => takeovers.around(request, deploy, signal),
     checkUrls: (tx, id, services) => proxy.sites.waits.check(tx, id, services),
   });
   const inventory = new InventoryServer({ store, clock, random, agents });
@@ -137,6 +139,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   });
   const alerts = managerAlerts({ ...deps, ...baseOf('alerts') }, local);
   const connect = (): LocalChannel => new LocalChannel(local(), () => security.peer, { clock });
+  const takeovers = new TakeoverServer({ ...baseOf('adoption'), agents, connect, tunnels: tunnels.opener, loginFor });
   const restores = new RestoreServer({
     ...baseOf('restores'),
     judgeEntry,
@@ -158,6 +161,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const parts: readonly FeaturePart[] = [
     { name: 'rebalance', services: [planning.explain.service()], onLeader: [rebalancer] },
     { name: 'automation', services: [], onLeader: automation.components },
+    { name: 'adoption', services: [takeovers.service()], onLeader: [takeovers] },
     { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
     { name: 'inventory', services: [inventory.service()] },
     { name: 'data', services: [data.service(), data.checks()], onLeader: [data] },

@@ -9,6 +9,7 @@ import type {
   Secret,
   Task,
 } from '../../api/index.js';
+import type { ComposeProjects } from './compose-projects.js';
 import type { Controller } from './controller.js';
 import type { ImageStore } from './images.js';
 import type { JoinedNetwork } from './joined-network.js';
@@ -80,6 +81,8 @@ export interface Executor {
   /** Both absent when the executor sets up no networks. */
   readonly networkProblems?: NetworkProblems | undefined;
   readonly paths?: PathProber | undefined;
+  /** Absent when the executor has no containers. */
+  readonly composeProjects?: ComposeProjects;
   /** Absent when the executor has no images of its own. */
   readonly images?: ImageStore;
   /** Absent when the executor has no named volumes. */

@@ -1,3 +1,4 @@
+export type * from './compose-projects.js';
 export * from './container.js';
 export * from './controller.js';
 export * from './executor.js';

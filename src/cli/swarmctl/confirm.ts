@@ -3,12 +3,13 @@ import type { Session } from './session.js';
 import { UsageError } from './usage-error.js';
 
 /** Throws unless the user answers yes. The command must have the flag `--yes`, for scripts. */
-export async function confirm(
-  { terminal, signal }: Session,
-  question: string,
-  otherwise = 'nothing was changed',
-): Promise<void> {
-  if (!terminal.isInputTyped) throw new UsageError('nothing was changed: without a terminal, confirm with --yes');
+export async function confirm(session: Session, question: string, otherwise = 'nothing was changed'): Promise<void> {
+  if (!session.terminal.isInputTyped)
+    throw new UsageError('nothing was changed: without a terminal, confirm with --yes');
+  if (!(await agrees(session, question))) throw new SwarmError(Code.ABORTED, otherwise);
+}
+
+export async function agrees({ terminal, signal }: Session, question: string): Promise<boolean> {
   const answer = await terminal.readLine(`${question} [y/N] `, signal);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new SwarmError(Code.ABORTED, otherwise);
+  return /^y(es)?$/i.test(answer.trim());
 }

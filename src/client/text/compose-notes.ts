@@ -25,6 +25,16 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
       return `note: ${oneLine(event.reason)}`;
     case 'inactive-service':
       return `${event.service} is not deployed, so it is read from the project in ${event.directory}`;
+    case 'data-origins':
+      return ['the data come from:', ...event.origins.map(oneLine)].join('\n  ');
+    case 'takeover-planned': {
+      const { project, differences } = event;
+      const ending =
+        differences.length > 0 ? 'with these differences:' : 'with the same images, variables, commands and ports';
+      return [`the stack takes over ${project}, ${ending}`, ...differences].map(oneLine).join('\n  ');
+    }
+    case 'takeover-ready':
+      return oneLine(`stopping ${event.project}`);
     case 'not-built':
       return `note: not built, so source changes are not included: ${event.services.join(', ')}`;
     case 'building':

@@ -28,6 +28,7 @@ import { measureDisk } from '../../platform/machine-usage.js';
 import { ACCEPT_MARK_REMEDY } from '../../platform/network/rules.js';
 import { AttachmentClaims } from './attachment-claims.js';
 import { AttachmentController } from './attachment-controller.js';
+import { EngineProjects } from './compose-projects.js';
 import { ContainerPauses } from './container-pauses.js';
 import { DockerController, TASK_ID_LABEL } from './controller.js';
 import { describeEngine } from './describe.js';
@@ -69,6 +70,7 @@ export class DockerExecutor implements Executor {
   readonly #imageDisk: ImageDisk;
   readonly #pauses: ContainerPauses;
   #firewall: string | undefined;
+  readonly composeProjects: EngineProjects;
   readonly images: EngineImages;
   readonly localVolumes: EngineVolumes;
   readonly volumeChanges: EngineVolumeChanges | undefined;
@@ -85,6 +87,7 @@ export class DockerExecutor implements Executor {
     const runtimeDir = options.runtimeDir ?? memoryDirectory('swarmkit-ts/docker') ?? RUNTIME_DIR;
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
     this.#grants = new Grants(options.allowed, deps);
+    this.composeProjects = new EngineProjects(this.#engine);
     this.images = new EngineImages(this.#engine);
     this.localVolumes = new EngineVolumes(this.#engine, options.stateDir, options.copyProgram);
     this.#pauses = new ContainerPauses(this.#engine, options.stateDir);

@@ -4,7 +4,7 @@ import { dirname, posix } from 'node:path';
 import { containerSpec, TemporaryError, type Dependencies } from '../../agent/exec/index.js';
 import { Mount_Type, stackOf, taskName, type Mount, type Task } from '../../api/index.js';
 import { errorText, refusal } from '../../base/index.js';
-import { COPY_LABEL, DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/index.js';
+import { ADOPTED_DIRECTORY, COPY_LABEL, DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import { folderVolumesOf, partsOf, unpacked, type Sending } from '../../features/data/model/sent-files.js';
 import { NodeDisk } from '../../platform/disk.js';
 import { giveToUser, type Filling } from '../../platform/project-folders/folder-owners.js';
@@ -45,6 +45,7 @@ interface Folder {
   readonly mounts: readonly Mount[];
   /** Whether it is bound to a directory of the node. */
   readonly isBound: boolean;
+  readonly isAdopted: boolean;
   readonly isCopy: boolean;
   state: FolderState;
   readonly remember: (more: FolderState) => Promise<void>;
@@ -96,6 +97,7 @@ async function prepareFolder(name: string, mounts: readonly Mount[], work: Work)
     root,
     mounts,
     isBound: volume.Labels?.[DIRECTORY_LABEL] !== undefined,
+    isAdopted: volume.Labels?.[DIRECTORY_LABEL] === ADOPTED_DIRECTORY,
     isCopy: mounts.some(({ volumeOptions }) => volumeOptions?.labels[COPY_LABEL] !== undefined),
     state: JSON.parse((await readFile(statePath, 'utf8').catch(unlessMissing)) ?? '{}') as FolderState,
     remember: async (more) => {
@@ -105,7 +107,8 @@ async function prepareFolder(name: string, mounts: readonly Mount[], work: Work)
   };
   const { filling, filledMs } = folder.state;
   const isDue = filledMs === undefined || partsOf(containerSpec(work.task), name, 'once').length > 0;
-  const mayBeNew = filling === undefined && isDue && volume.Labels?.[DATA_MOVE_LABEL] === undefined;
+  const mayBeNew =
+    filling === undefined && !folder.isAdopted && isDue && volume.Labels?.[DATA_MOVE_LABEL] === undefined;
   if (filling === 'begun' || (mayBeNew && (await root.names()).length === 0)) await fill(folder, work);
   if (work.before === 'create') return;
   await renew(folder, work);
@@ -135,7 +138,7 @@ async function fill(folder: Folder, work: Work): Promise<void> {
   });
 }
 
-async function renew({ name, root, mounts, isBound, isCopy, state }: Folder, work: Work): Promise<void> {
+async function renew({ name, root, mounts, isBound, isAdopted, isCopy, state }: Folder, work: Work): Promise<void> {
   const { dependencies, engine, base, signal } = work;
   const settings = archiveOf(name, 'always', work);
   if (settings === undefined) return;
@@ -143,6 +146,7 @@ async function renew({ name, root, mounts, isBound, isCopy, state }: Folder, wor
     root,
     base,
     isBound,
+    isAdopted,
     isUnwritten: isCopy || state.filling === 'begun',
     mounted: isCopy ? [] : mounts.map(subpathOf),
     seed: () => archiveOf(name, 'once', work),

@@ -26,6 +26,8 @@ export interface Renewal {
   readonly base: Owner;
   /** Whether the volume is a directory of the node, which began as a checkout of the project. */
   readonly isBound: boolean;
+  /** Whether Compose has used that directory. The first archive may be from a stale checkout, and replaces nothing. */
+  readonly isAdopted?: boolean;
   /** Whether no service can have written to it. */
   readonly isUnwritten: boolean;
   /** The paths that the task mounts. */
@@ -109,7 +111,9 @@ class Merge {
     const present = await parent.stat(name);
     const live = present && (await this.#digestOf(parent, name));
     const known = await this.#known(file, live);
-    const { action, next } = mergeFile(known, file, live);
+    const { action: usual, next } = mergeFile(known, file, live);
+    const action =
+      usual === 'replace' && this.renewal.isAdopted === true && list.digest === undefined ? 'leave' : usual;
     list.set(path, next);
     if (action !== 'none' || next.sent !== known.sent || known.isUnsent === true) await versions.dropSent(path);
     if (action === 'none') return;

@@ -19,6 +19,10 @@ export function addDeployCommand(noun: Noun, world: World): void {
         repeatedOption('-f, --file <path>', 'Compose file, or - for standard input; may be repeated'),
         repeatedOption('--profile <name>', 'also deploy the services of this profile; may be repeated'),
         repeatedOption('--env-file <path>', 'environment file instead of .env; may be repeated'),
+        new Option(
+          '--adopt [project]',
+          'take over the running Compose project with its data; start it again if the stack fails',
+        ).conflicts(['print', 'composeFile']),
         new Option('--pull', 'build with the newest base images'),
         new Option('--no-cache', 'build without the cache'),
         new Option('--prune', 'remove services that are no longer in the project'),

@@ -5,10 +5,13 @@ import {
   Deployment_State,
   HIDDEN,
   msFromTimestamp,
+  Takeover_State,
   timestampFromMs,
   type Deployment,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, oneLine, SwarmError } from '../../../base/index.js';
+import { readTakeover } from '../../../features/adoption/client/takeovers.js';
+import { isUnderWay } from '../../../features/adoption/model/takeovers.js';
 import { followingRecord, readDeployments } from '../../../features/deployments/client/index.js';
 import {
   noRevisions,
@@ -28,6 +31,7 @@ import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { conflictsCommand, type ConflictFlags } from '../stack/conflicts.js';
 import { followStack } from '../stack/follow-stack.js';
+import { followAdoption } from '../stack/follow-takeover.js';
 import { rollBack, type RollbackFlags } from '../stack/rollback.js';
 import { parseCount } from '../values/amounts.js';
 import { addDailyCommands } from './stack-daily.js';
@@ -169,6 +173,10 @@ function deploymentFacts(deployment: Deployment | undefined): { deployment?: str
 async function follow(session: Session, name: string, flags: WaitFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
   const last = (await readDeployments(session, name)).at(-1);
+  const takeover = await readTakeover(session, name);
+  // The records of a reverted takeover's deployment are removed with its stack.
+  if (takeover !== undefined && (last === undefined ? takeover.state !== Takeover_State.ADOPTED : isUnderWay(takeover)))
+    return followAdoption(session, name);
   if (last === undefined) {
     await readStack(session, name);
     const text = `stack ${name} has no recorded deployment: swarmctl stack deploy makes one; see its tasks with stack ps`;

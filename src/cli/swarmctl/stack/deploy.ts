@@ -1,3 +1,5 @@
+import { oneLine } from '../../../base/index.js';
+import { readTakeover } from '../../../features/adoption/client/takeovers.js';
 import {
   isOnlyShown,
   readyProject,
@@ -6,13 +8,15 @@ import {
 } from '../../../features/compose/client/deploy-project.js';
 import type { DeployTools } from '../../../features/compose/client/deps.js';
 import { openToolchain } from '../../../features/compose/client/toolchain.js';
-import { confirm } from '../confirm.js';
+import { describeProject, type FoundProject } from '../../../features/compose/model/found-projects.js';
+import { agrees, confirm } from '../confirm.js';
 import { tellLeftDatabases } from '../left-databases.js';
 import { timeoutOf } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { composeDeps } from './compose-deps.js';
 import { followStack } from './follow-stack.js';
+import { continuesText, followAdoption } from './follow-takeover.js';
 import { showPlan } from './show-plan.js';
 import { submitAgreed, type SubmitFlags } from './submit.js';
 
@@ -26,7 +30,7 @@ export async function deployProject(
   world: DeployTools,
 ): Promise<void> {
   // A wrong timeout must not be found only after the build.
-  timeoutOf(flags);
+  const timeoutMs = timeoutOf(flags);
   const asks = !isOnlyShown(flags) && flags.yes !== true;
   if (asks && !session.terminal.isInputTyped) {
     throw new UsageError(
@@ -41,14 +45,30 @@ export async function deployProject(
     if (session.signal.aborted && !isOnlyShown(flags)) await session.note('swarmctl: stopped; no service was changed');
     throw error;
   };
+  const offer = (found: FoundProject) =>
+    agrees(session, oneLine(`Plan to take over ${describeProject(found)}, with its data?`));
+  const request = { stack, flags: { ...flags, timeoutMs }, review, offerTakeover: asks ? offer : undefined };
   const send = async () => {
     using toolchain = await openToolchain(composeDeps(session, world)).catch(stopped);
-    const ready = await readyProject(toolchain, { stack, flags, review }).catch(stopped);
+    const ready = await readyProject(toolchain, request).catch(stopped);
     if (ready === undefined) return undefined;
     const agree = (isFirst: boolean) => ready.agree(isFirst).catch(stopped);
-    return await submitAgreed(session, { stack, order: ready.order, flags, agree });
+    const submitted = submitAgreed(session, { stack, order: ready.order, flags, agree });
+    return await submitted.then(
+      (following) => (ready.adopts() ? 'takeover' : following),
+      (error: unknown) => (ready.adopts() ? unlessBegun(session, stack, ready.order.id, error) : Promise.reject(error)),
+    );
   };
   const sent = await send();
-  if (sent === undefined) return;
-  await (flags.detach === true ? tellLeftDatabases(session, { stack }) : followStack(session, sent));
+  if (sent === 'takeover')
+    await (flags.detach === true ? session.note(continuesText(session, stack)) : followAdoption(session, stack));
+  else if (sent !== undefined)
+    await (flags.detach === true ? tellLeftDatabases(session, { stack }) : followStack(session, sent));
+}
+
+/** A call that has failed may have stopped Compose, and the user must learn what has come of that. */
+async function unlessBegun(session: Session, stack: string, orderId: string, error: unknown): Promise<'takeover'> {
+  const takeover = await readTakeover(session, stack).catch(() => session.note(continuesText(session, stack)));
+  if (takeover?.orderId !== orderId) throw error;
+  return 'takeover';
 }

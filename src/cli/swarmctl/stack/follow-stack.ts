@@ -4,7 +4,6 @@ import {
   Deployment_State,
   DeploymentSchema,
   NAMESPACE_LABEL,
-  type DeployedService,
   type Deployment,
 } from '../../../api/index.js';
 import { Code, commandLine, oneLine, shellWord, SwarmError } from '../../../base/index.js';
@@ -21,18 +20,27 @@ import type { Session } from '../session.js';
 import { portLines } from './port-lines.js';
 
 /** Shows the progress of a deployment until it has ended. Unless it has succeeded, tells what runs now, and throws. */
-export function followStack(session: Session, following: Following, printsRecord = false): Promise<void> {
+export function followStack(
+  session: Session,
+  following: Following,
+  printsRecord = false,
+  view = new ProgressView(session.terminal),
+): Promise<void> {
   const { stack } = following.deployment;
-  return endingWithLeftDatabases(session, { stack }, untilVerdict(session, following, printsRecord));
+  return endingWithLeftDatabases(session, { stack }, untilVerdict(session, following, printsRecord, view));
 }
 
-async function untilVerdict(session: Session, following: Following, printsRecord: boolean): Promise<void> {
-  const view = new ProgressView(session.terminal);
+async function untilVerdict(
+  session: Session,
+  following: Following,
+  printsRecord: boolean,
+  view: ProgressView,
+): Promise<void> {
   let { deployment } = following;
   try {
     await followDeployment(session, following, (event) => {
       deployment = event.deployment;
-      return view.show(...deployment.services.filter(({ summary }) => summary !== '').map(progressOf));
+      return view.show(...progressOf(deployment));
     });
   } catch (error) {
     const stopped = session.signal.aborted
@@ -56,8 +64,10 @@ function waysOn(session: Session, deployment: Deployment): readonly string[] {
   ];
 }
 
-function progressOf({ name, summary, reason }: DeployedService) {
-  return { name, headline: summary, reasons: reason === '' ? [] : [reason] };
+export function progressOf({ services }: Deployment) {
+  return services.flatMap(({ name, summary, reason }) =>
+    summary === '' ? [] : { name, headline: summary, reasons: reason === '' ? [] : [reason] },
+  );
 }
 
 async function conclude(session: Session, deployment: Deployment): Promise<void> {

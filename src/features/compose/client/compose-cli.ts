@@ -2,6 +2,7 @@ import { delimiter, dirname, join } from 'node:path';
 
 import { decodeText, encodingOf, invalid } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
+import type { FoundProject } from '../model/found-projects.js';
 import { isWithin } from '../model/mounts.js';
 import { withOnlyService } from '../model/only-service.js';
 import { mountedPayloads, noteStoredPayloads } from '../model/payloads.js';
@@ -74,6 +75,10 @@ export interface ProjectDeps extends Toolchain {
   /** Only a caller that continues to `bindFolders` may set it. Otherwise a manager's folders stay bind mounts. */
   readonly mayBindFolders?: boolean;
   readonly wantsNewDefaults?: boolean;
+  /** Takes over the Compose project of this name, or with `true` the one that has the stack's or the files' name. */
+  readonly adopt?: string | true | undefined;
+  /** Asks the user whether to take over a project that may be this one. */
+  readonly offerTakeover?: ((found: FoundProject) => Promise<boolean>) | undefined;
   /** The service of a one-off command. The others are left out. */
   readonly only?: string;
 }

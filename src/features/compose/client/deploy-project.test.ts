@@ -464,7 +464,8 @@ describe('a volume with driver options', () => {
     [{ type: 'nfs', device: ':/export', o: 'addr=nas' }, false],
   ])('%j ties the service: %j', async (given, stays) => {
     const err = 'note: services.db: its name has one address for all replicas, and theirs are listed by tasks.db\n';
-    expect(await deployDb(DB, declared(given))).toMatchObject({ stays, err });
+    const origin = 'size' in given ? 'the data come from:\n  v: nowhere, so it starts empty\n' : '';
+    expect(await deployDb(DB, declared(given))).toMatchObject({ stays, err: err + origin });
   });
 
   it('ties nothing if it is the tmpfs of a single task', async () => {

@@ -1,4 +1,4 @@
-import { isSwarmImage, nameOf, stackOf, type Service, type StackPlan } from '../../../api/index.js';
+import { isSwarmImage, nameOf, stackOf, type Service, type StackItem, type StackPlan } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import {
   emptyStack,
@@ -11,8 +11,12 @@ import {
 import type { PlanView } from '../../deployments/client/plan-view.js';
 import { newOrder } from '../../deployments/client/submit.js';
 import type { Images } from '../model/builds.js';
+import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
+import { containersOfStack } from '../model/folder-roots.js';
+import { describeProject } from '../model/found-projects.js';
 import { stackText, withImages } from '../model/stack-file.js';
+import { takeoverDifferences } from '../model/takeover-differences.js';
 import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from './compose-cli.js';
 import type { Toolchain } from './deps.js';
 import { ImageFinder } from './image-finder.js';
@@ -23,6 +27,7 @@ import { prepare, type Prepared } from './prepare.js';
 import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
 import { projectSteps } from './project-plan.js';
+import { fetchImages, takeoverObstacles, takeoverRequest } from './takeover.js';
 
 export interface ProjectOptions extends ProjectFlags, BuildFlags {
   readonly plan?: boolean;
@@ -31,6 +36,9 @@ export interface ProjectOptions extends ProjectFlags, BuildFlags {
   readonly prune?: boolean;
   readonly newDefaults?: boolean;
   readonly withRegistryAuth?: boolean;
+  readonly adopt?: string | true;
+  /** How long a stack that takes over a project may take to start. */
+  readonly timeoutMs?: number | undefined;
 }
 
 interface TranslatedProject extends Prepared {
@@ -41,6 +49,7 @@ interface TranslatedProject extends Prepared {
 
 interface ProjectPlan {
   readonly planned: PlannedDeployment;
+  readonly items: readonly StackItem[];
   /** Warnings and notes that the plan lacks. */
   readonly messages: readonly string[];
 }
@@ -52,17 +61,22 @@ interface ProjectPlan {
 export type Review = (plan: StackPlan, messages: readonly string[], view: PlanView, isFirst: boolean) => Promise<void>;
 
 /** The project that a command is about, and who sees its plans. */
-export interface ProjectRequest {
+export interface ProjectRequest extends Pick<ProjectDeps, 'offerTakeover'> {
   readonly stack: string;
   readonly flags: ProjectOptions;
   readonly review: Review;
 }
 
+interface ReadyProject extends Pick<Submission, 'order' | 'agree'> {
+  /** Whether the last plan that was agreed takes over a Compose project. */
+  readonly adopts: () => boolean;
+}
+
 /** Reads and builds a Compose project, so that it can be submitted. Undefined after a preview. */
 export async function readyProject(
   toolchain: Toolchain,
-  { stack, flags, review }: ProjectRequest,
-): Promise<Pick<Submission, 'order' | 'agree'> | undefined> {
+  { stack, flags, review, offerTakeover }: ProjectRequest,
+): Promise<ReadyProject | undefined> {
   const { connection, machine, isAdmin } = toolchain;
   // An empty plan is refused for a stack that is not the user's, and so before the build.
   if (!isAdmin && flags.print !== true) await planDeployment(connection, emptyStack(stack), machine.files.random);
@@ -72,6 +86,8 @@ export async function readyProject(
     compose,
     wantsNewDefaults: flags.newDefaults === true,
     mayBindFolders: flags.print !== true,
+    adopt: flags.adopt,
+    offerTakeover,
   };
   const first = await prepare(tools);
   const spared = await sparedBy(compose, first, flags);
@@ -81,9 +97,12 @@ export async function readyProject(
   }
   if (first.conflict !== undefined) throw refusal(first.conflict);
   let built = await buildImages(tools, first, flags);
-  const learnsVolumes = await pullNewImages({ ...tools, built }, first.project, first.site);
+  // A pull could move the tags of the running containers, whose volumes are known anyway.
+  const learnsVolumes =
+    first.opened.takeover === undefined && (await pullNewImages({ ...tools, built }, first.project, first.site));
   let prepared = learnsVolumes || built.size > 0 ? await prepare(tools, first, built) : first;
   const order = await newOrder(connection, machine, compose.invocation.directory);
+  let adopts = false;
   const agree = async (isFirst: boolean): Promise<Agreed> => {
     // What the project becomes depends on what runs.
     const now = isFirst ? prepared : await prepare(tools, prepared, built);
@@ -93,12 +112,18 @@ export async function readyProject(
       tools,
       { ...now, flags, spared: left, file: withImages(now.file, images) },
       { images, isFirst, review },
-    ).catch(async (error: unknown) => {
-      [prepared, built] = await copiedInstead(tools, prepared, built, error);
-      return agree(false);
-    });
+    ).then(
+      (agreed) => {
+        adopts = now.opened.takeover !== undefined;
+        return agreed;
+      },
+      async (error: unknown) => {
+        [prepared, built] = await copiedInstead(tools, prepared, built, error);
+        return agree(false);
+      },
+    );
   };
-  return { order, agree };
+  return { order, agree, adopts: () => adopts };
 }
 
 /** Has the plan reviewed, and then delivers the images. */
@@ -108,11 +133,13 @@ async function agreeOn(
   { images, isFirst, review }: { readonly images: Images; readonly isFirst: boolean; readonly review: Review },
 ): Promise<Agreed> {
   const { report, docker } = tools;
-  const { project, flags, site, claims, directories } = translated;
+  const { project, flags, site, claims, directories, conflict, opened } = translated;
+  if (conflict !== undefined) throw refusal(conflict);
   const finder = new ImageFinder(tools, translated, { ...flags, built: images, isPreview: false });
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
   const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
   const shown = await plan(tools, translated, finder);
+  await reportData(tools, translated);
   await review(
     shown.planned.plan,
     [...shown.messages, ...(await pushNotes(images, finder))],
@@ -120,14 +147,36 @@ async function agreeOn(
     isFirst,
   );
   await deliverImages(tools, { stack: project.name, images, steps: shown.planned.plan.steps, site }, finder);
-  const { planned, messages } = isPushed ? await plan(tools, translated, finder) : shown;
+  const { planned, items, messages } = isPushed ? await plan(tools, translated, finder) : shown;
   if (isPushed && (await shown.planned.isOutdated())) throw new PlanOutdated(project.name);
   if (isPushed)
     await report({ kind: 'replanned', messages: messages.filter((line) => !shown.messages.includes(line)) });
   // Compose creates the sources of bind mounts too.
   for (const path of directories) docker.makeDirectory(path);
-  await bindFolders(tools, translated.folders.bound);
-  return { planned, claim: { volumes: claims, nodeId: site.nodeId, node: site.hostnames.get(site.nodeId) ?? '' } };
+  await bindFolders(tools, translated.folders.bound, site);
+  if (opened.takeover !== undefined) {
+    await fetchImages(tools, translated, items, planned.plan);
+    await report({ kind: 'takeover-ready', project: describeProject(opened.takeover.found) });
+  }
+  const byNode = [...Map.groupBy(claims.keys(), (volume) => claims.get(volume) ?? '')];
+  return {
+    planned,
+    claims: byNode.map(([nodeId, volumes]) => ({ volumes, nodeId, node: site.hostnames.get(nodeId) ?? '' })),
+  };
+}
+
+/** Tells what a first deployment begins with. */
+async function reportData({ report, docker }: ProjectDeps, prepared: Prepared): Promise<void> {
+  const { project, site, opened, folders, directories } = prepared;
+  if (containersOfStack(project.name, site).length > 0) return;
+  if (opened.takeover !== undefined) {
+    const { found, twins } = opened.takeover;
+    const differences = takeoverDifferences(project, twins);
+    await report({ kind: 'takeover-planned', project: describeProject(found), differences });
+  }
+  const created = directories.filter((path) => !docker.exists(path));
+  const origins = dataOrigins(project, { ...prepared, bound: folders.bound, created });
+  if (origins.length > 0) await report({ kind: 'data-origins', origins });
 }
 
 /** Without `--prune` these only word the plan, so a profile that Compose cannot read is then no obstacle. */
@@ -157,6 +206,7 @@ async function preview(tools: ProjectDeps, prepared: TranslatedProject, review: 
   }
   const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPreview: true });
   const { planned, messages } = await plan(tools, { ...prepared, file: withImages(prepared.file, images) }, finder);
+  await reportData(tools, prepared);
   await review(planned.plan, [...messages, ...(await pushNotes(images, finder))], viewOf(prepared), true);
 }
 
@@ -168,10 +218,16 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
   const deps = { ...machine, clock: connection.clock, signal: connection.signal, read };
   const loginFor = flags.withRegistryAuth === true ? await machineLogins(deps) : undefined;
   const { items, messages } = await projectItems(tools, { stack, file, site, find, loginFor });
-  const claimed = Object.fromEntries(claims.map((volume) => [volume, site.nodeId]));
   const { declared, notes } = declare(items, translated, flags.prune === true ? translated.spared : undefined);
-  const wanted = { stack, declared, claims: claimed };
-  return { planned: await planDeployment(connection, wanted, machine.files.random), messages: [...messages, ...notes] };
+  const wanted = {
+    stack,
+    declared,
+    claims: Object.fromEntries(claims),
+    adoption: takeoverRequest(translated, flags.timeoutMs),
+  };
+  const planned = await planDeployment(connection, wanted, machine.files.random);
+  const obstacles = [...planned.plan.obstacles, ...takeoverObstacles(translated, planned.plan)];
+  return { planned: { ...planned, plan: { ...planned.plan, obstacles } }, items, messages: [...messages, ...notes] };
 }
 
 function viewOf({ project, spared, flags, folders }: TranslatedProject): PlanView {

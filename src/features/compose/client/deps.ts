@@ -45,6 +45,10 @@ export type ComposeEvent =
   | { readonly kind: 'translated'; readonly notes: readonly Note[] }
   | { readonly kind: 'refused' | 'compose-running' | 'send-failed'; readonly reason: string }
   | { readonly kind: 'inactive-service'; readonly service: string; readonly directory: string }
+  | { readonly kind: 'data-origins'; readonly origins: readonly string[] }
+  /** `project`: its name and place, in words. */
+  | { readonly kind: 'takeover-planned'; readonly project: string; readonly differences: readonly string[] }
+  | { readonly kind: 'takeover-ready'; readonly project: string }
   | { readonly kind: 'not-built'; readonly services: readonly string[] }
   /** Without `manager`, it builds on the user's machine. */
   | { readonly kind: 'building'; readonly manager: string | undefined; readonly context: string | undefined }

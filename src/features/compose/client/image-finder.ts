@@ -6,6 +6,7 @@ import { ADVICE_MS, askRegistry, failedAnswer, type RegistryAnswer } from '../..
 import type { FindImage } from '../../images/client/stack-images.js';
 import { imageFingerprint } from '../../images/model/image-fingerprint.js';
 import { TAG_DIGITS } from '../../images/model/stack-image.js';
+import { isDatabase, runningDigest, type Twin } from '../model/adoption.js';
 import type { Images } from '../model/builds.js';
 import { membersOf } from '../model/project.js';
 import type { ProjectDeps } from './compose-cli.js';
@@ -31,11 +32,18 @@ export class ImageFinder {
   readonly #built: ReadonlySet<string>;
   /** By image name: a service that asks for its newest image. */
   readonly #followers: ReadonlyMap<string, string>;
+  /** The containers that the deployment takes over. */
+  readonly #twins: readonly Twin[];
   readonly #facts = new Map<string, Promise<ImageFacts>>();
   readonly #pushed = new Set<string>();
 
-  constructor(tools: ProjectDeps, { project, site }: Pick<Prepared, 'project' | 'site'>, options: Options) {
+  constructor(
+    tools: ProjectDeps,
+    { project, site, opened }: Pick<Prepared, 'project' | 'site' | 'opened'>,
+    options: Options,
+  ) {
     [this.#tools, this.#options, this.#nodeId] = [tools, options, site.nodeId];
+    this.#twins = opened.takeover?.twins ?? [];
     this.#built = new Set([...options.built.values()].map(plainName));
     const followers = membersOf(project).filter(
       ({ name, service: { image = '', pull_policy = '' } }) =>
@@ -74,9 +82,19 @@ export class ImageFinder {
       return { policy, answer: answer.kind === 'found' ? answer : UNASKED };
     }
     const answer = await this.#ask(name, registryAuth, isNeeded);
+    const digest = this.#runningDigest(name, answer);
+    if (digest !== undefined) return { policy, answer: { platforms: [], ...answer, kind: 'found', digest } };
     if (answer.kind === 'found' || policy === 'built') return { policy, answer };
     if (follower !== undefined && !isPreview) return { policy, answer: (await this.#pull(name, follower)) ?? answer };
     return { policy, answer, local: await this.#onManager(name) };
+  }
+
+  /** With the containerd image store, even an image that no registry has gets a digest, by which no other node finds it. */
+  #runningDigest(name: string, { kind }: RegistryAnswer): string | undefined {
+    const twins = this.#twins.filter(({ details }) => plainName(details.image) === name);
+    const twin = twins.find(isDatabase) ?? twins[0];
+    const mayDiffer = twin && (kind === 'found' || twin.details.hasTagMoved || (kind === 'failed' && isDatabase(twin)));
+    return mayDiffer ? runningDigest(twin.details) : undefined;
   }
 
   async #ask(name: string, registryAuth: string, isNeeded: boolean): Promise<RegistryAnswer> {

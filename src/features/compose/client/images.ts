@@ -68,7 +68,7 @@ async function build(
   own: ReadonlyMap<string, RunImage>,
   flags: BuildFlags,
 ): Promise<void> {
-  const manager = site.isRemote === true && isAdmin ? oneLine(site.hostnames.get(site.nodeId) ?? '') : undefined;
+  const manager = address.context !== undefined && isAdmin ? oneLine(site.hostnames.get(site.nodeId) ?? '') : undefined;
   await report({ kind: 'building', manager, context: address.context });
   if (await compose.build(services, { services: Object.fromEntries(own) }, flags)) return;
   // If the link has broken, this says so.

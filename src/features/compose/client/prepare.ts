@@ -1,7 +1,6 @@
-import { Code, isSwarmError } from '../../../base/index.js';
 import type { BuiltImages } from '../model/builds.js';
+import { describeProject } from '../model/found-projects.js';
 import { checkLeader, checkUsersImages } from '../model/leader.js';
-import { rivalsOf, VOLUME_LABEL, volumesToClaim, type EngineInventory } from '../model/local-data.js';
 import { isWithin } from '../model/mounts.js';
 import { homeOf, type DeployTarget } from '../model/placement.js';
 import { withProjectFiles } from '../model/project-files.js';
@@ -17,24 +16,23 @@ import { ProjectRefused, type ComposeDeps } from './deps.js';
 import { noteEditedFiles } from './edited-files.js';
 import { withImageVolumes } from './image-volumes.js';
 import { looseVolumesOf } from './loose-volumes.js';
+import { findData, type NodeData } from './node-data.js';
+import { openProject, type OpenedProject } from './open-project.js';
 import { hasSameFiles, readFolders, type ProjectFolders } from './project-folders.js';
 import { imageArchitecturesOf, readProject } from './read-project.js';
 import { readSite } from './surroundings.js';
 
 /** A project that can be deployed. */
-export interface Prepared {
+export interface Prepared extends NodeData {
+  readonly opened: OpenedProject;
   readonly folders: ProjectFolders;
   /** Without the volumes of its images. */
   readonly written: Project;
   readonly project: Project;
   readonly site: DeployTarget;
   readonly file: StackFile;
-  /** Volumes to assign to the manager's node. */
-  readonly claims: readonly string[];
   /** Sources of bind mounts to create, as Compose would. */
   readonly directories: readonly string[];
-  /** Set while `docker compose up` holds what the stack needs. */
-  readonly conflict: string | undefined;
   readonly notes: readonly Note[];
 }
 
@@ -49,12 +47,14 @@ export async function prepare(
   built: BuiltImages = new Map(),
 ): Promise<Prepared> {
   const { connection, compose, isAdmin } = tools;
-  const read = await readSite(tools, compose.invocation.directory);
-  const swarm = { ...read, wantsNewDefaults: tools.wantsNewDefaults === true };
+  const read = await readSite(tools, compose.invocation);
   const remarks = new Remarks();
-  const valid = earlier && hasSameFiles(earlier.project.name, earlier.site, swarm) ? earlier : undefined;
+  const valid = earlier && hasSameFiles(earlier.project.name, earlier.site, read) ? earlier : undefined;
+  const opened = valid?.opened ?? (await openProject(tools, read, remarks));
+  const swarm = { ...read, ...opened.target, wantsNewDefaults: tools.wantsNewDefaults === true };
   const folders =
-    valid?.folders ?? (await readFolders(tools, await readProject(tools, swarm, remarks), swarm, remarks));
+    valid?.folders ??
+    (await readFolders(tools, await readProject(tools, opened.project, swarm, remarks), swarm, remarks));
   const written =
     valid?.written ?? (tools.only === undefined ? await withBackups(tools, folders.project, remarks) : folders.project);
   const mounted = await withImageVolumes({ ...tools, built }, written, swarm, remarks);
@@ -71,35 +71,19 @@ export async function prepare(
   stackItems(file, { stack: project.name }, remarks);
   checkLeader(project, file, site.nodes, remarks);
   if (!isAdmin) checkUsersImages(project, site, remarks);
-  const inventory = isAdmin ? await inventoryOf(tools) : { volumes: [], networks: [], containers: [] };
-  const volumes: EngineInventory['volumes'] = [
-    ...inventory.volumes,
-    ...folders.bound.map(({ volume }) => ({ Name: volume, Driver: 'local' })),
-  ];
-  const recorded = site.records.map(({ volume }) => volume);
-  const mayHaveRun = volumes.some(({ Name, Labels }) => {
-    const declared = project.volumes?.[Labels?.[VOLUME_LABEL] ?? ''];
-    return declared !== undefined && declared.name !== Name;
-  });
-  const usualName = mayHaveRun ? await compose.usualName() : project.name;
-  const claims = volumesToClaim(project, site, { volumes, recorded, usualName, isAdmin }, remarks);
+  const data = await findData(tools, project, site, folders, remarks);
   const directories = site.isRemote === true ? [] : missingDirectories(tools, project, site, remarks);
   directories.push(...folders.bound.flatMap(({ directory, isHere }) => (isHere ? directory : [])));
+  for (const found of opened.candidates) {
+    const text = `if this is ${describeProject(found)}, add ${found.flag} to take it over with its data`;
+    if (remarks.obstacles.length > 0) remarks.refuse('--adopt', text);
+    else if (data.conflict === undefined) remarks.note('compose-project', '--adopt', text);
+  }
   await refuseObstacles(tools, project.name, remarks);
   const notes = remarks.noted;
   const said = new Set(earlier?.notes.map((note) => JSON.stringify(note)));
   await tools.report({ kind: 'translated', notes: notes.filter((note) => !said.has(JSON.stringify(note))) });
-  return {
-    folders,
-    written,
-    project,
-    site,
-    file,
-    claims,
-    directories,
-    notes,
-    conflict: conflictWith(rivalsOf(project, inventory), tools),
-  };
+  return { ...data, opened, folders, written, project, site, file, directories, notes };
 }
 
 export async function refuseObstacles({ report }: ComposeDeps, stack: string, { obstacles }: Remarks): Promise<void> {
@@ -107,28 +91,6 @@ export async function refuseObstacles({ report }: ComposeDeps, stack: string, { 
   const text = [`cannot deploy ${stack}:`, ...obstacles.toSorted()].join('\n  ');
   await report({ kind: 'refused', reason: text });
   throw new ProjectRefused(text);
-}
-
-function conflictWith(rivals: readonly string[], { manager: { context } }: ComposeDeps): string | undefined {
-  if (rivals.length === 0) return undefined;
-  const [docker, place] = context === undefined ? ['docker', 'here'] : [`docker --context ${context}`, 'there'];
-  const stops = rivals.map((name) => `${docker} compose -p ${name} down`);
-  return `Compose still runs this project ${place}: run ${stops.join(' and ')} first; named volumes stay`;
-}
-
-async function inventoryOf({ engine, connection }: ProjectDeps): Promise<EngineInventory> {
-  const get = <T>(path: string): Promise<T | undefined> =>
-    engine.json<T>({ method: 'GET', path }, connection.signal).catch((error: unknown) => {
-      // A manager may have no engine.
-      if (isSwarmError(error, Code.NOT_FOUND) || isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
-      throw error;
-    });
-  const [volumes, networks = [], containers = []] = await Promise.all([
-    get<{ readonly Volumes: EngineInventory['volumes'] | null }>('/volumes'),
-    get<EngineInventory['networks']>('/networks'),
-    get<EngineInventory['containers']>('/containers/json'),
-  ]);
-  return { volumes: volumes?.Volumes ?? [], networks, containers };
 }
 
 function missingDirectories(

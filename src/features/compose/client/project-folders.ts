@@ -6,7 +6,7 @@ import { folderSettingsOf } from '../model/folder-settings.js';
 import { withFolders, type BoundFolder, type WithFolders } from '../model/folders.js';
 import type { EngineInventory } from '../model/local-data.js';
 import { hostPathsOf, isWithin } from '../model/mounts.js';
-import type { DeployTarget } from '../model/placement.js';
+import { homeIdOf, type DeployTarget } from '../model/placement.js';
 import { membersOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { openCheckout } from './checkout.js';
@@ -47,11 +47,21 @@ export function hasSameFiles(stack: string, one: DeployTarget, other: DeployTarg
       ])
       .sort()
       .join();
-  return idsIn(one) === idsIn(other);
+  const isNewIn = (site: DeployTarget): boolean => containersOfStack(stack, site).length === 0;
+  return idsIn(one) === idsIn(other) && isNewIn(one) === isNewIn(other);
 }
 
 /** The specs name only the volume, so they stay the same wherever the next deployment comes from, and after a move. */
-export async function bindFolders({ connection, docker }: ProjectDeps, bound: readonly BoundFolder[]): Promise<void> {
+export async function bindFolders(
+  { connection, docker }: ProjectDeps,
+  bound: readonly BoundFolder[],
+  site: DeployTarget,
+): Promise<void> {
+  const nodeId = homeIdOf(site);
+  if (bound.length > 0 && (site.leaving !== undefined || nodeId !== site.nodeId)) {
+    await connection.adoptions.prepareTakeover({ nodeId, folders: [...bound] }, connection.call);
+    return;
+  }
   for (const { volume, directory } of bound) {
     const options = ['type=none', 'o=bind', `device=${directory}`].map((option) => `--opt=${option}`);
     const args = ['volume', 'create', `--label=${DIRECTORY_LABEL}=true`, ...options, volume];

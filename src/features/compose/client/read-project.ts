@@ -10,9 +10,14 @@ import { checkHiddenVariables } from './hidden-variables.js';
 import { withImageSources } from './image-sources.js';
 
 /** The project as Compose reads it, with what the swarm knows about it. */
-export async function readProject(tools: ProjectDeps, site: DeployTarget, remarks: Remarks): Promise<Project> {
-  const { connection, machine, compose, only } = tools;
-  const written = await withExternalNetworks(connection, await compose.read(remarks, only));
+export async function readProject(
+  tools: ProjectDeps,
+  opened: Project,
+  site: DeployTarget,
+  remarks: Remarks,
+): Promise<Project> {
+  const { connection, machine, compose } = tools;
+  const written = await withExternalNetworks(connection, opened);
   const read = await withImageSources(tools, written, site, remarks);
   if (machine.environment['SUDO_USER'] !== undefined) await checkHiddenVariables(compose, read, site, remarks);
   return withNamedVolumes(

@@ -75,12 +75,9 @@ export async function openInactive(
   const file = withImages(prepared.file, images);
   const { items } = await projectItems(tools, { stack, file, site, find: finder.find, loginFor: undefined });
   for (const path of directories) toolchain.docker.makeDirectory(path);
-  await bindFolders(tools, prepared.folders.bound);
-  if (claims.length > 0) {
-    await connection.data.assignData(
-      { volumes: [...claims], nodeId: site.nodeId, keepOutdated: true },
-      connection.call,
-    );
+  await bindFolders(tools, prepared.folders.bound, site);
+  for (const [volume, nodeId] of claims) {
+    await connection.data.assignData({ volumes: [volume], nodeId, keepOutdated: true }, connection.call);
   }
   return made(connection, items, { stack, prefix: `${stack}_run-${newId(machine.files.random).slice(0, 8)}` });
 }

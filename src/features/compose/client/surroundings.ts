@@ -1,5 +1,6 @@
 import { networkName } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
+import { readAdopted } from '../../adoption/client/adopted-project.js';
 import { DATA_KIND, dataRecordIn } from '../../data/model/index.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { ComposeDeps, Toolchain } from './deps.js';
@@ -44,15 +45,16 @@ export function checkEngine({ machine }: ComposeDeps, address: string): void {
 /** Checks that the docker command and swarmctl reach the same swarm, and reads it. */
 export async function readSite(
   { connection, manager, machine, engine, address }: Toolchain,
-  directory: string,
+  { stack, directory }: { readonly stack: string; readonly directory: string },
 ): Promise<DeployTarget> {
   const { control, call, signal } = connection;
   const isRemote = manager.context !== undefined;
-  const [{ nodes }, { services }, { resources }, { networks }] = await Promise.all([
+  const [{ nodes }, { services }, { resources }, { networks }, adopted] = await Promise.all([
     control.listNodes({}, call),
     control.listServices({}, call),
     control.listResources({ filters: { kind: DATA_KIND } }, call),
     control.listNetworks({}, call),
+    readAdopted(connection, stack),
   ]);
   const { Swarm, Architecture, SecurityOptions } = await engine
     .json<Info>({ method: 'GET', path: '/info' }, signal)
@@ -75,6 +77,8 @@ export async function readSite(
     nodes,
     services,
     records,
+    adopted,
+    networkNames: new Set(networks.map(networkName)),
     closedNetworks: new Set(networks.filter(({ spec }) => spec?.attachable !== true).map(networkName)),
   };
 }

@@ -1,9 +1,16 @@
 import { expect, it } from 'vitest';
 
-import { create, DataRecordSchema, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
+import {
+  create,
+  DataRecordSchema,
+  NodeInventorySchema,
+  NodeRole,
+  NodeSchema,
+  ServiceSchema,
+} from '../../../api/index.js';
 import { abilityLabels, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
 import { localImagesOf } from '../model/builds.js';
-import { rivalsOf, volumesToClaim } from '../model/local-data.js';
+import { rivalsOf, VolumeHolders, volumesToClaim } from '../model/local-data.js';
 import { withNamedVolumes } from '../model/mounts.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Named, Project } from '../model/project.js';
@@ -194,9 +201,11 @@ it.each<[string, string, string[], Named<object>, string[]]>([
   ['Compose filled under another name', 'app_pg', [], {}, [expect.stringContaining('give it "name: app_pg"')]],
 ])('decides about a volume that %s', (_what, Name, recorded, others, wanted) => {
   const remarks = new Remarks();
-  const facts = { volumes: [{ Name, Driver: 'local' }], recorded, usualName: 'app', isAdmin: true };
-  const claims = volumesToClaim(projectOf({ db: { volumes: [PG] }, ...others }), SITE, facts, remarks);
-  expect([...claims, ...remarks.obstacles]).toEqual(wanted);
+  const node = create(NodeInventorySchema, { nodeId: SITE.nodeId, volumes: [{ name: Name, driver: 'local' }] });
+  const site = { ...SITE, records: recorded.map((volume) => create(DataRecordSchema, { volume })) };
+  const facts = { holders: new VolumeHolders([node], new Map()), usualName: 'app', isAdmin: true };
+  const claims = volumesToClaim(projectOf({ db: { volumes: [PG] }, ...others }), site, facts, remarks);
+  expect([...claims.keys(), ...remarks.obstacles]).toEqual(wanted);
 });
 
 it('finds the Compose project whose database still has the volume open', () => {

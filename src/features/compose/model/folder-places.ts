@@ -1,15 +1,17 @@
 import { posix } from 'node:path';
 
-import { containerOfSpec, Mount_Type, stackOf, type Service } from '../../../api/index.js';
+import { containerOfSpec, Mount_Type, stackOf, type ComposeContainer, type Service } from '../../../api/index.js';
+import { composeContainerOf, engineVolumeOf } from '../../inventory/model/index.js';
+import { mountedAs } from './adoption.js';
 import { hasComposeDefaults } from './defaults.js';
 import { PLACEHOLDER, writtenPath } from '../../folders/model/folder-names.js';
 import { containersOfStack, type FolderFacts, type Root } from './folder-roots.js';
 import { HERE, settingText } from './folder-settings.js';
-import { composeProjectOf } from './local-data.js';
 import { isWithin } from './mounts.js';
-import { deployedContainer, isSpread } from './placement.js';
+import { deployedContainer, homeIdOf, isSpread } from './placement.js';
 import { membersOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
+import { swarmName } from './swarm-names.js';
 
 /** The first Docker Engine that mounts a part of a volume. */
 const SUBPATH_MAJOR_MIN = 26;
@@ -25,7 +27,11 @@ export interface Place {
 export function placeOf(project: Project, root: Root, facts: FolderFacts, remarks: Remarks): Place | undefined {
   const { site, docker, settings } = facts;
   const { from } = settings.get(root.source) ?? {};
-  if (from !== undefined && from !== HERE) return { directory: from, nodeId: site.nodeId };
+  if (from !== undefined && from !== HERE) return { directory: from, nodeId: homeIdOf(site) };
+  if (site.leaving !== undefined && site.isRemote === true) {
+    const directory = from === HERE || root.kind === 'copy' ? undefined : directoryIn(site.leaving, root);
+    return directory === undefined ? undefined : { directory, nodeId: homeIdOf(site) };
+  }
   const earlier = from === HERE ? undefined : earlierPlace(project, root, facts);
   if (site.isRemote !== true) {
     // The project may have been moved with its data, or checked out again without them.
@@ -51,7 +57,7 @@ export function takesVolume(
 ): boolean {
   const version = site.nodes.find(({ id }) => id === nodeId)?.description?.engine?.engineVersion ?? '';
   const hasSubpaths = !(Number.parseInt(version) < SUBPATH_MAJOR_MIN);
-  if (kind !== 'folder' || engine === undefined || !mayBindFolders || nodeId !== site.nodeId) return false;
+  if (kind !== 'folder' || engine === undefined || !mayBindFolders || nodeId !== homeIdOf(site)) return false;
   return binds.every(
     ({ member, mount, source: own }) =>
       hasComposeDefaults(member, site) &&
@@ -82,6 +88,17 @@ function earlierPlace(project: Project, root: Root, { site }: FolderFacts): Plac
   return places.find(({ directory }) => directory === root.source) ?? places[0];
 }
 
+/** Where the containers of its services have the folder. */
+function directoryIn(containers: readonly ComposeContainer[], { binds, source }: Root): string | undefined {
+  const directories = binds.flatMap(({ member, mount, source: own }) =>
+    containers.flatMap((container) => {
+      const running = swarmName(container.service) === member.name ? mountedAs(container, mount) : undefined;
+      return running === undefined ? [] : posix.resolve(running.source, posix.relative(own, source));
+    }),
+  );
+  return directories[0];
+}
+
 /** A sign that a node has the data, which does not tell for certain where. */
 function traceOf(
   project: Project,
@@ -89,20 +106,24 @@ function traceOf(
   { site, engine }: FolderFacts,
 ): Readonly<Record<'cause' | 'directory', string>> | undefined {
   const names: readonly unknown[] = [project.name, posix.basename(site.directory).toLowerCase()];
-  const cause = `docker compose has run this project on ${site.hostnames.get(site.nodeId)}`;
-  const twins = (engine?.containers ?? []).filter(({ Labels }) => names.includes(composeProjectOf(Labels)));
+  const cause = `docker compose has run this project on ${site.hostnames.get(homeIdOf(site))}`;
+  const { containers, volumes } = site.inventory?.find(
+    ({ nodeId }) => nodeId === site.homeId && nodeId !== site.nodeId,
+  ) ?? {
+    containers: engine?.containers.flatMap((entry) => composeContainerOf(entry) ?? []) ?? [],
+    volumes: engine?.volumes.map(engineVolumeOf) ?? [],
+  };
+  const twins = containers.filter((one) => names.includes(one.project));
   for (const { member, mount, source: own } of binds.filter((bind) => bind.mount.read_only !== true)) {
     const above = (directory: string): string => posix.resolve(directory, posix.relative(own, source));
     const earlier = deployedContainer(member, site)?.mounts.find(({ target }) => target === mount.target);
     if (earlier?.type === Mount_Type.BIND && !earlier.readonly) {
       return { cause: `the service mounts ${earlier.source} of its node there now`, directory: above(earlier.source) };
     }
-    const found = twins
-      .flatMap(({ Mounts }) => Mounts ?? [])
-      .find(({ Type, Destination }) => Type === 'bind' && Destination === mount.target);
-    if (found?.Source !== undefined) return { cause, directory: above(found.Source) };
+    const [found] = twins.flatMap((twin) => mountedAs(twin, mount) ?? []);
+    if (found !== undefined) return { cause, directory: above(found.source) };
   }
-  const hasVolumes = engine?.volumes.some(({ Labels }) => names.includes(composeProjectOf(Labels))) === true;
+  const hasVolumes = volumes.some((one) => names.includes(one.project));
   const isFirst = containersOfStack(project.name, site).length === 0;
   return hasVolumes && isFirst ? { cause, directory: posix.join('/PROJECT', path) } : undefined;
 }

@@ -42,7 +42,8 @@ export function bindsOf(project: Project, { site, relativePaths, home }: Project
     (member.service.volumes ?? []).flatMap((mount, at) => {
       const written = relativePaths.get(mount.source ?? '');
       const source = posix.resolve(mount.source ?? '/');
-      if (mount.type !== 'bind' || (written === undefined && !isWithin(source, site.directory))) return [];
+      const isOwn = written !== undefined || isWithin(source, site.directory);
+      if (mount.type !== 'bind' || !isOwn || mount['x-on-node'] === true) return [];
       const [start, base] = written?.startsWith('~') === true ? ['~', home] : ['.', site.directory];
       const path = posix.join(start, posix.relative(base, source));
       return { member, mount, key: `services.${member.name}.volumes.${at}`, source, path };

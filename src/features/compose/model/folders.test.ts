@@ -261,7 +261,7 @@ describe('a folder that the manager has', () => {
     expect([problem([]), problem(['n1'])]).toEqual([undefined, expect.stringContaining('would use /srv/data again')]);
   });
 
-  const Labels = { 'com.docker.compose.project': 'shop' };
+  const Labels = { 'com.docker.compose.project': 'shop', 'com.docker.compose.oneoff': 'False' };
   const Mounts = [{ Type: 'bind', Source: '/srv/data', Destination: '/data' }];
 
   it.each<[string, Partial<Trial>]>([

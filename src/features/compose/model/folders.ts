@@ -10,13 +10,13 @@ import { nameOf, noteUnsent, type SentRoot } from './folder-contents.js';
 import { keyOfFolder, projectPath, writtenPath } from '../../folders/model/folder-names.js';
 import { placeOf, takesVolume, type Place } from './folder-places.js';
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
-import { HERE, FOLDERS_KEY, settingText } from './folder-settings.js';
+import { HERE, FOLDERS_KEY, settingText, sourceOfPath } from './folder-settings.js';
 import { isWithin } from './mounts.js';
 import { mapValues, type Declared, type Mount, type PayloadUse, type Project, type ProjectService } from './project.js';
 import { FILES_NOTE, hasTravelled, travelsAsConfigs } from './project-files.js';
 import type { Remarks } from './remarks.js';
 
-/** A volume to create on the manager, bound to the directory that has a folder's files. */
+/** A volume to create on the project's node, bound to the directory that has a folder's files. */
 export interface BoundFolder {
   readonly volume: string;
   readonly directory: string;
@@ -27,6 +27,8 @@ export interface BoundFolder {
 export interface WithFolders {
   readonly project: Project;
   readonly bound: readonly BoundFolder[];
+  /** The folders with `from: DIRECTORY` whose volume the swarm has already. */
+  readonly expected: readonly (Omit<BoundFolder, 'isHere'> & { readonly path: string })[];
 }
 
 /** How the services get the files of a root: by its volume, or by bind mounts of its place. */
@@ -57,7 +59,7 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
   checkSettings(all, facts, remarks);
   const held = all.filter(({ hasVolume }) => hasVolume);
   noteNewVolumes(project.name, held, remarks);
-  if (all.length === 0) return { project, bound: [] };
+  if (all.length === 0) return { project, bound: [], expected: [] };
   const rootOf = new Map(all.flatMap((root) => root.binds.map(({ mount }) => [mount, root])));
   const volumes = Object.fromEntries(held.map((root) => [keyOfFolder(root), declared(root, facts)]));
   return {
@@ -67,6 +69,12 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
       volumes: { ...project.volumes, ...volumes },
       secrets: { ...project.secrets, ...archives.secrets },
     },
+    expected: held.flatMap(({ volume, source, path, place }) => {
+      const { from = HERE, name } = facts.settings.get(source) ?? {};
+      return from === HERE || place !== undefined || name !== undefined
+        ? []
+        : { volume, directory: from, path: writtenPath(path) };
+    }),
     bound: held.flatMap(({ volume, source, place, isHere }) =>
       place !== undefined || (isHere && !facts.docker.exists(source))
         ? { volume, directory: place?.directory ?? source, isHere }
@@ -94,7 +102,7 @@ function settled(
 ): Settled {
   const { site } = facts;
   const [path, [first]] = [writtenPath(root.path), root.binds];
-  const isSettled = root.isKnown || (root.kind === 'copy' && site.isRemote !== true);
+  const isSettled = (root.isKnown && site.leaving === undefined) || (root.kind === 'copy' && site.isRemote !== true);
   const place = isSettled ? undefined : placeOf(project, root, facts, remarks);
   const directory = place?.directory ?? directoryOf(root, facts, remarks);
   const isHere = site.isRemote !== true && directory === root.source;
@@ -178,9 +186,11 @@ function copiesOf(project: Project, binds: readonly Bind[], roots: readonly Sett
   });
 }
 
-function checkSettings(roots: readonly Settled[], { settings, site, docker }: FolderFacts, remarks: Remarks): void {
+function checkSettings(roots: readonly Settled[], facts: FolderFacts, remarks: Remarks): void {
+  const { settings, site, docker } = facts;
   for (const [source, { name, labels, from }] of settings) {
     const key = `${FOLDERS_KEY}.${projectPath(source, site)}`;
+    if (from === HERE && site.adopted?.binds.some(({ written }) => sourceOfPath(written, facts) === source)) continue;
     const own = roots.find(
       (root) => root.source === source && (root.kind !== 'copy' || (name ?? labels) === undefined),
     );

@@ -8,7 +8,15 @@ import {
 } from '../../../api/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { localVolumesOf } from './mounts.js';
-import { deployedAs, earlierHomeOf, homeOf, isConstrained, isSpread, type DeployTarget } from './placement.js';
+import {
+  deployedAs,
+  earlierHomeOf,
+  homeIdOf,
+  homeOf,
+  isConstrained,
+  isSpread,
+  type DeployTarget,
+} from './placement.js';
 import { replicasOf, type NamedService, type Port } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -47,7 +55,7 @@ export function hostPortConstraints(
 
 function nodeFor(member: NamedService, { members, nodes }: Group, site: DeployTarget): string | undefined {
   const earlier = members.map((one) => earlierHomeOf(one, site));
-  const id = earlier.find(Boolean) ?? site.nodeId;
+  const id = earlier.find(Boolean) ?? homeIdOf(site);
   const node = nodes.find((one) => one.id === id);
   if (node === undefined) return undefined;
   if (earlierHomeOf(member, site) === id) return id;

@@ -1,15 +1,16 @@
+import { nodeMatches, parseConstraints, type EngineVolume, type NodeInventory } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
+import type { WithFolders } from './folders.js';
 import { formerNamesOf } from './former-names.js';
 import { hasComposeDefaults } from './defaults.js';
 import { folderOfVolume } from '../../folders/model/folder-names.js';
-import { homeOf, isConstrained, staysWithData, tyingVolumesOf, type DeployTarget } from './placement.js';
+import { homeIdOf, homeOf, isConstrained, staysWithData, tyingVolumesOf, type DeployTarget } from './placement.js';
 import { membersOf, type Declared, type NamedService, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
 
 const PROJECT_LABEL = 'com.docker.compose.project';
-export const VOLUME_LABEL = 'com.docker.compose.volume';
 
 /** What the manager's engine holds, in the words of its API. */
 export interface EngineInventory {
@@ -27,12 +28,35 @@ export interface EngineInventory {
   }[];
 }
 
-export interface DataFacts extends Pick<EngineInventory, 'volumes'> {
-  /** The volumes whose node the swarm knows. */
-  readonly recorded: readonly string[];
+/** Which nodes have a volume. */
+export class VolumeHolders {
+  readonly #byName: ReadonlyMap<string, readonly (EngineVolume & { readonly nodeId: string })[]>;
+
+  /** @param bound the volumes that the deployment creates for directories, with the id of their node. */
+  constructor(
+    readonly nodes: readonly NodeInventory[],
+    private readonly bound: ReadonlyMap<string, string>,
+  ) {
+    const all = nodes.flatMap(({ nodeId, volumes }) => volumes.map((volume) => ({ ...volume, nodeId })));
+    this.#byName = Map.groupBy(all, ({ name }) => name);
+  }
+
+  /** The ids of the nodes. */
+  of(name: string): readonly string[] {
+    const bound = this.bound.get(name);
+    return bound === undefined ? (this.#byName.get(name)?.map(({ nodeId }) => nodeId) ?? []) : [bound];
+  }
+
+  on(nodeId: string, name: string): EngineVolume | undefined {
+    return this.#byName.get(name)?.find((volume) => volume.nodeId === nodeId);
+  }
+}
+
+export interface DataFacts {
+  readonly holders: VolumeHolders;
   /** The project's name under `docker compose up`. */
   readonly usualName: string;
-  /** Other users cannot look at the manager's volumes, and assign none. */
+  /** Other users assign no volumes. */
   readonly isAdmin: boolean;
 }
 
@@ -42,14 +66,14 @@ interface NewVolume extends Declared {
   readonly users: readonly NamedService[];
 }
 
-/** The volumes to assign to this node before their first task, which could otherwise start on any node. */
+/** The volumes to assign before their first task, which could otherwise start on any node, with the id of their node. */
 export function volumesToClaim(
   project: Project,
   site: DeployTarget,
   facts: DataFacts,
   remarks: Remarks,
-): readonly string[] {
-  const [mounting, recorded] = [new VolumeUsers(site.services), new Set(facts.recorded)];
+): ReadonlyMap<string, string> {
+  const [mounting, recorded] = [new VolumeUsers(site.services), new Set(site.records.map(({ volume }) => volume))];
   const isUnused = (name: string): boolean => mounting.of(name).length === 0;
   const isNew = ({ name }: { readonly name: string }): boolean => !recorded.has(name) && isUnused(name);
   const ties = membersOf(project)
@@ -61,21 +85,92 @@ export function volumesToClaim(
   const volumes = Object.entries(project.volumes ?? {})
     .map(([key, volume]) => ({ ...volume, key, users: (tiesByKey.get(key) ?? []).map(({ member }) => member) }))
     .filter((volume) => volume.users.length > 0 && isVolumeName(volume.name) && isNew(volume));
-  const drivers = new Map(facts.volumes.map(({ Name, Driver }) => [Name, Driver]));
-  const [place, there] = site.isRemote === true ? [site.hostnames.get(site.nodeId), 'there'] : ['this machine', 'here'];
+  const placeOf = (id: string) =>
+    id === site.nodeId && site.isRemote !== true ? 'this machine' : site.hostnames.get(id);
   const formerNames = formerNamesOf(project, site, isUnused);
+  const claims = new Map<string, string>();
   for (const volume of volumes) {
-    const { key, name } = volume;
-    if (!drivers.has(name)) checkAbsent(volume, { ...facts, stack: project.name, place, formerNames }, remarks);
-    else if (drivers.get(name) === 'local' && folderOfVolume(project.name, name) === undefined) {
-      remarks.note('present-volume', `volumes.${key}`, `tasks run ${there}, because ${place} already has`, {
-        about: name,
-      });
+    const { key, name, users } = volume;
+    const [nodeId, ...others] = candidatesFor(volume, site, facts.holders);
+    if (nodeId === undefined) {
+      checkAbsent(volume, { ...facts, stack: project.name, place: placeOf(site.nodeId), formerNames }, remarks);
+      if (facts.isAdmin && needsThisNode(users, site, isNew)) claims.set(name, site.nodeId);
+    } else if (others.length > 0 || !facts.isAdmin) {
+      if (site.nodes.filter((node) => mayRunOn(node, users)).length > 1)
+        refuseChoice(volume, [nodeId, ...others], site, remarks);
+    } else if ((facts.holders.on(nodeId, name)?.driver ?? 'local') === 'local') {
+      claims.set(name, nodeId);
+      if (folderOfVolume(project.name, name) !== undefined || site.leaving !== undefined) continue;
+      const text = `tasks run ${placeOf(nodeId) === 'this machine' ? 'here' : 'there'}, because ${placeOf(nodeId)} already has`;
+      remarks.note('present-volume', `volumes.${key}`, text, { about: name });
     }
   }
-  const isClaimed = ({ name, users }: NewVolume): boolean =>
-    drivers.has(name) ? drivers.get(name) === 'local' : facts.isAdmin && needsThisNode(users, site, isNew);
-  return volumes.filter(isClaimed).map(({ name }) => name);
+  if (site.leaving !== undefined) checkRecords(project, site, remarks);
+  return claims;
+}
+
+/** The nodes that have the volume. A takeover has chosen among them, and so may a constraint. */
+function candidatesFor({ name, users }: NewVolume, site: DeployTarget, holders: VolumeHolders): readonly string[] {
+  const having = holders.of(name);
+  if (site.leaving !== undefined) return having.filter((id) => id === homeIdOf(site));
+  const allowed = having.filter((id) => site.nodes.some((node) => node.id === id && mayRunOn(node, users)));
+  return allowed.length > 0 ? allowed : having.filter((id) => id === site.nodeId);
+}
+
+/** The leader refuses a constraint that cannot be read. */
+function mayRunOn(node: DeployTarget['nodes'][number], users: readonly NamedService[]): boolean {
+  try {
+    return nodeMatches(
+      parseConstraints(users.flatMap(({ service }) => service.deploy?.placement?.constraints ?? [])),
+      node,
+    );
+  } catch {
+    return true;
+  }
+}
+
+function refuseChoice(
+  { key, name }: NewVolume,
+  nodeIds: readonly string[],
+  site: DeployTarget,
+  remarks: Remarks,
+): void {
+  const nodes = nodeIds.map((id) => site.hostnames.get(id) ?? id).sort();
+  const assign = commandLine(argv`swarmctl data assign ${name} --node ${nodes.length > 1 ? 'NODE' : nodes.join()}`);
+  const text =
+    nodes.length > 1
+      ? `${nodes.join(' and ')} each have a volume ${name}: choose the one with your data, as an admin, with ${assign}`
+      : `a node has ${name} already, and tasks could start without it: an admin can run ${assign}`;
+  remarks.refuse(`volumes.${key}`, text);
+}
+
+/** An earlier stack may have used a volume of the same name on another node. */
+function checkRecords({ volumes = {} }: Project, site: DeployTarget, remarks: Remarks): void {
+  for (const [key, { name }] of Object.entries(volumes)) {
+    const { nodeId = homeIdOf(site) } = site.records.find(({ volume }) => volume === name) ?? {};
+    if (nodeId === homeIdOf(site)) continue;
+    const assign = commandLine(argv`swarmctl data assign ${name} --node ${site.hostnames.get(homeIdOf(site)) ?? ''}`);
+    const cause = `the swarm has last used ${name} on ${site.hostnames.get(nodeId) ?? 'a node that has left'}`;
+    remarks.refuse(`volumes.${key}`, `${cause}: if Compose has the current data, run ${assign}`);
+  }
+}
+
+/** Refuses a `from` that came too late. A volume that has moved or was restored may have begun in that directory. */
+export function checkExpected(
+  expected: WithFolders['expected'],
+  site: DeployTarget,
+  holders: VolumeHolders,
+  remarks: Remarks,
+): void {
+  for (const { volume, directory, path } of expected) {
+    const record = site.records.find((one) => one.volume === volume);
+    if (record === undefined || record.earlierNodeIds.length > 0 || record.moveId !== '' || record.restoredFrom !== '')
+      continue;
+    if (holders.on(record.nodeId, volume)?.device !== '') continue;
+    const steps = `${commandLine(argv`swarmctl data forget ${volume}`)}, and ${commandLine(argv`docker volume rm ${volume}`)} on ${site.hostnames.get(record.nodeId)}`;
+    const remedy = `to keep that volume, remove from; to delete its files and use ${directory}, remove the stack, and run ${steps}`;
+    remarks.refuse(path, `from has no effect, because the folder has the volume ${volume} already: ${remedy}`);
+  }
 }
 
 /** Without groups, as under older managers: if one user chose the volume's node, another with a further tie could find none. */
@@ -91,7 +186,7 @@ function needsThisNode(
 }
 
 /**
- * Says where the files may be that the user expects in a volume which the manager lacks.
+ * Says where the files may be that the user expects in a volume which no node has.
  */
 function checkAbsent(
   { key, name, external, driver_opts, users }: NewVolume,
@@ -105,7 +200,7 @@ function checkAbsent(
   // The files of a device are the same under every name.
   if (driver_opts?.['device'] === undefined && name === `${facts.stack}_${key}`) {
     const usual = `${facts.usualName}_${key}`;
-    if (facts.volumes.some(({ Name }) => Name === usual)) {
+    if (facts.holders.of(usual).length > 0) {
       const remedy = `give it "name: ${usual}", or set COMPOSE_PROJECT_NAME=${facts.stack} to begin without them`;
       remarks.refuse(`volumes.${key}`, `docker compose keeps its data in ${usual}, and ${name} is empty: ${remedy}`);
     }
@@ -144,6 +239,6 @@ export function rivalsOf(project: Project, { containers, networks }: EngineInven
 }
 
 /** The project for which Compose has made a container, network or volume. Tasks only inherit the label from their image. */
-export function composeProjectOf(labels: Named<string> | null | undefined): string | undefined {
+function composeProjectOf(labels: Named<string> | null | undefined): string | undefined {
   return labels?.['com.docker.swarm.task.id'] === undefined ? labels?.[PROJECT_LABEL] : undefined;
 }

@@ -1,6 +1,6 @@
 import { hasComposeDefaults } from './defaults.js';
 import { isWithin } from './mounts.js';
-import { deployedContainer, homeOf, type DeployTarget } from './placement.js';
+import { deployedContainer, homeOf, namesItsNode, type DeployTarget } from './placement.js';
 import { isGlobal, type Mount, type NamedService } from './project.js';
 
 /**
@@ -16,8 +16,6 @@ export function createsSource(member: NamedService, mount: Mount, site: DeployTa
   // It always exists, and stock and older nodes cannot mount it with bind options.
   if (source === '/') return false;
   if (earlier !== undefined && !hasComposeDefaults(member, site)) return false;
-  const constraints = member.service.deploy?.placement?.constraints ?? [];
-  const hasOneNode =
-    homeOf(member, site) !== undefined || constraints.some((one) => /^\s*node\.(id|hostname)\s*==/i.test(one));
+  const hasOneNode = homeOf(member, site) !== undefined || namesItsNode(member);
   return read_only === true || hasOneNode || isGlobal(member.service);
 }

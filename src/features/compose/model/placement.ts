@@ -6,9 +6,12 @@ import {
   isSwarmImage,
   nameOf,
   runsArchitecture,
+  type AdoptedProject,
+  type ComposeContainer,
   type ContainerSpec,
   type DataRecord,
   type Node,
+  type NodeInventory,
   type Service,
 } from '../../../api/index.js';
 import { slotOfVolume, volumePattern } from '../../data/model/index.js';
@@ -25,8 +28,17 @@ export interface DeployTarget {
   readonly directory: string;
   /** The node of the manager that the command uses. */
   readonly nodeId: string;
-  /** Whether that is reached through a context. Then no node has the project's folder. */
+  /** The node on which Compose has run the project. Services that need a node's paths or addresses run there. */
+  readonly homeId?: string;
+  /** Whether the services cannot mount this folder: the manager is reached through a context, or Compose used another. */
   readonly isRemote?: boolean;
+  /** What the stack takes over from a Compose project, or has taken over. */
+  readonly adopted?: AdoptedProject | undefined;
+  /** The containers that this deployment takes over. */
+  readonly leaving?: readonly ComposeContainer[];
+  /** What Compose has on the nodes. Only an admin's first deployment asks for it. */
+  readonly inventory?: readonly NodeInventory[] | undefined;
+  readonly networkNames?: ReadonlySet<string>;
   /** The user asks that services of earlier releases get today's defaults. */
   readonly wantsNewDefaults?: boolean;
   /** As engines name it: x86_64. */
@@ -72,14 +84,27 @@ export function homeOf(
   const own = projectPathOf(member, site);
   if (own !== undefined) return { nodeId: site.nodeId, cause: own };
   if (isSpread(member) || isConstrained(member)) return undefined;
-  const usual = earlierHomeOf(member, site) ?? site.nodeId;
-  const path = hostPathsOf(member).find((one) => !COMMON_PATHS.includes(one));
+  const usual = earlierHomeOf(member, site) ?? homeIdOf(site);
+  const path = nodePathOf(member);
   if (path !== undefined) return { nodeId: usual, cause: path };
   const addresses = (service.ports ?? []).filter(hasAddress).map(({ host_ip = '' }) => host_ip);
   if (addresses[0] === undefined) return undefined;
   const holder = dataNodeOf(member, site);
   const isThere = addresses.every((address) => LOOPBACK.test(address) || address === holder?.status?.addr);
   return { nodeId: holder !== undefined && isThere ? holder.id : usual, cause: addresses[0] };
+}
+
+export function homeIdOf({ homeId, nodeId }: DeployTarget): string {
+  return homeId ?? nodeId;
+}
+
+/** A mounted path that only one node has. */
+export function nodePathOf(member: NamedService): string | undefined {
+  return hostPathsOf(member).find((one) => !COMMON_PATHS.includes(one));
+}
+
+export function namesItsNode({ service }: NamedService): boolean {
+  return service.deploy?.placement?.constraints?.some((one) => /^\s*node\.(id|hostname)\s*==/i.test(one)) === true;
 }
 
 /** Under Compose all replicas share a volume. They still do, unless the file asks for several nodes. */

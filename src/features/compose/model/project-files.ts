@@ -8,7 +8,14 @@ import type { Checkout } from './checkout.js';
 import { managersHave } from './defaults.js';
 import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
-import { deployedContainer, earlierHomeOf, homeOf, staysWithData, type DeployTarget } from './placement.js';
+import {
+  deployedContainer,
+  earlierHomeOf,
+  homeOf,
+  namesItsNode,
+  staysWithData,
+  type DeployTarget,
+} from './placement.js';
 import {
   membersOf,
   type NamedService,
@@ -141,7 +148,7 @@ function withItsNode(member: NamedService, site: DeployTarget, remarks: Remarks)
   const { name, service } = member;
   const { deploy } = service;
   const written = deploy?.placement?.constraints ?? [];
-  if (written.some((one) => /^\s*node\.(id|hostname)\s*==/i.test(one))) return service;
+  if (namesItsNode(member)) return service;
   const nodeId = earlierHomeOf(member, site);
   if (nodeId === undefined || homeOf(member, site)?.nodeId === nodeId) return service;
   const volumes = localVolumesOf(member);

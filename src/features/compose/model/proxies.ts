@@ -4,7 +4,7 @@ import { EXPOSE_LABEL } from '../../groups/model/labels.js';
 import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../proxy/model/own-traefik.js';
 import { hasComposeDefaults } from './defaults.js';
 import { ownerOf } from './network-mode.js';
-import { earlierHomeOf, isConstrained, isSpread, type DeployTarget } from './placement.js';
+import { earlierHomeOf, homeIdOf, isConstrained, isSpread, type DeployTarget } from './placement.js';
 import { isGlobal, membersOf, type NamedService, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -67,7 +67,7 @@ export class Proxies {
     if (proxy?.spec?.mode.case === 'global') return [];
     const constraints =
       proxy === undefined
-        ? [`node.id==${earlierHomeOf(member, site) ?? site.nodeId}`]
+        ? [`node.id==${earlierHomeOf(member, site) ?? homeIdOf(site)}`]
         : withoutPins(proxy.spec?.task?.placement?.constraints ?? []).filter((one) => /^node\.(?!platform)/.test(one));
     const hostname = site.hostnames.get(constraints.find((one) => one.startsWith('node.id=='))?.split('==')[1] ?? '');
     if (hostname !== undefined && site.nodes.length > 1) {

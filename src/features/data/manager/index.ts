@@ -1,6 +1,7 @@
 /** Local volumes that tasks stay with: the Data service, moves, and findings. */
 export { dataFindings } from './findings.js';
 export { databasesLeftBy } from './left-databases.js';
+export { supplyImage, type SupplyDeps } from './move-images.js';
 export { finalRefusal, isFinalRefusal, isNodeLost, type Replacer, type Arrival } from './replacer.js';
 export { beingRestored, nodeName, whatMovesWith } from './rules.js';
 export { servicesTiedTo } from './users.js';

@@ -8,13 +8,16 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
+import { isNodeFailure } from '../../../rpc/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from './deps.js';
 import { withOnlyTag } from '../../images/manager/image-archive.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
 import { servicesTiedTo, tasksTiedTo } from './users.js';
 
-type Deps = DataDeps & { readonly tell: Tell };
+export type SupplyDeps = Pick<DataDeps, 'store' | 'tunnels' | 'loginFor'>;
+
+type Deps = SupplyDeps & { readonly tell: Tell };
 
 /** The two nodes of a volume, and whether the target knows how to pull. */
 interface Ends {
@@ -64,6 +67,29 @@ export async function bringImages(ways: readonly Ends[], deps: Deps, signal: Abo
     }
   }
   return hasLacked;
+}
+
+/** Gives a node an image, from its registry or else from the source node. Refuses if neither works. */
+export async function supplyImage(
+  { nodeId, name: image, registryAuth }: Readonly<Record<'nodeId' | 'name' | 'registryAuth', string>>,
+  sourceId: string,
+  deps: SupplyDeps,
+  signal: AbortSignal,
+): Promise<void> {
+  // Requests about images need the name of a volume, which they do not touch.
+  const [from, to] = [
+    new RemoteVolume('images', sourceId, deps, signal),
+    new RemoteVolume('images', nodeId, deps, signal),
+  ];
+  const needsNothing = await has(to, image).catch((error: unknown) => {
+    // A stock node pulls when it gets its task.
+    if (isNodeFailure(error, 'unsupported')) return true;
+    throw error;
+  });
+  if (needsNothing) return;
+  const way = { from, to, target: { canCheck: true } };
+  const lack = await new Supply({ image, registryAuth, isInUse: true }, way, { ...deps, tell: () => {} }, signal).run();
+  if (lack !== undefined) throw refusal(`${to.nodeName} lacks image ${image}, and ${lack.reason}: ${lack.remedy}`);
 }
 
 /** The ways of one image to the target, the most trusted first. What the target has is never replaced. */

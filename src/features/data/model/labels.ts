@@ -6,3 +6,5 @@ export const IMAGE_VOLUME_LABEL = 'com.swarmkit.image-volume';
 export const COPY_LABEL = 'com.swarmkit.data.copy';
 /** Of a volume that is bound to a directory which only this node has, so that a move copies its files. */
 export const DIRECTORY_LABEL = 'com.swarmkit.data.directory';
+/** Its value where Compose has used the directory, whose files then come before those of the first deployment. */
+export const ADOPTED_DIRECTORY = 'adopted';

@@ -7,8 +7,9 @@ import {
   type Deployment,
   type Task,
 } from '../../../api/index.js';
-import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
+import { Code, sleep, SwarmError } from '../../../base/index.js';
 import { pollBy, withRetries, type Connection, type Report } from '../../connection.js';
+import { endOfLog } from '../../logs/model/end-of-log.js';
 import { failedUrls } from '../../proxy/model/url-checks.js';
 import { isFinished, witnessOf } from '../../stacks/model/index.js';
 import { readRecord, readDeployments, type ReadDeployment } from './records.js';
@@ -17,11 +18,6 @@ import { readRecord, readDeployments, type ReadDeployment } from './records.js';
 const POLL_MS_MIN = 100;
 const POLL_MS_MAX = 1_000;
 const POLL_MS_PER_MS = 0.02;
-
-const LOG_LINES = 20n;
-
-/** The node of a failed task may be away. */
-const LOG_TIMEOUT_MS = 20_000;
 
 /** A deployment that the leader has accepted, and the way to follow it. */
 export interface Following {
@@ -87,7 +83,8 @@ export async function examineFailure(
       goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === witness?.specVersion?.index);
     const task =
       witness !== undefined && (isUndone || failsRequests) ? witness.id : `${failed.name}.${failed.endedSlot}`;
-    const log = witness === undefined ? { lastLines: [] } : await endOfLog(connection, witness.id);
+    const log =
+      witness === undefined ? { lastLines: [] } : await endOfLog(connection.logs, witness.id, connection.signal);
     failedTasks.push({ service: failed.name, task, ...log });
   }
   return { failedTasks, goesBack };
@@ -95,17 +92,4 @@ export async function examineFailure(
 
 function newestUntil(endMs: number, tasks: readonly Task[]): Task | undefined {
   return tasks.filter((task) => createdMs(task) < endMs).sort((a, b) => createdMs(b) - createdMs(a))[0];
-}
-
-async function endOfLog({ logs, signal }: Connection, taskId: string): Promise<Omit<FailedTask, 'service' | 'task'>> {
-  const request = { selector: { taskIds: [taskId] }, options: { follow: false, tail: -LOG_LINES - 1n } };
-  const lastLines: string[] = [];
-  try {
-    for await (const { messages } of logs.subscribeLogs(request, { signal, timeoutMs: LOG_TIMEOUT_MS })) {
-      lastLines.push(...messages.map(({ data }) => Buffer.from(data).toString()));
-    }
-    return { lastLines };
-  } catch (error) {
-    return { lastLines, logError: errorText(error) };
-  }
 }

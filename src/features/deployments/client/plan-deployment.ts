@@ -10,6 +10,7 @@ import {
   type DeploymentOrder,
   type StackItem,
   type StackPlan,
+  type TakeoverRequest,
 } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
 import { longCall, withRetries, type Connection } from '../../connection.js';
@@ -37,6 +38,7 @@ export interface StackToPlan {
   readonly declared: DeclaredStack;
   /** Volumes that will be assigned first, with the id of their node. */
   readonly claims: Readonly<Record<string, string>>;
+  readonly adoption?: TakeoverRequest | undefined;
 }
 
 /** Has the leader plan the stack. In the place of a stock or older one, this program does its work. */
@@ -49,21 +51,23 @@ export async function planDeployment(
   await withRetries(connection, () => checkLeaderKnowsAuth(connection, ...specs));
   try {
     const plan = await askForPlan(connection, wanted);
-    const { stack, declared } = wanted;
+    const { stack, declared, adoption } = wanted;
     const { basis } = plan;
     const planned: PlannedDeployment = {
       plan,
       isOutdated: async () => (await askForPlan(connection, emptyStack(stack))).basis !== basis,
       deploy: async (order, takeOver) => {
-        const head = { stack, order, takeOver, basis };
-        const send = () => connection.deployments.deployStack(inMessages(head, declared), longCall(connection));
+        const head = { stack, order, takeOver, basis, adoption };
+        // The leader limits how long Compose's containers may take to stop.
+        const call = adoption === undefined ? longCall(connection) : connection.stream;
+        const send = () => connection.deployments.deployStack(inMessages(head, declared), call);
         return (await withRetries(connection, send)).outcome;
       },
       reread: readRecord,
     };
     return basis === '' ? await checkedHere(connection, wanted, planned) : planned;
   } catch (error) {
-    if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+    if (!isSwarmError(error, Code.UNIMPLEMENTED) || wanted.adoption !== undefined) throw error;
     const { planForOlderLeader } = await import('./older-leader.js');
     return checkedHere(connection, wanted, await planForOlderLeader(connection, wanted, random));
   }

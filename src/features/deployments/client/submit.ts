@@ -36,7 +36,7 @@ export interface VolumeClaim {
 /** A plan to which the user has agreed. */
 export interface Agreed {
   readonly planned: PlannedDeployment;
-  readonly claim?: VolumeClaim;
+  readonly claims?: readonly VolumeClaim[];
 }
 
 export interface Submission {
@@ -105,16 +105,17 @@ export async function submitDeployment(
   const assigned = new Map<string, string>();
   let deadlineMs = Infinity;
   const attempt = async (isFirst: boolean): Promise<Following> => {
-    const { planned, claim } = await agree(isFirst);
+    const { planned, claims = [] } = await agree(isFirst);
     if (isFirst || asks) deadlineMs = clock.monotonicMs() + timeoutMs;
     for (let isClaimed = false; ; isClaimed = true) {
       if (!takeOver) await awaitTurn(connection, stack, deadlineMs, report);
-      if (!isClaimed && claim !== undefined && claim.volumes.length > 0) {
+      if (!isClaimed && claims.length > 0) {
         // Another deployment may have put these volumes to use on another node.
         if (await planned.isOutdated()) throw new PlanOutdated(stack);
-        const { volumes, nodeId, node } = claim;
-        await connection.data.assignData({ volumes: [...volumes], nodeId, keepOutdated: true }, connection.call);
-        for (const volume of volumes) assigned.set(volume, node);
+        for (const { volumes, nodeId, node } of claims) {
+          await connection.data.assignData({ volumes: [...volumes], nodeId, keepOutdated: true }, connection.call);
+          for (const volume of volumes) assigned.set(volume, node);
+        }
       }
       const outcome = await reportingLoss(connection, planned.deploy(order, takeOver), report);
       if (outcome.case === 'accepted') return { deployment: outcome.value, reread: planned.reread, deadlineMs };

@@ -13,7 +13,7 @@ import {
   type StackPlan,
   type StoreSnapshot,
 } from '../../../api/index.js';
-import { Code, invalid, isSwarmError, Pace, type Component } from '../../../base/index.js';
+import { Code, invalid, isSwarmError, Pace, SwarmError, type Component } from '../../../base/index.js';
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { by, runReconciler, type Store } from '../../../store/index.js';
@@ -36,6 +36,12 @@ export interface DeploymentDeps extends Omit<WatchDeps, 'arriving'>, Pick<Contro
   readonly rehearse: (...given: [...Parameters<Rehearse>, AbortSignal]) => Promise<Rehearsal>;
   /** Resolves when this manager is the leader, and has all that was acknowledged before. */
   readonly readBarrier: (signal: AbortSignal) => Promise<unknown>;
+  /** Stands between the checks of a deployment and its writing, and may refuse it. */
+  readonly around?: (
+    request: DeployStackRequest,
+    deploy: () => Promise<IntakeResult>,
+    signal: AbortSignal,
+  ) => Promise<IntakeResult>;
 }
 
 /** The Deployments service, and the component that follows what it has accepted. */
@@ -90,15 +96,18 @@ export class DeploymentServer implements Component {
   }
 
   async #deploy(request: DeployStackRequest & DesiredStack, signal: AbortSignal): Promise<IntakeResult> {
-    const { store, readBarrier } = this.#deps;
+    const { store, readBarrier, permitsOf, around } = this.#deps;
     checkOrder(request.order);
     await readBarrier(signal);
+    if (request.adoption !== undefined && store.view((tx) => permitsOf(tx, request.user, request.stack)) !== undefined)
+      throw new SwarmError(Code.PERMISSION_DENIED, 'taking over a Compose project needs the role admin');
     const known = () => store.view((tx) => this.#intake.knownAnswer(tx, request));
     const early = known();
     if (early !== undefined) return early;
     const refusal = refusalOf(await this.#plan(request, signal));
     signal.throwIfAborted();
-    if (refusal === undefined) return this.#intake.deploy(request, signal);
+    const deploy = () => this.#intake.deploy(request, signal);
+    if (refusal === undefined) return around?.(request, deploy, signal) ?? deploy();
     // The cause may be a change during the plan, of which the user should see the new plan.
     const late = known();
     if (late === undefined) throw refusal;

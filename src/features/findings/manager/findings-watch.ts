@@ -25,6 +25,7 @@ import { certificateFindings } from '../../proxy/manager/certificate-findings.js
 import { routeFindings } from '../../proxy/manager/route-findings.js';
 import { siteFindings } from '../../proxy/manager/site-findings.js';
 import { payloadFindings } from '../../secret-versions/manager/index.js';
+import { takeoverFindings } from '../../adoption/manager/takeover-rules.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { failedCheck, failureFindings } from './failure-rules.js';
@@ -101,6 +102,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
       siteFindings,
       certificateFindings,
       stackFindings,
+      takeoverFindings,
       payloadFindings,
     ].map(viewing),
     viewing(traefikFindings),

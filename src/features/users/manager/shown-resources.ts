@@ -9,6 +9,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { by } from '../../../store/index.js';
+import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
 import { DATA_KIND } from '../../data/model/index.js';
 import { CRON_RECORD_KIND } from '../../jobs/manager/index.js';
 import { deploymentIn, deploymentResource, REVISION_KIND } from '../../stacks/model/index.js';
@@ -20,6 +21,8 @@ export function shownResource(guard: Guard, resource: Resource): Resource | unde
   if (kind === DATA_KIND || kind === CRON_RECORD_KIND) return resource;
   // A revision holds specs, with the values of their variables.
   if (kind === REVISION_KIND) return guard.ownsStack(annotations?.labels[NAMESPACE_LABEL]) ? resource : undefined;
+  const adopted = adoptedProjects.recordIn(resource);
+  if (adopted !== undefined) return guard.ownsStack(adopted.stack) ? resource : undefined;
   const deployment = deploymentIn(resource);
   if (deployment === undefined) return undefined;
   if (guard.ownsStack(deployment.stack)) return resource;

@@ -1,0 +1,63 @@
+import { Takeover_State, type Takeover } from '../../../api/index.js';
+import { Code, listOf, oneLine, shellWord, SwarmError } from '../../../base/index.js';
+import { followTakeover } from '../../../features/adoption/client/takeovers.js';
+import { projectOf } from '../../../features/adoption/model/takeovers.js';
+import { ProgressView } from '../service/progress-view.js';
+import type { Session } from '../session.js';
+import { followStack, progressOf } from './follow-stack.js';
+
+const { ADOPTED, FINISHING, REVERTING } = Takeover_State;
+
+/** Shows a takeover until the stack or Compose runs. Throws unless it is the stack. */
+export async function followAdoption(session: Session, stack: string): Promise<void> {
+  const view = new ProgressView(session.terminal);
+  let isTold = false;
+  const show = async ({ state, deployment }: Takeover): Promise<void> => {
+    if (isTold) return;
+    if (deployment !== undefined) await view.show(...progressOf(deployment));
+    isTold = state === REVERTING;
+    if (isTold) await session.note(`${stack} has not come up: removing it, and starting Compose's containers again`);
+  };
+  const takeover = await followTakeover(session, stack, show).catch(async (error: unknown) => {
+    await session.note(continuesText(session, stack));
+    throw error;
+  });
+  const { state, deployment, trouble } = takeover;
+  if (deployment === undefined || (state !== ADOPTED && state !== FINISHING)) return tellFailure(session, takeover);
+  await followStack(session, { deployment, reread: async () => deployment, deadlineMs: Infinity }, false, view);
+  const { project, services } = projectOf(takeover);
+  const lines = [
+    state === ADOPTED
+      ? `the containers of the Compose project ${project} are removed`
+      : `warning: Compose's containers are stopped, and the swarm keeps trying to remove them: ${trouble}`,
+    `  change scripts and cron lines that call docker compose: docker exec takes a container_name, or ${stack}_${services.toSorted()[0]}.1`,
+    `  to go back to Compose: ${session.command} stack rm ${shellWord(stack)} --to-compose`,
+  ];
+  await session.note(lines.join('\n'));
+}
+
+export function continuesText({ command }: Session, stack: string): string {
+  return `the swarm ends the takeover by itself, and starts Compose again if it fails: see ${command} stack follow ${shellWord(stack)}`;
+}
+
+async function tellFailure(session: Session, takeover: Takeover): Promise<never> {
+  const { reason, lastLines, loggedService, completedJobs, begunJobs } = takeover;
+  if (lastLines.length > 0)
+    await session.note([`last lines of ${loggedService}:`, ...lastLines.map(oneLine)].join('\n  '));
+  const jobs = [
+    ...completedJobs.map((name) => `the job ${name} has run, and its changes, such as a migration, are not undone`),
+    ...begunJobs.map((name) => `the job ${name} has begun and not completed, so a migration may be partly applied`),
+  ];
+  await session.note([...(jobs.length > 0 ? jobs : ['no migration job has run']), composeText(takeover)].join('\n'));
+  throw new SwarmError(Code.ABORTED, `${reason}; correct it and run the command again`);
+}
+
+function composeText(takeover: Takeover): string {
+  const { state, trouble, missing, saved } = takeover;
+  const { project, directory } = projectOf(takeover);
+  if (state === REVERTING) return oneLine(`${project} is DOWN, and the swarm keeps trying to start it: ${trouble}`);
+  if (missing.length > 0)
+    return oneLine(`the swarm could not find ${listOf(missing)} to start: run docker compose up -d in ${directory}`);
+  const hasRun = saved?.containers.some(({ startedAt }) => startedAt !== '') === true;
+  return `the containers of the Compose project ${project} ${hasRun ? 'run again' : 'are stopped, as before'}`;
+}

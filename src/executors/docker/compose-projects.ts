@@ -1,0 +1,166 @@
+import { stat } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+
+import type { ComposeProjects, PlainContainerState } from '../../agent/exec/index.js';
+import {
+  ContainerDetailsSchema,
+  create,
+  NAMESPACE_LABEL,
+  SavedProjectSchema,
+  type AdoptedFolder,
+  type ComposeContainer,
+  type ContainerDetails,
+  type SavedProject,
+} from '../../api/index.js';
+import { argv, commandLine, cutAt, refusal } from '../../base/index.js';
+import { digestOfFiles, digestOfValue } from '../../features/adoption/model/digests.js';
+import { ADOPTED_DIRECTORY, DIRECTORY_LABEL } from '../../features/data/model/index.js';
+import {
+  composeContainerOf,
+  isContainerRunning,
+  isTaskContainer,
+  type ContainerEntry,
+} from '../../features/inventory/model/index.js';
+import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import { treeAt } from '../../platform/local-files/tree.js';
+import { containerPath, networkPath, type Engine } from './engine.js';
+import type { EngineVolume } from './local-volumes.js';
+
+const PROJECT_LABEL = 'com.docker.compose.project';
+
+/** These are no part of any project, and reading them may block. */
+const KERNEL_PATH = /^\/($|(proc|sys|dev)(\/|$))/;
+
+type Settings = Readonly<Partial<Record<'Env' | 'Entrypoint' | 'Cmd', string[] | null>>>;
+
+type Inspected = ContainerInspect & {
+  readonly Config: Settings & { readonly Image: string };
+  readonly HostConfig?: { readonly RestartPolicy?: { readonly MaximumRetryCount?: number } };
+};
+
+interface InspectedImage {
+  readonly Id: string;
+  readonly RepoDigests?: string[] | null;
+  readonly Config?: Settings | null;
+}
+
+export class EngineProjects implements ComposeProjects {
+  constructor(private readonly engine: Engine) {}
+
+  async inspect(project: string, signal: AbortSignal): Promise<ContainerDetails[]> {
+    const containers = await this.#containersOf(project, signal);
+    return Promise.all(containers.map(([container, inspected]) => this.#detailsOf(container, inspected, signal)));
+  }
+
+  async save(project: string, signal: AbortSignal): Promise<SavedProject> {
+    const networks = await this.engine.labelled<{ Id: string }>('/networks', `${PROJECT_LABEL}=${project}`, signal);
+    const containers = (await this.#containersOf(project, signal)).map(([{ id, name, service }, inspected]) => {
+      const { Name = '', MaximumRetryCount = 0 } = inspected.HostConfig?.RestartPolicy ?? {};
+      // Such as `db:service_healthy:false,cache:service_started:false`.
+      const entries = inspected.Config.Labels?.['com.docker.compose.depends_on']?.split(',').filter(Boolean) ?? [];
+      const pairs = entries.map((entry) => entry.split(':'));
+      const dependsOn = Object.fromEntries(pairs.map(([other = '', condition = '']) => [other, condition]));
+      const restart = { restartPolicy: Name || 'no', restartAttempts: MaximumRetryCount };
+      return { id, name, service, dependsOn, startedAt: stateIn(inspected).startedAt, ...restart };
+    });
+    return create(SavedProjectSchema, { containers, networkIds: networks.map(({ Id }) => Id) });
+  }
+
+  async bind({ volume, directory }: AdoptedFolder, signal: AbortSignal): Promise<void> {
+    const body = {
+      Name: volume,
+      Labels: { [DIRECTORY_LABEL]: ADOPTED_DIRECTORY },
+      DriverOpts: { type: 'none', o: 'bind', device: directory },
+    };
+    const { Options } = await this.engine.call<EngineVolume>({ method: 'POST', path: '/volumes/create', body }, signal);
+    if (Options?.['device'] === directory) return;
+    const remedy = `save what you need of it, and run ${commandLine(argv`docker volume rm ${volume}`)} there and ${commandLine(argv`swarmctl data forget ${volume}`)}`;
+    throw refusal(`the volume ${volume} exists already, with other files than ${directory}: ${remedy}`);
+  }
+
+  async stateOf(id: string, signal: AbortSignal): Promise<PlainContainerState | undefined> {
+    const inspected = await this.engine.find<ContainerInspect>(`${containerPath(id)}/json`, signal);
+    return inspected && stateIn(inspected);
+  }
+
+  async setRestartPolicy(id: string, policy: string, attempts: number, signal: AbortSignal): Promise<void> {
+    const body = { RestartPolicy: { Name: policy, MaximumRetryCount: attempts } };
+    await this.engine.callIfPresent({ method: 'POST', path: `${containerPath(id)}/update`, body }, signal);
+  }
+
+  async stop(id: string, signal: AbortSignal): Promise<void> {
+    await this.engine.callIfPresent({ method: 'POST', path: `${containerPath(id)}/stop` }, signal);
+  }
+
+  /** The engine answers NotFound for a missing network too, so that is an error here. */
+  start(id: string, signal: AbortSignal): Promise<void> {
+    return this.engine.call({ method: 'POST', path: `${containerPath(id)}/start` }, signal);
+  }
+
+  async remove(id: string, signal: AbortSignal): Promise<void> {
+    await this.engine.callIfPresent({ method: 'DELETE', path: containerPath(id), query: { force: true } }, signal);
+  }
+
+  async removeNetwork(id: string, signal: AbortSignal): Promise<void> {
+    const network = await this.engine.find<{ readonly Containers?: object | null }>(networkPath(id), signal);
+    if (Object.keys(network?.Containers ?? {}).length > 0) return;
+    await this.engine.callIfPresent({ method: 'DELETE', path: networkPath(id) }, signal);
+  }
+
+  async runsTasksOf(stack: string, signal: AbortSignal): Promise<boolean> {
+    const all = await this.engine.labelled<ContainerEntry>('/containers/json', `${NAMESPACE_LABEL}=${stack}`, signal);
+    return all.some((entry) => isTaskContainer(entry) && isContainerRunning(entry));
+  }
+
+  async #containersOf(project: string, signal: AbortSignal): Promise<(readonly [ComposeContainer, Inspected])[]> {
+    const all = await this.engine.labelled<ContainerEntry>('/containers/json', `${PROJECT_LABEL}=${project}`, signal);
+    const inspect = async (container: ComposeContainer) => {
+      const inspected = await this.engine.find<Inspected>(`${containerPath(container.id)}/json`, signal);
+      return inspected === undefined ? [] : [[container, inspected] as const];
+    };
+    return (await Promise.all(all.flatMap((entry) => composeContainerOf(entry) ?? []).map(inspect))).flat();
+  }
+
+  async #detailsOf(container: ComposeContainer, inspected: Inspected, signal: AbortSignal): Promise<ContainerDetails> {
+    const { Config, HostConfig, Image: imageId = '' } = inspected;
+    const find = (name: string) => this.engine.find<InspectedImage>(`/images/${encodeURIComponent(name)}/json`, signal);
+    const [image, tagged] = await Promise.all([find(imageId), find(Config.Image)]);
+    const variables = (Config.Env ?? []).filter((entry) => entry.includes('='));
+    const commandOf = (settings?: Settings | null) => [settings?.Entrypoint ?? [], settings?.Cmd ?? []];
+    return create(ContainerDetailsSchema, {
+      container,
+      image: Config.Image,
+      imageId: image?.Id ?? '',
+      imageDigests: image?.RepoDigests ?? [],
+      hasTagMoved: tagged?.Id !== imageId,
+      variables: Object.fromEntries(
+        variables.map((entry) => cutAt(entry, '=')).map(([name, value = '']) => [name, digestOfValue(value)]),
+      ),
+      imageVariables: variables.flatMap((entry) => (image?.Config?.Env?.includes(entry) ? cutAt(entry, '=')[0] : [])),
+      entrypoint: Config.Entrypoint ?? [],
+      command: Config.Cmd ?? [],
+      hasImageCommand: isDeepStrictEqual(commandOf(Config), commandOf(image?.Config)),
+      ports: Object.entries(HostConfig?.PortBindings ?? {}).flatMap(([target, bindings]) =>
+        (bindings ?? []).map(({ HostIp, HostPort }) => ({ address: HostIp ?? '', mapping: `${HostPort}:${target}` })),
+      ),
+      ...(await this.#boundFiles(container)),
+    });
+  }
+
+  async #boundFiles({ mounts }: ComposeContainer): Promise<Pick<ContainerDetails, 'fileDigests' | 'fileTargets'>> {
+    const [fileDigests, fileTargets]: [Record<string, string>, string[]] = [{}, []];
+    for (const { type, source, target, readOnly } of mounts) {
+      const path = type === 'bind' && !KERNEL_PATH.test(source) ? await this.engine.localPath(source) : undefined;
+      if (path === undefined) continue;
+      if (!(await stat(path)).isDirectory()) fileTargets.push(target);
+      const digest = readOnly ? digestOfFiles((isLeftOut) => treeAt(path, isLeftOut)) : undefined;
+      if (digest !== undefined) fileDigests[target] = digest;
+    }
+    return { fileDigests, fileTargets };
+  }
+}
+
+function stateIn({ State: { Status, StartedAt = '', Health } }: ContainerInspect): PlainContainerState {
+  const isRunning = isContainerRunning({ State: Status });
+  return { startedAt: isRunning ? StartedAt : '', isStarting: isRunning && Health?.Status === 'starting' };
+}

@@ -1,0 +1,129 @@
+import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
+import type { ComposeProjects } from '../../../agent/exec/index.js';
+import type { RequestTaker } from '../../../agent/request-taker.js';
+import { Adoptions, type ProjectOrder, type ProjectReport, type SavedProject_Container } from '../../../api/index.js';
+import {
+  errorText,
+  NEVER,
+  OneAtATime,
+  pollUntil,
+  refusal,
+  reportBug,
+  type Clock,
+  type Logger,
+} from '../../../base/index.js';
+import { createClient, type RpcChannel } from '../../../rpc/index.js';
+
+/** How long a container waits for the health of one that it depends on. Then it starts anyway. */
+const HEALTH_WAIT_MS = 60_000;
+const HEALTH_POLL_MS = 250;
+
+type Container = SavedProject_Container;
+
+type Result = Partial<Pick<ProjectReport, 'containers' | 'saved' | 'missing'>>;
+
+/** Stops, resumes and removes Compose projects for the leader. */
+export class ProjectOrders {
+  /** A change continues after its session has ended, and the next leader's order must not overtake it. */
+  readonly #turns = new OneAtATime();
+
+  constructor(
+    private readonly projects: ComposeProjects,
+    private readonly deps: { readonly clock: Clock; readonly log: Logger },
+  ) {}
+
+  taker(channel: RpcChannel): RequestTaker {
+    const { clock, log } = this.deps;
+    const projectOrder = async (order: ProjectOrder, signal: AbortSignal): Promise<void> => {
+      const report = await this.#follow(order, signal).catch((error: unknown) => {
+        reportBug(log, error);
+        return { error: errorText(error) };
+      });
+      await callWithin(clock, RPC_TIMEOUT_MS, signal, (options) =>
+        createClient(Adoptions, channel).reportProject({ orderId: order.id, report }, options),
+      ).catch((error: unknown) => log.debug({ error: errorText(error) }, 'cannot report on a Compose project'));
+    };
+    return { abilities: ['takesProjects'], takes: { projectOrder } };
+  }
+
+  async #follow({ action, stack }: ProjectOrder, signal: AbortSignal): Promise<Result> {
+    const { projects } = this;
+    switch (action.case) {
+      case 'inspect':
+        return { containers: await projects.inspect(action.value, signal) };
+      case 'save':
+        return { saved: await projects.save(action.value, signal) };
+      case 'bind':
+        for (const folder of action.value.folders) await projects.bind(folder, signal);
+        return {};
+      case 'stop':
+        await this.#turns.run(() => this.#stop(action.value.containers), signal);
+        return {};
+      case 'resume':
+        return { missing: await this.#turns.run(() => this.#resume(action.value.containers, stack), signal) };
+      case 'remove':
+        for (const { id } of action.value.containers) await projects.remove(id, signal);
+        for (const id of action.value.networkIds) await projects.removeNetwork(id, signal);
+        return {};
+      case undefined:
+        throw refusal('its swarmd is too old for this: upgrade it');
+    }
+  }
+
+  async #stop(containers: readonly Container[]): Promise<void> {
+    // After a reboot, the engine would start even a stopped container that has `restart: always`.
+    for (const { id } of containers) await this.projects.setRestartPolicy(id, 'no', 0, NEVER);
+    await inOrder(
+      containers,
+      (one, other) => Object.hasOwn(other.dependsOn, one.service),
+      ({ id }) => this.projects.stop(id, NEVER),
+    );
+  }
+
+  /** Returns the names of the containers that somebody has removed. */
+  async #resume(containers: readonly Container[], stack: string): Promise<string[]> {
+    const { projects } = this;
+    if (await projects.runsTasksOf(stack, NEVER)) throw refusal(`tasks of ${stack} are still running`);
+    const missing: string[] = [];
+    const resume = async ({ id, name, service, startedAt, restartPolicy, restartAttempts }: Container) => {
+      await projects.setRestartPolicy(id, restartPolicy, restartAttempts, NEVER);
+      if (startedAt === '') return;
+      const state = await projects.stateOf(id, NEVER);
+      if (state === undefined) return void missing.push(name);
+      // The engine may still be stopping it for a swarmd that has ended since, and would then ignore the start.
+      if (state.startedAt === startedAt) await projects.stop(id, NEVER);
+      await projects.start(id, NEVER);
+      if (containers.some(({ dependsOn }) => dependsOn[service] === 'service_healthy')) await this.#untilChecked(id);
+    };
+    await inOrder(containers, (one, other) => Object.hasOwn(one.dependsOn, other.service), resume);
+    return missing;
+  }
+
+  async #untilChecked(id: string): Promise<void> {
+    const isChecked = async () => (await this.projects.stateOf(id, NEVER))?.isStarting !== true || undefined;
+    await pollUntil(isChecked, { ...this.deps, signal: NEVER, periodMs: HEALTH_POLL_MS, timeoutMs: HEALTH_WAIT_MS });
+  }
+}
+
+/** Acts on each container once those that it waits for are done. A failure holds up no other, and is thrown at the end. */
+async function inOrder(
+  containers: readonly Container[],
+  waitsFor: (one: Container, other: Container) => boolean,
+  act: (container: Container) => Promise<void>,
+): Promise<void> {
+  const errors: string[] = [];
+  const begun = new Map<Container, Promise<void>>();
+  const begin = (one: Container): Promise<void> => {
+    const known = begun.get(one);
+    if (known !== undefined) return known;
+    // Containers from different versions of a file can depend on each other.
+    begun.set(one, Promise.resolve());
+    const done = Promise.all(containers.filter((other) => waitsFor(one, other)).map(begin))
+      .then(() => act(one))
+      .catch((error: unknown) => void errors.push(`container ${one.name}: ${errorText(error)}`));
+    begun.set(one, done);
+    return done;
+  };
+  await Promise.all(containers.map(begin));
+  if (errors.length > 0) throw refusal(errors.sort().join('; '));
+}

@@ -1,0 +1,35 @@
+import type { Takeover } from '../../../api/index.js';
+import { Code, isSwarmError, refusal, sleep } from '../../../base/index.js';
+import { withRetries, type Connection, type Report } from '../../connection.js';
+import { unlessUnknown } from '../../leader-abilities.js';
+import { isUnderWay } from '../model/takeovers.js';
+
+const POLL_MS = 250;
+
+/** How long the command waits while the node fails to remove or start Compose's containers. */
+const TROUBLE_MS_MAX = 60_000;
+
+/** The last takeover of the stack. Undefined also under a stock or older leader, and for users who are no admins. */
+export async function readTakeover(connection: Connection, stack: string): Promise<Takeover | undefined> {
+  const { adoptions, call } = connection;
+  const answer = await withRetries(connection, () => adoptions.getTakeover({ stack }, call)).catch((error: unknown) =>
+    isSwarmError(error, Code.PERMISSION_DENIED) ? undefined : unlessUnknown(error),
+  );
+  return answer?.takeover;
+}
+
+/** Reports the record after each check, and returns it when the takeover has ended or is stuck. */
+export async function followTakeover(
+  connection: Connection,
+  stack: string,
+  report: Report<Takeover>,
+): Promise<Takeover> {
+  const { clock, signal, adoptions, call } = connection;
+  for (let soundMs = clock.monotonicMs(); ; await sleep(clock, POLL_MS, signal)) {
+    const { takeover } = await withRetries(connection, () => adoptions.getTakeover({ stack }, call));
+    if (takeover === undefined) throw refusal(`the leader knows no takeover by ${stack}`);
+    await report(takeover);
+    if (takeover.trouble === '') soundMs = clock.monotonicMs();
+    if (!isUnderWay(takeover) || clock.monotonicMs() - soundMs >= TROUBLE_MS_MAX) return takeover;
+  }
+}

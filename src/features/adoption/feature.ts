@@ -1,0 +1,9 @@
+import { Adoptions } from '../../api/index.js';
+import type { Feature } from '../feature.js';
+
+export const adoption: Omit<Feature, 'labels'> = {
+  services: () => {
+    const { inspectProject, getTakeover, prepareTakeover, reportProject } = Adoptions.method;
+    return [{ service: Adoptions, reads: [inspectProject, getTakeover], repeatable: [prepareTakeover, reportProject] }];
+  },
+};

@@ -1,0 +1,105 @@
+import {
+  DeployedService_State,
+  Deployment_State,
+  isComplete,
+  stackOf,
+  Takeover_State,
+  TaskState,
+  taskState,
+  type Deployment,
+  type Finding,
+  type SavedProject,
+  type Takeover,
+  type Task,
+} from '../../../api/index.js';
+import { listOf, refusal, remedy } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { nodeName } from '../../data/manager/index.js';
+import { deploymentsOf } from '../../stacks/model/index.js';
+import { isUnderWay, projectOf, takeovers } from '../model/takeovers.js';
+
+const { DONE, STALLED } = DeployedService_State;
+const { FINISHING, REVERTING } = Takeover_State;
+
+/** The application is down meanwhile, so a takeover does not wait without a limit, as other deployments do. */
+const DEFAULT_TIMEOUT_MS = 10 * 60_000;
+const STALL_MS_MAX = 60_000;
+
+export type Verdict = Pick<Takeover, 'state' | 'reason'>;
+
+/** Undefined while the stack may still come up. */
+export function verdictOn(
+  { request, reason }: Takeover,
+  deployment: Deployment | undefined,
+  { waitedMs, stalledMs }: { readonly waitedMs: number; readonly stalledMs: number },
+): Verdict | undefined {
+  if (deployment === undefined)
+    return { state: REVERTING, reason: reason || 'the takeover was interrupted, or the stack was removed' };
+  if (deployment.state === Deployment_State.SUCCEEDED) return { state: FINISHING, reason: '' };
+  if (deployment.state > Deployment_State.SUCCEEDED) return { state: REVERTING, reason: deployment.reason };
+  const timeoutMs = request?.timeoutMs ?? 0;
+  const isOver = timeoutMs > 0 ? waitedMs >= timeoutMs : waitedMs >= DEFAULT_TIMEOUT_MS || stalledMs >= STALL_MS_MAX;
+  if (!isOver) return undefined;
+  const late = deployment.services.flatMap((one) =>
+    one.state === DONE ? [] : `${one.name}: ${one.reason || one.summary}`,
+  );
+  return { state: REVERTING, reason: `the stack did not come up in time, which --timeout sets (${late.join('; ')})` };
+}
+
+export function isStalled(deployment: Deployment | undefined): boolean {
+  return deployment?.services.some(({ state }) => state === STALLED) === true;
+}
+
+export function deploymentOf(tx: ReadTransaction, takeover: Takeover): Deployment | undefined {
+  return deploymentsOf(tx, projectOf(takeover).stack).find(({ order }) => order?.id === takeover.orderId);
+}
+
+/** A job counts as begun once a node may have started it, because its report can be late. */
+export function jobsOf(tx: ReadTransaction, deployment?: Deployment): Pick<Takeover, 'completedJobs' | 'begunJobs'> {
+  const mayHaveRun = (task: Task): boolean =>
+    task.nodeId !== '' && task.desiredState > TaskState.READY && taskState(task) !== TaskState.REJECTED;
+  const [completedJobs, begunJobs]: [string[], string[]] = [[], []];
+  for (const { name, serviceId, isJob } of deployment?.services ?? []) {
+    const tasks = tx.find('task', by.service(serviceId));
+    if (tasks.some(isComplete)) completedJobs.push(name);
+    else if (isJob && tasks.some(mayHaveRun)) begunJobs.push(name);
+  }
+  return { completedJobs, begunJobs };
+}
+
+/** The containers of the plan. Refuses if Compose has replaced one since, or has started another. */
+export function plannedPart(saved: SavedProject, ids: readonly string[]): SavedProject {
+  const containers = saved.containers.filter(({ id }) => ids.includes(id));
+  const others = saved.containers.flatMap(({ id, name, startedAt }) => (ids.includes(id) || !startedAt ? [] : name));
+  if (containers.length === ids.length && others.length === 0) return { ...saved, containers };
+  const change = others.length > 0 ? `started ${listOf(others)}` : 'removed containers';
+  throw refusal(`Compose has ${change} since the plan was made, so nothing was stopped: run the command again`);
+}
+
+/** The stack's networks, secrets and configs. */
+export function objectsOf(tx: ReadTransaction, stack: string) {
+  return (['network', 'secret', 'config'] as const).flatMap((table) =>
+    tx.find(table, by.all()).flatMap(({ id, spec }) => (stackOf(spec) === stack ? { table, id } : [])),
+  );
+}
+
+export function takeoverFindings(tx: ReadTransaction): readonly Finding[] {
+  return takeovers.all(tx).flatMap((takeover): Finding | [] => {
+    if (!isUnderWay(takeover) || takeover.trouble === '') return [];
+    const { stack, project, nodeId } = projectOf(takeover);
+    const containers = `the containers of the Compose project ${project} on ${nodeName(tx, nodeId)}`;
+    const isDown = takeover.state === REVERTING;
+    return {
+      id: `takeover:${stack}`,
+      severity: isDown ? 'critical' : 'warning',
+      code: 'takeover-stuck',
+      subject: stack,
+      what: isDown
+        ? `stack ${stack} has not come up, and ${containers} do not all run again`
+        : `stack ${stack} runs, but ${containers} are not removed yet`,
+      why: takeover.trouble,
+      ...remedy('fix that on the node; the swarm keeps trying'),
+      sinceMs: takeover.startedMs,
+    };
+  });
+}

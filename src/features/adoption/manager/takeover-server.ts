@@ -1,0 +1,138 @@
+import {
+  Adoptions,
+  create,
+  SavedProjectSchema,
+  Takeover_State,
+  TakeoverSchema,
+  type Acceptance,
+  type DeployStackRequest,
+  type Takeover,
+} from '../../../api/index.js';
+import { argv, commandLine, errorText, invalid, refusal, RetryByKey, type Component } from '../../../base/index.js';
+import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { supplyImage, type SupplyDeps } from '../../data/manager/index.js';
+import { servicesOfStack } from '../../stacks/model/index.js';
+import { adoptedProjects } from '../model/adopted-projects.js';
+import { isUnderWay, projectOf, takeovers } from '../model/takeovers.js';
+import { ProjectNodes } from './project-nodes.js';
+import { deploymentOf, objectsOf, plannedPart } from './takeover-rules.js';
+import { TakeoverSteps, type StepDeps } from './takeover-steps.js';
+
+const RETRIES = { firstDelayMs: 250, maxDelayMs: 15_000, perLaneMax: 1 };
+
+type Deploy = () => Promise<Acceptance['outcome']>;
+
+/** The Adoptions service, and the component that finishes or reverts takeovers. */
+export class TakeoverServer implements Component {
+  readonly #nodes: ProjectNodes;
+  /** The stacks whose call is still between the stop of Compose and the deployment. */
+  readonly #arriving = new Set<string>();
+  #queue: RetryByKey | undefined;
+
+  constructor(private readonly deps: StepDeps & SupplyDeps) {
+    this.#nodes = new ProjectNodes(deps);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    const { store, clock, log } = this.deps;
+    this.#queue = new RetryByKey(RETRIES, {
+      clock,
+      log,
+      laneOf: (stack) => stack,
+      work: async (stack, inner) => {
+        if (!this.#arriving.has(stack)) await new TakeoverSteps(stack, this.#nodes, this.deps, inner).run();
+      },
+      onFailure: (stack, _attempts, error) =>
+        log.debug({ stack, error: errorText(error) }, 'cannot end a takeover, will retry'),
+    });
+    for (const takeover of store.view(takeovers.all).filter(isUnderWay)) this.#queue.push(projectOf(takeover).stack);
+    return this.#queue.run(signal);
+  }
+
+  service(): BoundService {
+    return bindService(Adoptions, {
+      inspectProject: (request, { signal }) =>
+        this.#nodes.ask(request, { case: 'inspect', value: request.project }, signal),
+      prepareTakeover: async ({ nodeId, folders, images }, { signal }) => {
+        for (const image of images) await supplyImage(image, nodeId, this.deps, signal);
+        if (folders.length > 0) await this.#nodes.ask({ nodeId }, { case: 'bind', value: { folders } }, signal);
+        return {};
+      },
+      getTakeover: async ({ stack }) =>
+        this.deps.store.view((tx) => {
+          const found = takeovers.get(tx, stack);
+          return { takeover: found && { ...found, deployment: found.deployment ?? deploymentOf(tx, found) } };
+        }),
+      reportProject: async ({ orderId, report }, context) => {
+        this.#nodes.reports.take(callingNode(context), orderId, report);
+        return {};
+      },
+    });
+  }
+
+  /** Every deployment that has passed its checks comes through here. Compose stops first if the request says so. */
+  async around(request: DeployStackRequest, deploy: Deploy, signal: AbortSignal): ReturnType<Deploy> {
+    const { store, random } = this.deps;
+    const { stack } = request;
+    if (this.#arriving.has(stack)) throw busy(stack);
+    store.view((tx) => checkTurn(tx, request));
+    if (request.adoption === undefined) return deploy();
+    this.#arriving.add(stack);
+    let takeover: Takeover | undefined;
+    try {
+      takeover = await this.#begin(request, signal);
+      await this.#nodes.ask(projectOf(takeover), { case: 'stop', value: takeover.saved ?? {} }, signal);
+      const outcome = await deploy();
+      if (outcome.case !== 'accepted') throw refusal(`somebody has changed ${stack} meanwhile`);
+      return outcome;
+    } catch (error) {
+      const reason = signal.aborted ? 'the command was interrupted while Compose stopped' : errorText(error);
+      await store.update((tx) => {
+        const stored = takeovers.get(tx, stack);
+        if (stored !== undefined && stored.orderId === takeover?.orderId && stored.state === Takeover_State.SWITCHING)
+          takeovers.put(tx, random, { ...stored, reason });
+      });
+      throw error;
+    } finally {
+      this.#arriving.delete(stack);
+      this.#queue?.push(stack);
+    }
+  }
+
+  /** Stores all that any leader needs to start Compose again. */
+  async #begin(deployment: DeployStackRequest, signal: AbortSignal): Promise<Takeover> {
+    const { store, clock, random } = this.deps;
+    const { stack, order, adoption: request } = deployment;
+    if (request?.project?.stack !== stack) throw invalid('adoption.project.stack: must be the stack of the deployment');
+    const { project, containerIds } = request;
+    const report = await this.#nodes.ask(project, { case: 'save', value: project.project }, signal);
+    const saved = plannedPart(report.saved ?? create(SavedProjectSchema), containerIds);
+    return store.update((tx) => {
+      checkTurn(tx, deployment);
+      const earlierIds = objectsOf(tx, stack).map(({ id }) => id);
+      const facts = { request, saved, earlierIds, orderId: order?.id ?? '', startedMs: clock.nowMs() };
+      const takeover = create(TakeoverSchema, facts);
+      takeovers.put(tx, random, takeover);
+      adoptedProjects.put(tx, random, project);
+      return takeover;
+    });
+  }
+}
+
+function checkTurn(tx: ReadTransaction, { stack, order, adoption }: DeployStackRequest): void {
+  const last = takeovers.get(tx, stack);
+  if (last !== undefined && isUnderWay(last) && last.state !== Takeover_State.FINISHING) throw busy(stack);
+  if (adoption === undefined) return;
+  if (last?.orderId === order?.id) throw refusal(`this takeover of ${stack} has ended already`);
+  if (servicesOfStack(tx, stack).length > 0) throw refusal(`stack ${stack} exists already: choose another name`);
+  for (const other of takeovers.all(tx).filter(isUnderWay).map(projectOf)) {
+    const isSame = other.nodeId === adoption.project?.nodeId && other.project === adoption.project.project;
+    if (isSame || other.stack === stack) throw busy(other.stack);
+  }
+}
+
+function busy(stack: string): Error {
+  const follow = commandLine(argv`swarmctl stack follow ${stack}`);
+  return refusal(`stack ${stack} is still taking over a Compose project: wait for the end with ${follow}`);
+}

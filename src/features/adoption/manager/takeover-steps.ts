@@ -1,0 +1,168 @@
+import {
+  Control,
+  Data,
+  DeployedService_State,
+  isOnNode,
+  Logs,
+  stackOf,
+  Takeover_State,
+  type Deployment,
+  type Takeover,
+  type Task,
+} from '../../../api/index.js';
+import { errorText, isSwarmError, pollUntil, refusal, within, type Logger } from '../../../base/index.js';
+import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { nodeTrouble } from '../../data/model/index.js';
+import { endOfLog } from '../../logs/model/end-of-log.js';
+import { servicesOfStack, witnessOf } from '../../stacks/model/index.js';
+import { adoptedProjects } from '../model/adopted-projects.js';
+import { isUnderWay, projectOf, takeovers } from '../model/takeovers.js';
+import type { ProjectNodeDeps, ProjectNodes } from './project-nodes.js';
+import { deploymentOf, isStalled, jobsOf, objectsOf, verdictOn } from './takeover-rules.js';
+
+const { SWITCHING, FINISHING, REVERTING, ADOPTED, REVERTED } = Takeover_State;
+
+const POLL_MS = 100;
+
+/** The application is down while a log is read. */
+const LOG_TIMEOUT_MS = 5_000;
+const LINE_LENGTH_MAX = 1_000;
+
+/** After this time, tasks that have not stopped are reported. The wait then continues. */
+const TASKS_END_MS = 60_000;
+
+export interface StepDeps extends ProjectNodeDeps {
+  readonly log: Logger;
+  /** To the services of this manager. */
+  readonly connect: () => RpcChannel;
+}
+
+/** Brings a takeover to its end, from whichever state an earlier attempt or leader has left. */
+export class TakeoverSteps {
+  constructor(
+    private readonly stack: string,
+    private readonly nodes: ProjectNodes,
+    private readonly deps: StepDeps,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  async run(): Promise<void> {
+    // Unlike a view, this waits for a deployment that is still being committed.
+    let takeover = await this.deps.store.update((tx) => takeovers.get(tx, this.stack));
+    if (takeover === undefined || !isUnderWay(takeover)) return;
+    if (takeover.state === SWITCHING) takeover = await this.#awaitVerdict(takeover);
+    try {
+      await (takeover.state === FINISHING ? this.#finish(takeover) : this.#revert(takeover));
+    } catch (error) {
+      const trouble = errorText(error);
+      if (!this.signal.aborted && trouble !== takeover.trouble) await this.#put({ ...takeover, trouble });
+      throw error;
+    }
+  }
+
+  async #awaitVerdict(takeover: Takeover): Promise<Takeover> {
+    const { store, clock } = this.deps;
+    const startMs = clock.monotonicMs();
+    let movingMs = startMs;
+    const verdict = await this.#poll((tx) => {
+      const [deployment, nowMs] = [deploymentOf(tx, takeover), clock.monotonicMs()];
+      if (!isStalled(deployment)) movingMs = nowMs;
+      const found = verdictOn(takeover, deployment, { waitedMs: nowMs - startMs, stalledMs: nowMs - movingMs });
+      return found && { ...found, deployment };
+    });
+    const log = verdict?.state === REVERTING && (await this.#lastLines(verdict.deployment));
+    return this.#put({ ...takeover, ...verdict, ...log, ...store.view((tx) => jobsOf(tx, verdict?.deployment)) });
+  }
+
+  /** The logs go with the stack's tasks. */
+  async #lastLines(deployment: Deployment | undefined): Promise<Partial<Takeover>> {
+    const { store, clock, connect } = this.deps;
+    const { FAILED, STALLED, WORKING } = DeployedService_State;
+    const services = deployment?.services ?? [];
+    const [failed] = [FAILED, STALLED, WORKING].flatMap((state) => services.filter((one) => one.state === state));
+    if (failed === undefined) return {};
+    const tasks = store.view((tx) => tx.find('task', by.service(failed.serviceId)));
+    const task = witnessOf(failed, tasks) ?? tasks.find(isOnNode);
+    if (task === undefined) return {};
+    const read = (signal: AbortSignal) => endOfLog(createClient(Logs, connect()), task.id, signal);
+    const log = await within(clock, LOG_TIMEOUT_MS, this.signal, read).catch(() => undefined);
+    return {
+      loggedService: failed.name,
+      lastLines: log?.lastLines.map((line) => line.slice(0, LINE_LENGTH_MAX)) ?? [],
+    };
+  }
+
+  async #finish(takeover: Takeover): Promise<void> {
+    await this.#order(takeover, 'remove');
+    await this.#put({ ...takeover, state: ADOPTED, trouble: '' });
+    this.deps.log.info({ stack: this.stack }, 'took over a Compose project');
+  }
+
+  async #revert(takeover: Takeover): Promise<void> {
+    const { stack, signal } = this;
+    const control = createClient(Control, this.deps.connect());
+    for (const { id } of this.deps.store.view((tx) => servicesOfStack(tx, stack)))
+      await control.removeService({ serviceId: id }, { signal });
+    await this.#untilTasksEnd(projectOf(takeover).nodeId);
+    const missing = await this.#order(takeover, 'resume');
+    await this.#removeLeftovers(takeover);
+    await this.#put({ ...takeover, state: REVERTED, trouble: '', missing }, (tx) => adoptedProjects.remove(tx, stack));
+    this.deps.log.warn({ stack }, 'a stack has not come up, so its Compose project was started again');
+  }
+
+  /** Another node that is down has none of the project's data. */
+  async #untilTasksEnd(homeId: string): Promise<void> {
+    const isInTheWay = (tx: ReadTransaction, task: Task): boolean => {
+      if (stackOf({ annotations: task.serviceAnnotations }) !== this.stack || !isOnNode(task)) return false;
+      const node = tx.get('node', task.nodeId);
+      return node !== undefined && (node.id === homeId || nodeTrouble(node) !== 'down');
+    };
+    const areEnded = (tx: ReadTransaction) => !tx.find('task', by.all()).some((task) => isInTheWay(tx, task));
+    if (await this.#poll((tx) => areEnded(tx) || undefined, TASKS_END_MS)) return;
+    throw refusal(`tasks of ${this.stack} have not stopped yet`);
+  }
+
+  /** What somebody else uses by now stays. */
+  async #removeLeftovers({ earlierIds, request }: Takeover): Promise<void> {
+    const { store, connect } = this.deps;
+    const [control, data, call] = [
+      createClient(Control, connect()),
+      createClient(Data, connect()),
+      { signal: this.signal },
+    ];
+    const unlessRefused = (error: unknown): void => {
+      if (!isSwarmError(error) || this.signal.aborted) throw error;
+    };
+    const removals = {
+      network: (networkId: string) => control.removeNetwork({ networkId }, call),
+      secret: (secretId: string) => control.removeSecret({ secretId }, call),
+      config: (configId: string) => control.removeConfig({ configId }, call),
+    };
+    for (const { table, id } of store.view((tx) => objectsOf(tx, this.stack)))
+      if (!earlierIds.includes(id)) await removals[table](id).catch(unlessRefused);
+    for (const volume of request?.claims ?? []) await data.forgetData({ volume }, call).catch(unlessRefused);
+  }
+
+  /** Returns the containers that are gone. On a node that has left the swarm, all count as gone. */
+  async #order(takeover: Takeover, action: 'resume' | 'remove'): Promise<string[]> {
+    const [project, { saved }] = [projectOf(takeover), takeover];
+    if (this.deps.store.view((tx) => tx.get('node', project.nodeId)) === undefined)
+      return saved?.containers.map(({ name }) => name) ?? [];
+    return (await this.nodes.ask(project, { case: action, value: saved ?? {} }, this.signal)).missing;
+  }
+
+  #poll<T>(look: (tx: ReadTransaction) => T | undefined, timeoutMs = Infinity): Promise<T | undefined> {
+    const { store, clock } = this.deps;
+    return pollUntil(async () => store.view(look), { clock, signal: this.signal, periodMs: POLL_MS, timeoutMs });
+  }
+
+  async #put(takeover: Takeover, also?: (tx: WriteTransaction) => void): Promise<Takeover> {
+    this.signal.throwIfAborted();
+    await this.deps.store.update((tx) => {
+      takeovers.put(tx, this.deps.random, takeover);
+      also?.(tx);
+    });
+    return takeover;
+  }
+}

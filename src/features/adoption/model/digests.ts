@@ -1,0 +1,34 @@
+// A node describes variables and files by digests, so that a plan can compare them without showing them.
+import { createHash } from 'node:crypto';
+
+import { compareTexts } from '../../../base/index.js';
+
+/** The files of a mount that are compared. A node reads them in one turn of its event loop. */
+const ENTRIES_MAX = 2_000;
+const BYTES_MAX = 32 * 2 ** 20;
+
+interface Entry {
+  readonly path: string;
+  readonly kind: string;
+  readonly size: number;
+  read(): Uint8Array;
+}
+
+export function digestOfValue(value: string): string {
+  return createHash('sha256').update(value).digest('hex');
+}
+
+/** Undefined if the files are missing, unreadable or too many. */
+export function digestOfFiles(list: (isLeftOut: (path: string) => boolean) => readonly Entry[]): string | undefined {
+  let count = 0;
+  const entries = list((path) => /(^|\/)\.git$/.test(path) || ++count > ENTRIES_MAX);
+  const isTooLarge = count > ENTRIES_MAX || entries.reduce((sum, { size }) => sum + size, 0) > BYTES_MAX;
+  if (entries.length === 0 || isTooLarge || entries.some(({ kind }) => kind === 'unreadable')) return undefined;
+  const hash = createHash('sha256');
+  for (const file of entries.toSorted((a, b) => compareTexts(a.path, b.path))) {
+    if (file.kind === 'folder') continue;
+    hash.update(`${file.path}\0${file.kind}\0${file.size}\0`);
+    if (file.size > 0) hash.update(file.read());
+  }
+  return hash.digest('hex');
+}

@@ -1,0 +1,145 @@
+import { posix } from 'node:path';
+
+import type { AdoptedProject, NodeInventory } from '../../../api/index.js';
+import { argv, commandLine, refusal } from '../../../base/index.js';
+import { longCall } from '../../connection.js';
+import { listInventory } from '../../inventory/client/index.js';
+import { swarmctlFor } from '../../manager-address.js';
+import { withAdopted } from '../model/adopted.js';
+import { adoptionOf, twinsOf, type Twin } from '../model/adoption.js';
+import { containersOfStack, type ProjectPaths } from '../model/folder-roots.js';
+import { folderSettingsOf } from '../model/folder-settings.js';
+import {
+  choiceObstacle,
+  hasSameServices,
+  projectsNamed,
+  projectsOn,
+  type FoundProject,
+} from '../model/found-projects.js';
+import { checkExternalBridges, checkGuests } from '../model/local-networks.js';
+import type { DeployTarget } from '../model/placement.js';
+import type { Project } from '../model/project.js';
+import { Remarks } from '../model/remarks.js';
+import type { ProjectDeps } from './compose-cli.js';
+
+/** The project of the files, joined with what Compose has made of it on the nodes. */
+export interface OpenedProject {
+  readonly project: Project;
+  readonly target: Pick<DeployTarget, 'homeId' | 'isRemote' | 'inventory' | 'leaving' | 'adopted'>;
+  /** Set if this deployment takes a project over. */
+  readonly takeover?: { readonly found: FoundProject; readonly twins: readonly Twin[] };
+  /** Otherwise, the running projects that may be this one. */
+  readonly candidates: readonly FoundProject[];
+}
+
+/** Only a first deployment asks the nodes. Later ones follow the record of the takeover, if there was one. */
+export async function openProject(tools: ProjectDeps, site: DeployTarget, remarks: Remarks): Promise<OpenedProject> {
+  const { connection, compose, isAdmin, only } = tools;
+  const isFirst = containersOfStack(compose.invocation.stack, site).length === 0;
+  const [project, inventory] = await Promise.all([
+    compose.read(remarks, only),
+    isFirst && isAdmin ? listInventory(connection, { compose: true }) : undefined,
+  ]);
+  if (inventory === undefined) checkWithoutNodes(tools, site, isFirst);
+  const { chosen, candidates = [] } = inventory === undefined ? {} : await choose(tools, project, inventory);
+  const opened =
+    chosen === undefined
+      ? { ...(await continued(tools, project, { ...site, inventory }, remarks)), candidates }
+      : await takenOver(tools, project, chosen, site, remarks);
+  const target = { ...opened.target, inventory };
+  checkExternalBridges(project, { ...site, ...target }, remarks);
+  return { ...opened, target };
+}
+
+/** After a takeover, the same command is an ordinary deployment. */
+function checkWithoutNodes({ adopt, isAdmin, compose, manager }: ProjectDeps, site: DeployTarget, isFirst: boolean) {
+  if (adopt === undefined) return;
+  const { stack } = compose.invocation;
+  if (isFirst) throw refusal(`--adopt needs ${isAdmin ? 'a newer leader: upgrade the managers' : 'the role admin'}`);
+  if (site.adopted !== undefined && (adopt === true || adopt.split('@')[0] === site.adopted.project)) return;
+  const remove = commandLine(argv`swarmctl stack rm ${stack}`, swarmctlFor(manager));
+  throw refusal(`--adopt: the stack ${stack} exists already: choose another name, or run ${remove} first`);
+}
+
+async function choose(
+  { adopt, offerTakeover, compose }: ProjectDeps,
+  project: Project,
+  nodes: readonly NodeInventory[],
+): Promise<{ readonly chosen?: FoundProject; readonly candidates?: readonly FoundProject[] }> {
+  const found = projectsOn(nodes);
+  if (found.length === 0 && adopt === undefined) return {};
+  const names = typeof adopt === 'string' ? [adopt] : [project.name, await compose.usualName()];
+  const named = projectsNamed(found, names);
+  if (adopt !== undefined) {
+    if (named[0] === undefined || named.length > 1) throw refusal(`--adopt: ${choiceObstacle(nodes, names)}`);
+    return { chosen: named[0] };
+  }
+  const alike = named.length > 0 ? named : found.filter((one) => hasSameServices(one, project));
+  const candidates = alike.filter(({ isRunning }) => isRunning);
+  for (const one of candidates) if (await offerTakeover?.(one)) return { chosen: one };
+  return { candidates };
+}
+
+async function takenOver(
+  tools: ProjectDeps,
+  project: Project,
+  found: FoundProject,
+  site: DeployTarget,
+  remarks: Remarks,
+): Promise<OpenedProject> {
+  const { connection, docker } = tools;
+  const request = { nodeId: found.node.nodeId, project: found.name };
+  const { containers } = await connection.adoptions.inspectProject(request, longCall(connection));
+  const twins = twinsOf(project, containers, remarks);
+  checkGuests(project, found, remarks);
+  const home = homeAt(site, { ...request, directory: found.directory });
+  const target = { ...home, leaving: twins.map(({ container }) => container) };
+  const paths = await pathsOf(tools, project, { ...site, ...target }, true);
+  const adopted = adoptionOf(project, found, twins, { ...paths, disk: docker }, remarks);
+  return {
+    project: withAdopted(project, adopted, paths, remarks),
+    target: { ...target, adopted },
+    takeover: { found, twins },
+    candidates: [],
+  };
+}
+
+async function continued(
+  tools: ProjectDeps,
+  project: Project,
+  site: DeployTarget,
+  remarks: Remarks,
+): Promise<Pick<OpenedProject, 'project' | 'target'>> {
+  const { adopted, inventory = [] } = site;
+  if (adopted !== undefined) {
+    const target = homeAt(site, adopted);
+    const paths = await pathsOf(tools, project, { ...site, ...target }, adopted.binds.length > 0);
+    return { project: withAdopted(project, adopted, paths, remarks), target };
+  }
+  const names = [project.name, posix.basename(site.directory).toLowerCase()];
+  const traced = inventory.filter((node) =>
+    [...node.containers, ...node.volumes].some((one) => names.includes(one.project)),
+  );
+  const { nodeId = site.nodeId } = traced.find((node) => node.nodeId === site.nodeId) ?? traced[0] ?? {};
+  return { project, target: homeAt(site, { nodeId, directory: site.directory }) };
+}
+
+/** A checkout on another manager, or in another folder, counts as a laptop's. */
+function homeAt(site: DeployTarget, { nodeId, directory }: Pick<AdoptedProject, 'nodeId' | 'directory'>) {
+  return {
+    homeId: site.hostnames.has(nodeId) ? nodeId : site.nodeId,
+    isRemote: site.isRemote === true || nodeId !== site.nodeId || directory !== site.directory,
+  };
+}
+
+async function pathsOf(
+  { machine, compose }: ProjectDeps,
+  project: Project,
+  site: DeployTarget,
+  needsRelativePaths: boolean,
+): Promise<ProjectPaths> {
+  const where = { directory: site.directory, home: machine.environment['HOME'] ?? '/' };
+  const relativePaths = needsRelativePaths ? await compose.relativePaths(project) : new Map<string, string>();
+  // Wrong settings are reported where the folders are read.
+  return { ...where, site, relativePaths, settings: folderSettingsOf(project, where, new Remarks()) };
+}

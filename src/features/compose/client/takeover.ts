@@ -1,0 +1,63 @@
+import {
+  AdoptedFolderSchema,
+  containerOfSpec,
+  create,
+  isSwarmImage,
+  TakeoverRequestSchema,
+  type StackItem,
+  type StackPlan,
+  type TakeoverRequest,
+} from '../../../api/index.js';
+import { homeIdOf, nodePathOf } from '../model/placement.js';
+import { localVolumesOf } from '../model/mounts.js';
+import { membersOf } from '../model/project.js';
+import type { ProjectDeps } from './compose-cli.js';
+import type { Prepared } from './prepare.js';
+
+/** Undefined unless the deployment takes a project over. */
+export function takeoverRequest({ site, folders, claims }: Prepared, timeoutMs = 0): TakeoverRequest | undefined {
+  const { adopted, leaving } = site;
+  if (adopted === undefined || leaving === undefined) return undefined;
+  return create(TakeoverRequestSchema, {
+    project: { ...adopted, folders: folders.bound.map((folder) => create(AdoptedFolderSchema, folder)) },
+    containerIds: leaving.map(({ id }) => id),
+    claims: [...claims.keys()],
+    timeoutMs,
+  });
+}
+
+/** Another deployment may wait for a node. A takeover would do so with the application down. */
+export function takeoverObstacles({ project, site }: Prepared, { steps }: StackPlan): readonly string[] {
+  if (site.leaving === undefined) return [];
+  const homeId = homeIdOf(site);
+  return membersOf(project).flatMap((member) => {
+    const name = `${project.name}_${member.name}`;
+    const starts = steps.flatMap(
+      (step) => (step.name === name && step.plan?.slots.flatMap(({ start }) => start ?? [])) || [],
+    );
+    const unplaced = starts.find(({ nodeId }) => nodeId === '');
+    if (unplaced !== undefined) return `no node can run ${name} (${unplaced.error}): correct that first`;
+    const tied = localVolumesOf(member).filter((volume) => site.looseVolumes?.has(volume.name) !== true);
+    const hasFiles = site.adopted?.services.includes(member.name) && (tied.length > 0 || nodePathOf(member));
+    if (!hasFiles || starts.length === 0 || starts.some(({ nodeId }) => nodeId === homeId)) return [];
+    return `${name} would start on ${starts[0]?.hostname}, but its files are on ${site.hostnames.get(homeId)}: correct its placement`;
+  });
+}
+
+/** Has the nodes fetch the images of their planned tasks, so that no pull falls into the outage. */
+export async function fetchImages(
+  { connection }: ProjectDeps,
+  { site }: Prepared,
+  items: readonly StackItem[],
+  { steps }: StackPlan,
+): Promise<void> {
+  const images = items.flatMap(({ object }) => {
+    const spec = object.case === 'service' ? object.value : undefined;
+    const container = containerOfSpec(spec?.task);
+    if (container === undefined || isSwarmImage(container.image)) return [];
+    const slots = steps.flatMap(({ name, plan }) => (name === spec?.annotations?.name && plan?.slots) || []);
+    const image = { name: container.image, registryAuth: container.pullOptions?.registryAuth ?? '' };
+    return [...new Set(slots.flatMap(({ start }) => start?.nodeId ?? []))].map((nodeId) => ({ ...image, nodeId }));
+  });
+  await connection.adoptions.prepareTakeover({ nodeId: homeIdOf(site), images }, connection.stream);
+}

@@ -1,0 +1,137 @@
+import type { AdoptedProject } from '../../../api/index.js';
+import { projectPath } from '../../folders/model/folder-names.js';
+import { cleanPath } from '../../data/model/index.js';
+import type { ProjectPaths } from './folder-roots.js';
+import { HERE, settingText } from './folder-settings.js';
+import { isWithin, localVolumesOf, volumeKeyFor } from './mounts.js';
+import { mountedPayloads } from './payloads.js';
+import {
+  deployedImage,
+  homeIdOf,
+  isConstrained,
+  isSpread,
+  namesItsNode,
+  nodePathOf,
+  type DeployTarget,
+} from './placement.js';
+import {
+  isGlobal,
+  mapValues,
+  type Declared,
+  type Mount,
+  type NamedService,
+  type PayloadUse,
+  type Project,
+  type ProjectService,
+} from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** Gives the project the volumes, files and images that its stack has taken over, as if its files named them. */
+export function withAdopted(given: Project, adopted: AdoptedProject, paths: ProjectPaths, remarks: Remarks): Project {
+  const volumes: Record<string, Declared> = mapValues(given.volumes, (volume) => ({
+    ...volume,
+    name: adopted.volumes.find(({ written }) => written === volume.name)?.name ?? volume.name,
+  }));
+  const project = { ...given, volumes };
+  const steps: readonly ((member: NamedService) => ProjectService)[] = [
+    (member) => withAnonymousVolumes(member, adopted, volumes),
+    (member) => withNodeFiles(member, adopted, paths, remarks),
+    (member) => withRunningImage(member, adopted, paths.site, remarks),
+    (member) => onProjectNode(member, adopted, paths.site),
+  ];
+  const services = mapValues(given.services, (written, name) =>
+    steps.reduce((service, step) => step({ name, service, project }), written),
+  );
+  const changed = { ...project, services };
+  return { ...changed, secrets: mountedPayloads(changed, 'secrets'), configs: mountedPayloads(changed, 'configs') };
+}
+
+/** The same on every machine that has the project. */
+export function writtenSource(source: string, { site, relativePaths }: ProjectPaths): string {
+  return isWithin(source, site.directory) ? projectPath(source, site) : (relativePaths.get(source) ?? source);
+}
+
+/** Compose mounts the file of a secret or config. */
+export function mountOfPayload(project: Project, kind: 'secrets' | 'configs', use: PayloadUse): Mount {
+  const { source, target = source } = use;
+  const folder = target.startsWith('/') ? '' : kind === 'secrets' ? '/run/secrets/' : '/';
+  return { type: 'bind', source: project[kind]?.[source]?.file ?? '', target: folder + target, read_only: true };
+}
+
+/** Declares them in `volumes`. A named volume or a folder that the files mount there later comes first. */
+function withAnonymousVolumes(
+  { name, service }: NamedService,
+  { anonymousVolumes }: AdoptedProject,
+  volumes: Record<string, Declared>,
+): ProjectService {
+  const mounts = [...(service.volumes ?? [])];
+  for (const { target, source } of anonymousVolumes.filter((one) => one.service === name)) {
+    const at = mounts.findIndex((mount) => cleanPath(mount.target) === target);
+    const written = mounts[at] ?? { type: 'volume', target };
+    const isTmpfs = service.tmpfs?.some((text) => text.split(':')[0] === target) === true;
+    if (written.type !== 'volume' || written.source !== undefined || isTmpfs) continue;
+    const key = volumeKeyFor(name, target, volumes);
+    volumes[key] = { name: source };
+    mounts[at < 0 ? mounts.length : at] = { ...written, source: key };
+  }
+  return { ...service, volumes: mounts };
+}
+
+function withNodeFiles(
+  { service, project }: NamedService,
+  { binds, nodeId }: AdoptedProject,
+  paths: ProjectPaths,
+  remarks: Remarks,
+): ProjectService {
+  const onNode = (mount: Mount): Mount | undefined => {
+    const { type, source = '' } = mount;
+    const kept = type === 'bind' ? binds.find(({ written }) => written === writtenSource(source, paths)) : undefined;
+    if (kept === undefined || paths.settings.get(source)?.from === HERE) return undefined;
+    const text = `nothing is sent, because the services keep what ${paths.site.hostnames.get(nodeId) ?? 'their node'} has in`;
+    const remedy = `to use this checkout's instead, write ${settingText(kept.written, 'from', HERE)}`;
+    remarks.note('node-files', kept.written, text, { about: kept.source, remedy });
+    return { ...mount, source: kept.source, 'x-on-node': true };
+  };
+  const volumes = (service.volumes ?? []).map((mount) => onNode(mount) ?? mount);
+  const stillSent = (kind: 'secrets' | 'configs'): readonly PayloadUse[] =>
+    (service[kind] ?? []).filter((use) => {
+      const mount = onNode(mountOfPayload(project, kind, use));
+      if (mount !== undefined) volumes.push(mount);
+      return mount === undefined;
+    });
+  return { ...service, secrets: stillSent('secrets'), configs: stillSent('configs'), volumes };
+}
+
+/** Once a service has run another image, it never gets this one back: a database may have upgraded its files. */
+function withRunningImage(
+  member: NamedService,
+  { images }: AdoptedProject,
+  site: DeployTarget,
+  remarks: Remarks,
+): ProjectService {
+  const { build, pull_policy = '', ...rest } = member.service;
+  const kept = images.find(({ service, written }) => service === member.name && written === (rest.image ?? ''));
+  const policy = build === undefined ? 'always' : 'build';
+  const isReleased = pull_policy === policy && site.leaving === undefined;
+  if (kept === undefined || isReleased || ![kept.image, ''].includes(deployedImage(member, site)))
+    return member.service;
+  remarks.note('running-image', `services.${member.name}`, 'keeps the image that it ran under Compose,', {
+    about: kept.image,
+    remedy: `to run the file's, deploy once with pull_policy: ${policy} after the takeover`,
+  });
+  return { ...rest, image: kept.image };
+}
+
+/** Compose ignores a placement. In a swarm, it would let a service leave the files that only this node has. */
+function onProjectNode(member: NamedService, { services }: AdoptedProject, site: DeployTarget): ProjectService {
+  const { name, service } = member;
+  const { deploy } = service;
+  const travels = ({ source = '', read_only, 'x-on-node': isOnNode }: Mount): boolean =>
+    isOnNode !== true && isWithin(source, site.directory) && (read_only === true || !isSpread(member));
+  const fixed = { ...member, service: { volumes: (service.volumes ?? []).filter((mount) => !travels(mount)) } };
+  const hasPath = nodePathOf(fixed) !== undefined;
+  const isLoose = isSpread(member) ? hasPath || localVolumesOf(member).length > 0 : hasPath && isConstrained(member);
+  if (!isLoose || !services.includes(name) || isGlobal(service) || namesItsNode(member)) return service;
+  const constraints = [...(deploy?.placement?.constraints ?? []), `node.id==${homeIdOf(site)}`];
+  return { ...service, deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } };
+}

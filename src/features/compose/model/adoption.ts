@@ -1,0 +1,184 @@
+import { posix } from 'node:path';
+
+import {
+  AdoptedProjectSchema,
+  create,
+  type AdoptedProject,
+  type ComposeContainer,
+  type ComposeContainer_Mount,
+  type ContainerDetails,
+} from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
+import { digestOfFiles } from '../../adoption/model/digests.js';
+import { cleanPath, databaseAt, DATABASES, serverIn, withoutTag } from '../../data/model/index.js';
+import { digestOf, plainName } from '../../images/client/image-choice.js';
+import { mountOfPayload, writtenSource } from './adopted.js';
+import { repositoryFor } from './builds.js';
+import { bindsOf, type ProjectPaths } from './folder-roots.js';
+import type { FoundProject } from './found-projects.js';
+import { isWithin } from './mounts.js';
+import type { ProjectDisk } from './project-disk.js';
+import { isGlobal, isJob, replicasOf, type Mount, type NamedService, type Project } from './project.js';
+import type { Remarks } from './remarks.js';
+import { swarmName } from './swarm-names.js';
+
+/** The engine's names for anonymous volumes. */
+const ANONYMOUS = /^[\da-f]{64}$/;
+
+/** A service of the files, with a container that Compose has made for it. */
+export interface Twin {
+  readonly member: NamedService;
+  readonly container: ComposeContainer;
+  readonly details: ContainerDetails;
+}
+
+type Facts = ProjectPaths & { readonly disk: ProjectDisk };
+
+/** Running containers come first. One that the files lack is refused, since the stack would cut it off. */
+export function twinsOf(project: Project, all: readonly ContainerDetails[], remarks: Remarks): readonly Twin[] {
+  const twins = all.flatMap((details): Twin | [] => {
+    const { container } = details;
+    if (container === undefined) return [];
+    const name = swarmName(container.service);
+    const service = project.services[name];
+    if (service !== undefined && !container.isOneOff) return { member: { name, service, project }, container, details };
+    const cause = container.isOneOff
+      ? 'it is from docker compose run: wait for its end'
+      : `its service ${container.service} is not in these files: add its --profile or --file`;
+    const stop = commandLine(argv`docker stop ${container.name}`);
+    if (container.isRunning) remarks.refuse(`container ${container.name}`, `${cause}, or run ${stop} on its node`);
+    return [];
+  });
+  return twins.toSorted((a, b) => Number(b.container.isRunning) - Number(a.container.isRunning));
+}
+
+/** What the stack must use instead of what the files name, so that it continues where the containers stop. */
+export function adoptionOf(
+  project: Project,
+  { name, node, directory }: FoundProject,
+  twins: readonly Twin[],
+  facts: Facts,
+  remarks: Remarks,
+): AdoptedProject {
+  const byService = Map.groupBy(twins, ({ member }) => member.name);
+  const firsts = [...byService.values()].flatMap(([first]) => first ?? []);
+  for (const twin of firsts) checkMounts(twin, remarks);
+  const volumes = Object.entries(project.volumes ?? {}).flatMap(([key, { name: written }]) => {
+    const isOfKey = ({ type, source }: Mount): boolean => type === 'volume' && source === key;
+    const mounted = new Set(
+      firsts.flatMap(({ member, container }) =>
+        (member.service.volumes ?? []).filter(isOfKey).flatMap((mount) => mountedAs(container, mount)?.source ?? []),
+      ),
+    );
+    if (mounted.size > 1)
+      remarks.refuse(`volumes.${key}`, `the containers have ${[...mounted].join(' and ')} for it: ${SAME_FILES}`);
+    const [used = node.volumes.find((one) => one.project === name && one.key === key)?.name ?? written] = mounted;
+    return used === written ? [] : { written, name: used };
+  });
+  return create(AdoptedProjectSchema, {
+    stack: project.name,
+    project: name,
+    nodeId: node.nodeId,
+    directory,
+    services: [...byService.keys()],
+    volumes,
+    anonymousVolumes: [...byService.values()].flatMap((replicas) => anonymousVolumesOf(replicas, remarks)),
+    binds: keptBinds(project, firsts, facts),
+    images: firsts.flatMap(keptImage),
+  });
+}
+
+/** What the container has in the place of a mount of the files, if it is of the same type. */
+export function mountedAs({ mounts }: ComposeContainer, { type, target }: Mount): ComposeContainer_Mount | undefined {
+  return mounts.find((one) => one.type === type && cleanPath(one.target) === cleanPath(target));
+}
+
+/** The registry's digest of the image that the container runs. */
+export function runningDigest({ image, imageDigests }: ContainerDetails): string | undefined {
+  const repository = withoutTag(plainName(image));
+  return digestOf(imageDigests.find((one) => plainName(one).startsWith(`${repository}@`)) ?? '');
+}
+
+export function isDatabase({ member, container, details: { image, entrypoint, command } }: Twin): boolean {
+  const written = container.mounts.filter(({ readOnly }) => !readOnly);
+  // A program that is built on a database's image inherits its VOLUME.
+  const hasPath = written.some(({ source, target }) => databaseAt(target) !== undefined && !ANONYMOUS.test(source));
+  const isServer =
+    serverIn([...entrypoint, ...command].join(' ')) !== undefined ||
+    DATABASES.some(({ images }) => images.test(posix.basename(withoutTag(image))));
+  return !isJob(member) && written.length > 0 && (hasPath || isServer);
+}
+
+const SAME_FILES = 'deploy the files that Compose runs, or apply these with docker compose up first';
+
+function writtenAt({ service }: NamedService, target: string): Mount | undefined {
+  return service.volumes?.find((mount) => cleanPath(mount.target) === cleanPath(target));
+}
+
+/** Refuses files with which a service would leave its data behind. */
+function checkMounts({ member, container }: Twin, remarks: Remarks): void {
+  for (const { type, source, target, readOnly } of container.mounts) {
+    const written = writtenAt(member, target);
+    if (readOnly || type === 'tmpfs' || (written?.type ?? 'volume') === type) continue;
+    const text = `${container.name} writes to ${source} at ${target}, which these files do not mount: ${SAME_FILES}`;
+    remarks.refuse(`services.${member.name}.volumes`, text);
+  }
+}
+
+/** Also those of the image, and named ones that the files no longer list. */
+function anonymousVolumesOf(replicas: readonly Twin[], remarks: Remarks) {
+  return replicas.flatMap(({ member, container }) =>
+    container.mounts.flatMap(({ type, source, target }) => {
+      const written = writtenAt(member, target);
+      if (type !== 'volume' || written?.source !== undefined || (written === undefined && isJob(member))) return [];
+      if (replicas.length === 1 && replicasOf(member.service) <= 1 && !isGlobal(member.service))
+        return { service: member.name, target: cleanPath(target), source };
+      const key = `services.${member.name}.volumes`;
+      if (!ANONYMOUS.test(source))
+        remarks.refuse(key, `these files do not mount ${source} at ${target}: ${SAME_FILES}`);
+      remarks.note('left-volume', key, `replicas start with an empty ${target}, and the files there stay in`, {
+        about: source,
+        remedy: 'to keep them, use a named volume',
+      });
+      return [];
+    }),
+  );
+}
+
+/** Writable folders become volumes. Any other path stays the node's, unless this checkout has the same files. */
+function keptBinds(project: Project, twins: readonly Twin[], facts: Facts) {
+  const { site, disk } = facts;
+  const own = bindsOf(project, facts);
+  const writable = own.flatMap(({ mount, source }) => (mount.read_only === true ? [] : source));
+  return twins.flatMap(({ member: { service }, container, details: { fileTargets, fileDigests } }) => {
+    const payloads = (['secrets', 'configs'] as const).flatMap((kind) =>
+      (service[kind] ?? []).map((use) => mountOfPayload(project, kind, use)),
+    );
+    const isKept = (mount: Mount, running: ComposeContainer_Mount): boolean => {
+      const [source, isPayload] = [cleanPath(mount.source ?? ''), payloads.includes(mount)];
+      const isSent = site.isRemote === true && (isPayload || own.some((bind) => bind.mount === mount));
+      if (!isSent) return source !== cleanPath(running.source);
+      if (!isPayload && writable.some((folder) => folder !== source && isWithin(source, folder))) return false;
+      if (writable.includes(source)) return fileTargets.includes(running.target);
+      const digest = fileDigests[running.target];
+      return digest === undefined || digest !== digestOfFiles((isLeftOut) => disk.treeAt(source, isLeftOut));
+    };
+    return [...(service.volumes ?? []), ...payloads].flatMap((mount) => {
+      const running = mount.type === 'bind' && mount.source ? mountedAs(container, mount) : undefined;
+      if (running === undefined || !isKept(mount, running)) return [];
+      return { written: writtenSource(mount.source ?? '', facts), source: running.source };
+    });
+  });
+}
+
+/** A database keeps its image. Where the files have the same name for it, a digest or its tag usually sees to that. */
+function keptImage(twin: Twin) {
+  const { member, details } = twin;
+  const { image, imageId, hasTagMoved } = details;
+  const [written, digest] = [member.service.image ?? '', runningDigest(details)];
+  const isLocal = repositoryFor(member) !== undefined;
+  const isNamed = !isLocal && (digest !== undefined || !hasTagMoved);
+  if (!isDatabase(twin) || imageId === '' || (isNamed && plainName(written) === plainName(image))) return [];
+  const exact = digest === undefined || image.includes('@') ? image : `${image}@${digest}`;
+  return { service: member.name, written, image: isNamed ? exact : imageId };
+}

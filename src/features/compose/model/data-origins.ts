@@ -1,0 +1,57 @@
+import { volumeStorage } from '../../data/model/index.js';
+import { partTarget } from '../../data/model/sent-files.js';
+import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
+import type { BoundFolder } from './folders.js';
+import { unansweredOf } from './found-projects.js';
+import type { VolumeHolders } from './local-data.js';
+import { localVolumesOf } from './mounts.js';
+import { homeIdOf, homeOf, type DeployTarget } from './placement.js';
+import { membersOf, type NamedService, type Project } from './project.js';
+
+interface Facts {
+  readonly site: DeployTarget;
+  readonly holders: VolumeHolders;
+  readonly claims: ReadonlyMap<string, string>;
+  readonly bound: readonly BoundFolder[];
+  /** The directories that this deployment creates. */
+  readonly created: readonly string[];
+}
+
+const EMPTY = 'nowhere, so it starts empty';
+
+/** One line for each local volume and writable path: where its data come from. */
+export function dataOrigins(project: Project, facts: Facts): readonly string[] {
+  const { site, holders, created } = facts;
+  const lines = membersOf(project).flatMap((member) => {
+    const node = site.hostnames.get(homeOf(member, site)?.nodeId ?? '') ?? 'the node of its task';
+    const paths = (member.service.volumes ?? []).flatMap(({ type, source = '', read_only }) =>
+      type === 'bind' && read_only !== true && !source.endsWith('.sock') ? source : [],
+    );
+    return [
+      ...localVolumesOf(member).flatMap(({ key, name, driver, driver_opts }) => {
+        if (volumeStorage(driver, driver_opts) === 'memory') return [];
+        if (driver_opts?.['device'] !== undefined) return `${key}: ${driver_opts['device']} on ${node}`;
+        const path = folderOfVolume(project.name, `${project.name}_${key}`)?.path;
+        return `${path === undefined ? key : writtenPath(path)}: ${originOf(name, member, facts)}`;
+      }),
+      ...paths.map((path) => `${path}: ${created.includes(path) ? EMPTY : `that path on ${node}`}`),
+    ];
+  });
+  const doubts = lines.length === 0 ? [] : unansweredOf(holders.nodes);
+  return [...new Set(lines.sort()), ...doubts.map((text) => `warning: ${text}, and may have data too`)];
+}
+
+function originOf(volume: string, { service }: NamedService, { site, holders, claims, bound, created }: Facts): string {
+  const nameOf = (id: string): string => site.hostnames.get(id) ?? 'a node that has left';
+  const directory = bound.find((folder) => folder.volume === volume)?.directory;
+  if (directory !== undefined) return created.includes(directory) ? EMPTY : `${directory} on ${nameOf(homeIdOf(site))}`;
+  const having = holders.of(volume);
+  const record = site.records.find((one) => one.volume === volume);
+  const nodeId =
+    record?.isNew === false ? record.nodeId : having.find((id) => id === (record?.nodeId ?? claims.get(volume)));
+  if (nodeId !== undefined) return `the volume ${volume} on ${nameOf(nodeId)}`;
+  if (having.length > 0)
+    return `the volume ${volume} for tasks on ${having.map(nameOf).join(' or ')}; on other nodes it starts empty`;
+  const parts: readonly unknown[] = [partTarget(volume, 'once', 0), partTarget(volume, 'always', 0)];
+  return service.secrets?.some(({ target }) => parts.includes(target)) === true ? 'this checkout' : EMPTY;
+}

@@ -1,0 +1,67 @@
+import type { ComposeContainer, NodeInventory } from '../../../api/index.js';
+import { listOf, shellWord } from '../../../base/index.js';
+import type { Project } from './project.js';
+import { swarmName } from './swarm-names.js';
+
+/** A Compose project that has containers on a node. */
+export interface FoundProject {
+  readonly name: string;
+  readonly node: NodeInventory;
+  readonly directory: string;
+  readonly containers: readonly ComposeContainer[];
+  readonly isRunning: boolean;
+  /** The flag that chooses it. */
+  readonly flag: string;
+}
+
+export function projectsOn(nodes: readonly NodeInventory[]): readonly FoundProject[] {
+  return nodes.flatMap((node) =>
+    [...Map.groupBy(node.containers, ({ project }) => project)].map(([name, containers]) => {
+      const isUnique = nodes.every((other) => other === node || other.containers.every((one) => one.project !== name));
+      return {
+        name,
+        node,
+        containers,
+        directory: (containers.find(({ isRunning }) => isRunning) ?? containers[0])?.directory ?? '',
+        isRunning: containers.some(({ isRunning }) => isRunning),
+        flag: `--adopt=${shellWord(isUnique ? name : `${name}@${node.hostname}`)}`,
+      };
+    }),
+  );
+}
+
+/** @param names each is `PROJECT` or `PROJECT@NODE`. Running projects come before stopped ones of the same name. */
+export function projectsNamed(found: readonly FoundProject[], names: readonly string[]): readonly FoundProject[] {
+  const byName = names.map((one) => found.filter(({ name, node }) => [name, `${name}@${node.hostname}`].includes(one)));
+  const running = byName.map((alike) => alike.filter(({ isRunning }) => isRunning));
+  return [...running, ...byName].find((alike) => alike.length > 0) ?? [];
+}
+
+/** Unrelated projects may have the same services, so only the user can tell whether it is this one. */
+export function hasSameServices({ containers }: FoundProject, { services }: Project): boolean {
+  const names = new Set(containers.flatMap(({ service, isOneOff }) => (isOneOff ? [] : swarmName(service))));
+  return names.symmetricDifference(new Set(Object.keys(services))).size === 0;
+}
+
+export function describeProject({ name, node, directory }: FoundProject): string {
+  return `the Compose project ${name} in ${directory} on ${node.hostname}`;
+}
+
+/** Why `--adopt` has not found exactly one project, with the remedy. */
+export function choiceObstacle(nodes: readonly NodeInventory[], names: readonly string[]): string {
+  const found = projectsOn(nodes);
+  const matches = projectsNamed(found, names);
+  const choices = (among: readonly FoundProject[]): string =>
+    among.map(({ flag, directory, node }) => `${flag} (${directory} on ${node.hostname})`).join(' or ');
+  if (matches.length > 0) return `several nodes have that project: choose ${choices(matches)}`;
+  const remedy =
+    found.length > 0 ? `choose ${choices(found)}` : 'start it with docker compose up, or deploy without --adopt';
+  const cause = `found no containers of a Compose project named ${[...new Set(names)].join(' or ')}`;
+  return `${[cause, ...unansweredOf(nodes)].join('; ')}: ${remedy}`;
+}
+
+export function unansweredOf(nodes: readonly NodeInventory[]): readonly string[] {
+  return [...Map.groupBy(nodes, ({ unanswered }) => unanswered)].flatMap(([why, silent]) =>
+    why === '' ? [] : `${listOf(silent.map(({ hostname }) => hostname))} could not be asked (${why})`,
+  );
+}

@@ -1,0 +1,25 @@
+import type { Logs } from '../../../api/index.js';
+import { errorText } from '../../../base/index.js';
+import type { RpcClient } from '../../../rpc/index.js';
+
+const LOG_LINES = 20n;
+
+/** The node of a failed task may be away. */
+const LOG_TIMEOUT_MS = 20_000;
+
+export async function endOfLog(
+  logs: RpcClient<typeof Logs>,
+  taskId: string,
+  signal: AbortSignal,
+): Promise<{ readonly lastLines: readonly string[]; readonly logError?: string }> {
+  const request = { selector: { taskIds: [taskId] }, options: { follow: false, tail: -LOG_LINES - 1n } };
+  const lastLines: string[] = [];
+  try {
+    for await (const { messages } of logs.subscribeLogs(request, { signal, timeoutMs: LOG_TIMEOUT_MS })) {
+      lastLines.push(...messages.map(({ data }) => Buffer.from(data).toString()));
+    }
+    return { lastLines };
+  } catch (error) {
+    return { lastLines, logError: errorText(error) };
+  }
+}
