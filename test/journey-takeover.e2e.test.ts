@@ -106,7 +106,10 @@ requires(NEEDED)('a project that runs under Compose on a worker', () => {
     await writeFiles(laptop.checkout, { 'app/serve': 'echo no such module; exit 1' });
     await swarmctl(`${ADOPT} --detach`);
     expect(await running()).toBe('');
-    await eventually(async () => expect(await visit(url('/keys/key'))).toBe('production'), HEAVY);
+    await eventually(
+      async () => expect([await visit(url('/keys/key')), await server.containers()]).toEqual(['production', new Map()]),
+      HEAVY,
+    );
     const told = await swarmctl('stack follow shop', 1);
     for (const text of ['no such module', 'the job shop_migrate has run', 'app run again'])
       expect(told).toContain(text);

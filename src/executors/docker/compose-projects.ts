@@ -14,6 +14,7 @@ import {
 } from '../../api/index.js';
 import { argv, commandLine, cutAt, refusal } from '../../base/index.js';
 import { digestOfFiles, digestOfValue } from '../../features/adoption/model/digests.js';
+import { writtenDirectories } from '../../features/adoption/model/written-directories.js';
 import { ADOPTED_DIRECTORY, DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import {
   composeContainerOf,
@@ -30,6 +31,14 @@ const PROJECT_LABEL = 'com.docker.compose.project';
 
 /** These are no part of any project, and reading them may block. */
 const KERNEL_PATH = /^\/($|(proc|sys|dev)(\/|$))/;
+
+/** The kind of a path that the container's image lacks. Source: Docker Engine. */
+const ADDED = 1;
+
+interface Change {
+  readonly Path: string;
+  readonly Kind: number;
+}
 
 type Settings = Readonly<Partial<Record<'Env' | 'Entrypoint' | 'Cmd', string[] | null>>>;
 
@@ -125,6 +134,7 @@ export class EngineProjects implements ComposeProjects {
     const { Config, HostConfig, Image: imageId = '' } = inspected;
     const find = (name: string) => this.engine.find<InspectedImage>(`/images/${encodeURIComponent(name)}/json`, signal);
     const [image, tagged] = await Promise.all([find(imageId), find(Config.Image)]);
+    const changes = await this.engine.find<readonly Change[] | null>(`${containerPath(container.id)}/changes`, signal);
     const variables = (Config.Env ?? []).filter((entry) => entry.includes('='));
     const commandOf = (settings?: Settings | null) => [settings?.Entrypoint ?? [], settings?.Cmd ?? []];
     return create(ContainerDetailsSchema, {
@@ -142,6 +152,10 @@ export class EngineProjects implements ComposeProjects {
       hasImageCommand: isDeepStrictEqual(commandOf(Config), commandOf(image?.Config)),
       ports: Object.entries(HostConfig?.PortBindings ?? {}).flatMap(([target, bindings]) =>
         (bindings ?? []).map(({ HostIp, HostPort }) => ({ address: HostIp ?? '', mapping: `${HostPort}:${target}` })),
+      ),
+      writtenDirectories: writtenDirectories(
+        (changes ?? []).flatMap(({ Path, Kind }) => (Kind === ADDED ? Path : [])),
+        container.mounts.map(({ target }) => target),
       ),
       ...(await this.#boundFiles(container)),
     });

@@ -5,13 +5,12 @@ import {
   Deployment_State,
   HIDDEN,
   msFromTimestamp,
-  Takeover_State,
   timestampFromMs,
   type Deployment,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, oneLine, SwarmError } from '../../../base/index.js';
 import { readTakeover } from '../../../features/adoption/client/takeovers.js';
-import { isUnderWay } from '../../../features/adoption/model/takeovers.js';
+import { isLatest } from '../../../features/adoption/model/takeovers.js';
 import { followingRecord, readDeployments } from '../../../features/deployments/client/index.js';
 import {
   noRevisions,
@@ -172,11 +171,9 @@ function deploymentFacts(deployment: Deployment | undefined): { deployment?: str
 
 async function follow(session: Session, name: string, flags: WaitFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
-  const last = (await readDeployments(session, name)).at(-1);
-  const takeover = await readTakeover(session, name);
-  // The records of a reverted takeover's deployment are removed with its stack.
-  if (takeover !== undefined && (last === undefined ? takeover.state !== Takeover_State.ADOPTED : isUnderWay(takeover)))
-    return followAdoption(session, name);
+  const [deployments, takeover] = await Promise.all([readDeployments(session, name), readTakeover(session, name)]);
+  const last = deployments.at(-1);
+  if (takeover !== undefined && isLatest(takeover, deployments)) return followAdoption(session, name);
   if (last === undefined) {
     await readStack(session, name);
     const text = `stack ${name} has no recorded deployment: swarmctl stack deploy makes one; see its tasks with stack ps`;

@@ -1,12 +1,15 @@
 import {
   AdoptedProjectSchema,
   create,
+  DeployedService_Change,
   fromBinary,
+  msFromTimestamp,
   Takeover_State,
   TakeoverSchema,
   toBinary,
   withCaseKept,
   type AdoptedProject,
+  type Deployment,
   type Takeover,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
@@ -29,4 +32,13 @@ export function projectOf({ request }: Pick<Takeover, 'request'>): AdoptedProjec
 
 export function isUnderWay({ state }: Takeover): boolean {
   return state !== Takeover_State.ADOPTED && state !== Takeover_State.REVERTED;
+}
+
+/** Whether it tells more than the stack's last deployment, which after a failure is only the removal of the services. */
+export function isLatest(takeover: Takeover, deployments: readonly Deployment[]): boolean {
+  const isLater = ({ order, startedAt, services }: Deployment): boolean =>
+    order?.id !== takeover.orderId &&
+    msFromTimestamp(startedAt) > takeover.startedMs &&
+    services.some(({ change }) => change !== DeployedService_Change.REMOVED);
+  return isUnderWay(takeover) || (takeover.state === Takeover_State.REVERTED && !deployments.some(isLater));
 }

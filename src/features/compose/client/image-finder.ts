@@ -76,7 +76,8 @@ export class ImageFinder {
     const follower = this.#followers.get(name);
     const policy = this.#built.has(name) ? 'built' : follower === undefined ? 'keep' : 'follow';
     const isNeeded = !isPreview && (policy === 'follow' || !isSettled(use));
-    if (isSwarmImage(name) || referenceIn(name) === undefined) return { policy, answer: UNASKED };
+    if (isSwarmImage(name) || name.startsWith('sha256:') || referenceIn(name) === undefined)
+      return { policy, answer: UNASKED };
     if (policy === 'built' && !this.#pushed.has(name)) {
       const answer = isPreview || isNeeded ? UNASKED : await this.#ask(name, registryAuth, false);
       return { policy, answer: answer.kind === 'found' ? answer : UNASKED };

@@ -70,7 +70,7 @@ export function canCopy({ isAdmin }: Pick<Toolchain, 'isAdmin'>, site: DeployTar
   );
 }
 
-async function isInRegistry({ connection, engine }: Toolchain, image: string): Promise<boolean> {
+export async function isInRegistry({ connection, engine }: Toolchain, image: string): Promise<boolean> {
   try {
     await within(connection.clock, ADVICE_MS, connection.signal, (signal) => askRegistry(engine, image, '', signal));
     return true;

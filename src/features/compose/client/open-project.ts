@@ -6,7 +6,7 @@ import { longCall } from '../../connection.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { swarmctlFor } from '../../manager-address.js';
 import { withAdopted } from '../model/adopted.js';
-import { adoptionOf, twinsOf, type Twin } from '../model/adoption.js';
+import { adoptionOf, runningDigest, twinsOf, type Twin } from '../model/adoption.js';
 import { containersOfStack, type ProjectPaths } from '../model/folder-roots.js';
 import { folderSettingsOf } from '../model/folder-settings.js';
 import {
@@ -21,6 +21,7 @@ import type { DeployTarget } from '../model/placement.js';
 import type { Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
+import { isInRegistry } from './image-sources.js';
 
 /** The project of the files, joined with what Compose has made of it on the nodes. */
 export interface OpenedProject {
@@ -90,7 +91,7 @@ async function takenOver(
   const { connection, docker } = tools;
   const request = { nodeId: found.node.nodeId, project: found.name };
   const { containers } = await connection.adoptions.inspectProject(request, longCall(connection));
-  const twins = twinsOf(project, containers, remarks);
+  const twins = await Promise.all(twinsOf(project, containers, remarks).map((twin) => withRegistrysTag(tools, twin)));
   checkGuests(project, found, remarks);
   const home = homeAt(site, { ...request, directory: found.directory });
   const target = { ...home, leaving: twins.map(({ container }) => container) };
@@ -102,6 +103,15 @@ async function takenOver(
     takeover: { found, twins },
     candidates: [],
   };
+}
+
+/** An image that was loaded from a file has no digest, and a node would pull another under its name. */
+async function withRegistrysTag(tools: ProjectDeps, twin: Twin): Promise<Twin> {
+  const { member, details } = twin;
+  const isDoubtful = member.service.build === undefined && runningDigest(details) === undefined;
+  return isDoubtful && (await isInRegistry(tools, details.image))
+    ? { ...twin, details: { ...details, hasTagMoved: true } }
+    : twin;
 }
 
 async function continued(

@@ -1,0 +1,270 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+import { beforeEach, describe, expect, it } from 'vitest';
+
+import {
+  AdoptedProjectSchema,
+  Adoptions,
+  containerOfSpec,
+  create,
+  Data,
+  DataRecordSchema,
+  Inventory,
+  NodeInventorySchema,
+  type ContainerDetailsSchema,
+} from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
+import { bindService } from '../../../rpc/index.js';
+import { SeededRandom } from '../../../sim/index.js';
+import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
+import { digestOfFiles, digestOfValue } from '../../adoption/model/digests.js';
+import { putDataRecord } from '../../data/model/index.js';
+import { emptyEntry } from '../model/project-disk.js';
+
+type Details = Exclude<MessageInitShape<typeof ContainerDetailsSchema>, { $typeName: string }>;
+type OnNode = Exclude<MessageInitShape<typeof NodeInventorySchema>, { $typeName: string }>;
+
+const [RUNNING, NEWEST, ANONYMOUS] = [`sha256:${'1'.repeat(64)}`, `sha256:${'2'.repeat(64)}`, 'a'.repeat(64)];
+const DATA = '/var/lib/postgresql/data';
+const DB = { image: 'postgres:15', volumes: [{ type: 'volume', source: 'pg', target: DATA }] };
+const PG = { name: 'shop_pg', driver: 'local' };
+const KEY = { ...emptyEntry('', 'file'), isPlain: true, size: 4, read: () => Buffer.from('test') };
+
+let world: TestWorld;
+let project: object;
+let nodes: Record<'alpha' | 'beta' | 'gamma', OnNode>;
+let details: Details[];
+let assigned: string[];
+
+const random = new SeededRandom(9);
+const write = (db: object, more = {}) =>
+  (project = { services: { db }, volumes: { pg: { name: 'shop_pg' } }, ...more });
+const deploy = (flags = '') => world.run(`stack deploy shop --yes --detach ${flags}`);
+const spec = () => containerOfSpec(world.service().spec?.task);
+const mounts = () => spec()?.mounts.map(({ source, target }) => `${source}:${target}`);
+
+/** Adds a container of the project `app` to the node beta. */
+function runs(more: Details = {}, mounted: object[] = [], facts = {}): void {
+  const all = [{ type: 'volume', source: 'app_pg', target: DATA }, ...mounted];
+  const container = {
+    id: `c${details.length}`,
+    name: 'app-db-1',
+    project: 'app',
+    service: 'db',
+    directory: '/srv/app',
+    isRunning: true,
+    mounts: all,
+    ...facts,
+  };
+  details.push({
+    container,
+    image: 'postgres:15',
+    imageId: RUNNING,
+    imageDigests: [`postgres@${RUNNING}`],
+    hasImageCommand: true,
+    ...more,
+  });
+  nodes.beta = {
+    containers: details.flatMap((one) => one.container ?? []),
+    volumes: [
+      { ...PG, name: 'app_pg', project: 'app', key: 'pg' },
+      { ...PG, name: ANONYMOUS },
+    ],
+  };
+}
+
+function serving(service: typeof Inventory | typeof Adoptions | typeof Data, handlers: object) {
+  const unknown = () => Promise.reject(new SwarmError(Code.UNIMPLEMENTED, 'not in this test'));
+  return bindService(service, {
+    ...Object.fromEntries(service.methods.map((one) => [one.localName, unknown])),
+    ...handlers,
+  } as never);
+}
+
+beforeEach(async () => {
+  world = new TestWorld();
+  await world.putCluster();
+  [nodes, details, assigned] = [{ alpha: {}, beta: {}, gamma: {} }, [], []];
+  for (const name of Object.keys(nodes)) await world.put('node', workerNode(name, name));
+  write(DB);
+  world.terminal.readFile = async () => KEY.read();
+  world.extraServices.push(
+    serving(Inventory, {
+      listInventory: async () => ({
+        nodes: Object.entries(nodes).map(([nodeId, has]) => ({ nodeId, hostname: nodeId, ...has })),
+      }),
+    }),
+    serving(Adoptions, { inspectProject: async () => ({ containers: details }), prepareTakeover: async () => ({}) }),
+    serving(Data, {
+      assignData: async ({ volumes, nodeId }: { volumes: string[]; nodeId: string }) => {
+        assigned.push(...volumes.map((volume) => `${volume} on ${nodeId}`));
+        return {};
+      },
+    }),
+  );
+  world.openDocker = async () => ({
+    run: async (args) => {
+      const out =
+        args[0] === 'context'
+          ? 'unix:///s'
+          : args.includes('config')
+            ? JSON.stringify({ name: 'shop', ...project })
+            : '';
+      return { code: 0, out, err: '' };
+    },
+    lend: () => '/lent',
+    exists: (path) => path.endsWith('/key'),
+    treeAt: (path) => (path.endsWith('/key') ? [KEY] : []),
+    filesAt: (path) => (path.endsWith('/key') ? [KEY] : undefined),
+    trackedIn: () => undefined,
+    ignoredIn: () => new Set(),
+    deletedIn: () => new Set(),
+    reach: () => expect.unreachable(),
+    makeDirectory: () => undefined,
+    [Symbol.dispose]: () => undefined,
+  });
+  world.openEngine = () => ({
+    json: async <T>({ path }: { readonly path: string }) => {
+      if (path === '/info') return { Swarm: { NodeID: 'alpha', Cluster: { ID: 'cluster1' } } } as T;
+      if (path.startsWith('/distribution')) return { Descriptor: { digest: NEWEST } } as T;
+      return (path.startsWith('/images') ? { Id: 'i' } : []) as T;
+    },
+    stream: () => ReadableStream.from([]),
+    [Symbol.dispose]: () => undefined,
+  });
+});
+
+describe('a first deployment', () => {
+  it('uses a volume on the one node that has it', async () => {
+    nodes.beta = { volumes: [PG] };
+    expect((await deploy()).err).toContain('pg: the volume shop_pg on beta');
+    expect(assigned).toEqual(['shop_pg on beta']);
+  });
+
+  it('has the user choose among several nodes, also by a constraint', async () => {
+    nodes.beta = nodes.gamma = { volumes: [PG] };
+    expect((await deploy()).err).toMatch(/beta and gamma each have .* swarmctl data assign shop_pg --node NODE/);
+    write({ ...DB, deploy: { placement: { constraints: ['node.hostname==gamma'] } } });
+    expect([(await deploy()).code, assigned]).toEqual([0, ['shop_pg on gamma']]);
+  });
+
+  it('names a node that cannot tell whether it has data', async () => {
+    nodes.gamma = { unanswered: 'it is down' };
+    expect((await deploy()).err).toContain('starts empty\n  warning: gamma could not be asked (it is down)');
+  });
+
+  it('is refused while Compose uses the volume on another node', async () => {
+    runs();
+    write(DB, { volumes: { pg: { name: 'app_pg' } } });
+    expect(await deploy()).toMatchObject({ code: 1, err: expect.stringContaining('on beta: add --adopt=app') });
+  });
+
+  it('refuses a from that would have no effect', async () => {
+    const volume = 'shop_folder.data';
+    await world.store.update((tx) => putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId: 'beta' })));
+    nodes.beta = { volumes: [{ ...PG, name: volume }] };
+    const mount = { type: 'bind', source: '/home/data', target: '/data', bind: { create_host_path: true } };
+    write({ image: 'a', volumes: [mount] }, { 'x-swarmkit-folders': { './data': { from: '/srv/data' } } });
+    expect((await deploy('--file compose.yaml')).err).toContain('./data: from has no effect');
+  });
+
+  it('offers a takeover at a terminal', async () => {
+    runs();
+    const questions: string[] = [];
+    Object.assign(world.terminal, {
+      isInputTyped: true,
+      readLine: async (text: string) => (questions.push(text), 'y'),
+    });
+    await world.run('stack deploy shop --detach');
+    expect(questions[0]).toContain('take over the Compose project app in /srv/app on beta');
+    expect(mounts()).toEqual([`app_pg:${DATA}`]);
+  });
+});
+
+describe('--adopt', () => {
+  it('takes the volumes and the digest that the container has', async () => {
+    runs({}, [{ type: 'volume', source: ANONYMOUS, target: '/extra' }]);
+    expect(await deploy('--adopt=app')).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('with the same images'),
+    });
+    expect(mounts()).toEqual([`app_pg:${DATA}`, `${ANONYMOUS}:/extra`]);
+    expect([spec()?.image, assigned]).toEqual([`postgres:15@${RUNNING}`, ['app_pg on beta', `${ANONYMOUS} on beta`]]);
+  });
+
+  it.each<[string, object, Details, string]>([
+    ['the file names another', { image: 'postgres:17' }, {}, `postgres:15@${RUNNING}`],
+    ['its tag has moved, and it has no digest', {}, { imageDigests: [], hasTagMoved: true }, RUNNING],
+    ['a registry has another of its name, and it has no digest', {}, { imageDigests: [] }, RUNNING],
+    ['it would be built again', { build: {} }, {}, RUNNING],
+  ])("keeps a database's image if %s", async (_, written, running, image) => {
+    runs(running);
+    write({ ...DB, ...written });
+    expect((await deploy('--adopt=app')).err).toContain('keeps the image that it ran under Compose');
+    expect(spec()?.image).toBe(image);
+  });
+
+  it('never returns to that image once the user has released it', async () => {
+    const images = [{ service: 'db', written: DB.image, image: RUNNING }];
+    await world.store.update((tx) =>
+      adoptedProjects.put(tx, random, create(AdoptedProjectSchema, { stack: 'shop', images })),
+    );
+    const seen = [];
+    for (const more of [{}, {}, { pull_policy: 'always' }, {}]) {
+      write({ ...DB, ...more });
+      await deploy('--take-over');
+      seen.push(spec()?.image);
+    }
+    expect(seen).toEqual([RUNNING, RUNNING, `postgres:15@${NEWEST}`, `postgres:15@${NEWEST}`]);
+  });
+
+  it('names the differences, and no value of a variable', async () => {
+    const variables = Object.fromEntries(
+      ['SAME', 'OTHER', 'GONE', 'BLANK', 'PATH'].map((name) => [name, digestOfValue('x')]),
+    );
+    runs({ variables, imageVariables: ['PATH'], ports: [{ address: '127.0.0.1', mapping: '5432:5432/tcp' }] });
+    write({ ...DB, command: ['-c', 'a=b'], environment: { SAME: 'x', OTHER: 'sesame', BLANK: '', NEW: 'sesame' } });
+    const { err, out } = await world.run('stack deploy shop --plan --adopt=app');
+    expect(err.match(/(?<=^ {2}db: ).*/gm)).toEqual([
+      'emptied variables: BLANK',
+      'removed variables: GONE',
+      'added variables: NEW',
+      'changed variables: OTHER',
+      'its command or entrypoint changes',
+      'ports: 127.0.0.1:5432:5432/tcp -> none',
+    ]);
+    expect(err + out).not.toContain('sesame');
+  });
+
+  it.each([true, false])("sends a secret's file only if the server has the same: %s", async (isSame) => {
+    const target = '/run/secrets/key';
+    const fileDigests = { [target]: (isSame && digestOfFiles(() => [KEY])) || 'other' };
+    runs({ fileDigests }, [{ type: 'bind', source: '/srv/app/key', target, readOnly: true }]);
+    write({ ...DB, secrets: [{ source: 'key' }] }, { secrets: { key: { name: 'shop_key', file: '/home/key' } } });
+    expect(await deploy('--adopt=app')).toMatchObject({ code: 0 });
+    expect([spec()?.secrets.length, mounts()?.includes(`/srv/app/key:${target}`)]).toEqual([Number(isSame), !isSame]);
+  });
+
+  it.each<[string, string, () => unknown]>([
+    ['', 'named shop: choose --adopt=app (/srv/app on beta)', () => runs()],
+    ['=app', 'beta could not be asked (it is down)', () => (nodes.beta = { unanswered: 'it is down' })],
+    ['=app', 'or --adopt=app@gamma', () => (runs(), (nodes.gamma = nodes.beta))],
+    ['=app', 'its service cron is not in these files', () => runs({}, [], { service: 'cron' })],
+    ['=app', 'it is from docker compose run', () => runs({}, [], { isOneOff: true })],
+    ['=app', 'writes to /mnt/wal at /wal', () => runs({}, [{ type: 'bind', source: '/mnt/wal', target: '/wal' }])],
+    [
+      '=app',
+      'no node can run shop_db',
+      () => (runs(), write({ ...DB, deploy: { placement: { constraints: ['node.hostname==gamma'] } } })),
+    ],
+    [
+      '=app',
+      'docker network connect shop_default guest',
+      () => (runs(), (nodes.beta.networks = [{ name: 'app_default', project: 'app', containers: ['guest'] }])),
+    ],
+  ])('refuses --adopt%s before any change: %s', async (value, text, arrange) => {
+    arrange();
+    expect(await deploy(`--adopt${value}`)).toMatchObject({ code: 1, err: expect.stringContaining(text) });
+    expect(assigned).toEqual([]);
+  });
+});
