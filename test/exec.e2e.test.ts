@@ -90,7 +90,8 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
       const Command = isShell ? ['sh'] : Name === 'talker' ? ['sh', '-c', loop] : ['sleep', '3600'];
       const ContainerSpec = { Image: 'busybox', Command, Env: [`OWN=${Name}`], TTY: isShell, OpenStdin: isShell };
       const TaskTemplate = { ContainerSpec, Placement: { Constraints: [`node.hostname==${node}`] } };
-      await docker.engine.json('POST', '/services/create', { body: { Name, TaskTemplate } });
+      const Labels = Name === 'closed' ? { 'com.docker.stack.namespace': 'shop' } : {};
+      await docker.engine.json('POST', '/services/create', { body: { Name, Labels, TaskTemplate } });
     }
     for (const name of Object.keys(services)) await converged(docker, name, 1);
   }, LONG_MS);
@@ -208,6 +209,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
   it('says why it refuses', async () => {
     const refusals = [
       [docker, 'exec closed.1 true', /without --no-exec/],
+      [swarmctl, 'stack port-forward shop closed 8080', /without --no-exec/],
       [docker, 'exec --privileged web.1 true', /leave out --privileged/],
       [docker, `cp ${SWARMCTL} plain.1:/tmp`, /is a process/],
       [swarmctl, 'task exec -t plain.1 true', /no terminal: use swarmctl task exec -T/],

@@ -32,7 +32,7 @@ import type { ManagerConnection, SessionHandlers } from './session.js';
 import type { TaskSteps, Worker, WorkerTask } from './worker.js';
 
 export interface FeatureOptions {
-  /** Refuses exec, attach and cp through managers. */
+  /** Refuses exec, attach, cp and port-forward through managers. */
   readonly noExec?: boolean;
 }
 

@@ -59,6 +59,7 @@ export * from './gen/swarmkit/v1/folders_pb.js';
 export * from './gen/swarmkit/v1/health_wait_pb.js';
 export * from './gen/swarmkit/v1/server_wait_pb.js';
 export * from './gen/swarmkit/v1/settings_pb.js';
+export * from './gen/swarmkit/v1/stops_pb.js';
 export * from './gen/swarmkit/v1/swarm_backups_pb.js';
 export * from './gen/swarmkit/v1/task_reports_pb.js';
 export * from './gen/swarmkit/v1/tunnels_pb.js';

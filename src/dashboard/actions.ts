@@ -21,13 +21,14 @@ import { count, names, withSocket } from './model/text.js';
 import { taskLabel } from './model/verdict.js';
 import { changeStep, planSteps, rebalanceSteps } from './plan-steps.js';
 import { planStackRollback, rollbackDoubts, rollStackBack } from './stacks.js';
+import { isStopAction, performStop, planStop, type StopAction } from './stops.js';
 
 const NUMBER_MAX = 1_000_000;
 
 /** Maximum number of tasks that the plan of a drain names. */
 const TASKS_NAMED = 5;
 
-type SimpleAction = Exclude<Action, { readonly kind: 'run' | 'rollback-stack' | 'test-backup' }>;
+type SimpleAction = Exclude<Action, StopAction | { readonly kind: 'run' | 'rollback-stack' | 'test-backup' }>;
 type ServiceAction = Extract<SimpleAction, { readonly service: string }>;
 type NodeAction = Extract<Action, { readonly node: string }>;
 
@@ -37,6 +38,11 @@ export const ACTION_TARGETS: Readonly<Record<Action['kind'], string | undefined>
   restart: 'service',
   rollback: 'service',
   run: 'service',
+  stop: 'service',
+  start: 'service',
+  'stop-stack': 'stack',
+  'start-stack': 'stack',
+  'restart-stack': 'stack',
   'rollback-stack': 'stack',
   'test-backup': 'volume',
   drain: 'node',
@@ -68,6 +74,7 @@ function wholeNumber(name: string, value: unknown): number {
 export async function planAction(action: Action, context: ActionContext): Promise<Plan> {
   if (action.kind === 'rebalance') return planRebalance(context);
   if (action.kind === 'test-backup') return planTest(action, context);
+  if (isStopAction(action)) return planStop(action, context);
   if (action.kind === 'run') return planRun(action, context);
   if (action.kind === 'rollback-stack') return planStackRollback(action, context);
   return 'service' in action ? planService(action, context) : planNode(action, context);
@@ -80,6 +87,7 @@ export async function perform(action: Action, version: string, context: ActionCo
 
 async function change(action: Action, version: string, context: ActionContext<Manager>): Promise<void> {
   if (action.kind === 'test-backup') return startTest(action, context);
+  if (isStopAction(action)) return performStop(action, version, context);
   if (action.kind === 'run') return startRun(action, version, context);
   if (action.kind === 'rollback-stack') return rollStackBack(action, version, context);
   const { control } = context.manager;

@@ -65,6 +65,8 @@ function nextOf(next: ReturnType<typeof nextRun>): CronJobRow['next'] {
   switch (next.kind) {
     case 'off':
       return { note: 'none until its labels are corrected' };
+    case 'stopped':
+      return { note: 'none while it is stopped' };
     case 'hold':
       return { note: 'none while automation is on hold' };
     case 'blocked':

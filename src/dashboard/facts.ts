@@ -20,6 +20,7 @@ import { automaticChange } from '../features/automation/model/index.js';
 import { cronSettings, nextTime } from '../features/jobs/manager/index.js';
 import { serviceProblem } from '../features/labels/manager/index.js';
 import { isCronJob } from '../specs/job-kinds.js';
+import { isStopped } from '../specs/stops.js';
 import type { Fact } from './model/details.js';
 import { bytes, duration } from './model/text.js';
 import { portsOf, portText } from './rows-of.js';
@@ -40,7 +41,7 @@ export function serviceFacts(service: Service, nowMs: number): readonly Fact[] {
 
 /** When a cron job runs next; empty for other services. */
 function nextRun(service: Service, nowMs: number): string {
-  if (!isCronJob(service) || serviceProblem(service.spec) !== undefined) return '';
+  if (!isCronJob(service) || isStopped(service) || serviceProblem(service.spec) !== undefined) return '';
   const settings = cronSettings(service.spec);
   const nextMs = settings && nextTime(settings.schedule, settings.zone, nowMs);
   if (nextMs === undefined) return 'never';

@@ -13,6 +13,7 @@ import {
   Watch,
 } from '../api/index.js';
 import { isLeaderStock } from '../features/leader-abilities.js';
+import type { VerbCalls } from '../features/stops/client/send-verb.js';
 import { createClient, type CallOptions, type RpcChannel, type RpcClient, type TunnelOpener } from '../rpc/index.js';
 import type { Objects, Store } from '../store/index.js';
 import { KINDS, type Kind } from './model/rows.js';
@@ -34,7 +35,7 @@ export interface StoredObjects {
 export interface Manager {
   readonly control: RpcClient<typeof Control>;
   readonly data: Pick<RpcClient<typeof Data>, 'listData'>;
-  readonly deployments: Pick<RpcClient<typeof Deployments>, 'planRollback' | 'rollbackStack'>;
+  readonly deployments: Pick<RpcClient<typeof Deployments>, 'planRollback' | 'rollbackStack'> & VerbCalls;
   readonly restores: Pick<RpcClient<typeof Restores>, 'listSnapshots' | 'testBackup'>;
   readonly watch: RpcClient<typeof Watch>;
   readonly explain: RpcClient<typeof Explain>;
@@ -49,12 +50,12 @@ export interface Manager {
 }
 
 export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'watch'>): Manager {
-  const { planRollback, rollbackStack } = createClient(Deployments, channel);
+  const { planRollback, rollbackStack, stopStack, startStack, restartStack } = createClient(Deployments, channel);
   const { listSnapshots, testBackup } = createClient(Restores, channel);
   return {
     control: createClient(Control, channel),
     data: { listData: createClient(Data, channel).listData },
-    deployments: { planRollback, rollbackStack },
+    deployments: { planRollback, rollbackStack, stopStack, startStack, restartStack },
     restores: { listSnapshots, testBackup },
     watch: createClient(Watch, channel),
     explain: createClient(Explain, channel),

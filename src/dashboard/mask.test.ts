@@ -68,6 +68,11 @@ const ACTIONS: readonly (readonly [Action, string])[] = [
   [{ kind: 'rollback-stack', stack: 'shop', revision: 2 }, 'web: variable MODE changes'],
   [{ kind: 'scale', service: 'web', replicas: 2 }, 'web.2'],
   [{ kind: 'restart', service: 'web' }, '--force'],
+  [{ kind: 'stop', service: 'web' }, 'stack stop shop web'],
+  [{ kind: 'start', service: 'web' }, 'stack start shop web'],
+  [{ kind: 'stop-stack', stack: 'shop' }, 'stack stop shop'],
+  [{ kind: 'start-stack', stack: 'shop' }, 'stack start shop'],
+  [{ kind: 'restart-stack', stack: 'shop' }, 'stack restart shop'],
   [{ kind: 'run', service: 'backup' }, 'starts now'],
   [{ kind: 'test-backup', volume: 'data' }, 'data restore data --test'],
   [{ kind: 'drain', node: 'node1' }, 'node drain node-1'],
@@ -163,10 +168,12 @@ async function markedWorld(hasStore: boolean): Promise<ServedSwarm> {
   const world = new ServedSwarm();
   await plantMarkers(world.swarm, world.clock.nowMs());
   await plantDeployment(world.swarm);
+  const { stopStack, startStack, restartStack } = world.swarm.deployments;
   const { store: _, ...remote } = world.manager;
   const line = { data: Buffer.from('printed password=as-it-is'), attrs: [{ key: 'MODE', value: MARKER }] };
   world.manager = {
     ...(hasStore ? world.manager : remote),
+    deployments: { ...world.manager.deployments, stopStack, startStack, restartStack },
     restores: {
       listSnapshots: async () =>
         create(ListSnapshotsResponseSchema, {

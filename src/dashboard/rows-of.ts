@@ -25,6 +25,7 @@ import { joinHostPort } from '../base/index.js';
 import { privateAddressOf, privatePortsOf } from '../features/ports/model/index.js';
 import { isCronJob, runOf } from '../specs/job-kinds.js';
 import { isDrainingSafely } from '../specs/labels.js';
+import { isStopped } from '../specs/stops.js';
 import { taskWait, updateWait } from '../specs/waits.js';
 import type { Kind, NetworkRow, NodeRow, Rows, ServiceMode, ServiceRow, TaskRow, UpdateState } from './model/rows.js';
 import { asksTheSame, standingFor } from './real-specs.js';
@@ -103,7 +104,7 @@ export function nodeRow(node: Node, before?: NodeRow): NodeRow {
 
 export function serviceRow(service: Service, before?: ServiceRow): ServiceRow {
   const { spec, updateStatus, jobStatus, previousSpec } = service;
-  const update = updateStatus === undefined ? undefined : UPDATE_STATES[updateStatus.state];
+  const update = updateStatus === undefined || isStopped(service) ? undefined : UPDATE_STATES[updateStatus.state];
   const iteration = jobStatus?.jobIteration?.index;
   const wait = updateWait(service);
   const endedMs = msFromTimestamp(updateStatus?.completedAt);
@@ -128,6 +129,7 @@ export function serviceRow(service: Service, before?: ServiceRow): ServiceRow {
     ports: portsOf(service),
     networks: serviceNetworks(spec).map(({ target }) => target),
     ...labelFields(service),
+    ...(isStopped(service) && { isStopped: true }),
     ...(previousSpec === undefined ? {} : { hasPrevious: true }),
   });
 }

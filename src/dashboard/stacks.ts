@@ -5,6 +5,7 @@ import { refusal, shellWord } from '../base/index.js';
 import { presentRevision, readStack, readStacks } from '../features/deployments/manager/index.js';
 import { orderOf, planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
 import { deployedBy, isFinished, servicesIn } from '../features/stacks/model/index.js';
+import { stoppedExcept } from '../specs/stops.js';
 import { sameProgram } from '../specs/task-dirty.js';
 import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';
 import { serviceWords } from './change-words.js';
@@ -47,6 +48,7 @@ export async function planStackRollback(action: Rollback, context: ActionContext
     const steps = [
       ...changed.flatMap(({ earlier, now }) => serviceWords(stack, now, earlier).steps),
       ...created.map((service) => `${nameOf(service)} is recreated`),
+      ...stoppedExcept(stack.services, kept).map((service) => `${nameOf(service)} is stopped, and starts again`),
       ...kept.map((service) => `${nameOf(service)} ${prune ? 'is removed' : 'stays, although the revision lacks it'}`),
     ];
     const doubt =

@@ -35,6 +35,7 @@ import {
   ProxyServer,
   type OutsideWeb,
 } from '../features/proxy/manager/index.js';
+import { StopOrder } from '../features/stops/manager/stop-order.js';
 import { TunnelServer } from '../features/tunnels/manager/index.js';
 import { usageReadings, UsageServer } from '../features/usage/manager/index.js';
 import {
@@ -162,6 +163,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'rebalance', services: [planning.explain.service()], onLeader: [rebalancer] },
     { name: 'automation', services: [], onLeader: automation.components },
     { name: 'adoption', services: [takeovers.service()], onLeader: [takeovers] },
+    { name: 'stops', services: [], onLeader: [new StopOrder(baseOf('stops'))] },
     { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
     { name: 'inventory', services: [inventory.service()] },
     { name: 'data', services: [data.service(), data.checks()], onLeader: [data] },

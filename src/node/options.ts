@@ -17,7 +17,7 @@ export interface NodeOptions {
   readonly advertiseRemoteApi?: string;
   /** Path of the local control socket. */
   readonly listenControlApi: string;
-  /** Refuses exec, attach and cp through managers. */
+  /** Refuses exec, attach, cp and port-forward through managers. */
   readonly noExec?: boolean;
   /** Availability at the first join. */
   readonly availability?: NodeSpec_Availability;

@@ -9,6 +9,8 @@ export const SINCE_0_11 = 'compose';
 export const SINCE_0_12 = 'folders';
 /** What tasks with hooks need. It has its own name because users see it in placement constraints. */
 export const HOOKS_ABILITY = 'hooks';
+/** What every agent announces whose program leaves stopped services stopped when it leads. */
+export const STOPS_ABILITY = 'stops';
 /** What every agent announces that runs tasks on a Docker Engine. */
 export const CONTAINERS_ABILITY = 'containers';
 /** What a node announces whose agent starts a one-off command only when its client has attached. */

@@ -1,10 +1,12 @@
 import {
   hasFailed,
   isComplete,
+  isDown,
   isJob,
   isOnNode,
   isRunnable,
   isUpdating,
+  nameOf,
   nodeMatches,
   NodeSpec_Availability,
   NodeStatus_State,
@@ -20,6 +22,7 @@ import { counted } from '../base/index.js';
 import { staysComplete } from './completion.js';
 import { meetsNeeds, needsOf } from './needs.js';
 import { hasEndedItself, isLive, replicasOf } from './replicas.js';
+import { isHalted, isStopped, stopText, stopWarnings } from './stops.js';
 import { DirtyCheck } from './task-dirty.js';
 import { failedWait, isOverdue, taskWait, updateWait, waitOf } from './waits.js';
 
@@ -62,11 +65,29 @@ interface Slot {
 /** Determines the progress of a service. Pure: depends only on its arguments. */
 export function judgeProgress(view: ServiceView, aim: Aim): Progress {
   const { service, tasks } = view;
-  const isHeld = aim === 'scale' && updateWait(service) !== undefined && !tasks.some(taskWait);
+  const stop = stopProgress(view, aim);
+  if (stop !== undefined) return stop;
+  const isHeld = (aim === 'scale' || aim === 'restart') && updateWait(service) !== undefined && !tasks.some(taskWait);
   if (!isHeld) return judge(view, aim, new DirtyCheck());
-  // Scaling does not wait for the update: added tasks get the old spec.
+  // Scaling and restarts do not wait for the update: new tasks get the old spec.
   const progress = judge({ ...view, service: { ...service, updateStatus: undefined } }, aim, undefined);
   return { ...progress, reasons: [...progress.reasons, 'it keeps the old version while its update waits'] };
+}
+
+function stopProgress({ service, tasks, nodes }: ServiceView, aim: Aim): Progress | undefined {
+  const isLeft = (task: Task): boolean =>
+    isRunnable(task) || (isOnNode(task) && !isDown(nodes.find(({ id }) => id === task.nodeId)));
+  const isBusy = !isHalted(service) || tasks.some(isLeft);
+  const headline = stopText(service, isBusy);
+  if (headline === undefined) return undefined;
+  const state = isStopped(service) && !isBusy ? 'settled' : 'working';
+  return {
+    state,
+    name: nameOf(service),
+    headline,
+    isChanging: false,
+    reasons: aim === 'restart' ? [] : stopWarnings(service),
+  };
 }
 
 /** @param check undefined if tasks of any spec count. */
@@ -133,7 +154,7 @@ function isDone(task: Task | undefined, service: Service, wantedNodes: ReadonlyS
 function slotsOf({ service, tasks }: ServiceView, dirty: (task: Task) => boolean): readonly Slot[] {
   return replicasOf(service, tasks).map(({ tasks: inSlot, live }) => {
     // The same spec may have run before. What came of it then does not count once another one has had its turn.
-    const at = inSlot.findIndex(dirty);
+    const at = inSlot.findIndex((task) => dirty(task) || task.wasHalted === true);
     const latest = at < 0 ? inSlot : inSlot.slice(0, at);
     const isTaken = live.some(dirty);
     return {

@@ -44,6 +44,7 @@ export const OBSTACLES = {
   missing: { stored: WaitNote_Obstacle.MISSING, state: 'blocked', ending: ', which does not exist' },
   cycle: { stored: WaitNote_Obstacle.CYCLE, state: 'blocked', ending: ', which waits for itself' },
   cron: { stored: WaitNote_Obstacle.CRON, state: 'blocked', ending: ', which is a cron job' },
+  stopped: { stored: WaitNote_Obstacle.STOPPED, state: 'blocked', ending: ', which is stopped' },
   outdated: { stored: WaitNote_Obstacle.OUTDATED, state: 'blocked', ending: ', which still has the old image' },
   failed: { stored: WaitNote_Obstacle.FAILED, state: 'failed', ending: ', which failed' },
   updateFailed: { stored: WaitNote_Obstacle.UPDATE_FAILED, state: 'failed', ending: ', whose update failed' },

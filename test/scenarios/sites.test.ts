@@ -129,6 +129,19 @@ const WRONG = { env: 'POSTGRES_PASSWORD=wrong' };
 const DOWN = { code: 'site-down', what: 'https://shop.test answers 500' };
 const ended = (code: number, text: string | RegExp) => ({ code, err: expect.stringMatching(text) });
 
+it('reports no outage of a stopped site, nor after its start', async () => {
+  const { site, run, deploy, serve, revisions } = await begin();
+  await deploy();
+  await revisions();
+  await run('stack stop shop');
+  site.status = () => 502;
+  expect(await serve(180, { 502: 5 })).toEqual([]);
+  await run('stack start shop');
+  site.status = () => 200;
+  for (let step = 0; step < 30; step++) expect(await serve(4, { 200: 1 })).toEqual([]);
+  expect(await revisions()).toEqual(['good']);
+});
+
 describe('a deployment', () => {
   it('fails if a URL no longer works, and so does a rollback to it', async () => {
     const { deploy, run, revisions, findings } = await begin();

@@ -52,7 +52,10 @@ function addGeneralOptions(program: Command): void {
       collect,
       [],
     )
-    .option('--no-exec', 'refuse exec, attach and cp that come through managers for the tasks of this node')
+    .option(
+      '--no-exec',
+      'refuse exec, attach, cp and port-forward that come through managers for the tasks of this node',
+    )
     .option('--allow-device <path>', 'let tasks use this device, such as /dev/ttyUSB0; may be repeated', devices)
     .option('--allow-gpus', 'let tasks use the GPUs that nvidia-smi -L lists')
     .option('--allow-privileged', 'let tasks run privileged, which makes them root on this machine')

@@ -41,6 +41,8 @@ export type Action =
   | { readonly kind: 'scale'; readonly service: string; readonly replicas: number }
   | { readonly kind: 'restart'; readonly service: string }
   | { readonly kind: 'rollback'; readonly service: string }
+  | { readonly kind: 'stop' | 'start'; readonly service: string }
+  | { readonly kind: 'stop-stack' | 'start-stack' | 'restart-stack'; readonly stack: string }
   /** Starts a run of a cron job. */
   | { readonly kind: 'run'; readonly service: string }
   | { readonly kind: 'rollback-stack'; readonly stack: string; readonly revision: number; readonly prune?: boolean }

@@ -58,6 +58,7 @@ export interface ServiceRow {
   readonly labels?: Readonly<Record<string, string>>;
   readonly stack?: string;
   readonly isCron?: boolean;
+  readonly isStopped?: boolean;
   /** For a run of a cron job; `of` is the job's name. */
   readonly run?: { readonly of: string; readonly startedMs: number };
   /** Whether there is an earlier spec to roll back to. */

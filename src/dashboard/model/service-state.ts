@@ -21,7 +21,7 @@ export function runsOf({ services }: Swarm, { name, isCron }: ServiceRow): reado
 export function serviceKind(swarm: Swarm, given: ServiceRow): TaskKind {
   const service = runsOf(swarm, given)[0] ?? given;
   const { running, done, wanted, slots } = swarm.summary(service);
-  if (wanted === 0) return 'stopped';
+  if (wanted === 0 || given.isStopped === true) return 'stopped';
   const isJob = service.mode.endsWith('job');
   if (isJob && done >= wanted) return 'done';
   if (running + done >= wanted || (isJob && running > 0)) return 'running';

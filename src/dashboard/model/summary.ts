@@ -19,6 +19,7 @@ export interface ServiceSummary {
   /** Number of wanted tasks that already have the newest spec. */
   readonly renewed: number;
   readonly slots: readonly Slot[];
+  readonly isStopped?: boolean;
 }
 
 /** Counts the replicas of a service. Of a job, only the current run counts. */
@@ -43,6 +44,7 @@ export function summarize(service: ServiceRow, tasks: Iterable<TaskRow>): Servic
     done,
     renewed: running.filter(({ version }) => version >= service.version).length,
     slots,
+    ...(service.isStopped === true && { wanted: 0, isStopped: true }),
   };
 }
 

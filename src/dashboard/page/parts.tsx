@@ -150,7 +150,7 @@ export function Replicas({ summary }: { readonly summary: ServiceSummary }): JSX
         </span>
       )}
       <span class={enough ? 'amount' : 'amount short'}>
-        {running + done}/{wanted}
+        {summary.isStopped === true && running === 0 ? 'stopped' : `${running + done}/${wanted}`}
       </span>
     </span>
   );

@@ -68,6 +68,7 @@ function Subtitle({ swarm, service }: ServiceProps): JSX.Element {
   return (
     <p>
       {isOnlyCron(service) ? 'cron job' : tasks}
+      {service.isStopped === true && ' · stopped'}
       {image === '' ? '' : ` · ${imageName(image)}`}
       {stack !== undefined && [
         ' · stack ',
@@ -87,7 +88,8 @@ function Subtitle({ swarm, service }: ServiceProps): JSX.Element {
 
 function Buttons({ service: row, swarm, canIn, act }: ServiceProps): JSX.Element {
   const canAct = canIn('deploy', stackOfService(swarm, row));
-  const { id: service, name, mode, replicas, hasPrevious = false, run } = row;
+  const { id: service, name, mode, replicas, hasPrevious = false, isStopped = false, run, stack } = row;
+  const canStop = stack !== undefined && !mode.endsWith('job');
   const isCron = isOnlyCron(row);
   const button = (title: string, action: Action, isPossible = true): JSX.Element => (
     <button type="button" disabled={!canAct || !isPossible} onClick={() => act(action)}>
@@ -100,7 +102,10 @@ function Buttons({ service: row, swarm, canIn, act }: ServiceProps): JSX.Element
         Logs
       </a>
       {mode === 'replicated' && !isCron && button('Scale', { kind: 'scale', service, replicas })}
-      {isCron ? button('Run now', { kind: 'run', service }) : button('Restart', { kind: 'restart', service })}
+      {isCron
+        ? button('Run now', { kind: 'run', service })
+        : button('Restart', { kind: 'restart', service }, !isStopped)}
+      {canStop && (isStopped ? button('Start', { kind: 'start', service }) : button('Stop', { kind: 'stop', service }))}
       {run === undefined && button('Roll back', { kind: 'rollback', service }, hasPrevious)}
     </div>
   );

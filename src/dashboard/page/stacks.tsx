@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 
-import type { LogLine } from '../model/details.js';
+import type { Action, LogLine } from '../model/details.js';
 import { fits, parseFilter } from '../model/filter.js';
 import type { LinkFault, StackRow } from '../model/inventory.js';
 import { stackHref } from '../model/route.js';
@@ -50,6 +50,8 @@ function standingOf(name: string, all: readonly ServiceRow[], { swarm, verdict }
     ({ href, service }) => href === stackHref(name) || services.some(({ id }) => id === service),
   );
   const kinds = new Set(services.map((service) => serviceKind(swarm, service)));
+  // Finished jobs and backups say nothing about a stopped stack.
+  if (services.some(({ isStopped }) => isStopped === true)) kinds.delete('done');
   const kind = (['failed', 'waiting', 'starting', 'running', 'done'] as const).find((each) => kinds.has(each));
   return { services, problems, tone: problems[0]?.severity ?? kind ?? 'stopped' };
 }
@@ -112,6 +114,22 @@ export function Stack(props: ObjectProps): JSX.Element {
   return <PresentStack key={name} {...props} {...standing} />;
 }
 
+function Buttons({ name: stack, services, canIn, act }: ObjectProps & Standing): JSX.Element {
+  const button = (title: string, action: Action, isPossible = true): JSX.Element => (
+    <button type="button" disabled={!canIn('deploy', stack) || !isPossible} onClick={() => act(action)}>
+      {title}
+    </button>
+  );
+  const hasStopped = services.some(({ isStopped }) => isStopped === true);
+  return (
+    <div class="buttons">
+      {button('Stop', { kind: 'stop-stack', stack })}
+      {button('Start', { kind: 'start-stack', stack }, hasStopped)}
+      {button('Restart', { kind: 'restart-stack', stack })}
+    </div>
+  );
+}
+
 function PresentStack(props: ObjectProps & Standing): JSX.Element {
   const { swarm, nowMs, name, canAct, services, problems, tone } = props;
   const news = swarm.history.findLast(({ deployment, href }) => deployment !== undefined && href === stackHref(name));
@@ -131,6 +149,7 @@ function PresentStack(props: ObjectProps & Standing): JSX.Element {
             <Links links={links} none="" />
           </p>
         )}
+        <Buttons {...props} />
       </header>
       {path !== undefined && <LinkFaults faults={faults ?? []} />}
       <Problems problems={shownHere(problems, stackHref(name))} {...{ swarm, nowMs, canAct }} />

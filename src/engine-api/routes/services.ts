@@ -19,6 +19,7 @@ import { loginLosses } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
 import { checkLeaderKnowsAuth } from '../../features/proxy/client/auth-leader.js';
 import { askOlderManagerWarnings } from '../../features/labels/model/label-losses.js';
+import { stopWarnings } from '../../specs/stops.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
 import {
@@ -216,6 +217,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
     ...(await managerWarnings(context, request, spec)),
     ...(await orderWarnings(control, spec, options)),
     ...(samePorts ? [] : await portWarnings({ control, call: options }, spec, HOST_MODE)),
+    ...stopWarnings(current),
     ...volumeWarnings(context, stored?.spec ?? spec, current),
   ];
   return jsonResponse(200, warningsToJson(warnings));

@@ -177,6 +177,17 @@ describe('the control connection', () => {
     expect(await world.audit(user)).toEqual(['stack deploy shop: ok', 'stack rollback shop: ok']);
   });
 
+  test.each(['stop', 'start', 'restart'] as const)('lets deploy %s only its own stack, and view none', async (verb) => {
+    await using run = await start();
+    const send = (user: string, stack: string) =>
+      run.done(createClient(api.Deployments, run.as(user))[`${verb}Stack`]({ stack, user: 'ann' }, CALL));
+    await expect(send('view', 'shop')).rejects.toThrow('needs the role deploy');
+    await expect(send('deploy', 'blog')).rejects.toThrow('--stack-add blog');
+    await send('deploy', 'shop');
+    expect(run.received).toMatchObject([{ stack: 'shop', user: 'deploy' }]);
+    expect(await run.world.audit('deploy')).toContain(`stack ${verb} shop: ok`);
+  });
+
   test("refuses deploy another stack and claims in any message, and logs a plan's refusal", async () => {
     await using run = await start();
     const { world, received, done } = run;

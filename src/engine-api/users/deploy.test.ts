@@ -260,6 +260,8 @@ test("an admin's bind mount cannot be kept, entered or brought back", async () =
   }
   expect(await click({ kind: 'restart', service })).toMatchObject({ status: 204 });
   expect(await update(world, 'deploy', spec(), '&rollback=previous')).toMatchObject({ status: 200 });
+  expect(await click({ kind: 'stop-stack', stack: 'blog' })).toMatchObject(refusal('--stack-add blog'));
+  expect(await click({ kind: 'stop', service })).toMatchObject({ status: 204 });
 });
 
 test('new data do not reach a service that the user could not change', async () => {

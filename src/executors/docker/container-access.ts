@@ -9,6 +9,7 @@ import {
   type RawStream,
 } from '../../platform/docker-client/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../../rpc/index.js';
+import { connectToPort } from './container-port.js';
 import { containerPath } from './engine.js';
 import { killExec } from './kill-exec.js';
 
@@ -43,6 +44,8 @@ export class ContainerAccess {
         return yield* this.#exec(action.value);
       case 'attach':
         return yield* this.#attach(action.value);
+      case 'connect':
+        return yield* this.#connect(action.value);
       case 'inspect': {
         const request = { method: 'GET', path: `${this.#path}/json`, version: action.value } as const;
         const container = /^1\.\d+$/.test(request.version) ? await client.json(request, signal) : this.container;
@@ -113,11 +116,17 @@ export class ContainerAccess {
     if (State.Status !== 'running' && State.Status !== 'paused') yield { case: 'exitCode', value: State.ExitCode };
   }
 
-  async *#exchange(stream: RawStream, path: string, tty: boolean): Parts {
+  async *#connect(port: number): Parts {
+    using stream = await connectToPort(this.container, port, this.signal);
+    yield READY;
+    yield* this.#exchange(stream, this.#path, true);
+  }
+
+  async *#exchange(stream: RawStream, path: string, isRaw: boolean): Parts {
     // It ends with the input, which the agent closes after the output. An abort also ends the output, which reports it.
     this.#passInput(stream, path).catch(() => undefined);
     const output = untilAborted(stream.output(), this.signal);
-    if (tty) for await (const value of output) yield { case: 'data', value };
+    if (isRaw) for await (const value of output) yield { case: 'data', value };
     else {
       for await (const frame of logFrames(output)) {
         yield { case: frame.stream === 'stderr' ? 'errorData' : 'data', value: frame.data };

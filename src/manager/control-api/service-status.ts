@@ -1,5 +1,6 @@
 import { Pace } from '../../base/index.js';
 import { isDown, TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import { isStopped } from '../../specs/stops.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { ControlContext, Handlers } from './deps.js';
 
@@ -60,7 +61,8 @@ function addTasks(
 }
 
 function declaredTasks(service: Service | undefined): bigint {
-  const mode = service?.spec?.mode;
+  if (service === undefined || isStopped(service)) return 0n;
+  const mode = service.spec?.mode;
   if (mode?.case === 'replicated') return mode.value.replicas;
   return mode?.case === 'replicatedJob' ? mode.value.maxConcurrent : 0n;
 }

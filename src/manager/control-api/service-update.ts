@@ -6,6 +6,7 @@ import {
   VersionSchema,
   timestampFromMs,
   seenAt,
+  stackOf,
   changesOnlyDeprecatedNetworks,
   type Meta,
   type Service,
@@ -14,6 +15,7 @@ import {
 } from '../../api/index.js';
 import { refusal } from '../../base/index.js';
 import { asByPerson, mayOverrule } from '../../features/automation/model/index.js';
+import { hasStopPhase } from '../../specs/stops.js';
 import { sameTaskSpec } from '../../specs/task-dirty.js';
 import { unimplemented } from './errors.js';
 
@@ -26,6 +28,9 @@ export function checkUnchangeable(old: Service, spec: ServiceSpec): void {
   if (present?.mode.case !== spec.mode.case) throw unimplemented('service mode change is not allowed');
   if ((present?.annotations?.name ?? '') !== (spec.annotations?.name ?? '')) {
     throw unimplemented('renaming services is not supported');
+  }
+  if (hasStopPhase(old) && stackOf(spec) === undefined) {
+    throw refusal('a stopped service cannot leave its stack: start it first, with swarmctl stack start');
   }
 }
 

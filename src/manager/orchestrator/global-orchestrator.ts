@@ -9,6 +9,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
+import { isHalted } from '../../specs/stops.js';
 import { startsFirst } from '../../specs/update-order.js';
 import {
   type Batch,
@@ -168,6 +169,7 @@ class GlobalRules implements ServiceRules {
     const tasksByService = groupTasks(tasks, (task) => task.serviceId);
     const rules = { check: this.work.check, history: this.work.restarts.history };
     for (const service of this.#services.values()) {
+      if (isHalted(service)) continue;
       const own = tasksByService.get(service.id) ?? [];
       this.#applyNodePlan(batch, service, node, { own, plan: planNode(service, node, own, rules), context });
       if (pace.isDue()) await pace.rest();

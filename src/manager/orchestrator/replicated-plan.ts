@@ -37,7 +37,8 @@ export function planReplicated(
   const wanted = replicas(service);
   const ordered = wanted < live.size ? inOrderOfKeeping(live.values()) : [...live.values()];
   const missing = wanted - live.size;
-  const create = freeNumbers(live, Math.min(missing, createdMax));
+  const halted = [...dead].filter(([, slot]) => slot.some(isResumable)).map(([number]) => number);
+  const create = freeNumbers(live, halted, Math.min(missing, createdMax));
   const earlier = create.flatMap((number) => dead.get(number) ?? []);
   // A slot that is used again keeps its history.
   for (const number of create) dead.delete(number);
@@ -51,9 +52,13 @@ export function planReplicated(
   };
 }
 
-// Slots are numbered from 1; gaps are filled first.
-function freeNumbers(used: ReadonlyMap<bigint, Slot>, count: number): readonly bigint[] {
-  const free: bigint[] = [];
-  for (let number = 1n; free.length < count; number++) if (!used.has(number)) free.push(number);
-  return free;
+function isResumable({ wasHalted, desiredState }: Task): boolean {
+  return wasHalted === true && desiredState < TaskState.REMOVE;
+}
+
+// Slots are numbered from 1; gaps are filled first. Stopped replicas keep their numbers, which may name their volumes.
+function freeNumbers(used: ReadonlyMap<bigint, Slot>, halted: readonly bigint[], count: number): readonly bigint[] {
+  const free = new Set(halted.toSorted((a, b) => Number(a - b)).slice(0, Math.max(0, count)));
+  for (let number = 1n; free.size < count; number++) if (!used.has(number)) free.add(number);
+  return [...free];
 }

@@ -1,6 +1,7 @@
 import { hasEnded, isPaused, isRunnable, TaskState, type Cluster, type Service, type Task } from '../../api/index.js';
 import { groupedBy, instantOf, type Pace } from '../../base/index.js';
 import { followsData } from '../../specs/labels.js';
+import { isHalted } from '../../specs/stops.js';
 import { DirtyCheck } from '../../specs/task-dirty.js';
 import {
   by,
@@ -15,7 +16,7 @@ import { DelayedStarts } from './delayed-starts.js';
 import type { OrchestratorDeps, StartGate } from './deps.js';
 import { Handovers } from './handovers.js';
 import { RestartSupervisor, stoppingOf, tasksIn, type RestartContext } from './restart-supervisor.js';
-import type { Slot } from './slot.js';
+import { tasksToHalt, type Slot } from './slot.js';
 import { standingBy } from './standby.js';
 import { initializeTasks, type InitialTask, type TaskFix } from './task-init.js';
 import { placeOf, TaskFactory, type TaskPlace } from './task.js';
@@ -246,6 +247,12 @@ export class ServiceWork implements Reconciler {
       await this.#restartFailed(batch, context, pace);
       const dirty = new Set(this.#dirtyServices);
       this.#dirtyServices.clear();
+      for (const serviceId of dirty) {
+        const service = batch.update((tx) => tx.get('service', serviceId));
+        if (service === undefined || !isHalted(service) || !this.#rules.concerns(service)) continue;
+        dirty.delete(serviceId);
+        await this.#halt(batch, service, pace);
+      }
       await this.#rules.reconcile(batch, dirty, context, pace);
       ended = await this.updates.act(batch, context, pace);
     });
@@ -295,6 +302,22 @@ export class ServiceWork implements Reconciler {
     }
   }
 
+  // The tasks stay in the store, so their containers and logs stay on the nodes.
+  async #halt(batch: Batch, service: Service, pace: Pace): Promise<void> {
+    this.#asCreated.delete(service.id);
+    this.updates.forget(service.id);
+    this.restarts.forget(service.id);
+    for (const { id } of batch.update((tx) => tasksToHalt(service, tx.find('task', by.service(service.id))))) {
+      this.restarts.delays.cancel(id);
+      batch.update((tx) => {
+        const task = tx.get('task', id);
+        if (task === undefined || task.desiredState > TaskState.SHUTDOWN) return;
+        tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN, wasHalted: true });
+      });
+      if (pace.isDue()) await pace.rest();
+    }
+  }
+
   async #restartFailed(batch: Batch, context: RestartContext, pace: Pace): Promise<void> {
     const failed = [...this.#restartTasks];
     this.#restartTasks.clear();
@@ -303,7 +326,7 @@ export class ServiceWork implements Reconciler {
         const task = tx.get('task', taskId);
         const service = task === undefined ? undefined : tx.get('service', task.serviceId);
         if (task === undefined || service === undefined || service.pendingDelete || !isRunnable(task)) return;
-        if (this.#rules.concerns(service)) this.#rules.restart(tx, task, service, context);
+        if (this.#rules.concerns(service) && !isHalted(service)) this.#rules.restart(tx, task, service, context);
       });
       if (pace.isDue()) await pace.rest();
     }
@@ -313,6 +336,7 @@ export class ServiceWork implements Reconciler {
 function isRedeclared(before: Service, after: Service): boolean {
   return (
     (isPaused(after) && !isPaused(before)) ||
+    isHalted(before) !== isHalted(after) ||
     before.spec !== after.spec ||
     before.specVersion?.index !== after.specVersion?.index ||
     before.jobStatus?.jobIteration?.index !== after.jobStatus?.jobIteration?.index

@@ -1,5 +1,6 @@
 import {
   effectiveRestart,
+  isOnNode,
   isRunnable,
   RestartPolicy_RestartCondition,
   TaskState,
@@ -10,7 +11,7 @@ import {
 } from '../../api/index.js';
 import { staysComplete } from '../../specs/completion.js';
 import type { RestartHistory } from './restart-history.js';
-import { byLastChange } from './task.js';
+import { byLastChange, slotKey } from './task.js';
 
 /** Tasks of one replica: usually one, several during a replacement. Never empty. */
 export type Slot = readonly [Task, ...Task[]];
@@ -32,7 +33,18 @@ export function updatableTasks(slot: Slot, service: Service, history: RestartHis
   const newest = lastTask(slot, service);
   // A slot that was scaled away is no replica, however its task ended.
   if (newest.desiredState >= TaskState.REMOVE) return undefined;
-  return history.shouldRestart(service, newest) ? undefined : [newest];
+  return newest.wasHalted === true || history.shouldRestart(service, newest) ? undefined : [newest];
+}
+
+/** The tasks that a stop of the service has yet to mark. A replica that has completed does not run again. */
+export function tasksToHalt(service: Service, tasks: readonly Task[]): readonly Task[] {
+  return [...groupTasks(tasks, (task) => slotKey(service, task)).values()].flatMap((slot) => {
+    const last = slot.some(isRunnable) ? undefined : lastTask(slot, service);
+    if (last !== undefined && staysComplete(service, last)) return [];
+    return slot
+      .filter((task) => task.wasHalted !== true && task.desiredState < TaskState.REMOVE)
+      .filter((task) => task === last || isRunnable(task) || isOnNode(task));
+  });
 }
 
 /** The task that tells how a slot without a runnable task has ended. */

@@ -90,6 +90,6 @@ function restartedTasks(slot: Slot): readonly Task[] {
     .filter((task) => !hasOnlyWaited(task))
     .sort((left, right) => (createdAtMs(left) ?? 0) - (createdAtMs(right) ?? 0));
   const version = tasks.at(-1)?.specVersion?.index;
-  const first = tasks.findLastIndex((task) => task.specVersion?.index !== version) + 1;
+  const first = tasks.findLastIndex((task) => task.specVersion?.index !== version || task.wasHalted === true) + 1;
   return tasks.slice(first + 1).filter((task) => movedFrom(task) === undefined && !followsData(task));
 }

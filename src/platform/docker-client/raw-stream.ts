@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 
-/** A connection to an engine after an upgrade. Each direction ends on its own. */
+/** A connection to an engine after an upgrade, or to a container's port. Each direction ends on its own. */
 export class RawStream implements Disposable {
   readonly #socket: Socket;
 

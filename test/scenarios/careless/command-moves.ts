@@ -58,6 +58,17 @@ export const COMMAND_MOVES: readonly Move[] = [
   byHand('removes the service', 'service remove', (user) => user.service),
   byHand('removes the stack', 'stack remove', (user) => user.project.stack),
   harmless('restarts the service', 'service restart', (user) => `--detach ${user.service}`),
+  harmless('restarts the stack', 'stack restart', (user) => `--detach ${user.project.stack}`),
+  {
+    name: 'stops the stack and starts it later',
+    covers: ['stack stop', 'stack start'],
+    async make(user) {
+      const { stack, service } = user.project;
+      user.correctLater(`stop of ${stack}`, () => user.run(`stack start --detach ${stack}`));
+      await user.run(`stack stop --detach ${stack} ${user.pick(['', service])}`);
+      await user.linger();
+    },
+  },
   harmless('removes the task', 'task remove', (user) => `${user.service}.1`),
   harmless('rebalances the service', 'service rebalance', (user) => user.service),
   harmless('labels the node', 'node update', (user) => `${user.home} --add-label n=${user.newNumber()}`),

@@ -74,7 +74,8 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ),
 
   'The user works inside a container with it. What happens to the files there is up to the user.': list(
-    `task exec, task attach, task cp, POST /containers/:id/exec, POST /containers/:id/attach, POST /containers/:id/resize,
+    `stack exec, stack cp, stack port-forward,
+    task exec, task attach, task cp, POST /containers/:id/exec, POST /containers/:id/attach, POST /containers/:id/resize,
     POST /containers/:id/wait, PUT /containers/:id/archive, POST /exec/:id/start, POST /exec/:id/resize, POST /exec/*,
     PUT /containers/*`,
   ),

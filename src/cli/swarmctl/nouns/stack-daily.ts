@@ -162,12 +162,13 @@ async function listTasks(session: Session, stack: string, flags: ListFlags): Pro
 function presentTasks(service: Service, tasks: readonly Task[]): readonly Task[] {
   return replicasOf(service, tasks).flatMap(({ tasks: own, live, running }) => {
     const last = own.find((task) => !live.includes(task));
+    if (live.length === 0 && last?.wasHalted === true) return [last];
     return running !== undefined || last === undefined || !hasEndedItself(last) ? live : [...live, last];
   });
 }
 
 /** The services of the stack, and those of the whole swarm. */
-async function readServices(
+export async function readServices(
   { control, call, command }: Session,
   stack: string,
 ): Promise<{ readonly services: readonly Service[]; readonly all: readonly Service[] }> {
@@ -179,7 +180,7 @@ async function readServices(
 }
 
 /** Finds a service by its name in the stack's file, or by its whole name. */
-function serviceIn(services: readonly Service[], stack: string, given: string): Service {
+export function serviceIn(services: readonly Service[], stack: string, given: string): Service {
   const names = services.map(nameOf);
   const found = services[names.indexOf(`${stack}_${swarmName(given)}`)] ?? services[names.indexOf(given)];
   if (found !== undefined) return found;

@@ -21,6 +21,7 @@ import {
   type Stack,
 } from '../../../features/deployments/manager/index.js';
 import { deployedBy, isFinished } from '../../../features/stacks/model/index.js';
+import { isStopped } from '../../../specs/stops.js';
 import { historySummary, historyText } from '../pages/revision-changes.js';
 import { listOption, type Program, type World } from '../program.js';
 import { ago } from '../render/human.js';
@@ -33,8 +34,10 @@ import { followStack } from '../stack/follow-stack.js';
 import { followAdoption } from '../stack/follow-takeover.js';
 import { rollBack, type RollbackFlags } from '../stack/rollback.js';
 import { parseCount } from '../values/amounts.js';
+import { addStackAccessCommands } from './stack-access.js';
 import { addDailyCommands } from './stack-daily.js';
 import { addDeployCommand } from './stack-deploy.js';
+import { addStopCommands } from './stack-stop.js';
 
 export function addStackCommands(program: Program, world: World): void {
   const noun = program.noun('stack', 'Stacks: deploy a Compose project, follow it, roll it back');
@@ -56,6 +59,8 @@ export function addStackCommands(program: Program, world: World): void {
     (session, [name = ''], flags) => follow(session, name, flags),
   );
   addDailyCommands(noun, world);
+  addStopCommands(noun);
+  addStackAccessCommands(noun);
   noun.command<ConflictFlags>(
     {
       usage: 'conflicts <stack>',
@@ -95,6 +100,7 @@ async function list(session: Session): Promise<void> {
   const facts = stacks.map((stack) => ({
     name: stack.name,
     services: stack.services.length,
+    stopped: stack.services.filter(isStopped).length || undefined,
     revisions: hidesRevisions(session, stack) ? undefined : stack.revisions.length,
     present: presentRevision(stack),
   }));
@@ -108,9 +114,9 @@ async function list(session: Session): Promise<void> {
     { title: 'Revisions', weight: 1 },
     { title: 'Present', weight: 3 },
   ];
-  const rows = facts.map(({ name, services, revisions, present }) => [
+  const rows = facts.map(({ name, services, stopped, revisions, present }) => [
     name,
-    String(services),
+    stopped === undefined ? String(services) : `${services} (${stopped} stopped)`,
     String(revisions ?? HIDDEN),
     present === undefined ? '' : `${present.number} (${present.state})`,
   ]);

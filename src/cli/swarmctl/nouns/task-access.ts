@@ -1,5 +1,6 @@
 import { Option } from 'commander';
 
+import type { Task } from '../../../api/index.js';
 import { attach, exec, isProcess } from '../../../features/tunnels/client/exec.js';
 import { CommandExit, repeatedOption, type Noun } from '../program.js';
 import { resolveTask } from '../../../features/resolve.js';
@@ -15,26 +16,34 @@ export interface ExecFlags {
   readonly workdir?: string;
 }
 
+export const EXEC_OPTIONS = (): Option[] => [
+  new Option('-t, --tty', 'allocate a terminal (default: if input and output are one)'),
+  new Option('-T, --no-tty', 'do not allocate a pseudo-TTY'),
+  new Option('-i, --interactive').hideHelp(),
+  new Option('-d, --detach', 'start the command, and do not wait for it'),
+  new Option('-u, --user <user>', "name or id, with an optional :group (default: the task's)"),
+  repeatedOption('-e, --env <NAME=value>', 'set an environment variable; NAME alone takes the value from your shell'),
+  new Option('-w, --workdir <path>', "working directory (default: the task's)"),
+];
+
+export const COPY_OPTIONS = (): Option[] => [
+  new Option('-L, --follow-link', 'if the source is a link, copy what it points to'),
+  new Option('--as-task-user', "make the task's user the owner of the copies (default: root)"),
+  new Option('-q, --quiet', 'show no progress'),
+];
+
 export function addAccessCommands(noun: Noun): void {
   noun.command<ExecFlags>(
     {
       usage: 'exec <task> [command...]',
       description: 'Run a command (default: sh) in a task on any node, and exit with its code',
       endsWithCommand: true,
-      options: [
-        new Option('-t, --tty', 'allocate a terminal (default: if input and output are one)'),
-        new Option('-T, --no-tty', 'do not allocate a pseudo-TTY'),
-        new Option('-i, --interactive').hideHelp(),
-        new Option('-d, --detach', 'start the command, and do not wait for it'),
-        new Option('-u, --user <user>', "name or id, with an optional :group (default: the task's)"),
-        repeatedOption(
-          '-e, --env <NAME=value>',
-          'set an environment variable; NAME alone takes the value from your shell',
-        ),
-        new Option('-w, --workdir <path>', "working directory (default: the task's)"),
-      ],
+      options: EXEC_OPTIONS(),
     },
-    execIn,
+    (session, [given = '', ...words], flags) => {
+      const typed = wordsOf(words, 'the task, as in swarmctl task exec -u root web.1 sh');
+      return execIn(session, () => resolveTask(session, given), typed, flags);
+    },
   );
   noun.command<{ readonly stdin: boolean }>(
     {
@@ -54,24 +63,29 @@ export function addAccessCommands(noun: Noun): void {
     {
       usage: 'cp <source> <target>',
       description: 'Copy a file or folder from or to TASK:PATH; - is a tar archive on standard input or output',
-      options: [
-        new Option('-L, --follow-link', 'if the source is a link, copy what it points to'),
-        new Option('--as-task-user', "make the task's user the owner of the copies (default: root)"),
-        new Option('-q, --quiet', 'show no progress'),
-      ],
+      options: COPY_OPTIONS(),
     },
     // Import on demand: other commands start faster without the code for archives.
-    async (...given) => (await import('./task-copy.js')).copy(...given),
+    async (session, operands, flags) =>
+      (await import('./task-copy.js')).copy(session, operands, flags, {
+        noun: 'task',
+        example: 'web.1',
+        find: (name) => resolveTask(session, name),
+      }),
   );
 }
 
-async function execIn(session: Session, [given = '', ...words]: readonly string[], flags: ExecFlags): Promise<void> {
+export async function execIn(
+  session: Session,
+  find: () => Promise<Task>,
+  typed: string[],
+  flags: ExecFlags,
+): Promise<void> {
   const { terminal } = session;
   const { detach = false, user = '', workdir: dir = '' } = flags;
-  const typed = wordsOf(words, 'the task, as in swarmctl task exec -u root web.1 sh');
   const command = typed.length === 0 ? ['sh'] : typed;
   const env = checkedSettings(session, flags);
-  const task = await resolveTask(session, given);
+  const task = await find();
   // A terminal would change the bytes of output that goes to a file.
   const tty = flags.tty ?? (terminal.isInputTyped && terminal.size !== undefined && !detach && !isProcess(task));
   exitWith(await exec(session, task, { command, env, user, dir, tty, detach }, terminal));

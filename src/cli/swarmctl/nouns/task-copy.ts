@@ -1,3 +1,4 @@
+import type { Task } from '../../../api/index.js';
 import { oneLine } from '../../../base/index.js';
 import {
   copyFromTask,
@@ -8,7 +9,6 @@ import {
 } from '../../../features/tunnels/client/copy.js';
 import { localFiles } from '../../../platform/local-files/index.js';
 import { byteProgress } from '../byte-progress.js';
-import { resolveTask } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 
@@ -18,19 +18,31 @@ export interface CopyFlags {
   readonly quiet?: boolean;
 }
 
-/** `task cp`. */
-export async function copy(session: Session, operands: readonly string[], flags: CopyFlags): Promise<void> {
+/** What the name before the colon means. */
+interface Naming {
+  readonly noun: string;
+  readonly example: string;
+  readonly find: (name: string, isSource: boolean) => Promise<Task>;
+}
+
+/** `task cp` and `stack cp`. */
+export async function copy(
+  session: Session,
+  operands: readonly string[],
+  flags: CopyFlags,
+  naming: Naming,
+): Promise<void> {
   const { terminal } = session;
-  const [from, to] = [placeOf(operands[0] ?? ''), placeOf(operands[1] ?? '')];
+  const [from, to] = [placeOf(operands[0] ?? '', naming), placeOf(operands[1] ?? '', naming)];
   const given = from.task ?? to.task;
   if (given === undefined || (from.task !== undefined && to.task !== undefined)) {
-    const example = 'as in web.1:/etc/app.conf; write a local name with a colon as ./a:b';
-    throw new UsageError(`exactly one of source and target must be in a task, ${example}`);
+    const example = `as in ${naming.example}:/etc/app.conf; write a local name with a colon as ./a:b`;
+    throw new UsageError(`exactly one of source and target must be in a ${naming.noun}, ${example}`);
   }
   const showBytes = flags.quiet === true ? undefined : byteProgress(session, 'copied');
   const job: Copy = {
     connection: session,
-    taskId: (await resolveTask(session, given)).id,
+    taskId: (await naming.find(given, from.task !== undefined)).id,
     followsLink: flags.followLink === true,
     asTaskUser: flags.asTaskUser === true,
     files: localFiles,
@@ -52,8 +64,8 @@ export async function copy(session: Session, operands: readonly string[], flags:
   for await (const data of readArchive(job, from.path)) await terminal.write(data);
 }
 
-function placeOf(operand: string): { readonly task: string | undefined; readonly path: string } {
+function placeOf(operand: string, { example }: Naming): { readonly task: string | undefined; readonly path: string } {
   const [, task, path = operand] = /^([^./:][^/:]*):(.*)$/s.exec(operand) ?? [];
-  if (path === '') throw new UsageError(`${JSON.stringify(operand)}: the path is missing, as in web.1:/tmp or .`);
+  if (path === '') throw new UsageError(`${JSON.stringify(operand)}: the path is missing, as in ${example}:/tmp or .`);
   return { task, path };
 }

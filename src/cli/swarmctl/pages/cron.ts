@@ -19,6 +19,8 @@ export function nextRunText(service: Service, around: CronSurroundings, nowMs: n
   switch (next.kind) {
     case 'off':
       return 'off: see inspect';
+    case 'stopped':
+      return 'stopped';
     case 'hold':
       return 'on hold';
     case 'blocked':

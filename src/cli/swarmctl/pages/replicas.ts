@@ -1,5 +1,6 @@
 import type { Service } from '../../../api/index.js';
 import { isCronJob } from '../../../specs/job-kinds.js';
+import { stopText } from '../../../specs/stops.js';
 
 /** Numbers of tasks of a service. */
 export interface Counts {
@@ -32,6 +33,9 @@ export function modeName(service: Service): string {
 export function replicasText(service: Service, counts: Counts): string {
   const running = `${counts.runningTasks}/${counts.desiredTasks}`;
   const mode = service.spec?.mode;
+  const stop = stopText(service, counts.runningTasks > 0n);
+  if (stop !== undefined)
+    return mode?.case === 'replicated' ? `${counts.runningTasks}/${mode.value.replicas} (${stop})` : stop;
   switch (mode?.case) {
     case 'replicatedJob':
       return `${running} (${counts.completedTasks}/${mode.value.totalCompletions} completed)`;

@@ -1,3 +1,5 @@
+import { stoppedExcept } from '../../../specs/stops.js';
+import { nameOf } from '../../../api/index.js';
 import { oneLine, printable, refusal } from '../../../base/index.js';
 import { rollbackChangesText } from '../../../client/text/rollback-plan.js';
 import { submitNotes } from '../../../client/text/submit-notes.js';
@@ -55,6 +57,8 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
   const { stack, target, changes, obstacle, volumeSwitches } = plan;
   await session.print(rollbackChangesText(stack.names, target, changes, flags));
   if (obstacle !== '') throw refusal(`nothing was changed: ${obstacle}`);
+  for (const service of stoppedExcept(stack.services, changes.kept))
+    await session.print(`${nameOf(service)}: is stopped, and starts again`);
   for (const line of fileChangeLines(await rollbackChanges(session, stack, target.number)))
     await session.print(printable(line));
   for (const text of volumeSwitches) await session.note(oneLine(`warning: ${text}`));

@@ -4,6 +4,7 @@ import {
   Deployments,
   encodedLength,
   RollbackPlanSchema,
+  StackServicesResponseSchema,
   type DeclaredStack,
   type DeploymentOrder,
   type DeployStackRequest,
@@ -11,12 +12,16 @@ import {
   type RollbackStackRequest,
   type StackItem,
   type StackPlan,
+  type StackServicesRequest,
+  type StackServicesResponse,
   type StoreSnapshot,
 } from '../../../api/index.js';
 import { Code, invalid, isSwarmError, Pace, SwarmError, type Component } from '../../../base/index.js';
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { by, runReconciler, type Store } from '../../../store/index.js';
+import { planVerb } from '../../stops/manager/requests.js';
+import type { Verb } from '../../stops/model/verbs.js';
 import { basisOf } from './basis.js';
 import type { Rehearsal, Rehearse, StackAutomation } from './deps.js';
 import { StackRevisions } from './history/stacks.js';
@@ -79,7 +84,29 @@ export class DeploymentServer implements Component {
         await this.#deps.readBarrier(signal);
         return { outcome: await this.#intake.rollBack(request, signal) };
       },
+      stopStack: (request, { signal }) => this.#apply('stop', request, signal),
+      startStack: (request, { signal }) => this.#apply('start', request, signal),
+      restartStack: (request, { signal }) => this.#apply('restart', request, signal),
     });
+  }
+
+  async #apply(verb: Verb, request: StackServicesRequest, signal: AbortSignal): Promise<StackServicesResponse> {
+    const { store, permitsOf, readBarrier } = this.#deps;
+    await readBarrier(signal);
+    const response = create(StackServicesResponseSchema);
+    await store.batch((batch) => {
+      const { services, notes } = batch.update((tx) => {
+        const permits = permitsOf(tx, request.user, request.stack);
+        const plan = planVerb(tx, verb, request);
+        // Whoever may remove a service may also stop and start it.
+        for (const { id } of plan.services) permits?.removal(id);
+        return plan;
+      });
+      for (const service of services) batch.update((tx) => tx.update('service', service));
+      response.serviceIds = services.map(({ id }) => id);
+      response.notes = [...notes];
+    });
+    return response;
   }
 
   async #plan(desired: DesiredStack, signal: AbortSignal): Promise<StackPlan> {

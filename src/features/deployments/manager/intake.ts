@@ -13,6 +13,7 @@ import {
   type StackItem,
 } from '../../../api/index.js';
 import { errorText, orAborted, refusal, WakeUp } from '../../../base/index.js';
+import { isStopped, resumed } from '../../../specs/stops.js';
 import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
 import type { StackAutomation } from './deps.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
@@ -146,6 +147,9 @@ export class Intake {
       { stack, toRevision: String(revision), removeConflicting },
       this.deps.automation.rollbackDeps,
     );
+    for (const service of servicesOfStack(tx, stack)) {
+      if (names.has(nameOf(service)) && isStopped(service)) tx.update('service', resumed(service));
+    }
     // Jobs do not go back, so what came of their last run is no part of this.
     const services = servicesOfStack(tx, stack)
       .filter((service) => names.has(nameOf(service)) && !isJob(service))

@@ -24,6 +24,7 @@ import {
 } from '../../../api/index.js';
 import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
+import { isStopped } from '../../../specs/stops.js';
 import { DirtyCheck, isOfPresentVersion } from '../../../specs/task-dirty.js';
 import { isOverdue, waitOf } from '../../../specs/waits.js';
 import { digestOf } from './history/stack-deployments.js';
@@ -69,6 +70,7 @@ export function judgeService(member: DeployedService, snapshot: SwarmSnapshot, c
   if (member.change === DeployedService_Change.REMOVED) return judgeRemoval(member, snapshot);
   const service = snapshot.serviceOf(member.serviceId);
   if (service === undefined) return overtaken(member, 'it was removed');
+  if (isStopped(service)) return overtaken(member, 'it was stopped');
   const isOwn = digestOf(service) === member.digest;
   if (!isOwn && !hasRolledItselfBack(service)) return overtaken(member, 'it was changed again');
   const tasks = sortTasks(member, service, isOwn, snapshot, course);

@@ -20,6 +20,7 @@ import {
 import { refusal } from '../../../base/index.js';
 import { asksForPlan, checkService, draftService, storeService } from '../../../manager/control-api/index.js';
 import { hasEndedItself, replicasOf, type Replica } from '../../../specs/replicas.js';
+import { isStopped, resumed } from '../../../specs/stops.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { REQUEST_LABELS } from '../../labels/manager/index.js';
@@ -47,8 +48,17 @@ export function desiredServiceOf(
   return { serviceId: old?.id ?? '', spec: permits?.signed(spec, old) ?? spec };
 }
 
-/** Leaves a service alone that is as declared and well. So it keeps its previous spec, and no change is reported. */
+/** A deployment starts a stopped service, as `docker compose up` does. */
 export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
+  const result = writeSpec(tx, declared, writer);
+  const service = tx.get('service', result.member?.serviceId ?? '');
+  if (service === undefined || !isStopped(service)) return result;
+  tx.update('service', resumed(service));
+  return { ...result, detail: 'it is stopped, and starts again' };
+}
+
+/** Leaves a service alone that is as declared and well. So it keeps its previous spec, and no change is reported. */
+function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
   const { context } = writer;
   const { serviceId, spec } = desiredServiceOf(tx, declared, writer);
   const draft = draftService(tx, context, { serviceId, spec, rollback: false });
@@ -82,7 +92,7 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
 
 /** Whether only new tasks give it another try. A service that still serves is not restarted for one bad replica. */
 function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
-  if (isJob(service)) return false;
+  if (isJob(service) || isStopped(service)) return false;
   const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
   const isFailing = ({ ends: [ended], tasks: own }: Replica): boolean =>
     ended !== undefined && hasFailed(ended) && !own.some(isRunning);

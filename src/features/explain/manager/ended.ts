@@ -70,7 +70,7 @@ function afterwards(facts: TaskFacts): readonly Reason[] {
   }
   if (service === undefined) return [{ kind: 'service-removed', text: 'its service was removed' }];
   if (task.desiredState === TaskState.REMOVE) return [unwantedReason(facts)];
-  return notReplaced(facts, service);
+  return task.wasHalted === true ? [] : notReplaced(facts, service);
 }
 
 function notReplaced(facts: TaskFacts, service: Service): readonly Reason[] {

@@ -19,6 +19,7 @@ export function unwantedReason({ task, service, node, mates }: TaskFacts): Reaso
   if (task.desiredState === TaskState.REMOVE) {
     return { kind: 'scaled-down', text: `its service was scaled down${replicasWords(service)}` };
   }
+  if (task.wasHalted === true) return { kind: 'unwanted', text: 'a user has stopped or restarted its service' };
   if (isDrained(node)) {
     return { kind: 'drained', text: `${nodeWords(node, task.nodeId)} is drained` };
   }

@@ -3,6 +3,7 @@ import type { Component, Pace } from '../../../base/index.js';
 import { jobIteration } from '../../../manager/orchestrator/index.js';
 import { isCronJob, oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { replicasOf } from '../../../specs/replicas.js';
+import { hasStopPhase } from '../../../specs/stops.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
 import { backedUpBy } from '../../backups/model/index.js';
@@ -71,6 +72,7 @@ export class ServiceFindings implements Component {
 
   #of(tx: ReadTransaction, service: Service, shortages: Map<string, Shortage>): readonly Finding[] {
     if (service.pendingDelete || (runOf(service) ?? oneOffOf(service.spec?.annotations)) !== undefined) return [];
+    if (hasStopPhase(service)) return labelFindings(service);
     const nowMs = this.deps.clock.nowMs();
     const iteration = jobIteration(service);
     const tasks = this.#reaped

@@ -1,5 +1,6 @@
 import type { Service, Task } from '../../../api/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
+import { isStopped } from '../../../specs/stops.js';
 import type { CronHooks } from './cron-hooks.js';
 import { hasOutlastedTime, runInTheWay } from './cron-plan.js';
 import { cronProblem, cronSettings } from './cron-settings.js';
@@ -14,7 +15,7 @@ export interface CronSurroundings {
 }
 
 export type NextRun =
-  | { readonly kind: 'off' | 'hold' }
+  | { readonly kind: 'off' | 'hold' | 'stopped' }
   /** The run with this name has cost a time already, or was refused by every node. */
   | { readonly kind: 'blocked'; readonly run: string }
   /** `after` names a run that has to end before that time. */
@@ -30,6 +31,7 @@ export function nextRun(
   const settings = cronProblem(job.spec) === undefined ? cronSettings(job.spec) : undefined;
   const timeMs = settings && nextTime(settings.schedule, settings.zone, nowMs);
   if (settings === undefined || timeMs === undefined) return { kind: 'off' };
+  if (isStopped(job)) return { kind: 'stopped' };
   if (isHeld) return { kind: 'hold' };
   const own = runs.filter((run) => runOf(run) === job.spec?.annotations?.name);
   const view = {

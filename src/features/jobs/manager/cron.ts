@@ -1,6 +1,7 @@
-import { nameOf, taskReason, TaskState, withLabels, type Service } from '../../../api/index.js';
+import { msFromTimestamp, nameOf, taskReason, TaskState, withLabels, type Service } from '../../../api/index.js';
 import type { Component, Isolation, Pace } from '../../../base/index.js';
 import { isCronJob, runOf, runsOf } from '../../../specs/job-kinds.js';
+import { hasStopPhase } from '../../../specs/stops.js';
 import {
   by,
   runReconciler,
@@ -137,7 +138,8 @@ class CronWork implements Reconciler {
       ...settings,
       runs,
       record,
-      sinceMs: scheduledSinceMs(service),
+      // The times of a stopped job are neither run nor reported as skipped.
+      sinceMs: hasStopPhase(service) ? nowMs : Math.max(scheduledSinceMs(service), msFromTimestamp(service.resumedAt)),
       heldSinceMs: heldSinceMs(tx),
       isNameTaken: (timeMs) => tx.find('service', by.name(timedName(name, timeMs))).length > 0,
       nowMs,

@@ -22,6 +22,7 @@ import {
 } from '../../../api/index.js';
 import { staysComplete } from '../../../specs/completion.js';
 import { replicasOf, THRESHOLDS, uptimeMs } from '../../../specs/replicas.js';
+import { isHalted } from '../../../specs/stops.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 
 const { steadyMs, earlyMs, earlyAgainMs } = THRESHOLDS.revision;
@@ -38,7 +39,7 @@ export function failedUpdateMs(service: Service): number | undefined {
 /** For how long the service has run as declared: -1 if it does not, infinity if it needs no tasks. */
 export function runningMs(tx: ReadTransaction, service: Service, nowMs: number): number {
   if (isJob(service)) return Infinity;
-  if (isUpdating(service) || isPaused(service)) return -1;
+  if (isUpdating(service) || isPaused(service) || isHalted(service)) return -1;
   const mode = service.spec?.mode;
   const all = tx.find('task', by.service(service.id));
   const tasks = all.filter(isRunnable);

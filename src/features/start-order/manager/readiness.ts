@@ -21,6 +21,7 @@ import { groupTasks, lastTask, type Slot } from '../../../manager/orchestrator/s
 import { isInvalidNode, isUp, slotKey } from '../../../manager/orchestrator/task.js';
 import { staysComplete } from '../../../specs/completion.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
+import { hasStopPhase, isStopped } from '../../../specs/stops.js';
 import type { DirtyCheck } from '../../../specs/task-dirty.js';
 import { awaitsHealth, updateWait, type Obstacle, type Wait } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -46,10 +47,21 @@ export function nextWait(waiter: Waiter): Wait | undefined {
   );
 }
 
-function obstacleIn({ service, isStartEnough }: Upstream, waiter: Waiter): Obstacle | undefined {
+/** Whether the other service is not ready for the waiting one yet, but may get there by itself. */
+export function isBusyFor(waiter: Waiter, other: Service): boolean {
+  const upstreams = upstreamOf(waiter.service, (name) => waiter.tx.find('service', by.name(name))[0]);
+  const isStartEnough = upstreams.some((one) => one.service?.id === other.id && one.isStartEnough);
+  return obstacleIn({ service: { ...other, updateStatus: undefined }, isStartEnough }, waiter) === 'busy';
+}
+
+function obstacleIn(
+  { service, isStartEnough }: Pick<Upstream, 'service' | 'isStartEnough'>,
+  waiter: Waiter,
+): Obstacle | undefined {
   if (service === undefined || service.pendingDelete) return 'missing';
   if (service.id === waiter.service.id) return 'cycle';
   if (service.spec?.annotations?.labels[CRON_LABEL] !== undefined) return 'cron';
+  if (hasStopPhase(service)) return isStopped(service) ? 'stopped' : 'busy';
   const tasks = waiter.tx.find('task', by.service(service.id));
   if (isJob(service)) return jobObstacle(service, tasks, waiter);
   const obstacle = serviceObstacle(service, tasks, waiter);
@@ -110,7 +122,7 @@ function slotState(service: Service, slot: Slot, waiter: Waiter): SlotState | un
     const isPausedThere = tx.get('node', last.nodeId)?.spec?.availability === NodeSpec_Availability.PAUSE;
     if (isPausedThere || !isWantedOn(last.nodeId, service, waiter)) return undefined;
   }
-  if (!isPresent(last) || !hasGivenUp(service, last)) return 'busy';
+  if (last.wasHalted === true || !isPresent(last) || !hasGivenUp(service, last)) return 'busy';
   return isComplete(last) ? 'complete' : 'givenUp';
 }
 

@@ -40,7 +40,8 @@ export function withoutWait(service: Service): Service {
 export function modelTask(service: Service, tasks: readonly Task[]): Task | undefined {
   if (isJob(service)) return undefined;
   const isOld = (task: Task): boolean => !sameProgram(service.spec?.task, task.spec);
-  const candidates = incumbents(tasks);
+  // A version that was stopped before the update must not come back during a migration.
+  const candidates = incumbents(tasks).filter((task) => task.wasHalted !== true || updateWait(service) !== undefined);
   return candidates.find((task) => isUp(task) && isOld(task)) ?? candidates.find(isOld);
 }
 

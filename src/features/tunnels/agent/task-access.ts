@@ -3,14 +3,15 @@ import { taskName, taskState, TaskState, taskStateName, type TaskAccess } from '
 import { Code, invalid, refusal, SwarmError, type Logger } from '../../../base/index.js';
 import type { TunnelHandler } from './tunnels.js';
 
-/** Serves exec, attach and cp, for the tasks of this node only. */
+/** Serves exec, attach, cp and port-forward, for the tasks of this node only. */
 export function taskAccess(
   options: { readonly noExec?: boolean },
   deps: { readonly worker: Pick<Worker, 'tasks'>; readonly log: Logger },
 ): TunnelHandler<TaskAccess> {
   return ({ taskId, action }, input, signal) => {
     if (options.noExec === true) {
-      const text = "the task's node refuses exec, attach and cp: start its swarmd without --no-exec to allow them";
+      const text =
+        "the task's node refuses exec, attach, cp and port-forward: start its swarmd without --no-exec to allow them";
       throw new SwarmError(Code.PERMISSION_DENIED, text);
     }
     const found = [...deps.worker.tasks()].find(({ task }) => task.id === taskId);
@@ -25,7 +26,10 @@ export function taskAccess(
     const state = taskState(task);
     // A task that waits for its health check runs already.
     const isRunning = state === TaskState.STARTING || state === TaskState.RUNNING;
-    if (!isRunning && (action.case === 'exec' || (action.case === 'attach' && !action.value.noStream))) {
+    if (
+      !isRunning &&
+      (action.case === 'exec' || action.case === 'connect' || (action.case === 'attach' && !action.value.noStream))
+    ) {
       const text = `task ${taskName(task)} does not run, it is ${taskStateName(state).toLowerCase()}`;
       throw refusal(`${text}: see swarmctl task why ${taskId}`);
     }

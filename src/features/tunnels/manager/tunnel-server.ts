@@ -42,6 +42,9 @@ const JOIN_MS = 10_000;
 /** Each tunnel may fill some megabytes of buffers on its way. */
 const TUNNELS_PER_NODE_MAX = 32;
 
+/** A client's pool of forwarded connections must leave room for commands, images and volumes. */
+const RESERVED_TUNNELS = 8;
+
 /** Period between checks of a tunnel's node. A node that loses its power closes no connection. */
 const POLL_PERIOD_MS = 500;
 
@@ -119,8 +122,10 @@ export class TunnelServer {
     if (part.case !== 'start') throw invalid('start: must be the first message');
     const to = destinationOf(part.value, this.#deps);
     const open = [...this.#pairs.values()].filter((pair) => pair.to.nodeId === to.nodeId).length;
-    if (open < TUNNELS_PER_NODE_MAX) return to;
-    const text = `node ${to.name} has ${open} open commands and copies, which is the maximum: end one, and try again`;
+    const { kind } = part.value;
+    const isForwarded = kind.case === 'task' && kind.value.action.case === 'connect';
+    if (open < TUNNELS_PER_NODE_MAX - (isForwarded ? RESERVED_TUNNELS : 0)) return to;
+    const text = `node ${to.name} has ${open} open ${isForwarded ? 'connections' : 'commands and copies'}, which is the maximum: end one, and try again`;
     throw new SwarmError(Code.RESOURCE_EXHAUSTED, text);
   }
 

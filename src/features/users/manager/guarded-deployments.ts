@@ -15,7 +15,16 @@ export type PlanRefused = (stack: string, reason: string) => void;
 
 /** Passes on the calls of a user with the role deploy for its own stacks. The leader judges each change. */
 export function guardedDeployments(client: Client, guard: Guard, planRefused: PlanRefused): Client {
+  const guarded =
+    (call: Client['stopStack']): Client['stopStack'] =>
+    async (request, options) => {
+      allowDeploying(guard, request.stack, 'stopping or starting');
+      return call({ ...request, user: guard.user.name }, options);
+    };
   return {
+    stopStack: guarded(client.stopStack),
+    startStack: guarded(client.startStack),
+    restartStack: guarded(client.restartStack),
     planStack: async (requests, options) => {
       const all = await checked(requests, guard);
       if (all.some(({ claims }) => Object.keys(claims ?? {}).length > 0)) {
@@ -75,8 +84,8 @@ async function checked<T extends Part>(requests: AsyncIterable<T>, guard: Guard)
   return all;
 }
 
-export function allowDeploying(guard: Guard, stack = ''): void {
-  if (!hasRole(guard.user, 'deploy')) throw needsRole(guard.user, `deploying ${stack}`, 'deploy');
+export function allowDeploying(guard: Guard, stack = '', action = 'deploying'): void {
+  if (!hasRole(guard.user, 'deploy')) throw needsRole(guard.user, `${action} ${stack}`, 'deploy');
   guard.allowStack(stack);
 }
 

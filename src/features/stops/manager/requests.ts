@@ -1,0 +1,77 @@
+import {
+  isJob,
+  isPaused,
+  isRunnable,
+  nameOf,
+  nodeName,
+  StopPhase,
+  type Service,
+  type StackServicesRequest,
+} from '../../../api/index.js';
+import { Code, refusal, SwarmError } from '../../../base/index.js';
+import { tasksToHalt } from '../../../manager/orchestrator/slot.js';
+import { isUp } from '../../../manager/orchestrator/task.js';
+import { STOPS_ABILITY } from '../../../specs/abilities.js';
+import { oneOffOf, runOf } from '../../../specs/job-kinds.js';
+import { managersWithout, olderManagersWords } from '../../../specs/older-managers.js';
+import { isLive } from '../../../specs/replicas.js';
+import { hasStopPhase, isHalted, resumed } from '../../../specs/stops.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
+import { updateWait } from '../../../specs/waits.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { servicesOfStack } from '../../stacks/model/index.js';
+import { selectServices, type Selection, type Verb } from '../model/verbs.js';
+
+/** The services of a request, each with its new phase. */
+export function planVerb(tx: ReadTransaction, verb: Verb, { stack, serviceIds }: StackServicesRequest): Selection {
+  const all = servicesOfStack(tx, stack);
+  if (all.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} not found: see swarmctl stack ls`);
+  const named = serviceIds.map((id) => {
+    const service = all.find((one) => one.id === id);
+    if (service === undefined) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no service ${id}`);
+    return service;
+  });
+  const { services, notes } = selectServices(verb, all, named);
+  if (verb !== 'start') checkManagers(tx, verb);
+  const risks = verb === 'start' ? [] : services.flatMap((service) => failedUpdateRisk(tx, service, stack) ?? []);
+  if (verb === 'restart' && risks[0] !== undefined) throw refusal(`nothing was restarted: ${risks[0]}`);
+  const jobs = verb === 'stop' ? unfinishedJobs(tx, named.length === 0 ? all : services) : [];
+  return {
+    services: services.map((service) => ({ ...service, stopPhase: phaseAfter(tx, verb, service) })),
+    notes: [...notes, ...risks, ...jobs.map((job) => `job ${job} runs to its end; swarmctl service rm ${job} ends it`)],
+  };
+}
+
+function phaseAfter(tx: ReadTransaction, verb: Verb, service: Service): StopPhase | undefined {
+  if (verb === 'stop') return isHalted(service) ? StopPhase.STOPPED : StopPhase.STOP_QUEUED;
+  if (verb === 'restart') return isHalted(service) ? StopPhase.START_QUEUED : StopPhase.RESTART_QUEUED;
+  if (hasStopPhase(service)) return resumed(service).stopPhase;
+  // Compose also starts containers that have failed.
+  const tasks = tx.find('task', by.service(service.id));
+  return !tasks.some(isRunnable) && tasksToHalt(service, tasks).length > 0 ? StopPhase.START_QUEUED : undefined;
+}
+
+function checkManagers(tx: ReadTransaction, verb: Exclude<Verb, 'start'>): void {
+  const older = managersWithout(tx.find('node', by.all()), STOPS_ABILITY).map(nodeName);
+  if (older.length === 0) return;
+  const otherwise = verb === 'stop' ? 'swarmctl service scale SERVICE=0' : 'swarmctl service restart SERVICE';
+  throw refusal(`${olderManagersWords(older)}, which ignores a ${verb} when it leads: upgrade, or use ${otherwise}`);
+}
+
+/** New tasks get the service's spec, even where tasks of the previous one have outlived a failed update. */
+function failedUpdateRisk(tx: ReadTransaction, service: Service, stack: string): string | undefined {
+  if (!isPaused(service) || updateWait(service) !== undefined) return undefined;
+  const running = tx.find('task', by.service(service.id)).filter(isUp);
+  if (running.every(({ spec }) => sameProgram(service.spec?.task, spec))) return undefined;
+  return `${nameOf(service)} would start with the version whose update has failed: deploy a correction, or run swarmctl stack rollback ${stack}`;
+}
+
+/** The names of the jobs among these services, and of their runs and one-off commands, that have not ended. */
+function unfinishedJobs(tx: ReadTransaction, services: readonly Service[]): readonly string[] {
+  const names = new Set(services.map(nameOf));
+  return tx
+    .find('service', by.all())
+    .filter((job) => isJob(job) && names.has(runOf(job) ?? oneOffOf(job.spec?.annotations) ?? nameOf(job)))
+    .filter(({ id }) => tx.find('task', by.service(id)).some(isLive))
+    .map(nameOf);
+}
