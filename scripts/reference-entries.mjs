@@ -204,6 +204,11 @@ export const LABELS = {
   'backup.load': ['volume', USER, 'a shell command that reads any dump of the volume from its input'],
   'backup.pipe': ['container', MANAGERS, "`dump` or `load`: the node connects this task's restic with a database"],
   'backup.of': ['service', '`swarmctl`, or you', 'the volume that this cron job mounts and backs up'],
+  'container-name': [
+    'service',
+    USER,
+    'the name by which `docker exec`, `logs` and `cp` [find its single replica](exec.md#by-container_name)',
+  ],
   'data.shared': [
     'service',
     USER,

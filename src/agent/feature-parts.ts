@@ -12,6 +12,7 @@ import {
 import { ProjectOrders } from '../features/adoption/agent/project-orders.js';
 import { withBackupPipe } from '../features/backups/agent/piped-controller.js';
 import { owningTaskId } from '../features/backups/agent/scratch-server.js';
+import { watchPlainServers } from '../features/data/agent/plain-server-watch.js';
 import { volumeAccess } from '../features/data/agent/volume-access.js';
 import { VolumeGate } from '../features/data/agent/volume-gate.js';
 import { VolumeInspector } from '../features/data/agent/volume-inspector.js';
@@ -70,10 +71,13 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
   const labelDelayMs = (): number => (cleaner?.isPruning ? Infinity : (tunnels?.graceMs ?? 0));
   const disk = new DiskWatch(deps, labelDelayMs);
   const failure = new FailureLabel(deps);
+  const tasks = () => [...worker.tasks()].map(({ task }) => task);
+  const containers = executor.localVolumes?.containers;
   return {
     worker,
     cleaner,
     prunes,
+    view: () => ({ tasks: tasks(), channel: gate.channel }),
     /** Engine labels for the node's description. */
     labels: async (signal: AbortSignal) => ({
       ...(await disk.labels(signal).catch((error: unknown) => {
@@ -105,6 +109,10 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
       const parts = Object.entries({ disks: prunes, images, data: gate, proxy: routes }).map(([name, part]) =>
         supervised(supervisor, name, (signal) => part.run(channel, signal), isTransient),
       );
+      if (containers !== undefined) {
+        const watched = { containers, tasks, clock, log: logOf('data') };
+        parts.push(supervised(supervisor, 'data', (signal) => watchPlainServers(channel, watched, signal)));
+      }
       parts.push((signal) => answerRequests(channel, takers, signal, supervisor));
       return parts.map((run) => (_sessionId, signal) => run(signal));
     },

@@ -14,6 +14,7 @@ const IMPORTERS = [
   'src/executors/docker/inventory.ts',
   'src/executors/docker/local-volumes.ts',
   'src/executors/docker/mounted-files.ts',
+  'src/executors/docker/node-containers.ts',
   'src/executors/docker/post-start.ts',
   'src/executors/docker/private-ports.ts',
   'src/executors/docker/proxy-folder.ts',

@@ -36,7 +36,7 @@ import {
   type OutsideWeb,
 } from '../features/proxy/manager/index.js';
 import { StopOrder } from '../features/stops/manager/stop-order.js';
-import { TunnelServer } from '../features/tunnels/manager/index.js';
+import { containerNamesService, TunnelServer } from '../features/tunnels/manager/index.js';
 import { usageReadings, UsageServer } from '../features/usage/manager/index.js';
 import {
   judgeEntry,
@@ -171,7 +171,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'restores', services: [restores.service()], onLeader: [restores] },
     { name: 'backups', services: [swarmBackups.service()], onLeader: [swarmBackups] },
     { name: 'logins', services: registryServices(deps), onLeader: [logins] },
-    { name: 'tunnels', services: [tunnels.service(), images.service()] },
+    { name: 'tunnels', services: [tunnels.service(), images.service(), containerNamesService(store)] },
     {
       name: 'usage',
       services: [usage.service()],

@@ -72,7 +72,7 @@ import type { NodeOptions } from './options.js';
 import { addressesOfOthers } from './other-nodes.js';
 import { removeOwnFilesBelow } from './own-files.js';
 import { RemotesFile } from './remotes-file.js';
-import type { NodeView, SwarmNode } from './swarm-node.js';
+import type { AgentView, NodeView, SwarmNode } from './swarm-node.js';
 import { TrustedRoot } from './trusted-root.js';
 
 /** Only the owner may read a node's state. */
@@ -213,6 +213,10 @@ export class Node implements SwarmNode {
 
   async listSpared(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined> {
     return await this.#life?.agent.features.prunes.listSpared(request, signal);
+  }
+
+  agentView(): AgentView | undefined {
+    return this.#life?.agent.features.view();
   }
 
   users(): ManagerUsers | undefined {

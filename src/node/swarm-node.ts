@@ -1,5 +1,5 @@
 import type { ContainerAttachments } from '../agent/index.js';
-import type { Cluster, WeightedPeer, ListSparedRequest, ListSparedResponse } from '../api/index.js';
+import type { Cluster, WeightedPeer, ListSparedRequest, ListSparedResponse, Task } from '../api/index.js';
 import type { Component } from '../base/index.js';
 import type { LogFault } from '../features/operator/model/labels.js';
 import type { PeerRole, RpcChannel } from '../rpc/index.js';
@@ -50,10 +50,20 @@ export interface SwarmNode extends Component {
   registryAuth?(image: string, signal: AbortSignal): Promise<string | undefined>;
   /** Asks the leader what a prune has to spare; undefined without a session. */
   listSpared?(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined>;
+  /** Undefined until the node has an agent. */
+  agentView?(): AgentView | undefined;
   /** The cluster object from the local manager, including its keys; undefined on workers. */
   cluster(): Cluster | undefined;
   /** Attaches standalone containers to swarm networks; undefined until the node has an agent. */
   attachments(): ContainerAttachments | undefined;
   /** The current unlock key of the node's files, also after the node has ended; undefined if they are not locked. */
   unlockKey(): Uint8Array | undefined;
+}
+
+/** What even a worker knows of the swarm. */
+export interface AgentView {
+  /** Those of this node. */
+  readonly tasks: readonly Task[];
+  /** Reaches the leader; undefined without a session. */
+  readonly channel: RpcChannel | undefined;
 }

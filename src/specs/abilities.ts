@@ -7,6 +7,7 @@ export const RUN_ONCE_ABILITY = 'run-once';
 /** Every agent announces these from that release on, so each stands for all that the release has added. */
 export const SINCE_0_11 = 'compose';
 export const SINCE_0_12 = 'folders';
+export const SINCE_0_13 = 'adoption';
 /** What tasks with hooks need. It has its own name because users see it in placement constraints. */
 export const HOOKS_ABILITY = 'hooks';
 /** What every agent announces whose program leaves stopped services stopped when it leads. */

@@ -9,6 +9,7 @@ export type * from './local-volumes.js';
 export * from './log-selection.js';
 export * from './log-throttle.js';
 export type * from './mounted-files.js';
+export type * from './node-containers.js';
 export * from './problems.js';
 export * from './usage.js';
 export * from './volume-paths.js';

@@ -1,12 +1,15 @@
 import type { ConflictChoice, FileConflict, NodeVolume, VolumeContent } from '../../api/index.js';
 import type { OneAtATime } from '../../base/index.js';
 import type { MountedFiles } from './mounted-files.js';
+import type { NodeContainers } from './node-containers.js';
 import type { VolumeStamps, VolumeUser } from './volume-stamps.js';
 
 /** The named volumes of this node's engine, as far as moves need them. One caller at a time works on a volume. */
 export interface LocalVolumes {
   readonly stamps: VolumeStamps;
   readonly files: MountedFiles;
+  /** Absent if the node runs nothing but tasks. */
+  readonly containers?: NodeContainers;
   /**
    * A move takes a turn to create or remove a volume, and a prune takes one for its whole run. Otherwise the prune would
    * remove a volume that came after it had chosen what to spare, or hold one that has to go.

@@ -117,6 +117,7 @@ export async function runEngine(
     rootIssuer: rootIssuerOf,
     ...(machine === undefined ? {} : { machine: machine.engine }),
     prunes,
+    volumes,
     claimAttachment: async (taskId, inner) => deps.executor.attachment?.(taskId, inner),
     joinedNetworks: () => deps.executor.joinedNetworks?.() ?? [],
     serveControl: (input, client) => {

@@ -21,7 +21,7 @@ import {
   type Logger,
 } from '../../base/index.js';
 import { tlsProblemOf } from '../../ca/index.js';
-import { RemotesFile, type NodeOptions, type NodeView, type SwarmNode } from '../../node/index.js';
+import { RemotesFile, type AgentView, type NodeOptions, type NodeView, type SwarmNode } from '../../node/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../../rpc/index.js';
 import type { Store } from '../../store/index.js';
 import { ApiError } from '../http/index.js';
@@ -99,7 +99,7 @@ export type LocalSwarm = Pick<
   LocalNode,
   'init' | 'join' | 'leave' | 'unlock' | 'status' | 'manager' | 'store' | 'attachments' | 'subscribe'
 > &
-  Pick<SwarmNode, 'registryAuth'>;
+  Pick<SwarmNode, 'registryAuth' | 'agentView'>;
 
 export interface LocalNodeStatus {
   readonly state: LocalNodeState;
@@ -382,6 +382,10 @@ export class LocalNode {
 
   async listSpared(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined> {
     return await this.#activeNode()?.listSpared?.(request, signal);
+  }
+
+  agentView(): AgentView | undefined {
+    return this.#activeNode()?.agentView?.();
   }
 
   /** Attaches standalone containers to swarm networks; undefined unless this node is in a swarm. */

@@ -1,4 +1,4 @@
-import type { JoinedNetwork, PreparedAttachment } from '../../agent/index.js';
+import type { JoinedNetwork, LocalVolumes, PreparedAttachment } from '../../agent/index.js';
 import type { Control } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
 import type { ControlClient } from '../../features/users/manager/index.js';
@@ -25,6 +25,8 @@ export interface RouteContext {
   readonly machine?: MachineEngine;
   /** Prunes that spare what the swarm needs. Without them, the requests go straight to the engine. */
   readonly prunes?: Readonly<Record<'containers' | 'images' | 'volumes', HttpHandler>> | undefined;
+  /** Shows which files of this machine the swarm needs. Without it, starts and removals go straight to the engine. */
+  readonly volumes?: Pick<LocalVolumes, 'containers' | 'stamps'> | undefined;
   /** Resolves when a network attachment of this node is ready; with undefined if this node runs no containers. */
   readonly claimAttachment: (taskId: string, signal: AbortSignal) => Promise<PreparedAttachment | undefined>;
   /** Swarm networks that this node takes part in. */

@@ -1,7 +1,8 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { TimestampSchema, type Timestamp } from '@bufbuild/protobuf/wkt';
+import { timestampMs, TimestampSchema, type Timestamp } from '@bufbuild/protobuf/wkt';
 
 import {
+  containerOfSpec,
   create,
   isTime,
   LogSelectorSchema,
@@ -9,6 +10,7 @@ import {
   type LogMessage,
   type LogSelector,
   type SubscribeLogsRequestSchema,
+  type Task,
 } from '../../api/index.js';
 import { concatBytes, errorText, onAbort, sleep, SwarmError } from '../../base/index.js';
 import {
@@ -73,7 +75,18 @@ async function taskLogs(context: RouteContext, request: HttpRequest): Promise<Ht
   return logResponse(context, request, selector, given, runtime.value.tty);
 }
 
+/** Answers `docker logs` for the container of a task. */
+export function containerLogs(context: RouteContext, request: HttpRequest, task: Task): HttpResponse {
+  const given = { ...parseOptions(request), until: timeOf(request, 'until') };
+  if (given.until !== undefined && given.subscription?.follow === true) {
+    throw new ApiError('invalid-parameter', 'until: cannot be combined with follow through the swarm: leave one out');
+  }
+  const selector = create(LogSelectorSchema, { taskIds: [task.id] });
+  return logResponse(context, request, selector, given, containerOfSpec(task.spec)?.tty === true);
+}
+
 interface LogOptions {
+  readonly until?: Timestamp | undefined;
   readonly subscription: MessageInitShape<typeof SubscribeLogsRequestSchema>['options'];
   readonly timestamps: boolean;
   readonly details: boolean;
@@ -87,7 +100,7 @@ function parseOptions(request: HttpRequest): LogOptions {
   ];
   if (streams.length === 0) throw new ApiError('bad-value', 'Bad parameters: you must choose at least one stream');
   const tail = tailOf(query.get('tail') ?? '');
-  const since = sinceOf(query.get('since') ?? '');
+  const since = timeOf(request, 'since');
   return {
     subscription: {
       streams,
@@ -109,13 +122,14 @@ function tailOf(given: string): bigint {
   return -(lines + 1n);
 }
 
-function sinceOf(given: string): Timestamp | undefined {
+function timeOf({ query }: HttpRequest, name: string): Timestamp | undefined {
+  const given = query.get(name) ?? '';
   if (given === '') return undefined;
   try {
     const nanoseconds = unixNanoseconds(given);
     return nanoseconds <= 0n ? undefined : timestampFromNs(nanoseconds);
   } catch (error) {
-    throw new ApiError('bad-value', `could not parse since timestamp: ${errorText(error)}`, error);
+    throw new ApiError('bad-value', `could not parse ${name} timestamp: ${errorText(error)}`, error);
   }
 }
 
@@ -156,7 +170,9 @@ async function* logChunks(
       // then in its next one, so that other calls do not wait for all of them.
       await sleep(context.clock, 0, request.signal);
       // Docker's agents publish both streams, whatever the request asks for.
-      const wanted = messages.filter((message) => isSelected(message, subscribe.options));
+      const wanted = messages.filter(
+        (message) => isSelected(message, subscribe.options) && !isAfter(message, given.until),
+      );
       const frames = wanted.map((message) => frame(tty, streamType(message), logLine(message, given)));
       if (frames.length > 0) yield concatBytes(frames);
     }
@@ -170,6 +186,10 @@ async function* logChunks(
 
 function isSelected({ stream }: LogMessage, options: LogOptions['subscription']): boolean {
   return options?.streams === undefined || options.streams.includes(stream);
+}
+
+function isAfter({ timestamp }: LogMessage, until: Timestamp | undefined): boolean {
+  return until !== undefined && timestamp !== undefined && timestampMs(timestamp) > timestampMs(until);
 }
 
 function streamType(message: LogMessage): number {

@@ -2,6 +2,8 @@ import { ApiError, Filters, jsonResponse, passOn, type HttpHandler, type Method,
 import type { RouteContext } from './context.js';
 import { CopiedNetworks, type NetworkedContainer } from './copied-networks.js';
 import { lookUpDigest } from './distribution.js';
+import { guardedRemoval } from './guarded-removals.js';
+import { guardedStart } from './guarded-starts.js';
 import type { MachineEngine } from './machine-engine.js';
 import { taskAccessRoutes } from './task-access.js';
 
@@ -53,6 +55,9 @@ export function machineRoutes(context: RouteContext): readonly Route[] {
       handler: (request) => prunes?.containers(request) ?? handler(request),
     },
     { method: 'POST', path: '/images/prune', handler: (request) => prunes?.images(request) ?? handler(request) },
+    { method: 'POST', path: '/containers/:id/start', handler: guardedStart(context, machine) },
+    { method: 'POST', path: '/containers/:id/restart', handler: guardedStart(context, machine) },
+    { method: 'DELETE', path: '/containers/:id', handler: guardedRemoval(context, machine) },
     ...taskAccessRoutes(context, { inspect: inspectContainer(machine), other: handler }),
     ...[...REQUESTS, ...ENGINE_ONLY].map(([method, path]) => ({ method, path, handler })),
     { method: 'POST', path: '/auth', handler },

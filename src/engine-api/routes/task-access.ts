@@ -1,16 +1,22 @@
-import { taskName } from '../../api/index.js';
+import { taskName, type Task } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
+import { servicesWithContainerName } from '../../features/tunnels/model/container-names.js';
 import { outputData, tunnelEnd, type Tunnel } from '../../rpc/index.js';
 import {
   ApiError,
+  isPassOn,
   jsonResponse,
   looseBoolean,
+  passOn,
+  type HttpAnswer,
   type HttpHandler,
+  type HttpRequest,
   type HttpResponse,
   type Route,
 } from '../http/index.js';
 import type { RouteContext } from './context.js';
 import { CopiedNetworks, type NetworkedContainer } from './copied-networks.js';
+import { containerLogs } from './logs.js';
 import { RemoteExecs, type RemoteExec } from './remote-execs.js';
 import { namesSwarmObject, remoteTask } from './task-containers.js';
 import { createExec, inspectExec, resizeExec, startExec } from './task-execs.js';
@@ -20,7 +26,7 @@ import { ask, BROKEN_EXIT_CODE, inPlainWords, rawStream, reach, terminalSize, ty
 type TaskHandler = (call: TaskCall) => Promise<HttpResponse | undefined>;
 
 /**
- * What `docker exec`, `attach` and `cp` ask, for tasks on any node.
+ * What `docker exec`, `attach`, `logs` and `cp` ask, for tasks on any node.
  * @param local answers for the containers of this machine, and for unknown ones.
  */
 export function taskAccessRoutes(
@@ -33,6 +39,7 @@ export function taskAccessRoutes(
     (handle: TaskHandler, otherwise = local.other): HttpHandler =>
     async (request) => {
       const task = await remoteTask(context, request);
+      if (task !== undefined && isLocalAlias(context, request, task)) return underOwnName(request, task, otherwise);
       return (task && (await handle({ context, request, task, execs }))) ?? otherwise(request);
     };
   const ofExec =
@@ -48,6 +55,7 @@ export function taskAccessRoutes(
     { method: 'POST', path: '/containers/:id/kill', handler: ofTask((call) => passSignal(call, attached)) },
     { method: 'POST', path: '/containers/:id/resize', handler: ofTask(resize) },
     { method: 'POST', path: '/containers/:id/wait', handler: ofTask(wait) },
+    { method: 'GET', path: '/containers/:id/logs', handler: ofTask(logs) },
     { method: 'HEAD', path: '/containers/:id/archive', handler: ofTask(statPath) },
     { method: 'GET', path: '/containers/:id/archive', handler: ofTask(readArchive) },
     { method: 'PUT', path: '/containers/:id/archive', handler: ofTask(writeArchive) },
@@ -56,6 +64,21 @@ export function taskAccessRoutes(
     { method: 'GET', path: '/exec/:id/json', handler: ofExec(inspectExec) },
   ];
 }
+
+/** Such a request needs no manager, so cron lines work on a worker, and without a quorum. */
+function isLocalAlias({ node, machine }: RouteContext, { params }: HttpRequest, task: Task): boolean {
+  if (machine === undefined || task.nodeId !== node.status().view?.nodeId) return false;
+  return node.store()?.view((tx) => servicesWithContainerName(tx, params['id'] ?? '').length > 0) ?? true;
+}
+
+async function underOwnName(request: HttpRequest, task: Task, handle: HttpHandler): Promise<HttpAnswer> {
+  const id = taskName(task);
+  const path = request.path.replace(/^\/containers\/[^/]+/, `/containers/${encodeURIComponent(id)}`);
+  const answer = await handle({ ...request, path, params: { id } });
+  return isPassOn(answer) ? passOn(request, { path }) : answer;
+}
+
+const logs: TaskHandler = async ({ context, request, task }) => containerLogs(context, request, task);
 
 const inspect: TaskHandler = async (call) => {
   const { context, request, task } = call;

@@ -8,8 +8,10 @@ import {
   TaskState,
   type Task,
 } from '../../api/index.js';
+import { servicesWithContainerName } from '../../features/tunnels/model/container-names.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { ApiError, type HttpRequest } from '../http/index.js';
+import { withContainerName } from './container-names.js';
 import type { RouteContext } from './context.js';
 
 /** In a large swarm, a shorter prefix nearly always fits some container. */
@@ -21,32 +23,75 @@ const TASK_PREFIX_MIN = 12;
 /** What `docker inspect` looks for after containers. */
 const NAMED_TABLES = ['service', 'node', 'network', 'volume', 'secret', 'config'] as const;
 
-/** The task that a request names, unless the engine of this machine has such a container. */
-export async function remoteTask(context: RouteContext, { params, signal }: HttpRequest): Promise<Task | undefined> {
+/** What `docker exec`, `logs` and `cp` ask. A `container_name` never stops or removes a task. */
+const TAKES_CONTAINER_NAME = /\/(json|exec|logs|archive)$/;
+
+/** The task that a request names, unless it means a container that the engine of this machine knows by that name. */
+export async function remoteTask(
+  context: RouteContext,
+  { params, path, signal }: HttpRequest,
+): Promise<Task | undefined> {
   const name = params['id'] ?? '';
+  const task = await byOwnName(context, name, signal);
+  if (task !== undefined || !TAKES_CONTAINER_NAME.test(path) || /^[0-9a-f]{12,}$/.test(name)) return task;
+  return byContainerName(context, name, signal);
+}
+
+/** A stopped container, as a refused `docker compose up` leaves it, does not hide a task that runs. */
+async function byContainerName(context: RouteContext, name: string, signal: AbortSignal): Promise<Task | undefined> {
+  const { node } = context;
+  const stored = node.store()?.view((tx) => servicesWithContainerName(tx, name));
+  if ((stored ?? node.agentView?.()?.tasks ?? []).length === 0) return undefined;
+  const local = await localState(context, name, signal);
+  if (local === 'running') return undefined;
+  const { services, tasks } = await withContainerName(context, name, signal);
+  if (services.length > 1 && local === 'absent') {
+    const remedy = `name one of their containers, or on a manager a task such as ${services[0]}.1`;
+    throw new ApiError(
+      'not-found',
+      `No such container: ${name} (services ${services.join(' and ')} have that name: ${remedy})`,
+    );
+  }
+  const [task] =
+    services.length === 1 ? tasks.filter((one) => runs(one) || containerIdOf(one) !== '').sort(currentFirst) : [];
+  // A worker does not know whether an ended task has a successor on another node.
+  return task !== undefined && (runs(task) || (local === 'absent' && stored !== undefined)) ? task : undefined;
+}
+
+async function byOwnName(context: RouteContext, name: string, signal: AbortSignal): Promise<Task | undefined> {
   const store = context.node.store();
   if (store === undefined) return undefined;
   const find = (): Task | undefined => store.view((tx) => taskCalled(tx, name));
   // Only container ids have no index, and cost more than a question to the engine.
   if (!CONTAINER_ID.test(name) && find() === undefined) return undefined;
-  return (await isLocal(context, name, signal)) ? undefined : find();
+  return (await localState(context, name, signal)) === 'absent' ? find() : undefined;
 }
 
 /** Whether `docker inspect NAME` means an object of the swarm. It asks for a container first, and takes any. */
 export function namesSwarmObject(tx: ReadTransaction, name: string, task: Task): boolean {
+  if (servicesWithContainerName(tx, name).length > 0) return false;
   const isIn = (table: (typeof NAMED_TABLES)[number]): boolean =>
     tx.find(table, by.or(by.name(name), by.idPrefix(name))).length > 0;
   return task.id.startsWith(name) || NAMED_TABLES.some(isIn);
 }
 
 /** An engine that is down has nothing to offer. One that refuses the name gives its own reason. */
-async function isLocal({ machine }: RouteContext, name: string, signal: AbortSignal): Promise<boolean> {
+async function localState(
+  { machine }: RouteContext,
+  name: string,
+  signal: AbortSignal,
+): Promise<'running' | 'stopped' | 'absent'> {
+  if (machine === undefined) return 'absent';
   try {
-    await machine?.json({ method: 'GET', path: `/containers/${encodeURIComponent(name)}/json` }, signal);
-    return machine !== undefined;
+    const path = `/containers/${encodeURIComponent(name)}/json`;
+    const { State } = await machine.json<{ readonly State?: { readonly Running: boolean } }>(
+      { method: 'GET', path },
+      signal,
+    );
+    return State?.Running === false ? 'stopped' : 'running';
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    return error.kind !== 'not-found' && error.kind !== 'unavailable';
+    return error.kind === 'not-found' || error.kind === 'unavailable' ? 'absent' : 'running';
   }
 }
 
@@ -73,9 +118,16 @@ function inPlace(tx: ReadTransaction, name: string): readonly Task[] {
   const [service] = tx.find('service', by.name(name.slice(0, dot)));
   if (service === undefined) return [];
   const nodeIds = new Set([place, ...tx.find('node', by.name(place)).map(({ id }) => id)]);
-  const runs = (task: Task): number => Number(taskState(task) >= TaskState.STARTING && !hasEnded(task));
   return tx
     .find('task', by.service(service.id))
     .filter(({ slot, nodeId }) => `${slot}` === place || (slot === 0n && nodeIds.has(nodeId)))
-    .sort((a, b) => runs(b) - runs(a) || createdMs(b) - createdMs(a));
+    .sort(currentFirst);
+}
+
+function currentFirst(a: Task, b: Task): number {
+  return Number(runs(b)) - Number(runs(a)) || createdMs(b) - createdMs(a);
+}
+
+function runs(task: Task): boolean {
+  return taskState(task) >= TaskState.STARTING && !hasEnded(task);
 }

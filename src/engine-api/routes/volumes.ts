@@ -16,6 +16,7 @@ import {
   type Route,
 } from '../http/index.js';
 import { managerCall, type RouteContext } from './context.js';
+import { checkVolumeRemoval } from './guarded-removals.js';
 import { resolve } from './resolve.js';
 
 /** First API version with cluster volumes. */
@@ -112,6 +113,7 @@ async function updateVolume(context: RouteContext, request: HttpRequest): Promis
 /** With force, a missing volume counts as removed. */
 async function removeVolume(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {
   const force = looseBoolean(request.query, 'force');
+  await checkVolumeRemoval(context, request, nameOf(request));
   try {
     await machineFirst(
       context,

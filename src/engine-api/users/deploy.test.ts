@@ -6,6 +6,7 @@ import {
   isEncryptedNetwork,
   NetworkSchema,
   PREDEFINED_NETWORK_LABEL,
+  TaskState,
   type Service,
 } from '../../api/index.js';
 import { NEVER } from '../../base/index.js';
@@ -228,6 +229,28 @@ test('encryption of the whole swarm cannot be avoided', async () => {
     expect(store.view((tx) => tx.find('network', by.name(Name))).map(isEncryptedNetwork)).toEqual([true]);
   }
   expect(await world.ask('deploy', 'POST /swarm/update?version=1', { Labels: {} })).toMatchObject({ status: 403 });
+});
+
+test('a container_name opens a task only to those who may enter it, and only while it is unique', async () => {
+  await using world = await UserWorld.start();
+  const Labels = { ...SHOP, 'com.swarmkit.container-name': 'site' };
+  await world.make('services', spec(BIND, {}, { Labels }));
+  await world.runTask('shop_web', TaskState.RUNNING);
+  for (const route of [
+    'POST /containers/site/exec',
+    'GET /containers/site/logs?stdout=1',
+    'GET /containers/site/archive?path=/',
+  ]) {
+    expect(await world.ask('deploy', route, { Cmd: ['sh'] })).toEqual(refusal('bind mount'));
+    expect(await world.ask('view', route, { Cmd: ['sh'] })).toMatchObject({ status: 403 });
+  }
+  await world.make('services', spec({}, {}, { Name: 'shop_copy', Labels }));
+  await world.runTask('shop_copy', TaskState.RUNNING);
+  const exec = () => world.ask('deploy', 'POST /containers/site/exec', { Cmd: ['sh'] });
+  expect(await exec()).toEqual({ status: 404, text: expect.stringContaining('shop_copy and shop_web') });
+  await world.ask('admin', 'DELETE /services/shop_web');
+  expect(await exec()).toMatchObject({ status: 201 });
+  expect(await world.ask('deploy', 'POST /containers/site/kill')).toMatchObject({ status: 404 });
 });
 
 test("an admin's bind mount cannot be kept, entered or brought back", async () => {

@@ -1,4 +1,13 @@
-import { create, Logs, TaskSchema, timestampFromMs, Tunnels, UserSchema, type UserGrant } from '../../api/index.js';
+import {
+  create,
+  Logs,
+  TaskSchema,
+  timestampFromMs,
+  Tunnels,
+  UserSchema,
+  type UserGrant,
+  type TaskState,
+} from '../../api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../base/index.js';
 import { LONE_LEADER_STATUS } from '../../consensus/group/index.js';
 import { ServedSwarm } from '../../dashboard/served-swarm.test-helper.js';
@@ -112,12 +121,19 @@ export class UserWorld extends ServedSwarm {
   }
 
   /** Gives the service a task in slot 1, whose id is the service's name with `-task`. */
-  async runTask(name: string): Promise<void> {
+  async runTask(name: string, state?: TaskState): Promise<void> {
     const [service] = this.swarm.store.view((tx) => tx.find('service', by.name(name)));
     const { task: spec, annotations: serviceAnnotations } = service?.spec ?? {};
     await this.swarm.put(
       'task',
-      create(TaskSchema, { id: `${name}-task`, serviceId: service?.id ?? '', slot: 1n, spec, serviceAnnotations }),
+      create(TaskSchema, {
+        id: `${name}-task`,
+        serviceId: service?.id ?? '',
+        slot: 1n,
+        spec,
+        serviceAnnotations,
+        ...(state && { status: { state } }),
+      }),
     );
   }
 

@@ -10,9 +10,11 @@ import {
   canceled,
   Code,
   errorText,
+  isSwarmError,
   LinkedController,
   NEVER,
   OneAtATime,
+  sleep,
   SwarmError,
   within,
 } from '../../base/index.js';
@@ -20,7 +22,7 @@ import { DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/inde
 import { PRUNE_LABEL } from '../../features/disks/model/index.js';
 import { MoveProcess } from '../../platform/changed-files/moves/move-process.js';
 import type { Role } from '../../platform/changed-files/moves/protocol.js';
-import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
+import { jsonMessages, type ContainerInspect, type EngineEvent } from '../../platform/docker-client/index.js';
 import { loadKoffi } from '../../platform/koffi.js';
 import { measureDisk } from '../../platform/machine-usage.js';
 import { conflictsIn } from '../../platform/project-folders/kept-versions.js';
@@ -28,6 +30,7 @@ import { CheckedArchives } from './checked-archives.js';
 import { hasSecurityOption } from './engine-traits.js';
 import { containerPath, type Engine } from './engine.js';
 import { EngineFiles } from './mounted-files.js';
+import { EngineContainers } from './node-containers.js';
 import { clearFiles, transferFiles } from './transfer-files.js';
 import { classifyFiles } from './volume-content.js';
 import { measureFiles } from './volume-files.js';
@@ -44,7 +47,12 @@ const MOUNT_POINT = '/data';
 const CLOSE_MS = 10_000;
 
 /** The engine lists a container as removing, and then as dead, while it removes it. */
-const HOLDER_STATES = ['created', 'removing', 'dead'];
+const REMOVAL_STATES = ['removing', 'dead'];
+const HOLDER_STATES = ['created', ...REMOVAL_STATES];
+
+/** Time for the engine to remove a container with many files. */
+const REMOVAL_MS = 60_000;
+const REMOVAL_POLL_MS = 100;
 
 export interface EngineVolume {
   readonly Driver: string;
@@ -64,6 +72,7 @@ interface ListedContainer {
 export class EngineVolumes implements LocalVolumes {
   readonly stamps: EngineStamps;
   readonly files: EngineFiles;
+  readonly containers: EngineContainers;
   readonly turns = new OneAtATime();
 
   /** @param stateDir holds the list of a large volume's files while it is copied. */
@@ -75,6 +84,7 @@ export class EngineVolumes implements LocalVolumes {
     this.stamps = new EngineStamps(engine, async (name, signal) =>
       (await this.#containersOf(name, signal)).map(userOf),
     );
+    this.containers = new EngineContainers(engine);
     this.files = new EngineFiles(engine, async (name, signal) => {
       const volume = await engine.find<EngineVolume>(volumePath(name), signal);
       return volume && directoryOf(this.engine, volume);
@@ -131,11 +141,24 @@ export class EngineVolumes implements LocalVolumes {
 
   async remove(name: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    await this.engine.callIfPresent({ method: 'DELETE', path: volumePath(name) }, NEVER);
+    await this.#afterRemovals(
+      () => this.engine.callIfPresent({ method: 'DELETE', path: volumePath(name) }, NEVER),
+      // The engine releases the volumes of a container a moment after it has stopped listing it.
+      async () => (await this.#containersOf(name, signal)).every(({ State }) => REMOVAL_STATES.includes(State)),
+      signal,
+    );
   }
 
   async removeContainer(name: string, signal: AbortSignal): Promise<void> {
-    await this.engine.callIfPresent({ method: 'DELETE', path: containerPath(name), query: { v: true } }, signal);
+    const path = containerPath(name);
+    await this.#afterRemovals(
+      () => this.engine.callIfPresent({ method: 'DELETE', path, query: { v: true } }, signal),
+      async () => {
+        const found = await this.engine.find<ContainerInspect>(`${path}/json`, signal);
+        return found === undefined || REMOVAL_STATES.includes(found.State.Status);
+      },
+      signal,
+    );
   }
 
   async transfer(from: string, to: string, signal: AbortSignal): Promise<boolean> {
@@ -198,6 +221,23 @@ export class EngineVolumes implements LocalVolumes {
     } catch (error) {
       await close();
       throw error;
+    }
+  }
+
+  /** The agent removes the containers of a removed service at the same time, which the engine reports as a conflict. */
+  async #afterRemovals(
+    remove: () => Promise<unknown>,
+    isPassing: () => Promise<boolean>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    for (let waitedMs = 0; ; waitedMs += REMOVAL_POLL_MS) {
+      try {
+        await remove();
+        return;
+      } catch (error) {
+        if (!isSwarmError(error, Code.ALREADY_EXISTS) || waitedMs >= REMOVAL_MS || !(await isPassing())) throw error;
+      }
+      await sleep(this.engine.clock, REMOVAL_POLL_MS, signal);
     }
   }
 

@@ -64,7 +64,7 @@ export class EngineFiles implements MountedFiles {
       writing.map(async ({ Names, Command, Labels }) => {
         const name = Names[0]?.slice(1) ?? '';
         const isTask = Labels['com.docker.swarm.task.name'] === name;
-        return { name, isTask, commandLine: Command, processes: await this.#processesOf(name, signal) };
+        return { name, isTask, commandLine: Command, processes: await processesOf(this.engine, name, signal) };
       }),
     );
   }
@@ -78,14 +78,14 @@ export class EngineFiles implements MountedFiles {
     );
     return new Map(Volumes?.map(({ Name, Options }) => [Name, Options?.device]));
   }
+}
 
-  /** The engine needs the program `ps` for this, and the container may just have ended. */
-  async #processesOf(name: string, signal: AbortSignal): Promise<readonly string[]> {
-    const top = await this.engine
-      .find<{ readonly Processes: readonly (readonly string[])[] | null }>(`${containerPath(name)}/top`, signal)
-      .catch(() => undefined);
-    return top?.Processes?.map((columns) => columns.at(-1) ?? '') ?? [];
-  }
+/** The engine needs the program `ps` for this, and the container may just have ended. */
+export async function processesOf(engine: Engine, name: string, signal: AbortSignal): Promise<readonly string[]> {
+  const top = await engine
+    .find<{ readonly Processes: readonly (readonly string[])[] | null }>(`${containerPath(name)}/top`, signal)
+    .catch(() => undefined);
+  return top?.Processes?.map((columns) => columns.at(-1) ?? '') ?? [];
 }
 
 /** Follows no link out of the volume. What cannot be read counts as empty. */

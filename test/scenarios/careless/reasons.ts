@@ -84,6 +84,10 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     'POST /containers/create, POST /plugins/*, DELETE /plugins/*',
   ),
 
+  'It starts a plain container. test/compose-habits.e2e.test.ts does that on the files of a task.': [
+    'POST /containers/:id/start',
+  ],
+
   'It carries the calls of swarmctl, whose commands are listed one by one.': ['POST /swarmkit/control'],
 
   'Compose applies or drops it before swarmctl sees the project.': list(

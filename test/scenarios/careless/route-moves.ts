@@ -111,14 +111,19 @@ export const ROUTE_MOVES: readonly Move[] = [
     },
   },
   onContainer('kills the container', 'POST /containers/:id/kill'),
-  onContainer('restarts the container', 'POST /containers/*', '/restart'),
-  onContainer('removes the container with its volumes', 'DELETE /containers/*', '?force=true&v=true'),
+  onContainer('restarts the container', 'POST /containers/*', '/restart', 'POST /containers/:id/restart'),
+  onContainer(
+    'removes the container with its volumes',
+    'DELETE /containers/*',
+    '?force=true&v=true',
+    'DELETE /containers/:id',
+  ),
 ];
 
-function onContainer(name: string, route: string, rest = ''): Move {
+function onContainer(name: string, route: string, rest = '', ...guardedRoutes: readonly string[]): Move {
   return {
     name,
-    covers: [route],
+    covers: [route, ...guardedRoutes],
     turn: 'first',
     needsEngine: true,
     async make(user) {

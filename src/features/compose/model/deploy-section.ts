@@ -3,7 +3,8 @@ import { RESTART_LABEL } from '../../../specs/labels.js';
 import { DATA_LABEL } from '../../data/model/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { AFTER_LABEL, AFTER_START_LABEL } from '../../start-order/model/index.js';
-import { RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
+import { CONTAINER_NAME_LABEL } from '../../tunnels/model/labels.js';
+import { RUN_ONCE_ABILITY, SINCE_0_13 } from '../../../specs/abilities.js';
 import { hasComposeDefaults, managersHave } from './defaults.js';
 import { staysWithData, type DeployTarget } from './placement.js';
 import { awaitedBy, isGlobal, isJob, type NamedService, type Named, type ProjectService } from './project.js';
@@ -46,9 +47,17 @@ function labelsOf(member: NamedService, site: DeployTarget): Named<string | unde
     [AFTER_START_LABEL]: (hasDefaults && startOnly.join(',')) || undefined,
     [DATA_LABEL]: staysWithData(member, site) ? 'stay' : undefined,
     [RESTART_LABEL]: mayRunOnce(member, site) ? UNLESS_COMPLETED : undefined,
+    [CONTAINER_NAME_LABEL]: nameWithoutAlias(member, site),
     ...deploy?.labels,
     [AFTER_LABEL]: [...new Set([...needed, ...written])].join(',') || undefined,
   };
+}
+
+/** The `container_name`, if no network alias of its own shows it. */
+function nameWithoutAlias(member: NamedService, site: DeployTarget): string | undefined {
+  const { container_name, network_mode } = member.service;
+  const hasAlias = container_name !== member.name && network_mode === undefined;
+  return hasAlias || isJob(member) || !managersHave(SINCE_0_13, site) ? undefined : container_name;
 }
 
 function mayRunOnce(member: NamedService, site: DeployTarget): boolean {

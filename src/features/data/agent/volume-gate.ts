@@ -34,6 +34,11 @@ export class VolumeGate {
     this.#servers = deps.files && new ServerGate(deps.files, () => this.#channel);
   }
 
+  /** Undefined without a session. */
+  get channel(): RpcChannel | undefined {
+    return this.#channel;
+  }
+
   /** Runs as long as a session. */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
     this.#channel = channel;

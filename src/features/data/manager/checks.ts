@@ -13,10 +13,12 @@ import {
   type VolumeSight,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { bindService, type BoundService } from '../../../rpc/index.js';
+import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { checkOf, dataOfTask, dataRecord, isMoving, mustHandOver, putDataRecord } from '../model/index.js';
+import { serviceNeeding } from '../model/needed-volumes.js';
 import type { DataDeps } from './deps.js';
+import { notePlainServers } from './plain-servers.js';
 import { RemoteVolume } from './remote-volume.js';
 import { claimDatabase } from './server-claims.js';
 import { troubleText } from './troubles.js';
@@ -47,6 +49,13 @@ export function volumeChecksService(deps: DataDeps): BoundService {
       const wait = await deps.store.update((tx) => claimDatabase(tx, request, peer?.nodeId, deps.random));
       return wait === undefined ? {} : { wait };
     },
+    reportPlainServers: async ({ servers }, context) => {
+      await deps.store.update((tx) => notePlainServers(tx, callingNode(context), servers, deps.random));
+      return {};
+    },
+    findVolumeUser: async ({ volume }, context) => ({
+      service: deps.store.view((tx) => serviceNeeding(tx, volume, callingNode(context))),
+    }),
   });
 }
 

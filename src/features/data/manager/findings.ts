@@ -31,6 +31,7 @@ import {
 import type { BackupOf } from '../model/last-backup.js';
 import { leftFinding } from './left-databases.js';
 import { copyFinding } from './owner-findings.js';
+import { plainServerFindings } from './plain-servers.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { serverFindings } from './server-findings.js';
@@ -57,6 +58,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: Backu
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
     }),
     ...serverFindings(tx),
+    ...plainServerFindings(tx, nowMs),
     ...records
       .flatMap((record) => [
         troubleFinding(tx, record, { users, backupOf }, nowMs),

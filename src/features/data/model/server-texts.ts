@@ -1,4 +1,4 @@
-import { isJob, nameOf, Rivalry, stackOf, type ServerWait } from '../../../api/index.js';
+import { isJob, nameOf, Rivalry, stackOf, type PlainServer, type ServerWait } from '../../../api/index.js';
 import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { DATA_SHARED_LABEL } from './labels.js';
 import type { DeclaredService } from './servers.js';
@@ -17,6 +17,19 @@ export function filesText({
 /** The status of a task that waits. */
 export function waitText(wait: ServerWait): string {
   return `waits until ${wait.holder} has left ${filesText(wait)}, because ${TWO_SERVERS}`;
+}
+
+/** Why a plain container may not start, and the ways on. */
+export function plainServerRefusal(server: PlainServer): string {
+  const { container, service, stack, rivalry } = server;
+  const { action } = remedy(
+    stack !== '' && remedy('to update the project, run this on a manager:', argv`swarmctl stack deploy ${stack}`),
+    `to run the container instead, first ${stack === '' ? 'stop the service' : 'remove the stack'}, which keeps the files:`,
+    stack === '' ? argv`swarmctl service scale ${`${service}=0`}` : argv`swarmctl stack rm ${stack}`,
+    rivalry !== Rivalry.SERVERS &&
+      `only if ${container} is not a database server, give it the label ${DATA_SHARED_LABEL}=true`,
+  );
+  return `container ${container} cannot start: service ${service} has ${filesText(server)}, and ${TWO_SERVERS}; ${action}`;
 }
 
 /**

@@ -77,7 +77,7 @@ export function isExcused(
 }
 
 /** Whether the labels of a service allow other tasks beside its own. */
-export function sharesData(annotations: Annotations | undefined): boolean {
+export function sharesData(annotations: Pick<Annotations, 'labels'> | undefined): boolean {
   return unlessWrong(() => parseSwitch(DATA_SHARED_LABEL, annotations?.labels[DATA_SHARED_LABEL])) === true;
 }
 

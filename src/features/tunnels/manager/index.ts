@@ -1,1 +1,2 @@
+export { containerNamesService } from './container-names.js';
 export { TunnelServer } from './tunnel-server.js';

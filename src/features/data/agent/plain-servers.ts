@@ -1,0 +1,163 @@
+import type { ContainerSummary, NodeContainer, NodeContainers } from '../../../agent/exec/index.js';
+import {
+  containerOfSpec,
+  create,
+  hasEnded,
+  isRunnable,
+  PlainServerSchema,
+  Rivalry,
+  NAMESPACE_LABEL,
+  taskName,
+  type PlainServer,
+  type Task,
+} from '../../../api/index.js';
+import {
+  cleanPath,
+  databaseWith,
+  programOf,
+  serverIn,
+  sharesData,
+  volumeInSlot,
+  withServiceValues,
+  writtenMounts,
+  type Database,
+  type WrittenMount,
+} from '../model/index.js';
+
+type Files = WrittenMount & { readonly path: string };
+
+/**
+ * One search for plain containers that serve the database files of a task. It compares paths on the node, so the way
+ * in which a container mounts the files does not matter. It needs no manager.
+ */
+export class PlainServerSearch {
+  readonly #paths = new Map<string, string>();
+  readonly #inspected = new Map<string, NodeContainer | undefined>();
+
+  /** @param tasks those of this node. */
+  constructor(
+    private readonly containers: NodeContainers,
+    private readonly tasks: readonly Task[],
+    private readonly signal: AbortSignal,
+  ) {}
+
+  /** What this container would be if it started. A task that is about to start has its files already. */
+  async ifStarted(name: string): Promise<PlainServer | undefined> {
+    const plain = await this.#inspect(name);
+    const wanted = this.tasks.filter((task) => isRunnable(task) && !hasEnded(task)).flatMap(foreseen);
+    if (plain === undefined || wanted.some((one) => one.name === plain.name)) return undefined;
+    return this.#beside(plain, [...(await this.containers.writing(this.signal)), ...wanted]);
+  }
+
+  async running(): Promise<PlainServer[]> {
+    const all = await this.containers.writing(this.signal);
+    const found: PlainServer[] = [];
+    for (const plain of all.filter(({ service }) => service === undefined)) {
+      const server = await this.#beside(plain, all);
+      if (server !== undefined) found.push(server);
+    }
+    return found;
+  }
+
+  async #beside(summary: ContainerSummary, others: readonly (ContainerSummary | NodeContainer)[]) {
+    for (const other of others) {
+      if (other.service === undefined || other.name === summary.name || !(await this.#meet(summary, other))) continue;
+      if (sharesData(this.tasks.find((task) => taskName(task) === other.name)?.serviceAnnotations)) continue;
+      const plain = await this.#inspect(summary.name);
+      if (plain === undefined || sharesData(plain.spec)) return undefined;
+      const holder = (await this.#inspect(other.name)) ?? ('spec' in other ? other : undefined);
+      const server = holder && (await this.#compare(plain, holder));
+      if (server !== undefined) return server;
+    }
+    return undefined;
+  }
+
+  async #compare(plain: NodeContainer, holder: NodeContainer): Promise<PlainServer | undefined> {
+    const database = servedBy(holder) ?? likelyServedBy(holder);
+    const rivalry = database === undefined ? Rivalry.NONE : rivalryWith(plain, holder, database);
+    if (database === undefined || rivalry === Rivalry.NONE) return undefined;
+    const wanted = await this.#filesOf(plain, database);
+    const files = (await this.#filesOf(holder, database)).find(({ path }) =>
+      wanted.some((one) => areNested(one.path, path)),
+    );
+    if (files === undefined) return undefined;
+    return create(PlainServerSchema, {
+      container: plain.name,
+      service: holder.service ?? '',
+      stack: holder.spec.labels[NAMESPACE_LABEL] ?? '',
+      source: files.source,
+      isVolume: files.isVolume,
+      database: database.name,
+      rivalry,
+    });
+  }
+
+  /** Where the container has its files as a server. Two servers may share other mounts, such as one for dumps. */
+  async #filesOf(container: NodeContainer, serves: Database): Promise<readonly Files[]> {
+    const servers = container.processes.filter((line) => serverIn(line) === serves);
+    const commandLine = [...servers, container.commandLine].join('\n');
+    const mounts = writtenMounts(container.spec, { repository: '', commandLine, serves });
+    const [chosen] = mounts.filter(({ isChosen }) => isChosen).sort((a, b) => b.target.length - a.target.length);
+    const files: Files[] = [];
+    for (const mount of chosen === undefined ? mounts : [chosen]) {
+      const path = cleanPath((await this.#pathOf(mount.source)) + mount.directory);
+      if ((mount.database ?? databaseWith(await this.containers.namesIn(path))) === serves)
+        files.push({ ...mount, path });
+    }
+    return files;
+  }
+
+  async #meet(one: ContainerSummary, other: ContainerSummary): Promise<boolean> {
+    for (const first of one.sources) {
+      for (const second of other.sources)
+        if (areNested(await this.#pathOf(first), await this.#pathOf(second))) return true;
+    }
+    return false;
+  }
+
+  async #pathOf(source: string): Promise<string> {
+    const path = this.#paths.get(source) ?? cleanPath(await this.containers.pathOf(source, this.signal));
+    this.#paths.set(source, path);
+    return path;
+  }
+
+  async #inspect(name: string): Promise<NodeContainer | undefined> {
+    if (!this.#inspected.has(name)) this.#inspected.set(name, await this.containers.inspect(name, this.signal));
+    return this.#inspected.get(name);
+  }
+}
+
+/** The container that a task has or will get, as far as its spec tells. */
+function foreseen(task: Task): readonly NodeContainer[] {
+  const declared = containerOfSpec(task.spec);
+  if (declared === undefined) return [];
+  const mounts = declared.mounts.map((mount) => ({
+    ...mount,
+    source: volumeInSlot(withServiceValues(mount.source, task.serviceId, task.serviceAnnotations), task.slot),
+  }));
+  const spec = { ...declared, mounts };
+  const sources = writtenMounts(spec).map(({ source }) => source);
+  const [service, { commandLine }] = [task.serviceAnnotations?.name, programOf(spec)];
+  return [{ name: taskName(task), service, sources, isRunning: false, spec, commandLine, processes: [] }];
+}
+
+function servedBy({ spec, commandLine, processes }: NodeContainer): Database | undefined {
+  return programOf(spec, commandLine).serves ?? serverIn(processes.join('\n'));
+}
+
+/** Until processes show what an image's own script starts, the path of a mount has to tell. */
+function likelyServedBy({ spec, processes }: NodeContainer): Database | undefined {
+  if (processes.length > 0 || programOf(spec).commandLine !== '') return undefined;
+  return writtenMounts(spec).find(({ database }) => database !== undefined)?.database;
+}
+
+/** The images are not compared, because Compose and the swarm give different names to one that they build. */
+function rivalryWith(plain: NodeContainer, holder: NodeContainer, database: Database): Rivalry {
+  if (servedBy(plain) === database) return Rivalry.SERVERS;
+  return plain.processes.length === 0 && plain.commandLine === holder.commandLine ? Rivalry.SAME_PROGRAM : Rivalry.NONE;
+}
+
+function areNested(one: string, other: string): boolean {
+  const isIn = (inner: string, outer: string): boolean => outer === '/' || `${inner}/`.startsWith(`${outer}/`);
+  return isIn(one, other) || isIn(other, one);
+}

@@ -1,0 +1,72 @@
+import { isDeepStrictEqual } from 'node:util';
+
+import {
+  create,
+  isOnNode,
+  NodeStatus_State,
+  PlainServersSchema,
+  type Finding,
+  type PlainServer,
+} from '../../../api/index.js';
+import { argv, printable, remedy, type Random } from '../../../base/index.js';
+import { by, resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { databaseNamed, filesText, sharesData, TWO_SERVERS } from '../model/index.js';
+import { nodeName } from './rules.js';
+
+const KIND = { name: 'com.swarmkit.plain-servers', description: "Plain containers that serve a task's database files" };
+const REPORTS = resourceKind(KIND, PlainServersSchema, ({ nodeId }) => nodeId);
+
+/** Nodes choose what is stored, and users paste the container's name into their shell. */
+const SERVERS_MAX = 32;
+const TEXT_LENGTH_MAX = 4096;
+const CONTAINER_NAME = /^\w[\w.-]*$/;
+
+/** Replaces what the node has reported before. It is stored, because every manager makes its own findings. */
+export function notePlainServers(
+  tx: WriteTransaction,
+  nodeId: string,
+  reported: readonly PlainServer[],
+  random: Random,
+): void {
+  const servers = reported.filter(isWellFormed).slice(0, SERVERS_MAX);
+  for (const old of REPORTS.all(tx)) if (tx.get('node', old.nodeId) === undefined) REPORTS.remove(tx, old.nodeId);
+  if (isDeepStrictEqual(servers, REPORTS.get(tx, nodeId)?.servers ?? [])) return;
+  if (servers.length === 0) REPORTS.remove(tx, nodeId);
+  else REPORTS.put(tx, random, create(PlainServersSchema, { nodeId, servers }));
+}
+
+export function plainServerFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  return REPORTS.all(tx)
+    .filter(({ nodeId }) => (tx.get('node', nodeId)?.status?.state ?? NodeStatus_State.DOWN) !== NodeStatus_State.DOWN)
+    .flatMap(({ nodeId, servers }) => servers.flatMap((server) => findingOf(tx, nodeId, server, nowMs) ?? []));
+}
+
+function findingOf(tx: ReadTransaction, nodeId: string, server: PlainServer, nowMs: number): Finding | undefined {
+  const [service] = tx.find('service', by.name(server.service));
+  if (service === undefined || sharesData(service.spec?.annotations)) return undefined;
+  if (!tx.find('task', by.service(service.id)).some((task) => task.nodeId === nodeId && isOnNode(task)))
+    return undefined;
+  const [{ container }, node] = [server, nodeName(tx, nodeId)];
+  return {
+    id: `data-twins:${nodeId}:${container}`,
+    severity: 'critical',
+    code: 'data-two-writers',
+    subject: printable(server.source),
+    what: `container ${container} on ${node} and service ${server.service} both write to ${printable(filesText(server))}`,
+    why: `${TWO_SERVERS}; that container is not a task, so the swarm does not stop it`,
+    // A server that shuts down in order writes a checkpoint, which hides what the other one has committed.
+    ...remedy(
+      `kill and remove the container on ${node} at once, so that it writes nothing more:`,
+      argv`docker rm --force ${container}`,
+      'then dump the database before its service restarts, and check the data',
+    ),
+    sinceMs: nowMs,
+    serviceId: service.id,
+    nodeId,
+  };
+}
+
+function isWellFormed({ container, service, stack, source, database }: PlainServer): boolean {
+  const isShort = (container + service + stack + source).length <= TEXT_LENGTH_MAX;
+  return isShort && CONTAINER_NAME.test(container) && databaseNamed(database) !== undefined;
+}

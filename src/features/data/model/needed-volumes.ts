@@ -1,0 +1,19 @@
+import { nameOf } from '../../../api/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { dataRecord } from './data-records.js';
+import { usersOfVolume } from './volume-users.js';
+
+/** The name of a service that needs what this node has in the volume, even while it has no task. Empty if none does. */
+export function serviceNeeding(tx: ReadTransaction, volume: string, nodeId: string): string {
+  const record = dataRecord(tx, volume);
+  if (
+    record !== undefined &&
+    ![record.nodeId, record.movingTo, record.copyingTo, ...record.earlierNodeIds].includes(nodeId)
+  )
+    return '';
+  const [service] = [...usersOfVolume(tx, volume).of(volume), ...tx.find('service', by.mountSource(volume))].filter(
+    isDeclared,
+  );
+  return service === undefined ? '' : nameOf(service);
+}

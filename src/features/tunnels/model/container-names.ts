@@ -1,0 +1,26 @@
+import { nameOf, NAMESPACE_LABEL, type Annotations, type TaskSpec } from '../../../api/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { CONTAINER_NAME_LABEL } from './labels.js';
+
+/**
+ * Whether a service had this `container_name` under Compose, which every release has turned into a network alias. Each
+ * service of a stack also has its short name as an alias. That one does not count, or `docker inspect redis` would no
+ * longer show the image.
+ */
+export function hasContainerName(service: Annotations | undefined, task: TaskSpec | undefined, name: string): boolean {
+  const { [CONTAINER_NAME_LABEL]: stated, [NAMESPACE_LABEL]: stack } = service?.labels ?? {};
+  if (stated !== undefined) return stated === name;
+  if (stack === undefined || service?.name === `${stack}_${name}`) return false;
+  return task?.networks.some(({ aliases }) => aliases.includes(name)) === true;
+}
+
+/** The names of the services with this `container_name` and at most one replica. A stopped one keeps its name. */
+export function servicesWithContainerName(tx: ReadTransaction, name: string): string[] {
+  return tx
+    .find('service', by.all())
+    .filter(({ spec }) => spec?.mode.case === 'replicated' && spec.mode.value.replicas <= 1n)
+    .filter(({ spec }) => hasContainerName(spec?.annotations, spec?.task, name) && isDeclared({ spec }))
+    .map(nameOf)
+    .sort();
+}

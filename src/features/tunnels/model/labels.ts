@@ -1,0 +1,1 @@
+export const CONTAINER_NAME_LABEL = 'com.swarmkit.container-name';
