@@ -28,7 +28,7 @@ export type FindingCode =
   | 'single-manager' | 'stock-managers' | 'older-managers' | 'different-versions' | 'clock-difference'
   | 'certificate-expires' | 'certificate-expired' | 'certificates-not-signed' | 'locked' | 'lock-differs'
   | 'root-expires' | 'root-expired' | 'root-rotation' | 'root-rotation-waits'
-  | 'clear-text' | 'encryption-ignored' | 'encryption-incompatible' | 'client-ip-lost'
+  | 'clear-text' | 'encryption-ignored' | 'encryption-incompatible' | 'client-ip-lost' | 'port-held'
   | 'host-elsewhere' | 'host-locked' | 'certificate-missing'
   | 'proxy-behind' | 'host-refused' | 'host-unrouted'
   | 'site-down' | 'proxy-outdated'

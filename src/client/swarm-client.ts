@@ -17,6 +17,7 @@ import {
   type PlannedRollback,
   type Submission,
 } from '../features/deployments/client/index.js';
+import { withHeldPorts } from '../features/deployments/client/held-ports.js';
 import { rolledBackIds } from '../features/deployments/client/roll-back.js';
 import { newOrder } from '../features/deployments/client/submit.js';
 import { readStack, rollbackTarget, type RollbackChanges } from '../features/deployments/manager/index.js';
@@ -213,7 +214,8 @@ export class SwarmClient implements Client {
     const { items, messages } = await readStackFile(connection, { stack, flags, input: '' }, machine, this.#writer);
     const declared = create(DeclaredStackSchema, { items: [...items], prune });
     const planned = await planDeployment(connection, { stack, declared, claims: {} }, machine.files.random);
-    await review(planned.plan, messages, {}, isFirst);
+    const { plan, warnings } = await withHeldPorts(connection, planned.plan, items);
+    await review(plan, [...messages, ...warnings], {}, isFirst);
     return { planned };
   }
 

@@ -24,7 +24,7 @@ import type { ExplainDeps } from '../features/explain/manager/index.js';
 import type { FindingRule } from '../features/findings/manager/index.js';
 import { FolderKeeper, folderServices } from '../features/folders/manager/index.js';
 import { ImageServer } from '../features/images/manager/index.js';
-import { InventoryServer } from '../features/inventory/manager/index.js';
+import { InventoryServer, PortWatch } from '../features/inventory/manager/index.js';
 import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
 import type { BackupCrypto } from '../features/operator/manager/index.js';
 import { PathChecks } from '../features/paths/manager/index.js';
@@ -114,7 +114,8 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     around: (request, deploy, signal) => takeovers.around(request, deploy, signal),
     checkUrls: (tx, id, services) => proxy.sites.waits.check(tx, id, services),
   });
-  const inventory = new InventoryServer({ store, clock, random, agents });
+  const inventory = new InventoryServer({ store, clock, agents });
+  const ports = new PortWatch({ store, clock, agents, inventory });
   const tunnels = createTunnels(baseOf('tunnels'), agents);
   const loginFor = logins.authFor.bind(logins);
   const data: DataServer = new DataServer({
@@ -135,6 +136,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     checkTemplate,
     automation,
     agents,
+    inventory,
     changes: new StackChanges(clock),
     connectLogs: () => createClient(Logs, connect()),
   });
@@ -165,7 +167,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'adoption', services: [takeovers.service()], onLeader: [takeovers] },
     { name: 'stops', services: [], onLeader: [new StopOrder(baseOf('stops'))] },
     { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
-    { name: 'inventory', services: [inventory.service()] },
+    { name: 'inventory', services: [inventory.service()], onLeader: [ports] },
     { name: 'data', services: [data.service(), data.checks()], onLeader: [data] },
     { name: 'folders', services: folderServices(folders), onLeader: [new FolderKeeper(folders)] },
     { name: 'restores', services: [restores.service()], onLeader: [restores] },
@@ -220,7 +222,18 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     })),
   );
   const services = parts.flatMap((part) => part.services.map((one) => reportingBugs(one, baseOf(part.name).log)));
-  return { parts, services, onLeader: [scheduler, ...ofFeatures], logins, automation, planning, usage, paths, users };
+  return {
+    parts,
+    services,
+    onLeader: [scheduler, ...ofFeatures],
+    logins,
+    automation,
+    planning,
+    usage,
+    paths,
+    ports,
+    users,
+  };
 }
 
 export type Features = ReturnType<typeof createFeatures>;

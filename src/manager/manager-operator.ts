@@ -1,10 +1,11 @@
-import { Tunnels, type ManagerListeners, type NodeCopy, type ProblemReport } from '../api/index.js';
+import { Tunnels, type Finding, type ManagerListeners, type NodeCopy, type ProblemReport } from '../api/index.js';
 import { featureLog, type Clock, type Disk, type Logger, type Supervisor } from '../base/index.js';
 import { rootIssuer, type KeyFiles, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
 import { diskDiagnoses } from '../features/disks/manager/index.js';
 import {
   examinationRule,
+  findingFrom,
   findingsResponse,
   FindingsWatch,
   type FindingRule,
@@ -43,6 +44,7 @@ export interface ManagerOperatorDeps extends Pick<OperatorDeps, 'lostAddress' | 
   readonly nodeCopies: () => readonly NodeCopy[];
   readonly disks: UsageServer['disks'];
   readonly paths: () => PathChecks;
+  readonly portFindings: () => readonly Finding[];
   readonly localServices: () => readonly BoundService[];
   readonly findingRules: () => readonly FindingRule[];
   readonly loopDelay?: { read(): { readonly maxMs: number } };
@@ -73,6 +75,7 @@ export function managerOperator(deps: ManagerOperatorDeps): {
     networkProblems: deps.networkProblems,
     nodeCopies: deps.nodeCopies,
     pathFindings: () => findingsResponse(deps.paths().findings).findings,
+    portFindings: () => findingsResponse(deps.portFindings()).findings,
     security: () => securityFacts(deps),
     figures: async () => ({
       sync: meter.figures(),
@@ -94,10 +97,14 @@ export function managerOperator(deps: ManagerOperatorDeps): {
       examinationRule(async (signal) => {
         const [examined, ofImages] = await Promise.all([examineAll(operator, signal), supply.examine(signal)]);
         deps.paths().follow(examined);
+        const { self, members } = examined;
+        const leader =
+          self?.role === 'leader' ? self : members.find(({ raftId }) => raftId === self?.leaderId)?.examination;
         return [
           ...diagnose(examined, clock.nowMs()),
           ...store.view((tx) => [...diskDiagnoses(tx, deps.disks()), ...unservedUsers(tx, examined)]),
           ...ofImages,
+          ...(leader?.portFindings.map(findingFrom) ?? []),
         ];
       }),
       ...deps.findingRules(),

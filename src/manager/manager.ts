@@ -223,6 +223,7 @@ export class Manager implements Component {
       nodeCopies: () => services.nodeCopies(),
       disks: () => services.features.usage.disks(),
       paths: () => services.features.paths,
+      portFindings: () => services.features.ports.findings,
       localServices: () => services.local,
       findingRules: () => services.features.parts.flatMap((part) => part.findings ?? []),
     });

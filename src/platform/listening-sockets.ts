@@ -1,4 +1,5 @@
 import { readdir, readFile, readlink } from 'node:fs/promises';
+import { basename } from 'node:path';
 
 import { Code, formatIp, SwarmError } from '../base/index.js';
 import { overlapsAny, type ListeningSocket, type NodePort } from '../features/inventory/model/index.js';
@@ -6,6 +7,8 @@ import { HAS_PROC } from './proc.js';
 
 /** The state of a socket that waits for clients. Source: Linux, `tcp_states.h`. */
 const WAITING = { tcp: '0A', udp: '07' } as const;
+
+const NAME_LENGTH_MAX = 64;
 
 type Owner = NonNullable<ListeningSocket['owner']>;
 
@@ -33,9 +36,13 @@ async function socketsOn(ports: readonly NodePort[]): Promise<ReadonlyMap<string
     if (!ports.some((port) => port.protocol === protocol)) continue;
     const path = `/proc/self/net/${protocol}`;
     const table = (await readFile(path, 'latin1')) + (await readFile(`${path}6`, 'latin1').catch(() => ''));
+    const withIpv4 = new Set<number>();
     const row = new RegExp(`^ *\\d+: (\\w+):(\\w+) \\S+ ${state}(?: +\\S+){5} +(\\d+)`, 'gm');
     for (const [, address = '', number = '', inode] of table.matchAll(row)) {
       const port = { port: Number.parseInt(number, 16), protocol, address: addressOf(address) };
+      if (address.length === 8) withIpv4.add(port.port);
+      // The kernel lets a socket on `::` share its port with one for IPv4 only if it takes no IPv4.
+      if (port.address === '' && withIpv4.has(port.port)) port.address = '::';
       if (isAsked(port)) sockets.set(`socket:[${inode}]`, port);
     }
   }
@@ -72,6 +79,10 @@ async function ownersOf(links: ReadonlySet<string>, signal: AbortSignal): Promis
 async function describeProcess(pid: number): Promise<Owner | undefined> {
   const read = (file: string): Promise<string> => readFile(`/proc/${pid}/${file}`, 'latin1').catch(() => '');
   const cgroup = await read('cgroup');
+  // The name in `stat` is that of a thread, such as MainThread.
+  const program = basename(/^[^\0 :]*/.exec(await read('cmdline'))?.[0] ?? '').slice(0, NAME_LENGTH_MAX);
   const [, name, session] = /\((.*)\) \S+ \S+ \S+ (\d+)/s.exec(await read('stat')) ?? [];
-  return name === undefined ? undefined : { pid, name: name.replace(/[^ -~]/g, '?'), cgroup, session: Number(session) };
+  return name === undefined
+    ? undefined
+    : { pid, name: (program || name).replace(/[^ -~]/g, '?'), cgroup, session: Number(session) };
 }

@@ -131,6 +131,23 @@ describe('the control connection', () => {
     );
   });
 
+  test('tells deploy only which of its ports are held, and where its volumes are', async () => {
+    await using run = await start();
+    const secret = { name: MARKER, project: MARKER };
+    const inventory = bindService(api.Inventory, {
+      listInventory: async ({ ports, volumes }) => {
+        const holders = ports.map((port) => ({ port, container: MARKER, containerId: MARKER, program: MARKER }));
+        const found = volumes.map((name) => ({ ...secret, name, device: MARKER }));
+        return { nodes: [{ holders, volumes: found, containers: [secret], networks: [secret] }] };
+      },
+    });
+    run.world.offered = [inventory];
+    const query = { ports: [{ port: 22 }, { port: 8080 }], volumes: ['shop_db', 'blog_db'], compose: true };
+    const { nodes } = await run.done(createClient(api.Inventory, run.as('deploy')).listInventory(query, CALL));
+    expect(nodes).toMatchObject([{ holders: [{ port: { port: 8080 } }], volumes: [{ name: 'shop_db' }] }]);
+    expect(textOf(nodes)).not.toContain(MARKER);
+  });
+
   test('shows deploy the records and revisions of its own stack in full', async () => {
     await using run = await start();
     await plantMarkers(run.world.swarm, run.world.clock.nowMs());

@@ -12,6 +12,7 @@ import {
   storeOf,
   unchangeableNetworks,
 } from '../../../features/deployments/client/index.js';
+import { withHeldPorts } from '../../../features/deployments/client/held-ports.js';
 import type { ShownStep } from '../../../features/deployments/client/plan-view.js';
 import { itemName } from '../../../features/deployments/manager/index.js';
 import type { Session } from '../session.js';
@@ -36,9 +37,10 @@ export async function planFiles(
   const ignored = copy.view((tx) => unchangeableNetworks(tx, stack, items));
   const sent = items.filter((item) => item.object.case !== 'network' || !ignored.has(itemName(item)));
   const declared = create(DeclaredStackSchema, { items: sent, prune });
-  const { plan } = await planDeployment(session, { stack, declared, claims: {} }, world.files.random);
+  const planned = await planDeployment(session, { stack, declared, claims: {} }, world.files.random);
+  const { plan, warnings } = await withHeldPorts(session, planned.plan, sent);
   const steps = [...[...ignored.values()].map(asWarning), ...plan.steps];
-  await showPlan(session, { ...plan, steps }, messages, { showValues, adapt: withoutRetry });
+  await showPlan(session, { ...plan, steps }, [...messages, ...warnings], { showValues, adapt: withoutRetry });
 }
 
 /** The docker command leaves a network as it is, whatever the file says. */

@@ -14,6 +14,7 @@ import { withBackups } from './backup-jobs.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { ProjectRefused, type ComposeDeps } from './deps.js';
 import { noteEditedFiles } from './edited-files.js';
+import { checkHeldPorts } from './held-ports.js';
 import { withImageVolumes } from './image-volumes.js';
 import { looseVolumesOf } from './loose-volumes.js';
 import { findData, type NodeData } from './node-data.js';
@@ -68,7 +69,8 @@ export async function prepare(
   if (site.isRemote !== true) await noteEditedFiles(tools, project, site, remarks);
   const file = translate(project, site, remarks);
   // The specs are made after the build, but wrong values are refused before it.
-  stackItems(file, { stack: project.name }, remarks);
+  const items = stackItems(file, { stack: project.name }, remarks);
+  await checkHeldPorts(tools, { items, site, leaving: new Set() }, remarks);
   checkLeader(project, file, site.nodes, remarks);
   if (!isAdmin) checkUsersImages(project, site, remarks);
   const data = await findData(tools, project, site, folders, remarks);

@@ -13,6 +13,7 @@ export type NoteKind =
   | 'empty-volume'
   | 'engine-socket'
   | 'health-check'
+  | 'held-port'
   | 'hidden-variable'
   | 'home'
   | 'host-port'

@@ -1,1 +1,2 @@
 export { InventoryServer } from './inventory-server.js';
+export { PortWatch } from './port-watch.js';

@@ -9,7 +9,7 @@ import {
   type Node,
   type NodeInventory,
 } from '../../../api/index.js';
-import { compareTexts, newId, sleep, type Clock, type Random } from '../../../base/index.js';
+import { compareTexts, sleep, type Clock } from '../../../base/index.js';
 import { AwaitedReports, type AgentRequests } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
@@ -23,13 +23,13 @@ const SESSION_POLL_MS = 100;
 interface InventoryDeps {
   readonly store: Pick<Store, 'view'>;
   readonly clock: Clock;
-  readonly random: Random;
   readonly agents: AgentRequests;
 }
 
 /** Asks the nodes what they have besides tasks. */
 export class InventoryServer {
   readonly #reports = new AwaitedReports<NodeInventory | undefined>();
+  #orders = 0;
 
   constructor(private readonly deps: InventoryDeps) {}
 
@@ -49,15 +49,15 @@ export class InventoryServer {
       .view((tx) => tx.find('node', by.all()))
       .filter(({ id }) => query.nodeIds.length === 0 || query.nodeIds.includes(id));
     const entries = nodes.map(async (node) => ({
-      ...(await this.#ask(node, { ...query, nodeIds: [] }, signal)),
+      ...(await this.ask(node, { ...query, nodeIds: [] }, signal)),
       nodeId: node.id,
       hostname: nodeName(node),
     }));
     return (await Promise.all(entries)).sort((a, b) => compareTexts(a.hostname, b.hostname));
   }
 
-  async #ask(node: Node, query: InventoryQuery, signal: AbortSignal): Promise<NodeInventory> {
-    const { clock, random, agents } = this.deps;
+  async ask(node: Node, query: InventoryQuery, signal: AbortSignal): Promise<NodeInventory> {
+    const { clock, agents } = this.deps;
     if (isDown(node)) return unanswered('it is down');
     const untilMs = clock.monotonicMs() + ANSWER_MS;
     while (clock.monotonicMs() < untilMs) {
@@ -68,7 +68,7 @@ export class InventoryServer {
         await sleep(clock, SESSION_POLL_MS, signal);
         continue;
       }
-      const value = create(InventoryOrderSchema, { id: newId(random), query });
+      const value = create(InventoryOrderSchema, { id: `${clock.nowMs()}-${++this.#orders}`, query });
       const question = {
         id: value.id,
         request: { case: 'inventoryOrder', value } as const,

@@ -64,6 +64,7 @@ export interface Observed {
   readonly networkProblems: NodeProblems;
   readonly copiedNodes: Examination['copiedNodes'];
   readonly pathFindings: Examination['pathFindings'];
+  readonly portFindings: Examination['portFindings'];
   /** By node id. */
   readonly memberNodes: ReadonlyMap<string, Node | undefined>;
   readonly lostAddress: LostAddress | undefined;
@@ -96,6 +97,7 @@ export function examination(observed: Observed): Examination {
     networkProblems: observed.networkProblems,
     copiedNodes: observed.copiedNodes,
     pathFindings: observed.pathFindings,
+    portFindings: observed.portFindings,
   });
 }
 

@@ -32,6 +32,7 @@ export interface OperatorDeps extends AskDeps, BackupSourceDeps {
   readonly lostAddress?: (() => LostAddress | undefined) | undefined;
   readonly nodeCopies?: () => readonly NodeCopy[];
   readonly pathFindings?: () => Examination['pathFindings'];
+  readonly portFindings?: () => Examination['portFindings'];
   readonly listFindings?: (fresh: boolean, signal: AbortSignal) => Promise<ListFindingsResponse>;
   /** Creates links to the dashboard; undefined if it is not served. */
   readonly dashboardLink?: DashboardLink;
@@ -118,6 +119,7 @@ async function examineSelf(deps: OperatorDeps): Promise<Examination> {
     networkProblems: deps.store.view((tx) => listProblems(tx, deps.networkProblems?.() ?? new Map())),
     copiedNodes: deps.store.view((tx) => listCopiedNodes(tx, deps.nodeCopies?.() ?? [])),
     pathFindings: deps.pathFindings?.() ?? [],
+    portFindings: deps.portFindings?.() ?? [],
     memberNodes,
     lostAddress: deps.lostAddress?.(),
   });

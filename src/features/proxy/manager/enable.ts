@@ -38,8 +38,10 @@ import {
   type ChangeContext,
 } from '../../../manager/control-api/index.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
-import { by, type WriteTransaction } from '../../../store/index.js';
+import { by, type Store, type WriteTransaction } from '../../../store/index.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
+import { checkPorts, type AskNodes } from '../../inventory/model/port-conflicts.js';
+import { newPortUses } from '../../inventory/model/port-uses.js';
 import { managersWithOlderRoutes } from '../model/basic-auth.js';
 import { HOST_LABEL } from '../model/labels.js';
 import {
@@ -80,6 +82,24 @@ export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, c
       ...attachAll(tx, settings, context),
     ],
   };
+}
+
+/** Refuses new ports that a container or a program holds. Returns warnings. */
+export async function checkProxyPorts(
+  store: Pick<Store, 'view'>,
+  request: EnableProxyRequest,
+  ask: AskNodes,
+): Promise<readonly string[]> {
+  const uses = store.view((tx) => {
+    const swarm = { nodes: tx.find('node', by.all()), services: tx.find('service', by.all()), records: [] };
+    return newPortUses([proxyServiceSpec(requestedSettings(storedSettings(tx), request))], swarm);
+  });
+  const { conflicts, warnings } = await checkPorts(uses, ask);
+  if (conflicts.length === 0) return warnings.map(({ text }) => text);
+  throw refusal(
+    `${conflicts.map(({ text }) => text).join(', ')}, and the proxy would take its clients: ` +
+      'choose other ports with --http-port and --https-port, or stop the holder first',
+  );
 }
 
 export function disableProxy(tx: WriteTransaction, force: boolean, context: ChangeContext): void {

@@ -24,6 +24,7 @@ import {
   type ReadTransaction,
   type ReconcilerDeps,
 } from '../../../store/index.js';
+import type { InventoryServer } from '../../inventory/manager/index.js';
 import { authSecretName, basicAuthOf } from '../model/basic-auth.js';
 import { ACCOUNTS, HOST_RECORDS } from '../model/certificates.js';
 import {
@@ -37,7 +38,7 @@ import {
   type Route,
 } from '../model/index.js';
 import { siteProblem } from './certificate-findings.js';
-import { disableProxy, enableProxy } from './enable.js';
+import { checkProxyPorts, disableProxy, enableProxy } from './enable.js';
 import { nextChangeMs, routedHostsOf } from './served-certificates.js';
 import { countersNote, outageProblem } from './site-findings.js';
 import { SiteWatch, type SiteDeps } from './site-watch.js';
@@ -68,7 +69,9 @@ export class ProxyServer implements Component {
   readonly #reports = new Map<string, ReportRoutesRequest>();
   readonly #sinceMs = { behind: new Map<string, number>(), refusing: new Map<string, number>() };
 
-  constructor(private readonly deps: ReconcilerDeps & ChangeContext & SiteDeps) {
+  constructor(
+    private readonly deps: ReconcilerDeps & ChangeContext & SiteDeps & { readonly inventory: InventoryServer },
+  ) {
     const isCurrent = (id: string): boolean => this.#reports.get(id)?.version === this.#table?.version;
     this.sites = new SiteWatch({ ...deps, nodeIds: () => deps.store.view(proxyNodeIds).filter(isCurrent) });
   }
@@ -76,7 +79,11 @@ export class ProxyServer implements Component {
   service(): BoundService {
     const { deps } = this;
     return bindService(SwarmProxy, {
-      enableProxy: (request) => deps.store.update((tx) => enableProxy(tx, request, deps)),
+      enableProxy: async (request, { signal }) => {
+        const doubts = await checkProxyPorts(deps.store, request, (query) => deps.inventory.list(query, signal));
+        const { serviceId, warnings } = await deps.store.update((tx) => enableProxy(tx, request, deps));
+        return { serviceId, warnings: [...doubts, ...warnings] };
+      },
       disableProxy: ({ force }) => deps.store.update((tx) => disableProxy(tx, force, deps)).then(() => ({})),
       readProxy: async ({ historyOf }) => ({
         ...deps.store.view((tx) => this.#status(tx)),
