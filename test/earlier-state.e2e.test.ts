@@ -10,7 +10,7 @@ import { importPostgres } from './support/postgres-image.js';
 import { dump, dumpInside } from './support/rafttool.js';
 import { recordedReleases, withoutCorrections } from './support/releases/releases.js';
 import { differences, storedObjects, type StoredObjects } from './support/releases/stored-objects.js';
-import { hasBlog, releasesWithStacks, StackHost } from './support/releases/stored-stacks.js';
+import { hasBlog, hasWiki, releasesWithStacks, StackHost } from './support/releases/stored-stacks.js';
 import { runningTasks, unpackState, type UnpackedState } from './support/releases/stored-state.js';
 import { installedClis, requires } from './support/requirements.js';
 import { runningTasks as tasksOf } from './support/swarm.js';
@@ -30,8 +30,12 @@ const SHOWN = /^node |^swarmctl (?!cluster)/;
  */
 const NOT_STORED = /^(.*com\.swarmkit\.stack\.(state|unproven)|data \S+\.(isUnavailable|sizeNote)):/;
 
-/** The proxy needs a moment after the start, and a certificate is renewed when its date has come. */
-const OF_THE_MOMENT = /^(proxy status\S+\.(isCurrent|problem)|certificate ls\S+\.(nextOrderAt|lastError)):/;
+/**
+ * The proxy needs a moment after the start, and its request counters are only in memory. A certificate is renewed when
+ * its date has come.
+ */
+const OF_THE_MOMENT =
+  /^(proxy status\S*\.(isCurrent|problem|recent\S*|countersNote)|certificate ls\S+\.(nextOrderAt|lastError)):/;
 
 const SLOW = { timeoutMs: 90_000 };
 
@@ -222,6 +226,7 @@ requires(STACKS)('the stacks of an earlier release', () => {
 
       // The swarm is still on hold, so the date decides nothing.
       if (hasBlog(release)) testBlog(lab, () => machine);
+      if (hasWiki(release)) testWiki(() => machine);
 
       it('keep their database running through a deployment of the same project, and a rollback', async () => {
         await machine.swarmctl('cluster release');
@@ -304,5 +309,43 @@ function testBlog(lab: Lab, machine: () => StackHost): void {
     await machine().inBlog('stack deploy ledger --yes --file ledger.yaml');
     await machine().inBlog('data restore ledger_rows --yes');
     expect(await shell('ledger_db', 'psql -Atc "TABLE entries"')).toBe('dumped');
+  });
+}
+
+function testWiki(machine: () => StackHost): void {
+  const shell = (script: string) => waitFor('wiki_web', () => machine().shell('wiki_web', script), SLOW);
+
+  it('ask for the password of their site', async () => {
+    const page = (login?: string) => machine().page('wiki.example.test', 'root.pem', login);
+    await waitFor('the private page', async () => (await page('ann:tea')) === 'private page\n', SLOW);
+    for (const login of [undefined, 'ann:coffee']) expect(await page(login)).toBe('401 Unauthorized\n');
+  });
+
+  it('keep the task of a site with a password and conflicts when its project is deployed again', async () => {
+    const container = () => machine().host.docker.ok(words('ps --quiet --filter name=^wiki_web.1.'));
+    const before = await container();
+    await machine().forgetImages('wiki');
+    expect(await machine().inWiki('stack deploy wiki --yes')).toContain('stack conflicts wiki');
+    expect(await container()).toBe(before);
+  });
+
+  it('can take the versions that their conflicts have kept aside', async () => {
+    const read = () => shell('cat /site/replaced.ini /site/emptied.ini');
+    expect(await read()).toBe('changed\nwritten');
+    const conflicts = JSON.parse(await machine().inWiki('stack conflicts wiki --json')) as readonly {
+      readonly id: string;
+    }[];
+    expect(conflicts).toHaveLength(2);
+    await machine().inWiki(`stack conflicts wiki ${conflicts.map(({ id }) => `--take ${id}`).join(' ')}`);
+    expect(await read()).toBe('written');
+  });
+
+  it('know their restore test, and restore both parts of a backup that has paused their service', async () => {
+    expect((await machine().objects())['data wiki_pages']).toMatchObject({
+      backupTest: { restoredAt: expect.any(String) },
+    });
+    expect(await shell('ls /pages')).toBe('later');
+    await machine().inWiki('data restore wiki_pages --yes');
+    expect(await shell('cd /pages && echo * $(cat quiet) $(uniq busy)')).toBe('busy quiet once again');
   });
 }

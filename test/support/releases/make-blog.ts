@@ -12,8 +12,8 @@ import { waitFor } from '../wait.js';
 import { CERTIFICATE_DAYS } from './manager-certificate.js';
 import { OUTSIDE_ADDRESS, STACKS_ADDRESS, STACKS_IMAGE, type StackHost } from './stored-stacks.js';
 
-const BACKUP = { 'com.swarmkit.backup': '0 3 * * *' };
-const BUSYBOX = { image: STACKS_IMAGE, stop_signal: 'SIGKILL' };
+export const BACKUP = { 'com.swarmkit.backup': '0 3 * * *' };
+export const BUSYBOX = { image: STACKS_IMAGE, stop_signal: 'SIGKILL' };
 
 /** No service writes at its start, so whatever a test reads later comes from the recording. */
 const BLOG = {
@@ -50,7 +50,7 @@ const LEDGER = {
       volumes: ['rows:/var/lib/postgresql/data'],
     },
   },
-  volumes: { rows: { labels: BACKUP } },
+  volumes: { rows: { labels: { ...BACKUP, 'com.swarmkit.backup.pause': 'off' } } },
 };
 
 /** `conf` is sent as configs. Its empty file makes `themes` a copy on the node. */
@@ -74,11 +74,7 @@ const FILES = {
  */
 export async function makeBlog(lab: Lab, machine: StackHost): Promise<void> {
   const cwd = `${machine.directory}/blog`;
-  for (const [path, text] of Object.entries(FILES)) {
-    mkdirSync(dirname(`${cwd}/${path}`), { recursive: true });
-    writeFileSync(`${cwd}/${path}`, text);
-  }
-  for (const command of ['init --quiet --template=', 'add .']) execFileSync('git', words(command), { cwd });
+  writeCheckout(cwd, FILES);
   await machine.importBlogImages();
   await enableProxy(lab, machine);
   writeFileSync(`${cwd}/../restic.env`, `RESTIC_REPOSITORY=${machine.repository.url}\nRESTIC_PASSWORD=word\n`);
@@ -100,6 +96,14 @@ export async function makeBlog(lab: Lab, machine: StackHost): Promise<void> {
   const isRestored = async () => (await machine.shell('blog_redis', 'redis-cli get key')) === 'dumped';
   await waitFor('the restore', isRestored, HEAVY);
   await machine.inBlog('cluster backup');
+}
+
+export function writeCheckout(cwd: string, files: Readonly<Record<string, string>>): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(`${cwd}/${path}`), { recursive: true });
+    writeFileSync(`${cwd}/${path}`, text);
+  }
+  for (const command of ['init --quiet --template=', 'add .']) execFileSync('git', words(command), { cwd });
 }
 
 async function enableProxy(lab: Lab, machine: StackHost): Promise<void> {

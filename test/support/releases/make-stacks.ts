@@ -5,6 +5,7 @@ import type { Lab } from '../lab.js';
 import { HEAVY } from '../time-limits.js';
 import { waitFor } from '../wait.js';
 import { makeBlog } from './make-blog.js';
+import { makeWiki } from './make-wiki.js';
 import { StackHost, STACKS_ADDRESS, STACKS_IMAGE } from './stored-stacks.js';
 
 const DATA = '/var/lib/postgresql/data';
@@ -13,9 +14,9 @@ const DATA = '/var/lib/postgresql/data';
 const RESTIC = '#!/bin/sh\necho exclude-xattr "$@"\n';
 
 /**
- * Stores the disk of a manager with four stacks. `shop` has two revisions, a database, a job, a backup job, and a
+ * Stores the disk of a manager with five stacks. `shop` has two revisions, a database, a job, a backup job, and a
  * rollback as its last deployment. The only deployment of `broken` has failed. The docker command has deployed `plain`.
- * For `blog`, see {@link makeBlog}.
+ * For the others, see {@link makeBlog} and {@link makeWiki}.
  */
 export async function makeStacks(lab: Lab, file: string): Promise<void> {
   using machine = await StackHost.start(lab);
@@ -48,6 +49,7 @@ export async function makeStacks(lab: Lab, file: string): Promise<void> {
   const hasRun = async () => /"state": "good"/.test(await machine.swarmctl('stack history plain --json'));
   await waitFor('a good revision of plain', hasRun, HEAVY);
   await makeBlog(lab, machine);
+  await makeWiki(machine);
   // Otherwise, the opened swarm would start the backup that it has missed.
   await machine.swarmctl('cluster hold');
   await machine.store(file);

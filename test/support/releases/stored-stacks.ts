@@ -42,13 +42,18 @@ export function hasBlog(release: string): boolean {
   return release !== '0.10.0';
 }
 
+/** Paused backups, restore tests, conflicts and basic auth came one release later. */
+export function hasWiki(release: string): boolean {
+  return hasBlog(release) && release !== '0.11.0';
+}
+
 /** A manager with a real engine. Its state, its volumes, its backups and its Compose projects can be stored. */
 export class StackHost implements Disposable {
   private constructor(
     private readonly lab: Lab,
     readonly host: Host,
     readonly repository: ResticServer,
-    /** Holds the projects `shop` and `blog`, and is what the archive has. */
+    /** Holds the projects `shop`, `blog` and `wiki`, and is what the archive has. */
     readonly directory: string,
     private readonly env: Readonly<Record<string, string>>,
   ) {}
@@ -100,6 +105,10 @@ export class StackHost implements Disposable {
     return this.swarmctl(`--context prod ${args}`, 0, 'blog');
   }
 
+  inWiki(args: string): Promise<string> {
+    return this.swarmctl(`--context prod ${args}`, 0, 'wiki');
+  }
+
   /**
    * The archive has no images, and those of this machine differ from the recorded ones. A deployment that noticed it
    * would rightly replace every task.
@@ -124,9 +133,9 @@ export class StackHost implements Disposable {
   }
 
   /** Asks the proxy by HTTPS, and trusts only this file of the archive. */
-  async page(name: string, root: string): Promise<string> {
+  async page(name: string, root: string, auth?: string): Promise<string> {
     const ca = readFileSync(`${this.directory}/${root}`, 'utf8');
-    return (await ask({ address: STACKS_ADDRESS, ca }, `https://${name}/`)).body;
+    return (await ask({ address: STACKS_ADDRESS, ca }, `https://${name}/`, { auth })).body;
   }
 
   /** What swarmctl shows of stacks, deployments, volumes, backups and the proxy. */
@@ -134,7 +143,8 @@ export class StackHost implements Disposable {
     const objects: Record<string, unknown> = {};
     const ofBlog = (...commands: readonly string[]) => (existsSync(`${this.directory}/blog`) ? commands : []);
     const more = ofBlog('stack follow blog', 'proxy status', 'certificate ls');
-    for (const command of ['stack follow shop', 'stack follow broken', ...more])
+    const ofWiki = existsSync(`${this.directory}/wiki`) ? ['stack follow wiki', 'stack conflicts wiki'] : [];
+    for (const command of ['stack follow shop', 'stack follow broken', ...more, ...ofWiki])
       objects[command] = await this.#shown(command);
     for (const command of ['stack history shop', 'stack history plain', ...ofBlog('stack history blog')]) {
       const revisions = (await this.#shown(command)) as readonly { readonly present: boolean }[];

@@ -6,7 +6,13 @@ import { REPOSITORY } from '../repository.js';
 import { shell } from './shell.js';
 
 /** In 0.5.0, gossip and name servers are part of swarmd and containers use macvlan. */
-const COMMITS = { '0.5.0': '60aec853', '0.9.0': 'b0f20aad', '0.10.0': '82907e28', '0.11.0': '44c7a595' } as const;
+const COMMITS = {
+  '0.5.0': '60aec853',
+  '0.9.0': 'b0f20aad',
+  '0.10.0': '82907e28',
+  '0.11.0': '44c7a595',
+  '0.12.0': '426a6a85',
+} as const;
 export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as keyof typeof COMMITS;
 const CACHE = '/var/cache/swarmkit-ts';
 const COPY_PROGRAMS = 'cp --archive --parents bin package.json dist/programs "$to"';
