@@ -3,7 +3,7 @@ import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { chromium } from 'playwright-core';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 
-import { runCommand, words, type DockerCli } from './support/docker-cli.js';
+import { DockerCli, runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { MACHINES } from './support/machines.js';
 import { layoutFaults } from './support/page-faults.js';
@@ -69,9 +69,8 @@ requires({ ...MACHINES, newestClients: true, postgres: true, browser: true })("C
     await symlink(NEWEST_CLI, `${directory}/docker`);
     await symlink(NEWEST_PLUGINS, `${directory}/cli-plugins`);
     await writeFile(`${directory}/compose.yaml`, JSON.stringify(PROJECT));
-    swarmctl = lab.cli(SWARMCTL, host.swarmd, {
+    swarmctl = new DockerCli(SWARMCTL, host.swarmd.socketPath, directory, {
       PATH: `${directory}:${process.env['PATH']}`,
-      DOCKER_CONFIG: directory,
       SWARM_SOCKET: host.swarmd.controlSocket,
     });
   });

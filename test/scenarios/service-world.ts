@@ -17,6 +17,7 @@ import { LONE_LEADER_STATUS } from '../../src/consensus/group/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
 import { DataServer } from '../../src/features/data/manager/index.js';
 import { startGate } from '../../src/features/start-order/manager/start-order.js';
+import { StopOrder } from '../../src/features/stops/manager/stop-order.js';
 import { AgentRequests } from '../../src/manager/agent-requests/index.js';
 import { Allocator } from '../../src/manager/allocator/index.js';
 import { Automation } from '../../src/manager/automation.js';
@@ -142,6 +143,7 @@ export class ServiceWorld {
       new Allocator(base),
       ...planning.components,
       ...automation.components,
+      new StopOrder(base),
       deployments.history,
       deployments,
       dispatcher,
