@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
-const PORT = 8081;
+export const PORT = 8081;
 
 /** One replica that is rarely probed. It serves its version at once. */
 export function writeRarelyProbed(folder: string, version: number): Promise<void> {
@@ -15,11 +15,16 @@ export function writeRarelyProbed(folder: string, version: number): Promise<void
 }
 
 /** The seconds from the last answer of an earlier version to the first one of this version. */
-export async function gapOf(address: string, version: number, update: () => Promise<unknown>): Promise<number> {
+export async function gapOf(
+  address: string,
+  version: number,
+  update: () => Promise<unknown>,
+  path = '',
+): Promise<number> {
   const watch = async (): Promise<number> => {
     for (let lastMs = performance.now(); ; await delay(20)) {
       const request = { signal: AbortSignal.timeout(250), headers: { connection: 'close' } };
-      const page = await fetch(`http://${address}:${PORT}`, request)
+      const page = await fetch(`http://${address}:${PORT}${path}`, request)
         .then((response) => response.text())
         .catch(() => '');
       if (page === `${version}\n`) return (performance.now() - lastMs) / 1_000;

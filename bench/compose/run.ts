@@ -9,7 +9,7 @@ import { SWARMCTL } from '../../test/support/swarmctl.js';
 import { setting } from '../quick.js';
 import { rowOf, type Row } from '../row.js';
 import { median } from '../surroundings.js';
-import { gapOf, writeRarelyProbed } from './gap.js';
+import { gapOf, PORT, writeRarelyProbed } from './gap.js';
 
 const ROUNDS = setting('BENCH_ROUNDS', { usual: 5, quick: 1 });
 
@@ -51,6 +51,26 @@ try {
       ),
     ours: (round: number) => gapOf(address, round, ways.ours),
   };
+  /** Both begin with an earlier version under Compose, and build the new one while that serves. */
+  const outageOf = async (socket: string, at: string, round: number, change: () => Promise<unknown>) => {
+    await writeProject(folder, -1, true);
+    await timed(socket, NEWEST_CLI, 'compose -p shop up --build --wait --remove-orphans');
+    await writeProject(folder, round, true);
+    return gapOf(at, round, change, '/version');
+  };
+  const outages = {
+    compose: (round: number) =>
+      outageOf(plain.dockerd.socketPath, plain.address, round, async () => {
+        for (const step of ['build', 'down', 'up --wait'])
+          await timed(plain.dockerd.socketPath, NEWEST_CLI, `compose -p shop ${step}`);
+      }),
+    ours: async (round: number) => {
+      await timed(swarmd.socketPath, SWARMCTL, 'stack rm shop');
+      return outageOf(swarmd.socketPath, address, round, () =>
+        timed(swarmd.socketPath, SWARMCTL, 'stack deploy shop --yes --adopt'),
+      );
+    },
+  };
   /** The first round only brings both to the state that the others begin with. */
   const measure = async (
     name: string,
@@ -74,6 +94,7 @@ try {
       (round) => writeRarelyProbed(folder, round),
       gaps,
     ),
+    await measure('outage of a takeover, beside down and up (goal: 1.5 times)', async () => {}, outages),
   ];
   await new Promise((resolve) => process.send?.(rows, resolve));
 } finally {
@@ -86,17 +107,17 @@ async function writeProject(folder: string, version: number, hasJob: boolean): P
   const afterDatabase = { db: { condition: 'service_healthy' } };
   const services = {
     db: { image: 'busybox', command: SERVER, healthcheck: HEALTH, volumes: ['rows:/rows'] },
-    ...(hasJob ? { migrate: { build: 'app', command: ['cat', '/version'], depends_on: afterDatabase } } : {}),
+    ...(hasJob ? { migrate: { build: 'app', command: ['cat', '/etc/version'], depends_on: afterDatabase } } : {}),
     web: {
       build: 'app',
       command: SERVER,
       healthcheck: HEALTH,
-      ports: ['8080:80'],
+      ports: [`${PORT}:80`],
       depends_on: hasJob ? { migrate: { condition: 'service_completed_successfully' } } : afterDatabase,
     },
   };
   await mkdir(`${folder}/app`, { recursive: true });
-  await writeFile(`${folder}/app/Dockerfile`, 'FROM busybox\nCOPY version /version\n');
+  await writeFile(`${folder}/app/Dockerfile`, 'FROM busybox\nCOPY version /etc/version\n');
   await writeFile(`${folder}/app/version`, `${version}\n`);
   await writeFile(`${folder}/compose.yaml`, JSON.stringify({ services, volumes: { rows: {} } }));
 }

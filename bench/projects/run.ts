@@ -1,23 +1,25 @@
 /** Deploys each project of a folder from a laptop to two nodes, with stand-ins for its programs, and counts those that run. */
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, writeFile } from 'node:fs/promises';
 
 import type { Project } from '../../src/features/compose/model/project.js';
 import { runCommand, words } from '../../test/support/docker-cli.js';
 import { Lab } from '../../test/support/lab.js';
 import { Laptop } from '../../test/support/laptop.js';
 import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from '../../test/support/machines.js';
-import { COMPOSE_5, missing } from '../../test/support/requirements.js';
+import { COMPOSE_5, missing, NEWEST_CLI } from '../../test/support/requirements.js';
 import { SWARMCTL } from '../../test/support/swarmctl.js';
 import { HEAVY } from '../../test/support/time-limits.js';
 import { rowOf, type Row } from '../row.js';
 import { median } from '../surroundings.js';
 import { faultsOf } from './judge.js';
+import { lostMarkers, writeMarkers } from './markers.js';
 import { BUILD_FOLDER, standIns } from './stand-ins.js';
 
 const FOLDER = process.env['BENCH_PROJECTS'] ?? '';
 const ONLY = process.env['BENCH_ONLY']?.split(',');
 const ROLE = process.env['BENCH_ROLE'] ?? 'admin';
+const ADOPTS = process.env['BENCH_ADOPT'] === '1';
 
 const NODE_FLAGS = '--listen-users :2376 --allow-privileged --allow-device /dev/net/tun --allow-device /dev/zero';
 
@@ -53,24 +55,34 @@ try {
     const { project, files } = await withStandIns(laptop.checkout, stack);
     // Their installers create them.
     for (const { name, external } of Object.values(project.volumes ?? {})) {
-      if (external === true) await manager.engine.ok(['volume', 'create', name]);
+      if (external === true) await (ADOPTS ? worker : manager).engine.ok(['volume', 'create', name]);
     }
+    const live = ADOPTS ? await startCompose(laptop, worker, `old-${stack}`, files) : undefined;
     const context = ROLE === 'admin' ? 'prod' : 'ci';
     const { code, stdout, stderr } = await laptop.run(
-      `--context ${context} stack deploy ${stack} ${files} --yes --timeout 5m`,
+      `--context ${context} stack deploy ${stack} ${files} --yes --timeout 5m${live ? ` --adopt=old-${stack}` : ''}`,
     );
     const printed = `${stdout}${stderr}`.trim().split('\n');
-    const scene = { stack, nodes, outside: machine.view, checkout: laptop.checkout };
-    const faults = code === 0 ? await faultsOf(project, scene) : printed.slice(-12);
+    const scene = { stack, nodes, outside: machine.view, checkout: live?.folder ?? laptop.checkout };
+    const faults =
+      code === 0
+        ? [
+            ...(await faultsOf(live?.project ?? project, scene)),
+            ...(await lostMarkers(live?.markers ?? [], stack, nodes)),
+          ]
+        : printed.slice(-12);
     const noted = printed.filter((line) => line.startsWith('note: '));
     notes.push(noted.length);
     if (faults.length === 0) running++;
     const verdict = faults.length === 0 ? 'runs' : code === 0 ? 'is deployed, and does not work' : 'is not deployed';
-    process.stderr.write(`${[`${stack} ${verdict}`, ...new Set([...noted, ...faults])].join('\n  ')}\n`);
+    process.stderr.write(
+      `${[`${stack} ${verdict}${live ? ` (${live.markers.length} markers)` : ''}`, ...new Set([...noted, ...faults])].join('\n  ')}\n`,
+    );
     await runCommand(SWARMCTL, ['stack', 'rm', stack], {
       env: { SWARM_SOCKET: manager.swarmd.controlSocket },
       ...HEAVY,
     });
+    await live?.compose('down');
   }
   const rows: readonly Row[] = [
     rowOf(`projects that run, of ${stacks.length}, as ${ROLE}`, 'projects', running, undefined),
@@ -82,6 +94,18 @@ try {
   await lab.dispose();
 }
 process.exit();
+
+/** Runs a copy of the checkout under Compose on a node, and marks its data. */
+async function startCompose({ checkout, home }: Laptop, node: OurMachine, name: string, files: string) {
+  const folder = lab.makeDirectory();
+  await cp(checkout, folder, { recursive: true });
+  const docker = lab.cli(NEWEST_CLI, node.swarmd);
+  const compose = (args: string) =>
+    docker.ok(words(`compose -p ${name} ${files} ${args}`), { cwd: folder, env: { DOCKER_CONFIG: home }, ...HEAVY });
+  await compose('up --detach');
+  const project = JSON.parse(await compose('config --format json')) as Project;
+  return { folder, project, compose, markers: await writeMarkers(node, name, folder) };
+}
 
 /** Writes the stand-ins into the project's folder. Returns the project as it was written, and the flags for its files. */
 async function withStandIns(cwd: string, stack: string): Promise<{ project: Project; files: string }> {
