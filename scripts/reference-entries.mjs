@@ -165,7 +165,11 @@ export const LABELS = {
     'nodes',
     'the features that have [failed](findings.md#nodes-and-managers) on the node, and since when',
   ],
-  'log-fault': ['engine', 'nodes', '`damaged` or `outdated`: the manager waits for [`swarmd recover`](recovery.md)'],
+  'log-fault': [
+    'engine',
+    'nodes',
+    '`damaged`, `outdated` or `diverged`: the manager waits for [`swarmd recover`](recovery.md)',
+  ],
   'disk.free': ['engine', 'nodes', 'roughly how much space is left, while the disk counts as full'],
   'keep-images': [
     'cluster',

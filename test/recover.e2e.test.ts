@@ -7,7 +7,17 @@ import { doctorFinds, runOn } from './support/doctor.js';
 import { useLab } from './support/lab.js';
 import { requires } from './support/requirements.js';
 import { converged } from './support/swarm.js';
-import { configNames, init, join, restart, shows, SLOW, swarmInfo, TestSwarm } from './support/test-swarm.js';
+import {
+  configNames,
+  init,
+  join,
+  leaderAmong,
+  restart,
+  shows,
+  SLOW,
+  swarmInfo,
+  TestSwarm,
+} from './support/test-swarm.js';
 import { waitFor } from './support/wait.js';
 
 const SEGMENT = 'wal/0000000000000001.wal';
@@ -89,5 +99,44 @@ requires({ cli: true })('a manager that goes back to a disk snapshot', () => {
     await shows(m3, { m1: 'Unreachable', m2: 'Manager', m3: 'Manager' });
     expect(await configNames(m3)).toEqual(['later']);
     expect(await swarmInfo(m3)).toMatchObject({ NodeID, Error: '' });
+  });
+});
+
+requires({ cli: true })('three managers that go back to disk snapshots of different times', () => {
+  const swarm = new TestSwarm(useLab());
+
+  it('elect a leader without the newest if that starts last, which stops and can be recovered', async () => {
+    const [a, b, c] = await Promise.all([swarm.ours('a'), swarm.ours('b'), swarm.ours('c')]);
+    await init(a);
+    await join(b, a, 'manager');
+    await join(c, a, 'manager');
+    await shows(a, { a: 'Manager', b: 'Manager', c: 'Manager' });
+    for (const member of [b, c]) {
+      await member.process.stop();
+      cpSync(member.swarmDir, `${member.swarmDir}.snapshot`, { recursive: true });
+      await member.process.start();
+      await shows(member, { a: 'Manager', b: 'Manager', c: 'Manager' });
+    }
+    for (let i = 0; i < 20; i++) await a.docker.ok(words(`config create lost-${i} -`), { stdin: 'lost' });
+    await Promise.all([a, b, c].map(({ process }) => process.kill()));
+    for (const { swarmDir } of [b, c]) {
+      rmSync(swarmDir, { recursive: true });
+      renameSync(`${swarmDir}.snapshot`, swarmDir);
+    }
+    await Promise.all([b.process.start(), c.process.start()]);
+    const leader = await leaderAmong(b, [b, c]);
+    await b.docker.ok(words('config create kept -'), { stdin: 'kept' });
+    await a.process.start();
+    await restart(leader);
+    await leaderAmong(b, [b, c]);
+
+    const { what, command } = await doctorFinds(b, 'manager-needs-recovery');
+    expect(what).toMatch(/^manager a .* has changes that the others lack/);
+    expect((await swarmInfo(a)).Error).toContain('has changes that the other managers lack');
+    expect(await runOn(a, command)).toMatchObject({ code: 0, stderr: '' });
+    await shows(a, { a: 'Manager', b: 'Manager', c: 'Manager' });
+    await b.process.stop();
+    await shows(a, { a: 'Manager', b: 'Unreachable', c: 'Manager' });
+    expect(await configNames(a)).toEqual(['kept']);
   });
 });

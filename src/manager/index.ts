@@ -7,4 +7,4 @@ export * from './manager.js';
 export type { GroupStatus, RaftGroup } from '../consensus/group/index.js';
 export { leaveGroup, NOT_JOINED, saysRemoved } from '../consensus/transport/index.js';
 export { damageIn, type Aead } from '../consensus/log/index.js';
-export { isOutdatedLog, NODE_REMOVED, nodeRemoved, REMOVED } from '../consensus/member/index.js';
+export { outdatedCause, NODE_REMOVED, nodeRemoved, REMOVED } from '../consensus/member/index.js';

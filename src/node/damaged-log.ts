@@ -1,6 +1,6 @@
 import { Code, sleep, SwarmError, type Clock, type Disk, type Logger } from '../base/index.js';
 import type { LogFault } from '../features/operator/model/labels.js';
-import { damageIn, isOutdatedLog } from '../manager/index.js';
+import { damageIn, outdatedCause } from '../manager/index.js';
 import type { NodeOptions } from './options.js';
 
 /** Polling interval for the damaged log, and the checks after which the refusal is logged again. */
@@ -10,7 +10,7 @@ const POLLS_PER_REMINDER = 60;
 export const FROM_BACKUP =
   'restore a backup into an empty state directory, with swarmd --restore FILE --restore-key-file FILE';
 
-const FROM_OLD_STATE = 'continue from this older state with docker swarm init --force-new-cluster';
+const FROM_OWN_STATE = 'continue from the state of this one with docker swarm init --force-new-cluster';
 
 export interface DamagedLogDeps {
   readonly disk: Disk;
@@ -36,8 +36,8 @@ export async function awaitRecovery(
 ): Promise<void> {
   const damage = damageIn(error);
   if (damage === undefined) throw error;
-  const fault = isOutdatedLog(error) ? 'outdated' : 'damaged';
-  const alone = fault === 'outdated' ? FROM_OLD_STATE : FROM_BACKUP;
+  const fault = outdatedCause(error) ?? 'damaged';
+  const alone = fault === 'damaged' ? FROM_BACKUP : FROM_OWN_STATE;
   const text = `${damage}. Nothing was changed. Without other managers, ${alone}. If they have a quorum, run: ${deps.command()}`;
   if (forceNewCluster === true || !deps.knowsOtherManagers()) throw new SwarmError(Code.DATA_LOSS, text);
   deps.onRefusal(text, fault);

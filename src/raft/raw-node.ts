@@ -23,6 +23,7 @@ import {
   sortedIds,
   unplacedEntry,
   type ConfState,
+  type Entry,
   type HardState,
   type Message,
   type RaftId,
@@ -164,6 +165,13 @@ export class RawNode {
   /** The term of an entry; 0 if the log does not have it. */
   termAt(index: bigint): bigint {
     return this.#raft.log.termOrZero(index);
+  }
+
+  /** Undefined if the log does not have the entry. */
+  entryAt(index: bigint): Entry | undefined {
+    if (index > this.lastIndex) return undefined;
+    const entries = this.#raft.log.slice(index, index + 1n, Number.POSITIVE_INFINITY);
+    return entries === 'compacted' ? undefined : entries[0];
   }
 
   /** Asks the leader to transfer leadership to this member. */

@@ -13,6 +13,7 @@ import { runMigrations } from './mistakes/migrations/scenario.js';
 import { runMistakes } from './mistakes/scenario.js';
 import { runNetworks } from './networks/scenario.js';
 import { runQuorumScenario } from './quorum-scenario.js';
+import { runQuorumSnapshots } from './quorum-snapshots.js';
 import { runRollout } from './rollout.js';
 import { runScenario } from './scenario.js';
 import type { SeedOptions } from './seed-run.test-helper.js';
@@ -29,6 +30,7 @@ export type Simulator = (options: SeedOptions) => Promise<{ readonly trace: read
 /** The simulators of `npm run sim`, by name. */
 export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   quorum: (options) => runQuorumScenario({ ...options, ...VERBOSE }),
+  snapshots: runQuorumSnapshots,
   scenario: runScenario,
   upgrades: (options) => runQuorumScenario({ ...options, ...VERBOSE, earlier: (earlier ??= earlierProgram('0.1.0')) }),
   rollouts: runRollout,

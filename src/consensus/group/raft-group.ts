@@ -18,6 +18,8 @@ export interface GroupMember {
   readonly program: MemberProgram;
   /** The last entry that the member is known to have. Only the leader knows it. */
   readonly matchIndex: bigint | undefined;
+  /** Its log contradicts this member's, or it answers this leader but takes no entries. */
+  readonly replicationFault?: 'diverged' | 'stuck' | undefined;
 }
 
 /** The state of this member and its view of the group. */

@@ -5,8 +5,18 @@ import type { MemberProgram } from './raft-group.js';
 /** What was removed: this Raft member, or its whole node. */
 export type Removed = 'member' | 'node';
 
+/** What the members tell each other about their logs, when they connect and then periodically. */
+export interface LogReports {
+  report(): LogReport;
+  /** Takes a member's answer. That of a stock or older manager has no report. */
+  answered(id: RaftId, report: LogReport | undefined, isNewConnection: boolean): void;
+  /** Whether the reports show that the sender of this vote request must not win. */
+  rulesOut(request: Message): boolean;
+}
+
 /** Callbacks from the transport to its member. They must not throw. */
 export interface TransportListener {
+  readonly histories?: LogReports;
   /** Messages to this member were lost. */
   unreachable(id: RaftId): void;
   /** Reports the outcome of a snapshot, once for every MsgSnap given to {@link RaftTransport.send}. */
@@ -48,7 +58,7 @@ export interface RaftReceiver {
   addressOf(id: RaftId): string | undefined;
   isRemoved(id: RaftId): boolean;
   /** Undefined if the asker is no member: it may belong to the group that a forced new cluster has left behind. */
-  logReport?(asker: RaftId): LogReport | undefined;
+  logReport?(asker: RaftId, theirs: LogReport | undefined): LogReport | undefined;
   /**
    * Passes a message to the core. Resolves when the core has processed it, not when it is durable.
    * @throws SwarmError InvalidArgument for a malformed message; Unavailable once the member has stopped.

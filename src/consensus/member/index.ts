@@ -5,4 +5,4 @@ export * from './raft-node.js';
 export { readMemberState } from './read-state.js';
 export { decodeSnapshot } from './snapshot-message.js';
 export { newMemberId } from './term-start.js';
-export { isOutdatedLog, OutdatedMark } from './outdated-log.js';
+export { outdatedCause, OutdatedMark } from './outdated-log.js';

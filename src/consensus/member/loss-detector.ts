@@ -1,7 +1,7 @@
 import { MessageType, type Message } from '../../raft/index.js';
 
 /** A leader that needs this member for its quorum steps down after two election timeouts without an answer. */
-const IGNORED_ELECTIONS_MAX = 5;
+export const IGNORED_ELECTIONS_MAX = 5;
 
 /** The state of the member that receives a leader's message. */
 export interface OwnLog {

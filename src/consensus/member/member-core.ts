@@ -13,6 +13,7 @@ import {
   type ReadState,
   type Role,
 } from '../../raft/index.js';
+import type { History } from './history.js';
 
 /** Does the work that the core requests. No method may call the core before it returns, except `collected`. */
 export interface CoreOwner {
@@ -75,6 +76,18 @@ export class MemberCore {
 
   get lastIndex(): bigint {
     return this.#raw.lastIndex;
+  }
+
+  get history(): History {
+    const raw = this.#raw;
+    const { term, role, committed } = this.#view;
+    return {
+      term,
+      isLeader: role === 'leader',
+      committed: { index: committed, term: raw.termAt(committed) },
+      last: { index: raw.lastIndex, term: raw.termAt(raw.lastIndex) },
+      entryAt: (index) => raw.entryAt(index),
+    };
   }
 
   /** The last index of the log when this member was elected. It acts for the group once that entry is applied. */

@@ -1,5 +1,6 @@
 import { Code, orAborted, SwarmError, NEVER, Pace } from '../../base/index.js';
 import {
+  message as newMessage,
   MessageType,
   NONE,
   type AnyConfChange,
@@ -25,6 +26,7 @@ import { ConfigurationChanges } from './configuration-changes.js';
 import { coreOptions } from './core-options.js';
 import { Durations } from './durations.js';
 import { HeldAppends } from './held-appends.js';
+import { Histories } from './histories.js';
 import { IncomingSnapshots } from './incoming-snapshots.js';
 import { type LogDeps, stateDirectories } from './load-state.js';
 import { LossDetector } from './loss-detector.js';
@@ -32,6 +34,7 @@ import { MemberCore, type CoreOwner, type CoreView } from './member-core.js';
 import type { MemoryLog } from './memory-log.js';
 import { checkOptions, type RaftNodeOptions, type SnapshotPolicy } from './options.js';
 import { gathered } from './outbox.js';
+import type { OutdatedCause } from './outdated-log.js';
 import { Peers } from './peers.js';
 import { encodeRequest, PendingProposals } from './proposals.js';
 import { Reads } from './reads.js';
@@ -41,6 +44,7 @@ import { SnapshotSender } from './snapshot-sender.js';
 import { Snapshotter } from './snapshotter.js';
 import { presentAddr, type StartState } from './start-state.js';
 import type { StateMachine } from './state-machine.js';
+import { StuckFollowers } from './stuck-followers.js';
 import { newMemberId } from './term-start.js';
 import { tickMs, type Timing } from './timing.js';
 
@@ -70,8 +74,8 @@ export interface MemberOwner {
   failed(error: SwarmError): void;
   /** The group has removed this member. */
   removed(what: Removed): void;
-  /** The log lacks entries that this member has acknowledged. */
-  outdated(): void;
+  /** The log no longer fits that of the group. */
+  outdated(cause: OutdatedCause): void;
 }
 
 export interface MemberStart extends StartState {
@@ -84,6 +88,8 @@ export class Member implements CoreOwner, TransportListener {
   readonly core: MemberCore;
   readonly machine: StateMachine;
   readonly peers: Peers;
+  readonly histories: Histories;
+  readonly stuck = new StuckFollowers();
   readonly pending = new PendingProposals();
   readonly changes: ConfigurationChanges;
   readonly reads: Reads;
@@ -137,6 +143,11 @@ export class Member implements CoreOwner, TransportListener {
     this.reads = new Reads((context) => this.core.act((raw) => raw.readIndex(context)));
     this.#held = new HeldAppends({ clock, send: (messages) => transport.send(messages) });
     this.#loss = new LossDetector(segments.hardState.term, timing.electionTicks);
+    this.histories = new Histories(timing.electionTicks, {
+      log: deps.log,
+      own: () => this.core.history,
+      isMember: (id) => this.peers.addressOf(id) !== undefined,
+    });
     this.#sender = new SnapshotSender({
       clock,
       log: deps.log,
@@ -260,8 +271,9 @@ export class Member implements CoreOwner, TransportListener {
 
   /** Handles a message of another member. @throws SwarmError when it is refused. */
   async receive(message: Message): Promise<void> {
+    if (!this.#sharesHistory(message)) return;
     const loss = this.#judgeLoss(message);
-    if (loss === 'lost') this.#owner.outdated();
+    if (loss === 'lost') this.#owner.outdated('outdated');
     if (loss !== 'take') return;
     const reception = checkReceived(message, {
       memberId: this.id,
@@ -275,10 +287,28 @@ export class Member implements CoreOwner, TransportListener {
       return;
     }
     this.peers.heardFrom(message.from);
+    if (this.#rejectsAcknowledged(message)) return;
     if (LEADERS_MESSAGES.has(message.type)) this.#heardLeader();
     if (message.type !== MessageType.MsgSnap) return this.#step(message);
     const read = await this.#incoming.read(message, this.#deps.clock, this.#life.signal);
     if (read !== undefined && !this.#hasEnded) this.#step(read);
+  }
+
+  #sharesHistory(message: Message): boolean {
+    const { from, to, term } = message;
+    if (to !== this.id || from === to || this.machine.membership.removed.has(from)) return true;
+    const verdict = this.histories.judge(message);
+    if (verdict === 'outvoted') this.#owner.outdated('diverged');
+    if (verdict === 'ask') {
+      this.#deps.transport.send([newMessage(MessageType.MsgHeartbeatResp, { from: to, to: from, term })]);
+    }
+    return verdict === 'take';
+  }
+
+  /** Such a rejection is late, or comes from another history. The core would repeat its append without a pause. */
+  #rejectsAcknowledged({ type, reject, term, from, index }: Message): boolean {
+    if (type !== MessageType.MsgAppResp || !reject || term !== this.core.view.term) return false;
+    return index <= (this.core.ask((raw) => raw.match(from)) ?? -1n);
   }
 
   #judgeLoss(message: Message): ReturnType<LossDetector['judge']> {
@@ -312,6 +342,8 @@ export class Member implements CoreOwner, TransportListener {
   tick(): void {
     this.#silentTicks++;
     this.#loss.tick();
+    const { leaderId } = this.core.view;
+    this.histories.tick(leaderId !== NONE && !this.histories.hasDiverged(leaderId));
     this.core.act((raw) => raw.tick());
     // Any other member has campaigned by now. One that has just joined cannot, and would wait for its leader forever.
     if (this.isLeaderSilent && this.#silentTicks >= 2 * this.timing.electionTicks) {
@@ -338,7 +370,7 @@ export class Member implements CoreOwner, TransportListener {
   send(messages: readonly Message[]): void {
     const ready = this.#held.sift(this.#withoutOpenChanges(gathered(messages)));
     const snapshots = ready.filter(({ type }) => type === MessageType.MsgSnap);
-    const others = snapshots.length === 0 ? ready : ready.filter(({ type }) => type !== MessageType.MsgSnap);
+    const others = ready.filter((one) => one.type !== MessageType.MsgSnap && this.histories.allows(one));
     if (others.length > 0) this.#deps.transport.send(others);
     for (const snapshot of snapshots) this.#sender.prepare(snapshot, this.#life.signal);
   }

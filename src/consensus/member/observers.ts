@@ -86,7 +86,10 @@ export class Observers {
 /** The part of the status whose changes are reported. */
 function newsOf(status: GroupStatus): string {
   const { role, isLeading, leaderId, isLeaderSilent, hasLostQuorum, isChanging, members, removed } = status;
-  const each = members.map(({ raftId, addr, reachable, program }) => `${raftId}@${addr} ${reachable} ${program}`);
+  const each = members.map(
+    ({ raftId, addr, reachable, program, replicationFault }) =>
+      `${raftId}@${addr} ${reachable} ${program} ${replicationFault}`,
+  );
   return [role, isLeading, leaderId, isLeaderSilent, hasLostQuorum, isChanging, ...each, ...removed].join(';');
 }
 

@@ -4,16 +4,29 @@ import { stateDirectories } from './load-state.js';
 const FILE_MODE = 0o600;
 const OUTDATED = 'outdated-log';
 
-/** The error for a log that lacks entries which its member has acknowledged. It counts as damage. */
-export function outdatedLog(stateDir: string): SwarmError {
-  const damage =
-    `the log in ${stateDirectories(stateDir).raft} has lost entries that this manager had acknowledged, ` +
-    'as after the restore of a disk snapshot';
-  return new SwarmError(Code.DATA_LOSS, damage, { details: { kind: OUTDATED, damage } });
+const CAUSES = {
+  outdated: 'has lost entries that this manager had acknowledged, as after the restore of a disk snapshot',
+  diverged:
+    'has changes that the other managers lack, as after they went back to older disk snapshots. ' +
+    'They have continued without those changes, and a recovery gives them up',
+};
+
+export type OutdatedCause = keyof typeof CAUSES;
+
+/** The error for an intact log that no longer fits that of the group. It counts as damage. */
+export function outdatedLog(stateDir: string, cause: OutdatedCause): SwarmError {
+  const damage = `the log in ${stateDirectories(stateDir).raft} ${CAUSES[cause]}`;
+  return new SwarmError(Code.DATA_LOSS, damage, { details: { kind: OUTDATED, damage, cause } });
 }
 
-export function isOutdatedLog(error: unknown): boolean {
-  return isSwarmError(error) && error.details['kind'] === OUTDATED;
+/** Undefined for any other error than {@link outdatedLog}. */
+export function outdatedCause(error: unknown): OutdatedCause | undefined {
+  return isSwarmError(error) && error.details['kind'] === OUTDATED ? causeNamed(error.details['cause']) : undefined;
+}
+
+/** The mark of an earlier release is empty. */
+function causeNamed(name: unknown): OutdatedCause {
+  return name === 'diverged' ? name : 'outdated';
 }
 
 /** The file that keeps an outdated log from being used after a restart, when the leader that knew may be gone. */
@@ -32,8 +45,12 @@ export class OutdatedMark {
     return this.#disk.exists(this.#path);
   }
 
-  set(): Promise<void> {
-    return this.#disk.writeFileAtomic(this.#path, new Uint8Array(), FILE_MODE);
+  async cause(): Promise<OutdatedCause> {
+    return causeNamed(new TextDecoder().decode(await this.#disk.readFile(this.#path)));
+  }
+
+  set(cause: OutdatedCause): Promise<void> {
+    return this.#disk.writeFileAtomic(this.#path, new TextEncoder().encode(cause), FILE_MODE);
   }
 
   async clear(): Promise<void> {

@@ -33,11 +33,11 @@ import { Member } from './member.js';
 import { MemoryLog } from './memory-log.js';
 import { Observers } from './observers.js';
 import { checkOptions, type RaftNodeOptions } from './options.js';
-import { isOutdatedLog, outdatedLog, OutdatedMark } from './outdated-log.js';
+import { outdatedCause, outdatedLog, OutdatedMark } from './outdated-log.js';
 import { secondMember } from './second-member.js';
 import { prepareStart } from './start-state.js';
 import { StateMachine } from './state-machine.js';
-import { canRemove, logReportOf } from './status.js';
+import { canRemove, laggingFollowers } from './status.js';
 import { Ticker } from './ticker.js';
 
 /** How long queued messages to other members may still be sent on closing. */
@@ -131,7 +131,7 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
       for (const path of [wal, snapshots]) await makeDurableDirectory(disk, path, DIRECTORY_MODE);
       await this.#start(signal);
     } catch (error) {
-      if (!isOutdatedLog(this.failure)) this.#state = { kind: 'closed' };
+      if (outdatedCause(this.failure) === undefined) this.#state = { kind: 'closed' };
       await this.#release();
       throw this.failure ?? error;
     }
@@ -170,6 +170,7 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
     if (children.signal.aborted) controller.abort(children.signal.reason);
     const tick = (lateMs: number): void => {
       member.tick();
+      member.stuck.tick(member.tickMs, laggingFollowers(member));
       leadership.watch(lateMs);
       observers.tick();
     };
@@ -301,8 +302,8 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
   }
 
   /** @inheritdoc */
-  logReport(asker: RaftId): LogReport | undefined {
-    return this.nodeOf(asker) === undefined ? undefined : logReportOf(this.#opened().member);
+  logReport(asker: RaftId, theirs: LogReport | undefined): LogReport | undefined {
+    return this.nodeOf(asker) === undefined ? undefined : this.#opened().member.histories.answer(asker, theirs);
   }
 
   /** The node id of a member; undefined for an unknown member. */
@@ -345,7 +346,7 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
         changed: () => this.#changed(),
         failed: (error) => this.#fail(error),
         removed: (what) => this.#remove(what),
-        outdated: () => this.#fail(outdatedLog(options.stateDir)),
+        outdated: (cause) => this.#fail(outdatedLog(options.stateDir, cause)),
       },
     );
     this.#member = member;
@@ -437,8 +438,10 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
 
   /** Without the mark, a recovery would find no fault. So a failure to write it becomes this member's error. */
   async #markOutdated(): Promise<void> {
+    const cause = outdatedCause(this.failure);
+    if (cause === undefined) return;
     try {
-      await new OutdatedMark(this.options.stateDir, this.deps).set();
+      await new OutdatedMark(this.options.stateDir, this.deps).set(cause);
     } catch (error) {
       this.#state = { kind: 'failed', error: toSwarmError(error) };
     }
@@ -449,7 +452,7 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
     this.#member = undefined;
     this.#segments = undefined;
     this.#lock = undefined;
-    if (lock !== undefined && isOutdatedLog(this.failure)) await this.#markOutdated();
+    if (lock !== undefined) await this.#markOutdated();
     if (this.#isConnected) await this.deps.transport.close(DRAIN_MS);
     this.#isConnected = false;
     // A snapshot that is being written, and the compaction after it, still use the directory.

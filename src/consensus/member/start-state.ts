@@ -42,7 +42,7 @@ export async function prepareStart(
   const mark = new OutdatedMark(options.stateDir, deps);
   const isOutdated = await mark.isSet();
   // An outdated log may be the last copy of the state.
-  if (isOutdated && options.forceNewCluster !== true) throw outdatedLog(options.stateDir);
+  if (isOutdated && options.forceNewCluster !== true) throw outdatedLog(options.stateDir, await mark.cause());
   const loaded = await loadState(options, deps, signal);
   // A log without entries belongs to a member that was about to join. It asks to join again.
   const hasBegun = loaded !== undefined && (loaded.log.lastIndex > 0n || loaded.snapshot !== undefined);

@@ -1,4 +1,3 @@
-import { create, LogReportSchema, type LogReport } from '../../api/index.js';
 import type { GroupMember, GroupStatus } from '../group/index.js';
 import type { Member } from './member.js';
 import { compareIds, sortedMembers } from './membership.js';
@@ -25,13 +24,13 @@ export function statusOf(member: Member, hasLostQuorum: boolean): GroupStatus {
   };
 }
 
-export function logReportOf({ core }: Member): LogReport {
-  const { committed } = core.view;
-  return create(LogReportSchema, {
-    committedIndex: committed,
-    committedTerm: core.ask((raw) => raw.termAt(committed)),
-    lastTerm: core.ask((raw) => raw.termAt(raw.lastIndex)),
-  });
+/** The followers that answer this leader and lack committed entries, each with its last acknowledged entry. */
+export function laggingFollowers(member: Member): readonly (readonly [bigint, bigint])[] {
+  const { core, machine } = member;
+  if (core.view.role !== 'leader') return [];
+  return [...machine.membership.members.keys()]
+    .map((id) => [id, core.ask((raw) => raw.match(id)) ?? 0n] as const)
+    .filter(([id, match]) => id !== member.id && match < core.view.committed && isReachable(member, id));
 }
 
 function membersOf(member: Member): readonly GroupMember[] {
@@ -45,7 +44,13 @@ function membersOf(member: Member): readonly GroupMember[] {
     reachable: isReachable(member, raftId),
     program: raftId === member.id ? 'ours' : peers.program(raftId),
     matchIndex: raftId === member.id && role === 'leader' ? core.lastIndex : core.ask((raw) => raw.match(raftId)),
+    replicationFault: replicationFault(member, raftId),
   }));
+}
+
+function replicationFault({ histories, stuck }: Member, raftId: bigint): GroupMember['replicationFault'] {
+  if (histories.hasDiverged(raftId)) return 'diverged';
+  return stuck.has(raftId) ? 'stuck' : undefined;
 }
 
 /** A leader hears from every member that is up. Between followers, only the transport knows. */

@@ -68,18 +68,18 @@ export class MessageIntake {
   reachedAt(id: RaftId, addr: string, { peer, remoteAddr }: CallContext): void {
     const reached = addressOfJoiner(addr, remoteAddr);
     const sourceHost = remoteAddr === '' ? undefined : splitHostPort(remoteAddr).host;
-    if (this.#isFrom(id, peer)) this.#deps.transport.reachedAt(id, reached, sourceHost);
+    if (this.isFrom(id, peer)) this.#deps.transport.reachedAt(id, reached, sourceHost);
   }
 
   /** Refuses messages that one node sends in the name of another node's member. */
   #checkSender(from: RaftId, { peer }: CallContext): void {
-    if (this.#isFrom(from, peer)) return;
+    if (this.isFrom(from, peer)) return;
     const sender = peer === undefined ? 'nobody' : `node ${peer.nodeId}`;
     throw new SwarmError(Code.PERMISSION_DENIED, `message: from ${from} is not the member that ${sender} is`);
   }
 
   /** Whether a caller may speak for this member. One that lags behind does not know the owners of newer members. */
-  #isFrom(id: RaftId, peer: CallContext['peer']): boolean {
+  isFrom(id: RaftId, peer: CallContext['peer']): boolean {
     const owner = this.#deps.nodeOf(id);
     return peer !== undefined && peer.forwardedBy === undefined && (owner === undefined || owner === peer.nodeId);
   }

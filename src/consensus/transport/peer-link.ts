@@ -2,7 +2,7 @@ import { Raft, RaftStream, type LogReport, type RaftBatch, type StreamRaftMessag
 import { Code, LinkedController, SwarmError, canceled, isSwarmError, sleep, type Clock } from '../../base/index.js';
 import type { Message, RaftId } from '../../raft/index.js';
 import { createClient, type CallOptions, type RpcChannel } from '../../rpc/index.js';
-import type { MemberProgram } from '../group/index.js';
+import type { LogReports, MemberProgram } from '../group/index.js';
 import type { ByteBudget } from './byte-budget.js';
 import { checkRaftHealth } from './health-check.js';
 import { toWireMessage } from './message-codec.js';
@@ -18,7 +18,7 @@ const PROTOCOL = 1;
 export type KnownProgram = Exclude<MemberProgram, 'unknown'>;
 
 interface LinkDeps extends TransportDeps {
-  readonly onReport: (report: LogReport) => void;
+  readonly reports: LogReports | undefined;
 }
 
 /** One connection to a member, until it is lost. Throws every failure; the peer decides what it means. */
@@ -30,6 +30,7 @@ export class PeerLink {
   readonly #channel: RpcChannel;
   /** False for very old members, which accept only single messages. */
   #takesStreams = true;
+  #isNew = true;
 
   constructor(id: RaftId, addr: string, options: Required<TransportOptions>, deps: LinkDeps) {
     this.#id = id;
@@ -41,19 +42,31 @@ export class PeerLink {
 
   /** Connects and detects the member's program. */
   async hello(signal: AbortSignal): Promise<KnownProgram> {
-    const request = { raftId: this.#deps.memberId(), protocol: PROTOCOL, addr: this.#deps.addr?.() ?? '' };
+    const log = this.#deps.reports?.report();
+    const request = {
+      raftId: this.#deps.memberId(),
+      protocol: PROTOCOL,
+      addr: this.#deps.addr?.() ?? '',
+      ...(log && { log }),
+    };
     try {
       const reply = await createClient(RaftStream, this.#channel).hello(request, this.#inTime(signal));
       if (reply.raftId !== 0n && reply.raftId !== this.#id) {
         const text = `the manager at this address is member ${reply.raftId}, not ${this.#id}`;
         throw new SwarmError(Code.FAILED_PRECONDITION, text);
       }
-      if (reply.log !== undefined) this.#deps.onReport(reply.log);
+      if (reply.raftId !== 0n) this.#answered(reply.log);
       return reply.protocol >= PROTOCOL ? 'ours' : 'stock';
     } catch (error) {
-      if (isSwarmError(error, Code.UNIMPLEMENTED)) return 'stock';
-      throw error;
+      if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+      this.#answered(undefined);
+      return 'stock';
     }
+  }
+
+  #answered(report: LogReport | undefined): void {
+    this.#deps.reports?.answered(this.#id, report, this.#isNew);
+    this.#isNew = false;
   }
 
   /** Checks periodically that the same program still answers. Throws if it does not. */

@@ -1,4 +1,4 @@
-import type { LogReport, RaftMember } from '../../api/index.js';
+import type { RaftMember } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { MessageType, type Message, type RaftId } from '../../raft/index.js';
 import {
@@ -97,7 +97,7 @@ export class PeerTransport implements RaftTransport {
   isUnsafeCandidacy(message: Message): boolean {
     if (message.type !== MessageType.MsgVote) return false;
     if (this.#firstPeers?.some(({ isConnecting }) => isConnecting) === true) return true;
-    return [...this.#peers.values()].some(({ logReport }) => logReport !== undefined && rulesOut(logReport, message));
+    return this.#listener?.histories?.rulesOut(message) === true;
   }
 
   /** The host from which a member has last called. */
@@ -175,12 +175,4 @@ export class PeerTransport implements RaftTransport {
     this.#retired.add(peer);
     void peer.end(this.#options.retireMs).then(() => this.#retired.delete(peer));
   }
-}
-
-/**
- * Whether the term has had a leader already, or the candidate lacks a committed entry. Such a candidate can only win if
- * a voter has forgotten something (Raft, sections 5.2 and 5.4.1).
- */
-function rulesOut({ lastTerm, committedTerm, committedIndex }: LogReport, { term, logTerm, index }: Message): boolean {
-  return term <= lastTerm || logTerm < committedTerm || index < committedIndex;
 }

@@ -1,4 +1,3 @@
-import type { LogReport } from '../../api/index.js';
 import { LinkedController, WakeUp, errorText, sleep, type Logger } from '../../base/index.js';
 import { MessageType, type Message, type RaftId } from '../../raft/index.js';
 import type { MemberProgram, PeerView, Removed, TransportListener } from '../group/index.js';
@@ -34,7 +33,6 @@ export class Peer {
   #state: State = 'connecting';
   #link: PeerLink | undefined;
   #program: MemberProgram;
-  #logReport: LogReport | undefined;
   #isEnding = false;
   /** Whether lost messages were reported to the listener since the last attempt to reach the member. */
   #hasToldLoss = false;
@@ -69,11 +67,6 @@ export class Peer {
   /** Whether the first attempt to reach the member is still under way. */
   get isConnecting(): boolean {
     return this.#state === 'connecting' && !this.#isEnding;
-  }
-
-  /** What the member has last said about its log. Stock and older managers say nothing. */
-  get logReport(): LogReport | undefined {
-    return this.#logReport;
   }
 
   /** Queues a message, or drops it and reports the loss. */
@@ -159,8 +152,7 @@ export class Peer {
   }
 
   #newLink(): PeerLink {
-    const onReport = (report: LogReport): void => void (this.#logReport = report);
-    return new PeerLink(this.#id, this.addr, this.#options, { ...this.#deps, onReport });
+    return new PeerLink(this.#id, this.addr, this.#options, { ...this.#deps, reports: this.#listener.histories });
   }
 
   /** Sends messages, snapshots and probes in parallel. The first failure ends all of them. */

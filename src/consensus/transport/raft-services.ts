@@ -45,12 +45,12 @@ export function raftServices(
     },
   });
   const ours = bindService(RaftStream, {
-    hello: async ({ raftId, addr }, context) => {
+    hello: async ({ raftId, addr, log: theirs }, context) => {
       const self = receiver();
       if (self?.isRemoved(raftId) === true) throw memberRemoved();
       const reached = addr === '' ? atCallersHost(self?.addressOf(raftId)) : addr;
       if (reached !== undefined) intake.reachedAt(raftId, reached, context);
-      const log = self?.logReport?.(raftId);
+      const log = self?.logReport?.(raftId, intake.isFrom(raftId, context.peer) ? theirs : undefined);
       return { raftId: self?.memberId ?? 0n, protocol: PROTOCOL, ...(log && { log }) };
     },
     messages: async (batches, context) => {

@@ -1,15 +1,24 @@
 import type { ExamineResponse } from '../../../api/index.js';
 import { argv, joinHostPort, remedy, splitHostPort } from '../../../base/index.js';
+import { diagnoseReplication } from './diagnose-replication.js';
 import type { Diagnosis, ManagerReport } from './diagnosis.js';
 
-/** The finding for a manager that has moved, or waits for the recovery of its log. */
-export function diagnoseCause(report: ManagerReport, { self, members }: ExamineResponse): Diagnosis | undefined {
+const LOG_FAULTS: Readonly<Record<string, string>> = {
+  outdated: 'its log has lost entries that it had acknowledged, as after the restore of a disk snapshot',
+  diverged:
+    'it has changes that the others lack, as after they went back to older disk snapshots; a recovery gives those changes up',
+};
+
+/** The finding for a manager that has moved, stores no changes, or waits for the recovery of its log. */
+export function diagnoseCause(report: ManagerReport, response: ExamineResponse): Diagnosis | undefined {
+  const { self, members } = response;
   const member = members.find(({ raftId }) => raftId === report.raftId);
   const lost = (member === undefined ? self : member.examination)?.lostAddress;
   const newHost = member?.newHost || lost?.newHost;
   if (newHost !== undefined) return moved(report, newHost);
+  if (report.answers) return diagnoseReplication(report, response);
   const fault = self?.seen.find(({ raftId }) => raftId === report.raftId)?.logFault;
-  return report.answers || !fault ? undefined : needsRecovery(report, fault, self.autolock);
+  return fault ? needsRecovery(report, fault, self.autolock) : undefined;
 }
 
 function moved({ name, addr }: ManagerReport, newHost: string): Diagnosis {
@@ -32,10 +41,7 @@ function moved({ name, addr }: ManagerReport, newHost: string): Diagnosis {
 }
 
 function needsRecovery({ name }: ManagerReport, fault: string, isLocked: boolean): Diagnosis {
-  const cause =
-    fault === 'outdated'
-      ? 'its log has lost entries that it had acknowledged, as after the restore of a disk snapshot'
-      : 'its log is damaged';
+  const cause = LOG_FAULTS[fault] ?? 'its log is damaged';
   return {
     severity: 'warning',
     code: 'manager-needs-recovery',

@@ -206,11 +206,17 @@ function locked({ autolock }: Examination): readonly Diagnosis[] {
   ];
 }
 
+/** Managers with different histories ignore each other, which is no fault of the network. */
+function hasDiverged({ replicationFault }: Examination['seen'][number]): boolean {
+  return replicationFault === 'diverged';
+}
+
 /** Managers that cannot reach one that answers here: the network works in one direction only, or not for all. */
 function oneSided(response: ExamineResponse, reports: readonly ManagerReport[]): readonly Diagnosis[] {
   const answering = new Map(reports.filter(({ answers }) => answers).map((report) => [report.raftId, report]));
   return examined(response, reports).flatMap(({ examination, name }) =>
     examination.seen
+      .filter((seen) => !hasDiverged(seen))
       .filter(({ raftId, reachable }) => raftId !== examination.raftId && !reachable && answering.has(raftId))
       .map(
         ({ raftId }): Diagnosis => ({
@@ -230,7 +236,7 @@ function oneSided(response: ExamineResponse, reports: readonly ManagerReport[]):
 function leaderless(response: ExamineResponse, reports: readonly ManagerReport[]): readonly Diagnosis[] {
   if (response.self === undefined || response.self.leaderId === 0n) return [];
   return examined(response, reports)
-    .filter(({ examination }) => examination.leaderId === 0n)
+    .filter(({ examination }) => examination.leaderId === 0n && !examination.seen.some(hasDiverged))
     .map(
       ({ name, examination }): Diagnosis => ({
         severity: 'warning',
@@ -270,7 +276,8 @@ function disagreement(response: ExamineResponse, reports: readonly ManagerReport
 }
 
 function lag(response: ExamineResponse, reports: readonly ManagerReport[]): readonly Diagnosis[] {
-  const all = examined(response, reports);
+  const others = new Set(response.self?.seen.filter(hasDiverged).map(({ raftId }) => raftId));
+  const all = examined(response, reports).filter(({ examination }) => !others.has(examination.raftId));
   const committed = all.reduce((max, { examination }) => {
     return examination.committedIndex > max ? examination.committedIndex : max;
   }, 0n);

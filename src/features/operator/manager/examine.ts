@@ -116,13 +116,14 @@ function standing(
     lastIndex,
     snapshotIndex,
     lostQuorum: status.hasLostQuorum,
-    seen: status.members.map(({ raftId, nodeId, addr, reachable, program, matchIndex }) => ({
+    seen: status.members.map(({ raftId, nodeId, addr, reachable, program, matchIndex, replicationFault }) => ({
       raftId,
       nodeId,
       addr,
       reachable,
       program,
       matchIndex: matchIndex ?? 0n,
+      replicationFault: replicationFault ?? '',
       hostname: nodes.get(nodeId)?.description?.hostname ?? '',
       logFault: nodes.get(nodeId)?.description?.engine?.labels[LOG_FAULT_LABEL] ?? '',
     })),

@@ -1,0 +1,66 @@
+import type { Examination, ExamineResponse } from '../../../api/index.js';
+import { argv, remedy, type Remedy } from '../../../base/index.js';
+import type { Diagnosis, ManagerReport } from './diagnosis.js';
+
+/** The finding for a manager that runs, but stores none of the leader's changes. */
+export function diagnoseReplication(report: ManagerReport, { self, members }: ExamineResponse): Diagnosis | undefined {
+  const all = [self, ...members.map(({ examination }) => examination)].filter((one) => one !== undefined);
+  const [leader] = all.filter(({ role }) => role === 'leader').sort((a, b) => Number(b.term - a.term));
+  const own = all.find(({ raftId }) => raftId === report.raftId);
+  const fault = (leader ?? self)?.seen.find(({ raftId }) => raftId === report.raftId)?.replicationFault;
+  if (fault === 'diverged' || (own && leader && isAhead(own, leader))) return diverged(report, leader !== undefined);
+  return fault === 'stuck' ? stuck(report) : undefined;
+}
+
+/**
+ * An older leader reports no fault. A healthy follower can also seem ahead, if it was asked a moment later. But that
+ * one has acknowledged entries.
+ */
+function isAhead(follower: Examination, leader: Examination): boolean {
+  const seen = leader.seen.find(({ raftId }) => raftId === follower.raftId);
+  const isSettled = follower.term === leader.term && leader.committedIndex === leader.lastIndex;
+  return isSettled && seen?.matchIndex === 0n && follower.committedIndex > leader.lastIndex;
+}
+
+function diverged({ name, nodeId }: ManagerReport, hasLeader: boolean): Diagnosis {
+  return {
+    severity: 'warning',
+    code: 'manager-diverged',
+    subject: name,
+    what: `manager ${name} has changes that ${hasLeader ? 'the leader' : 'this manager'} lacks, as after the restore of disk snapshots of different times`,
+    why: 'the two logs cannot be merged, so these managers cannot form a quorum together',
+    ...(hasLeader
+      ? remedy(
+          'once it has stopped by itself, give up its changes by running on that machine:',
+          argv`swarmd recover`,
+          rejoin('a stock or older manager does not stop, so instead:', nodeId),
+        )
+      : remedy(
+          'start all managers, so that those with the same log can elect a leader',
+          'if too few are left, restart the one whose changes you want to keep, this once, with --force-new-cluster added',
+        )),
+  };
+}
+
+function stuck({ name, nodeId }: ManagerReport): Diagnosis {
+  return {
+    severity: 'warning',
+    code: 'manager-stuck',
+    subject: name,
+    what: `manager ${name} answers the leader, but its log does not advance`,
+    why: 'it stores no changes, so the swarm survives the loss of one manager fewer',
+    ...remedy(
+      'check its disk and the network path to it',
+      rejoin('if they are fine, or managers went back to disk snapshots, replace its log:', nodeId),
+    ),
+  };
+}
+
+function rejoin(sentence: string, nodeId: string): Remedy {
+  return remedy(
+    sentence,
+    argv`swarmctl node demote ${nodeId}`,
+    'and once it is a worker:',
+    argv`swarmctl node promote ${nodeId}`,
+  );
+}
