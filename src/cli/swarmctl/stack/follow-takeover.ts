@@ -30,7 +30,7 @@ export async function followAdoption(session: Session, stack: string): Promise<v
     state === ADOPTED
       ? `the containers of the Compose project ${project} are removed`
       : `warning: Compose's containers are stopped, and the swarm keeps trying to remove them: ${trouble}`,
-    `  change scripts and cron lines that call docker compose: docker exec takes a container_name, or ${stack}_${services.toSorted()[0]}.1`,
+    `  change scripts and cron lines that call docker compose: docker exec takes a container_name, or on a manager ${stack}_${services.toSorted()[0]}.1`,
     `  to go back to Compose: ${session.command} stack rm ${shellWord(stack)} --to-compose`,
   ];
   await session.note(lines.join('\n'));

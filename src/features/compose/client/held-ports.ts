@@ -10,16 +10,10 @@ import type { ProjectDeps } from './compose-cli.js';
 interface Publishing {
   readonly items: readonly StackItem[];
   readonly site: DeployTarget;
-  /** The ids of the containers that a takeover will stop. */
-  readonly leaving: ReadonlySet<string>;
 }
 
 /** Refuses new ports that a container or a program holds. */
-export async function checkHeldPorts(
-  tools: ProjectDeps,
-  { items, site, leaving }: Publishing,
-  remarks: Remarks,
-): Promise<void> {
+export async function checkHeldPorts(tools: ProjectDeps, { items, site }: Publishing, remarks: Remarks): Promise<void> {
   // Neither a one-off command nor --print, which binds no folders, publishes a port.
   if (tools.only !== undefined || tools.mayBindFolders === false) return;
   const { stack } = tools.compose.invocation;
@@ -27,7 +21,7 @@ export async function checkHeldPorts(
   const verdict = await checkPorts(
     newPortUses(specs, site),
     (query) => listInventory(tools.connection, query),
-    leaving,
+    new Set(site.leaving?.map(({ id }) => id)),
   );
   const keyOf = (service: string): string => `services.${service.slice(stack.length + 1)}.ports`;
   for (const { service, text } of verdict.warnings) remarks.note('held-port', keyOf(service), text);

@@ -70,7 +70,7 @@ export async function prepare(
   const file = translate(project, site, remarks);
   // The specs are made after the build, but wrong values are refused before it.
   const items = stackItems(file, { stack: project.name }, remarks);
-  await checkHeldPorts(tools, { items, site, leaving: new Set() }, remarks);
+  await checkHeldPorts(tools, { items, site }, remarks);
   checkLeader(project, file, site.nodes, remarks);
   if (!isAdmin) checkUsersImages(project, site, remarks);
   const data = await findData(tools, project, site, folders, remarks);

@@ -1,4 +1,10 @@
-import { nodeMatches, parseConstraints, type EngineVolume, type NodeInventory } from '../../../api/index.js';
+import {
+  nodeMatches,
+  parseConstraints,
+  unlessWrong,
+  type EngineVolume,
+  type NodeInventory,
+} from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
 import type { WithFolders } from './folders.js';
@@ -119,14 +125,8 @@ function candidatesFor({ name, users }: NewVolume, site: DeployTarget, holders: 
 
 /** The leader refuses a constraint that cannot be read. */
 function mayRunOn(node: DeployTarget['nodes'][number], users: readonly NamedService[]): boolean {
-  try {
-    return nodeMatches(
-      parseConstraints(users.flatMap(({ service }) => service.deploy?.placement?.constraints ?? [])),
-      node,
-    );
-  } catch {
-    return true;
-  }
+  const written = users.flatMap(({ service }) => service.deploy?.placement?.constraints ?? []);
+  return nodeMatches(unlessWrong(() => parseConstraints(written)) ?? [], node);
 }
 
 function refuseChoice(
