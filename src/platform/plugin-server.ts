@@ -1,13 +1,16 @@
 import { once } from 'node:events';
-import { rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { json } from 'node:stream/consumers';
 
 import { errorText } from '../base/index.js';
 import { makeDirectories } from './make-directory.js';
+import { removeStaleSocket } from './stale-socket.js';
 
 /** Where engines look for the sockets of plugins. Source: Docker Engine. */
 export const PLUGIN_DIRECTORY = '/run/docker/plugins';
+
+const OWN_SOCKET = /^swarmkit-ts-(overlay-)?[\da-f]{12}\.sock$/;
 
 /** A plugin's answers, by path. Each may throw. */
 export type PluginAnswers<Request> = Readonly<Record<string, (request: Partial<Request>) => object | Promise<object>>>;
@@ -31,6 +34,12 @@ export async function servePlugin<Request>(
   });
   await once(server.listen(path), 'listening');
   return server;
+}
+
+/** The engine retries each socket here for many seconds whenever it lists plugins, as for `docker volume prune`. */
+export async function removeDeadPlugins(directory = PLUGIN_DIRECTORY): Promise<void> {
+  const own = (await readdir(directory).catch(() => [])).filter((name) => OWN_SOCKET.test(name));
+  await Promise.allSettled(own.map((name) => removeStaleSocket(`${directory}/${name}`)));
 }
 
 async function answerTo<Request>(request: IncomingMessage, answers: PluginAnswers<Request>): Promise<[number, object]> {

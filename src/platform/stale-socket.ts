@@ -1,4 +1,5 @@
-import { lstat, rm } from 'node:fs/promises';
+import { lstatSync, rmSync } from 'node:fs';
+import { lstat } from 'node:fs/promises';
 import { connect } from 'node:net';
 
 import { Code, errorText, SwarmError } from '../base/index.js';
@@ -16,10 +17,15 @@ export async function removeStaleSocket(path: string): Promise<'free' | 'in use'
     throw new SwarmError(Code.FAILED_PRECONDITION, text);
   }
   if (await isAnswered(path)) return 'in use';
-  await rm(path, { force: true }).catch((error: unknown) => {
+  try {
+    // Its owner may have started again during the check.
+    const { mtimeMs = found.mtimeMs } = lstatSync(path, { throwIfNoEntry: false }) ?? {};
+    if (mtimeMs !== found.mtimeMs) return 'in use';
+    rmSync(path, { force: true });
+  } catch (error) {
     const text = `listen unix ${path}: the stale socket cannot be removed: ${errorText(error)}`;
     throw new SwarmError(Code.FAILED_PRECONDITION, text, { cause: error });
-  });
+  }
   return 'free';
 }
 

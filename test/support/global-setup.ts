@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs';
 
+import { removeDeadPlugins } from '../../src/platform/plugin-server.js';
 import { prepareEngines } from './engine-programs.js';
 import { copyWithFixedAddress } from './fixed-address.js';
 import { CLIS, everyCli } from './requirements.js';
@@ -10,6 +11,7 @@ import { isClean, remainsOf, runDirectory, sweep } from './scratch.js';
  * it.
  */
 export default function setup(): () => void {
+  void removeDeadPlugins();
   const directory = runDirectory();
   for (const program of CLIS) copyWithFixedAddress(program);
   const clis = everyCli().map(({ version }) => version);

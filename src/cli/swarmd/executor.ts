@@ -6,6 +6,7 @@ import type { GivenAddresses } from '../../overlay/index.js';
 import type { EngineTls } from '../../platform/index.js';
 import type { NetworkProcess } from '../../platform/network-process/client.js';
 import { COPY_PROGRAM, NETWORK_PROGRAM } from '../../platform/product.js';
+import { removeDeadPlugins } from '../../platform/plugin-server.js';
 
 export interface ExecutorChoice {
   readonly kind: 'process' | 'docker';
@@ -47,6 +48,7 @@ export async function createExecutor(
   const engine = { engineAddr, ...(engineTls === undefined ? {} : { engineTls }) };
   const own = { ...engine, allowed, networkObstacle, copyProgram: COPY_PROGRAM, stateDir: `${stateDir}/docker` };
   const { DockerExecutor } = await import('../../executors/docker/index.js');
+  await removeDeadPlugins();
   const networks = spansNodes ? { networkProcess: await networkProcessOf(stateDir, deps) } : {};
   const executor = new DockerExecutor({ ...described, ...offered, ...own }, { ...deps, ...networks });
   return {
