@@ -1,6 +1,6 @@
 import { Code, SwarmError } from '../base/index.js';
 import type { DependencyFile } from './dependency-files.js';
-import { isInMemory } from './memory-directory.js';
+import { isInMemory, isPrivate } from './memory-directory.js';
 
 /**
  * Refuses to write secrets to a disk, and configs that contain secrets.
@@ -13,9 +13,14 @@ export function checkKept(
   chosen: boolean,
 ): void {
   const secret = files.find(({ sensitive }) => sensitive);
-  if (secret === undefined || chosen || isInMemory(dir)) return;
+  if (secret === undefined || chosen || (isInMemory(dir) && isPrivate(dir))) return;
+  const cause = isInMemory(dir)
+    ? 'can be changed by other users'
+    : 'is not in memory, and secrets must not reach a disk';
+  const remedy =
+    'mount a tmpfs at /dev/shm in which no other user has taken the name of its directory, and restart swarmd';
   throw new SwarmError(
     Code.FAILED_PRECONDITION,
-    `${secret.kind}: not possible on this machine: ${dir} is not in memory, and secrets must not reach a disk`,
+    `${secret.kind}: not possible on this machine: ${dir} ${cause}: ${remedy}`,
   );
 }

@@ -1,11 +1,10 @@
-import { statfsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, lstatSync, mkdirSync, statfsSync } from 'node:fs';
+import { dirname } from 'node:path';
 
 /** File systems that exist in memory only (tmpfs and ramfs). Source: Linux, magic.h. */
 const MEMORY_TYPES: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
 
-/** Common mount points of such file systems, in order of preference. */
-const CANDIDATES: readonly string[] = ['/run', '/dev/shm'];
+const SHARED_ENTRY = /^\/dev\/shm\/[^/]+/;
 
 /** Whether files below this path stay in memory. The path itself need not exist. */
 export function isInMemory(path: string): boolean {
@@ -19,18 +18,33 @@ export function isInMemory(path: string): boolean {
   }
 }
 
-/** An in-memory directory with this name, the same at every start. Undefined when the machine has none. */
+/** This user's in-memory directory, the same at every start. Undefined when the machine has none. */
 export function memoryDirectory(
-  name: string,
   candidates: readonly string[] = defaultCandidates(),
-  inMemory: (path: string) => boolean = isInMemory,
+  isUsable = (path: string): boolean => isInMemory(path) && isPrivate(path),
 ): string | undefined {
-  const found = candidates.find((path) => inMemory(path));
-  return found === undefined ? undefined : join(found, name);
+  return candidates.find(isUsable);
 }
 
-/** Users other than root have their own directory, if the system provides one. */
+/**
+ * Whether no other user can change or replace this path. Anybody may create a directory in /dev/shm, so this creates the
+ * one that holds the path, or checks who has.
+ */
+export function isPrivate(path: string): boolean {
+  const shared = SHARED_ENTRY.exec(path)?.[0];
+  if (shared === undefined) return true;
+  try {
+    mkdirSync(shared, { recursive: true, mode: 0o700 });
+    const stats = lstatSync(shared);
+    return stats.isDirectory() && stats.uid === process.getuid?.() && (stats.mode & 0o022) === 0;
+  } catch {
+    return false;
+  }
+}
+
+/** A user without a login session, as in a container, has no directory in /run/user, and cannot create it. */
 function defaultCandidates(): readonly string[] {
   const uid = process.getuid?.() ?? 0;
-  return uid === 0 ? CANDIDATES : [`/run/user/${uid}`];
+  if (uid === 0) return ['/run/swarmkit-ts', '/dev/shm/swarmkit-ts'];
+  return [...(existsSync(`/run/user/${uid}`) ? [`/run/user/${uid}/swarmkit-ts`] : []), `/dev/shm/swarmkit-ts-${uid}`];
 }

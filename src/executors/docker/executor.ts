@@ -48,7 +48,7 @@ import { measureEngine } from './usage.js';
 import { EngineVolumeChanges } from './volume-changes.js';
 
 /** Directory for secrets on machines without an in-memory file system, where secrets are refused. */
-const RUNTIME_DIR = '/run/swarmkit-ts/docker';
+const RUNTIME_DIR = '/run/swarmkit-ts';
 
 interface ListedContainer {
   readonly Id: string;
@@ -84,7 +84,7 @@ export class DockerExecutor implements Executor {
     this.#options = options;
     this.#pluginClaims = new PluginClaims(`${options.stateDir}/plugins`);
     const client = new DockerClient(options.engineAddr, options.engineTls);
-    const runtimeDir = options.runtimeDir ?? memoryDirectory('swarmkit-ts/docker') ?? RUNTIME_DIR;
+    const runtimeDir = options.runtimeDir ?? `${memoryDirectory() ?? RUNTIME_DIR}/docker`;
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
     this.#grants = new Grants(options.allowed, deps);
     this.composeProjects = new EngineProjects(this.#engine);

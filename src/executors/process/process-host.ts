@@ -57,5 +57,5 @@ export class ProcessHost {
 }
 
 function defaultRuntimeDir(stateDir: string): string {
-  return memoryDirectory('swarmkit-ts') ?? join(stateDir, 'run');
+  return memoryDirectory() ?? join(stateDir, 'run');
 }
