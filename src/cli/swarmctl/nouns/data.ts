@@ -80,7 +80,7 @@ export function addDataCommands(program: Program): void {
       options: [
         new Option('--to <node>', 'the new node'),
         new Option('--replace', 'replace volumes of these names that the new node has'),
-        new Option('--ignore-room', 'try although the new node seems to lack room, as when its disk compresses'),
+        new Option('--ignore-room', 'try although the new node seems to lack free space, as when its disk compresses'),
         new Option('--stall-timeout <duration>', 'give up when the copy makes no progress for this time (default: 5m)'),
         new Option(
           '-d, --detach',

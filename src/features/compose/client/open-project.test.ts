@@ -88,7 +88,7 @@ beforeEach(async () => {
   for (const name of Object.keys(nodes)) await world.put('node', workerNode(name, name));
   write(DB);
   world.terminal.readFile = async () => KEY.read();
-  world.extraServices.push(
+  world.extraServices = [
     serving(Inventory, {
       listInventory: async () => ({
         nodes: Object.entries(nodes).map(([nodeId, has]) => ({ nodeId, hostname: nodeId, ...has })),
@@ -101,7 +101,7 @@ beforeEach(async () => {
         return {};
       },
     }),
-  );
+  ];
   world.openDocker = async () => ({
     run: async (args) => {
       const out =
