@@ -213,6 +213,11 @@ export const LABELS = {
     USER,
     'the name by which `docker exec`, `logs` and `cp` [find its single replica](exec.md#by-container_name)',
   ],
+  'data.keep': [
+    'service',
+    USER,
+    "whether the single replica of a stack's service keeps [the volumes of its image](compose.md#volumes-of-images). The default is `true` in a Compose project, and `false` elsewhere. The leader also marks the mounts of those volumes with it",
+  ],
   'data.shared': [
     'service',
     USER,

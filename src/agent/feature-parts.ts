@@ -12,6 +12,7 @@ import {
 import { ProjectOrders } from '../features/adoption/agent/project-orders.js';
 import { withBackupPipe } from '../features/backups/agent/piped-controller.js';
 import { owningTaskId } from '../features/backups/agent/scratch-server.js';
+import { FileReports } from '../features/data/agent/file-reports.js';
 import { watchPlainServers } from '../features/data/agent/plain-server-watch.js';
 import { volumeAccess } from '../features/data/agent/volume-access.js';
 import { VolumeGate } from '../features/data/agent/volume-gate.js';
@@ -55,7 +56,10 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
   const images = new SwarmImages({ executor, clock });
   const inspector = executor.localVolumes && new VolumeInspector(executor.localVolumes.stamps, deps);
   const gate = new VolumeGate({ inspector, files: executor.localVolumes?.files, clock });
-  const worker: Worker = workerWith(taskSteps(deps, images, gate, () => [...worker.tasks()]));
+  const tasks = () => [...worker.tasks()].map(({ task }) => task);
+  const files = executor.containerFiles;
+  const reports = files && new FileReports({ files, tasks, clock, log: logOf('data') });
+  const worker: Worker = workerWith(taskSteps({ ...deps, reports }, images, gate, () => [...worker.tasks()]));
   const routes = new RouteKeeper({ worker, clock, log: logOf('proxy') });
   const [storage, file] = [executor.storage, deps.imageFile];
   const cleaner = storage && file && new Cleaner({ executor, storage, file, worker, clock, log: logOf('disks') });
@@ -71,7 +75,6 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
   const labelDelayMs = (): number => (cleaner?.isPruning ? Infinity : (tunnels?.graceMs ?? 0));
   const disk = new DiskWatch(deps, labelDelayMs);
   const failure = new FailureLabel(deps);
-  const tasks = () => [...worker.tasks()].map(({ task }) => task);
   const containers = executor.localVolumes?.containers;
   return {
     worker,
@@ -87,7 +90,10 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
       ...contained(supervisor, 'findings', () => failure.labels(labelDelayMs())),
     }),
     watchLabels: (onChange: () => void) => supervised(supervisor, 'disks', (signal) => disk.run(onChange, signal)),
-    onAssignments: () => contained(supervisor, 'proxy', () => routes.reconcile()),
+    onAssignments: () => {
+      contained(supervisor, 'data', () => gate.noteKeptMounts(worker.tasks()));
+      contained(supervisor, 'proxy', () => routes.reconcile());
+    },
     /** The parts that run as long as one session. */
     inSession: (connection: ManagerConnection): SessionHandlers['beside'] => {
       const { channel } = connection;
@@ -113,19 +119,28 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
         const watched = { containers, tasks, clock, log: logOf('data') };
         parts.push(supervised(supervisor, 'data', (signal) => watchPlainServers(channel, watched, signal)));
       }
+      if (reports) parts.push(supervised(supervisor, 'data', (signal) => reports.run(channel, signal), isTransient));
       parts.push((signal) => answerRequests(channel, takers, signal, supervisor));
       return parts.map((run) => (_sessionId, signal) => run(signal));
     },
   };
 }
 
-function taskSteps(deps: FeatureDeps, images: SwarmImages, gate: VolumeGate, tasks: () => WorkerTask[]): TaskSteps {
+function taskSteps(
+  deps: FeatureDeps & { readonly reports: FileReports | undefined },
+  images: SwarmImages,
+  gate: VolumeGate,
+  tasks: () => WorkerTask[],
+): TaskSteps {
   return {
     before: (task, expanded, mountVolumes) => {
       const [checkVolumes, checkServers] = [gate.stepFor(task), gate.serverStepFor(expanded)];
       const fetchImage = images.stepFor(task);
       // A prune may have removed the container of a waiting task, and then its image.
-      return { prepare: [fetchImage, checkVolumes], start: [fetchImage, mountVolumes, checkVolumes, checkServers] };
+      return {
+        prepare: [fetchImage, checkVolumes],
+        start: [fetchImage, mountVolumes, deps.reports?.stepFor(task), checkVolumes, checkServers],
+      };
     },
     controller: (task, create) =>
       withBackupPipe(task, {

@@ -19,6 +19,7 @@ import {
 } from '../api/index.js';
 import { isSwarmError } from '../base/index.js';
 import { pinnedTask, pinOf, withoutPins } from './data-pin.js';
+import { keptMountsOf, withKeptMounts } from './kept-mounts.js';
 import { meetsNeeds, needsOf } from './needs.js';
 
 /** How a task's spec differs from its service's. */
@@ -96,11 +97,11 @@ export function sameConstraints(one: TaskSpec | undefined, other: TaskSpec | und
   return one?.placement === other?.placement || text(one) === text(other);
 }
 
-/** Whether two task specs are equal but for the pin. Cheap for the same object, as in tasks of one service. */
+/** Whether two task specs are equal but for the pin and kept mounts. Cheap for the same object. */
 export function sameTaskSpec(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
   if (pinOf(one) !== pinOf(other)) return sameTaskSpec(pinnedTask(one, ''), pinnedTask(other, ''));
-  return one === other || equals(TaskSpecSchema, one, other, STRICT);
+  return one === other || equals(TaskSpecSchema, withKeptMounts(one, []), withKeptMounts(other, []), STRICT);
 }
 
 /** Whether two specs run the same, on whichever node and with whichever registry password. */
@@ -116,6 +117,8 @@ export function sameEndpointSpec(one: EndpointSpec | undefined, other: EndpointS
 
 function compare(given: TaskSpec, actual: TaskSpec): SpecDifference {
   if (pinOf(given) !== '' || pinOf(actual) !== '') return compare(pinnedTask(given, ''), pinnedTask(actual, ''));
+  if (keptMountsOf(given).length + keptMountsOf(actual).length > 0)
+    return compare(withKeptMounts(given, []), withKeptMounts(actual, []));
   if (equals(TaskSpecSchema, given, actual, STRICT)) return EQUAL;
   const wanted = withNamesOf(actual, given);
   if (wanted !== given && equals(TaskSpecSchema, wanted, actual, STRICT)) return EQUAL;

@@ -49,7 +49,7 @@ export async function changeProjectWithVolumes({ hosts: [m1, m2], folder, run }:
 
   const printed = await deploy({ cache: { mem_limit: '64m' }, db: { ports: ['127.0.0.1:5432:5432'] } });
   expect(printed).toContain('services.db: runs only on m2, because it uses 127.0.0.1');
-  expect(printed).toContain('services.far.image: each new task gets an empty /data');
+  expect(printed).not.toContain('gets an empty');
   for (const name of ['cache', 'far', 'db']) expect(await inTask(name, 'cat /data/file')).toBe('kept\n');
   await inTask('db', 'echo shared >/sockets/file');
   expect(await inTask('web', 'cat /sockets/file')).toBe('shared\n');

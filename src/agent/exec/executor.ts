@@ -18,6 +18,7 @@ import type { PathProber } from './probes.js';
 import type { NetworkProblems } from './problems.js';
 import type { DiskSpace, EngineStorage } from './storage.js';
 import type { UsageSample } from './usage.js';
+import type { ContainerFiles } from './container-files.js';
 import type { VolumeChanges } from './volume-changes.js';
 
 /** A config as a task sees it. `sensitive`: its template used a secret, so it must not be written to disk. */
@@ -87,6 +88,7 @@ export interface Executor {
   readonly images?: ImageStore;
   /** Absent when the executor has no named volumes. */
   readonly localVolumes?: LocalVolumes;
+  readonly containerFiles?: ContainerFiles;
   readonly volumeChanges?: VolumeChanges | undefined;
   readonly storage?: EngineStorage | undefined;
   /** Absent, or undefined, when the executor cannot see the disk of its tasks. */

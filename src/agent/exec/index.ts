@@ -15,5 +15,6 @@ export * from './usage.js';
 export * from './volume-paths.js';
 export type * from './probes.js';
 export * from './storage.js';
+export type * from './container-files.js';
 export type * from './volume-changes.js';
 export type * from './volume-stamps.js';

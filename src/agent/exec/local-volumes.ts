@@ -15,7 +15,7 @@ export interface LocalVolumes {
    * remove a volume that came after it had chosen what to spare, or hold one that has to go.
    */
   readonly turns: OneAtATime;
-  /** Without anonymous volumes. */
+  /** Without anonymous volumes, unless they have a stamp. */
   list(signal: AbortSignal): Promise<Pick<NodeVolume, 'name' | 'labels' | 'hasDriver'>[]>;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;

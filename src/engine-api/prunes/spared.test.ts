@@ -4,8 +4,10 @@ import type { Stamp } from '../../agent/index.js';
 import {
   create,
   DataRecordSchema,
+  Mount_Type,
   NodeSchema,
   NodeStatus_State,
+  ServiceSchema,
   TaskSpecSchema,
   VolumeTrouble,
 } from '../../api/index.js';
@@ -23,6 +25,7 @@ const [NONE, USED, GIVEN_UP] = [
   { id: 'a', movedTo: 'there' },
 ];
 const ANONYMOUS = 'a'.repeat(64);
+const MOUNTED = 'b'.repeat(64);
 const IMAGES = ['swarmkit.invalid/web:1', 'swarmkit.invalid/web:2'];
 
 /** The volumes of the node `here`, with their stamps and records. */
@@ -31,6 +34,7 @@ const VOLUMES: Readonly<Record<string, readonly [Stamp | undefined, object?]>> =
   forgotten: [USED],
   hidden: [undefined],
   [ANONYMOUS]: [undefined],
+  [MOUNTED]: [undefined],
   own: [USED, { nodeId: 'here' }],
   unstamped: [NONE, { nodeId: 'here' }],
   outdated: [GIVEN_UP, { nodeId: 'here' }],
@@ -50,6 +54,10 @@ async function pruned(nodeWith: (store: MemoryStore) => SparedDeps['node']): Pro
   await store.update((tx) => {
     tx.create('node', create(NodeSchema, { id: 'there', status: { state: NodeStatus_State.READY } }));
     tx.create('node', create(NodeSchema, { id: 'down', status: { state: NodeStatus_State.DOWN } }));
+    const task = {
+      runtime: { case: 'container' as const, value: { mounts: [{ type: Mount_Type.VOLUME, source: MOUNTED }] } },
+    };
+    tx.create('service', create(ServiceSchema, { id: 'db', spec: { annotations: { name: 'db' }, task } }));
     for (const [volume, [, record]] of Object.entries(VOLUMES)) {
       if (record !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, ...record }));
     }
@@ -86,17 +94,9 @@ it.each([
   ['gets no answer', () => new Promise<never>(() => undefined)],
 ])('goes by the stamps on a worker that %s', async (_, listSpared) => {
   const givenUp = ['outdated', 'left', 'left-for-down', 'left-for-lost', 'left-just-now'];
-  expect(await pruned(() => ({ store: () => undefined, listSpared }))).toEqual([
-    'junk',
-    ANONYMOUS,
-    'unstamped',
-    ...givenUp,
-  ]);
+  expect(await pruned(() => ({ store: () => undefined, listSpared }))).toEqual(['junk', 'unstamped', ...givenUp]);
 });
 
 it('also goes by its own copy of the records on a manager without a leader', async () => {
-  expect(await pruned((store) => ({ store: () => store, listSpared: async () => undefined }))).toEqual([
-    'junk',
-    ANONYMOUS,
-  ]);
+  expect(await pruned((store) => ({ store: () => store, listSpared: async () => undefined }))).toEqual(['junk']);
 });

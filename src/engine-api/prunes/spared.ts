@@ -10,9 +10,6 @@ const LEADER_MS = 5_000;
 /** The target of a move has these volumes beside the copy, until the copy is kept or undone. */
 const OF_A_MOVE = /\.swarmkit-(incomplete|replaced)$/;
 
-/** How engines name anonymous volumes. */
-const RANDOM_NAME = /^[0-9a-f]{64}$/;
-
 /** Names of volumes and images. */
 export interface VolumesAndImages {
   readonly volumes: readonly string[];
@@ -47,7 +44,7 @@ export async function sparedAmong(
 /** As far as this node can tell by itself. It may not be able to read stamps. */
 function mayBeNeeded(name: string, stamp: Stamp | undefined, { node }: SparedDeps): boolean {
   if (node.store()?.view((tx) => dataRecord(tx, name)) !== undefined) return true;
-  return stamp === undefined ? !RANDOM_NAME.test(name) : stamp.id !== '' && !isGivenUp(stamp);
+  return stamp === undefined || (stamp.id !== '' && !isGivenUp(stamp));
 }
 
 function isGivenUp(stamp: Stamp | undefined): boolean {

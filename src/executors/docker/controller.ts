@@ -45,6 +45,7 @@ import { oneOffOf } from '../../specs/job-kinds.js';
 import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.js';
 import { ContainerAccess, errorOutput } from './container-access.js';
 import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';
+import { removeTaskContainer } from './container-files.js';
 import { ContainerLog } from './container-logs.js';
 import { containerOptions, type ContainerOptions } from './container-options.js';
 import type { EngineNetworks } from './engine-networks.js';
@@ -269,8 +270,7 @@ export class DockerController implements Controller {
   }
 
   async #delete(signal: AbortSignal): Promise<void> {
-    const query = { v: true, force: true };
-    await this.#engine.callIfPresent({ method: 'DELETE', path: containerPath(this.#name), query }, signal);
+    await removeTaskContainer(this.#engine, { name: this.#name, force: true, task: this.#task }, signal);
   }
 
   async #stop(signal: AbortSignal): Promise<void> {

@@ -29,10 +29,11 @@ import { ACCEPT_MARK_REMEDY } from '../../platform/network/rules.js';
 import { AttachmentClaims } from './attachment-claims.js';
 import { AttachmentController } from './attachment-controller.js';
 import { EngineProjects } from './compose-projects.js';
+import { EngineContainerFiles, removeTaskContainer } from './container-files.js';
 import { ContainerPauses } from './container-pauses.js';
 import { DockerController, TASK_ID_LABEL } from './controller.js';
 import { describeEngine } from './describe.js';
-import { Engine, containerPath } from './engine.js';
+import { Engine } from './engine.js';
 import { EngineVolumes } from './local-volumes.js';
 import type { DockerExecutorDeps, DockerExecutorOptions } from './options.js';
 import { Grants } from './grants.js';
@@ -73,6 +74,7 @@ export class DockerExecutor implements Executor {
   readonly composeProjects: EngineProjects;
   readonly images: EngineImages;
   readonly localVolumes: EngineVolumes;
+  readonly containerFiles: EngineContainerFiles;
   readonly volumeChanges: EngineVolumeChanges | undefined;
   readonly storage: DockerStorage;
   readonly space: Executor['space'];
@@ -90,6 +92,7 @@ export class DockerExecutor implements Executor {
     this.composeProjects = new EngineProjects(this.#engine);
     this.images = new EngineImages(this.#engine);
     this.localVolumes = new EngineVolumes(this.#engine, options.stateDir, options.copyProgram);
+    this.containerFiles = new EngineContainerFiles(this.#engine);
     this.#pauses = new ContainerPauses(this.#engine, options.stateDir);
     this.volumeChanges =
       options.copyProgram === undefined
@@ -206,8 +209,7 @@ export class DockerExecutor implements Executor {
   }
 
   async #removeContainer({ Id, Labels }: ListedContainer, signal: AbortSignal): Promise<void> {
-    const query = { v: true, force: true };
-    await this.#engine.callIfPresent({ method: 'DELETE', path: containerPath(Id), query }, signal);
+    await removeTaskContainer(this.#engine, { name: Id, force: true }, signal);
     const taskId = Labels[TASK_ID_LABEL] ?? '';
     if (/^\w+$/.test(taskId)) await removeBoundFiles(taskId, this.#engine);
   }

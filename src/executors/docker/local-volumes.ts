@@ -26,7 +26,9 @@ import { jsonMessages, type ContainerInspect, type EngineEvent } from '../../pla
 import { loadKoffi } from '../../platform/koffi.js';
 import { measureDisk } from '../../platform/machine-usage.js';
 import { conflictsIn } from '../../platform/project-folders/kept-versions.js';
+import { isAnonymousName } from '../../specs/kept-mounts.js';
 import { CheckedArchives } from './checked-archives.js';
+import { removeTaskContainer } from './container-files.js';
 import { hasSecurityOption } from './engine-traits.js';
 import { containerPath, type Engine } from './engine.js';
 import { EngineFiles } from './mounted-files.js';
@@ -94,13 +96,15 @@ export class EngineVolumes implements LocalVolumes {
   async list(signal: AbortSignal): ReturnType<LocalVolumes['list']> {
     type Listed = { readonly Volumes: readonly (EngineVolume & { readonly Name: string })[] | null };
     const { Volumes } = await this.engine.call<Listed>({ method: 'GET', path: '/volumes' }, signal);
-    return (Volumes ?? [])
-      .filter(({ Name }) => !/^[\da-f]{64}$/.test(Name))
-      .map(({ Name, Labels, Driver, Options }) => ({
-        name: Name,
-        labels: { ...Labels },
-        hasDriver: Driver !== 'local' || Object.keys(Options ?? {}).length > 0,
-      }));
+    const listed = [];
+    for (const volume of Volumes ?? []) {
+      if (!isAnonymousName(volume.Name) || (await this.stamps.read(volume.Name, signal)).stamp?.id) listed.push(volume);
+    }
+    return listed.map(({ Name, Labels, Driver, Options }) => ({
+      name: Name,
+      labels: { ...Labels },
+      hasDriver: Driver !== 'local' || Object.keys(Options ?? {}).length > 0,
+    }));
   }
 
   async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
@@ -152,7 +156,7 @@ export class EngineVolumes implements LocalVolumes {
   async removeContainer(name: string, signal: AbortSignal): Promise<void> {
     const path = containerPath(name);
     await this.#afterRemovals(
-      () => this.engine.callIfPresent({ method: 'DELETE', path, query: { v: true } }, signal),
+      () => removeTaskContainer(this.engine, { name }, signal),
       async () => {
         const found = await this.engine.find<ContainerInspect>(`${path}/json`, signal);
         return found === undefined || REMOVAL_STATES.includes(found.State.Status);

@@ -1,7 +1,8 @@
 import type { EngineStorage, FetchWatcher, NamedImage, StoredContainer, StoredImage } from '../../agent/exec/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import type { ImageInspect } from '../../platform/docker-client/index.js';
-import { containerPath, type Engine } from './engine.js';
+import { removeTaskContainer } from './container-files.js';
+import type { Engine } from './engine.js';
 
 interface ListedImage extends Pick<ImageInspect, 'Id' | 'RepoTags'> {
   readonly RepoDigests?: readonly string[] | null;
@@ -88,7 +89,7 @@ export class DockerStorage implements EngineStorage {
 
   /** With its anonymous volumes, as when its task is deleted. */
   async removeContainer(id: string, signal: AbortSignal): Promise<void> {
-    await this.engine.callIfPresent({ method: 'DELETE', path: containerPath(id), query: { v: true } }, signal);
+    await removeTaskContainer(this.engine, { name: id }, signal);
   }
 }
 

@@ -1,6 +1,6 @@
 import { Data, VolumeChecks, parseSwitch } from '../../api/index.js';
 import { SINCE_0_11 } from '../../specs/abilities.js';
-import { FOLDERS_LABEL } from '../../specs/labels.js';
+import { DATA_KEEP_LABEL, FOLDERS_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
 import {
   checkDataLabel,
@@ -22,6 +22,7 @@ export const data: Feature = {
       loss: 'tasks may start without their data after a deployment, or if the replicas have volumes on several nodes',
     },
     [DATA_SHARED_LABEL]: { deploy: 'free', place: 'service', check: (value) => parseSwitch(DATA_SHARED_LABEL, value) },
+    [DATA_KEEP_LABEL]: { deploy: 'free', place: 'service', check: (value) => parseSwitch(DATA_KEEP_LABEL, value) },
     [IMAGE_VOLUME_LABEL]: { deploy: 'free' },
     [FOLDERS_LABEL]: { deploy: 'free', place: 'container', check: checkFoldersLabel, ability: SINCE_0_11 },
     [COPY_LABEL]: { deploy: 'free' },

@@ -1,7 +1,7 @@
 // Extension point: features complete and check objects in the transaction of a request, so any error refuses it.
 import type { NetworkSpec, Node, Service, ServiceSpec } from '../../api/index.js';
 import { asByPerson } from '../../features/automation/model/index.js';
-import { checkVolumeOwners } from '../../features/data/model/index.js';
+import { checkVolumeOwners, withKeptVolumes } from '../../features/data/model/index.js';
 import { checkOneNodePerVolume, checkSafeDrain, withDataPin } from '../../features/data/model/local-data.js';
 import { withDefaultOptions } from '../../features/encryption/model/cluster-options.js';
 import { checkHosts } from '../../features/proxy/model/checks.js';
@@ -12,7 +12,7 @@ import type { ServiceDraft, WriteContext } from './deps.js';
 
 /** The spec to store for one that a user has sent or rolls back to. */
 export function admitServiceSpec(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
-  return withDataPin(tx, withProxyNetwork(tx, asByPerson(spec)), old);
+  return withDataPin(tx, withKeptVolumes(tx, withProxyNetwork(tx, asByPerson(spec)), old?.spec), old);
 }
 
 export function admitService(

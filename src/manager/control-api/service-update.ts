@@ -15,6 +15,7 @@ import {
 } from '../../api/index.js';
 import { refusal } from '../../base/index.js';
 import { asByPerson, mayOverrule } from '../../features/automation/model/index.js';
+import { keptMountsOf, withKeptMounts } from '../../specs/kept-mounts.js';
 import { hasStopPhase } from '../../specs/stops.js';
 import { sameTaskSpec } from '../../specs/task-dirty.js';
 import { unimplemented } from './errors.js';
@@ -98,6 +99,6 @@ function nextRun(service: Service, nowMs: number): Service {
 
 /** Reuses the old task template when the new one is equal, so that tasks keep sharing one object. */
 function sharing(spec: ServiceSpec, old: ServiceSpec | undefined): ServiceSpec {
-  const task = old?.task;
+  const task = old?.task && withKeptMounts(old.task, keptMountsOf(spec.task));
   return task !== undefined && sameTaskSpec(task, spec.task) ? { ...spec, task } : spec;
 }

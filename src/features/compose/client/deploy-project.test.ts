@@ -4,9 +4,11 @@ import {
   containerOfSpec,
   Control,
   create,
+  EngineDescriptionSchema,
   Explain,
   Mount_Type,
   nameOf,
+  NodeRole,
   NodeSchema,
   TaskSchema,
   TaskState,
@@ -16,6 +18,7 @@ import {
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
 import { groupMember, TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
 import { bindService, createClient } from '../../../rpc/index.js';
+import { abilityLabels, SINCE_0_13 } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
 import { allDeployments } from '../../stacks/model/index.js';
 import type { DockerResult } from './docker-command.js';
@@ -400,13 +403,35 @@ describe('the VOLUME of an image', () => {
     expect(err).not.toContain('note:');
   });
 
+  it.each([
+    ['below a bind mount', { volumes: [{ type: 'bind', source: '/srv', target: '/', bind: {} }] }],
+    [
+      'with a constraint, if an older node may run it',
+      { deploy: { placement: { constraints: ['node.role==worker'] } } },
+    ],
+  ])('gets a name %s', async (_where, service) => {
+    expect((await deployDb(service)).mounts).toMatchObject(NAMED);
+  });
+
+  it('is left to the leader by a label in a service without the defaults', async () => {
+    await world.store.update((tx) => {
+      const node = tx.get('node', 'node1')!;
+      const engine = create(EngineDescriptionSchema, { labels: abilityLabels([SINCE_0_13]) });
+      tx.update('node', { ...node, role: NodeRole.MANAGER, description: { ...node.description!, engine } });
+    });
+    await putDb(undefined);
+    image = WITH_VOLUME;
+    expect(await deployDb({})).toMatchObject({ mounts: [], err: expect.not.stringContaining('gets an empty') });
+    expect(world.service().spec?.annotations?.labels['com.swarmkit.data.keep']).toBe('true');
+  });
+
   it('keeps its name, also where the image is unknown', async () => {
     await putDb({ source: 'shop_db-data', volumeOptions: { labels } });
     expect(await deployDb({})).toMatchObject({ mounts: NAMED, err: '' });
     expect(image).toBeUndefined();
   });
 
-  it.each(['this machine', 'the task'])('only gets a note in a service that runs, if %s knows it', async (knower) => {
+  it.each(['this machine', 'the task'])('only gets a note on an older node, if %s knows it', async (knower) => {
     await putDb(undefined, 'node1');
     if (knower === 'this machine') image = WITH_VOLUME;
     else {
@@ -425,6 +450,7 @@ describe('the VOLUME of an image', () => {
     ['a tmpfs', { tmpfs: ['/data:rw'] }, false],
     ['a job', { deploy: { mode: 'replicated-job' } }, false],
     ['replicas', { scale: 2 }, true],
+    ['the label', { deploy: { labels: { 'com.swarmkit.data.keep': 'false' } } }, true],
   ])('gets no name with %s', async (_what, service, isNoted) => {
     image = WITH_VOLUME;
     const { err, mounts } = await deployDb(service);

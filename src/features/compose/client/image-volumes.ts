@@ -1,14 +1,17 @@
 import { posix } from 'node:path';
 
-import { NodeSpec_Availability, taskState, TaskState } from '../../../api/index.js';
+import { NodeSpec_Availability, parseSwitch, taskState, TaskState, unlessWrong } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
 import { openTask } from '../../../rpc/index.js';
+import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
+import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import type { Connection } from '../../connection.js';
 import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
 import { olderLeaderAmong } from '../../leader-abilities.js';
 import { localImagesOf, type BuiltImages } from '../model/builds.js';
-import { isWithin, volumeKeyFor } from '../model/mounts.js';
-import { deployedAs, deployedContainer, isConstrained, type DeployTarget } from '../model/placement.js';
+import { hasComposeDefaults, managersHave } from '../model/defaults.js';
+import { volumeKeyFor } from '../model/mounts.js';
+import { deployedAs, deployedContainer, isConstrained, isSpread, type DeployTarget } from '../model/placement.js';
 import {
   isGlobal,
   isJob,
@@ -21,7 +24,7 @@ import {
 import type { Remarks } from '../model/remarks.js';
 import type { Toolchain } from './deps.js';
 
-/** Time for a node to describe a container. It only yields a note, so a deployment does not wait long. */
+/** Time for a node to describe a container. It only yields a note or a label, so a deployment does not wait long. */
 const INSPECT_MS = 5_000;
 
 type ImageVolumeDeps = Toolchain & { readonly built?: BuiltImages };
@@ -33,8 +36,8 @@ interface Inspected {
 
 /**
  * Compose hands the volumes that an image declares on to the next container, but each task would get empty ones. So
- * those of a new service get names, which its spec then remembers. A service that exists only gets a note: a new mount
- * would replace its task, and hide the files that it has.
+ * those of a new service get names, which its spec then remembers. If the service exists or its image is unknown here,
+ * the node reports its anonymous volumes, and the leader keeps those.
  */
 export async function withImageVolumes(
   tools: ImageVolumeDeps,
@@ -53,11 +56,13 @@ export async function withImageVolumes(
     const { name, service } = member;
     const earlier = namedEarlier(member, site);
     const mounts = [...(service.volumes ?? [])];
-    for (const target of [...new Set([...(declared[at] ?? []), ...earlier.keys()])].sort()) {
-      if (isMounted(member, target)) continue;
+    const targets = [...new Set([...(declared[at] ?? []), ...earlier.keys()])].filter(
+      (path) => !isMounted(member, path),
+    );
+    for (const target of targets.sort()) {
+      if (!earlier.has(target) && isLeftToSwarm(member, target, site)) continue;
       const key = volumeKeyFor(name, target, volumes);
-      const isBelowBind = mounts.some((mount) => mount.type === 'bind' && isWithin(target, mount.target));
-      const volume = earlier.get(target) ?? (takesNames(member, site) && !isBelowBind ? `${project.name}_${key}` : '');
+      const volume = earlier.get(target) ?? (takesNames(member, site) ? `${project.name}_${key}` : '');
       if (volume === '' || !isSingle(member)) {
         const remedy = 'to keep files there, mount a named volume, and copy the current ones with swarmctl task cp';
         remarks.note('empty-volume', `services.${name}.image`, 'each new task gets an empty', {
@@ -69,24 +74,27 @@ export async function withImageVolumes(
       volumes[key] = { name: volume, labels: { [IMAGE_VOLUME_LABEL]: 'true' } };
       mounts.push({ type: 'volume', source: key, target });
     }
-    services[name] = { ...service, volumes: mounts };
+    const deploy = { ...service.deploy, labels: { [DATA_KEEP_LABEL]: 'true', ...service.deploy?.labels } };
+    const hasUnnamed = targets.some((target) => !earlier.has(target));
+    services[name] = { ...service, volumes: mounts, ...(needsLabel(member, site, hasUnnamed) && { deploy }) };
   }
   return { ...project, services, volumes };
 }
 
 /**
  * Pulls the images of new services that this machine lacks, to learn their volumes. It leaves out what could not run
- * here, and ignores failures: the nodes may have the image, or a login.
+ * here, unless a stock or older node would lose its files. It ignores failures: the nodes may have the image, or a login.
  * @returns whether the project has services whose images' volumes get names.
  */
 export async function pullNewImages(tools: ImageVolumeDeps, project: Project, site: DeployTarget): Promise<boolean> {
   const takers = membersOf(project).filter((member) => !isJob(member) && takesNames(member, site));
   const availability = site.nodes.find(({ id }) => id === site.nodeId)?.spec?.availability;
   const localImageOf = localImages(tools, project);
+  const mayLeaveOut = allNodesReport(site);
   const pulled = new Set<string>();
-  for (const member of availability === NodeSpec_Availability.DRAIN ? [] : takers) {
+  for (const member of mayLeaveOut && availability === NodeSpec_Availability.DRAIN ? [] : takers) {
     const { image } = member.service;
-    if (image === undefined || pulled.has(image) || isConstrained(member)) continue;
+    if (image === undefined || pulled.has(image) || (mayLeaveOut && isConstrained(member))) continue;
     if ((await localImageOf(member)) !== undefined) continue;
     pulled.add(image);
     await tools.report({ kind: 'pulling', image });
@@ -97,7 +105,31 @@ export async function pullNewImages(tools: ImageVolumeDeps, project: Project, si
 
 function takesNames(member: NamedService, site: DeployTarget): boolean {
   const hasOlderLeader = olderLeaderAmong(site.nodes) !== undefined;
-  return deployedAs(member, site) === undefined && isSingle(member) && !hasOlderLeader;
+  return deployedAs(member, site) === undefined && mayKeep(member) && !hasOlderLeader;
+}
+
+/** A name would hide the files that a removed service has left, and would not tie a spread one to its node. */
+function isLeftToSwarm(member: NamedService, target: string, site: DeployTarget): boolean {
+  if (!mayKeep(member)) return false;
+  const service = `${member.project.name}_${member.name}`;
+  if (site.records.some(({ keptFor }) => keptFor?.service === service && keptFor.target === target)) return true;
+  return allNodesReport(site) && (!takesNames(member, site) || isSpread(member));
+}
+
+/** Without the defaults, nothing else tells the leader that a service is from a Compose project. */
+function needsLabel(member: NamedService, site: DeployTarget, hasUnnamed: boolean): boolean {
+  if (hasComposeDefaults(member, site) || !isSingle(member)) return false;
+  const hasLabel = deployedAs(member, site)?.spec?.annotations?.labels[DATA_KEEP_LABEL] !== undefined;
+  return hasLabel || (hasUnnamed && managersHave(SINCE_0_13, site));
+}
+
+function allNodesReport({ nodes }: DeployTarget): boolean {
+  return nodes.every((node) => hasAbility(node, SINCE_0_13));
+}
+
+function mayKeep(member: NamedService): boolean {
+  const value = member.service.deploy?.labels?.[DATA_KEEP_LABEL] ?? 'true';
+  return isSingle(member) && unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
 }
 
 function isSingle({ service }: NamedService): boolean {

@@ -11,6 +11,7 @@ import {
   type SecretReference,
   type ServiceSpec,
 } from '../../../api/index.js';
+import { withoutKeptMounts } from '../../../specs/kept-mounts.js';
 import { runsBackup } from '../../backups/model/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import type { Remarks } from './remarks.js';
@@ -35,7 +36,7 @@ export function asDeployed(
   remarks: Remarks,
 ): ServiceSpec {
   const { task, endpoint, annotations } = spec;
-  const deployed = containerOfSpec(old?.task);
+  const deployed = containerOfSpec(old && withoutKeptMounts(old).task);
   if (task?.runtime.case !== 'container' || annotations === undefined || deployed === undefined) return spec;
   const [defaults, earlierDefaults] = [annotations.labels[DEFAULTS_LABEL], old?.annotations?.labels[DEFAULTS_LABEL]];
   const exact = inEarlierForm(task.runtime.value, deployed);

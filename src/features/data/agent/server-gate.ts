@@ -20,6 +20,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, OneAtATime } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import { keptMountsOf, withKeptMounts } from '../../../specs/kept-mounts.js';
 import {
   databaseWith,
   rivalryOf,
@@ -37,7 +38,7 @@ type Files = WrittenMount & { readonly database: Database };
 
 interface Known {
   /** With its templates expanded. */
-  readonly task: Task;
+  task: Task;
   /** Set once the task may start, because its container does not run at once. */
   admitted?: Writer;
 }
@@ -67,6 +68,15 @@ export class ServerGate {
       });
       if (wait !== undefined) throw new ServerWaitError(waitText(wait), wait);
     };
+  }
+
+  /** The leader adds the volumes of an image to a task after the node has got it. */
+  noteKeptMounts(task: Task): void {
+    const kept = keptMountsOf(task.spec);
+    if (kept.length === 0 || hasEnded(task)) return;
+    const known = this.#tasks.get(task.id) ?? { task };
+    known.task = { ...known.task, spec: known.task.spec && withKeptMounts(known.task.spec, kept) };
+    this.#tasks.set(task.id, known);
   }
 
   release(taskId: string): void {

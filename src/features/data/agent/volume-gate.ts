@@ -89,6 +89,10 @@ export class VolumeGate {
     }
   }
 
+  noteKeptMounts(tasks: Iterable<{ readonly task: Task }>): void {
+    for (const { task } of tasks) if (task.files !== undefined) this.#servers?.noteKeptMounts(task);
+  }
+
   /** The task has ended, or is removed. */
   release(taskId: string): void {
     this.#servers?.release(taskId);

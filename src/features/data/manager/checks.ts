@@ -18,6 +18,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { checkOf, dataOfTask, dataRecord, isMoving, mustHandOver, putDataRecord } from '../model/index.js';
 import { serviceNeeding } from '../model/needed-volumes.js';
 import type { DataDeps } from './deps.js';
+import { noteFiles } from './image-volumes.js';
 import { notePlainServers } from './plain-servers.js';
 import { RemoteVolume } from './remote-volume.js';
 import { claimDatabase } from './server-claims.js';
@@ -45,6 +46,9 @@ export function volumeChecksService(deps: DataDeps): BoundService {
       }
       return { obstacle: obstacles.find((obstacle) => obstacle !== '') ?? '' };
     },
+    reportFiles: async (request, { peer }) => ({
+      failure: await deps.store.update((tx) => noteFiles(tx, request, peer?.nodeId, deps.random)),
+    }),
     claimDatabase: async (request, { peer }) => {
       const wait = await deps.store.update((tx) => claimDatabase(tx, request, peer?.nodeId, deps.random));
       return wait === undefined ? {} : { wait };

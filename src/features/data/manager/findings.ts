@@ -29,6 +29,7 @@ import {
   volumeUsers,
 } from '../model/index.js';
 import type { BackupOf } from '../model/last-backup.js';
+import { collectedFindings } from './collected-files.js';
 import { leftFinding } from './left-databases.js';
 import { copyFinding } from './owner-findings.js';
 import { plainServerFindings } from './plain-servers.js';
@@ -67,6 +68,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: Backu
         unsettled(tx, record, nowMs),
       ])
       .filter((finding) => finding !== undefined),
+    ...collectedFindings(tx),
     ...strandedFindings(tx, records, users, nowMs),
   ];
 }

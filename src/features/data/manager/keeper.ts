@@ -26,6 +26,7 @@ import {
 } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
+import { imageVolumeKeeper } from './image-volumes.js';
 import { keepOptionVolumes } from './option-volumes.js';
 import { abandoned, settled } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
@@ -55,6 +56,7 @@ export class DataKeeper implements Component {
     return runTogether(signal, [
       (inner) =>
         runReconciler((tx) => this.#begin(tx, settling), { ...this.deps, wakeUp: this.claims.released }, inner),
+      (inner) => runReconciler((tx) => imageVolumeKeeper(tx, this.deps), this.deps, inner),
       (inner) => settling.run(inner),
     ]);
   }

@@ -13,6 +13,7 @@ import {
 } from '../../../api/index.js';
 import { argv, Code, commandLine, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { membersOfGroups } from '../../../specs/groups.js';
+import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   DATA_LABEL,
@@ -23,6 +24,7 @@ import {
   isOnEachNode,
   isPerSlot,
   isVolumeName,
+  keepsImageVolumes,
   localVolumesOf,
   moveTarget,
   nodeTrouble,
@@ -121,6 +123,12 @@ export function checkNoStrayTask(
 export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord | undefined {
   const record = requiredRecord(tx, volume);
   if (moveTarget(record) !== '' || record.restoreId !== '') throw beingChanged(record);
+  const heir = record.keptFor && servicesOf(tx, [volume]).find(({ spec }) => keepsImageVolumes(spec));
+  if (heir !== undefined) {
+    throw refusal(
+      `service ${nameOf(heir)} keeps volume ${volume}: first remove it, or give it the label ${DATA_KEEP_LABEL}=false`,
+    );
+  }
   const keeper = servicesOf(tx, [volume]).find((service) => keepsRecords(tx, service) && needs(tx, service, volume));
   if (keeper !== undefined) {
     if (withUses(tx, record, volumeUsers(tx)).isLeft) return { ...record, uses: [], isLeft: false };

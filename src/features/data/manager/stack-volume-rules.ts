@@ -83,7 +83,7 @@ export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolum
   if (special !== undefined)
     return DIRECTORY_LABEL in special.labels ? 'it is a folder of the host' : 'it has a driver or driver options';
   const isAdopted = creatorsOf(found).includes(undefined) && !name.startsWith(`${stack}_`);
-  return isAdopted ? 'the stack did not create it' : undefined;
+  return isAdopted && record?.keptFor === undefined ? 'the stack did not create it' : undefined;
 }
 
 /** An engine gives a volume the labels of its first mount. */

@@ -1,4 +1,5 @@
 import { UpdateConfig_UpdateOrder, wrongLabel, type ServiceSpec } from '../../../api/index.js';
+import { keptMountsOf } from '../../../specs/kept-mounts.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { DATA_LABEL, DATA_SHARED_LABEL } from './labels.js';
 import {
@@ -32,7 +33,8 @@ export const OVERLAP_REMEDY = `use stop-first; or, if the program can share its 
 /** Says so if an update lets two tasks write to a volume that otherwise has only one. */
 export function overlapOf(spec: ServiceSpec | undefined): string | undefined {
   const at = [spec?.update?.order, spec?.rollback?.order].indexOf(UpdateConfig_UpdateOrder.START_FIRST);
-  if (at < 0 || !staysWithData(spec) || spec?.mode.case !== 'replicated') return undefined;
+  const stays = staysWithData(spec) || keptMountsOf(spec?.task).length > 0;
+  if (at < 0 || !stays || spec?.mode.case !== 'replicated') return undefined;
   if (servedFiles(spec) !== undefined) return undefined;
   const [service, isAlone] = [{ id: 'id', spec }, spec.mode.value.replicas === 1n];
   const volume = volumePatterns(service).find(

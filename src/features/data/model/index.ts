@@ -4,6 +4,7 @@ export * from './data-records.js';
 export * from './database-mounts.js';
 export * from './databases.js';
 export * from './foreseen-servers.js';
+export * from './kept-volumes.js';
 export * from './labels.js';
 export * from './local-volumes.js';
 export * from './programs.js';

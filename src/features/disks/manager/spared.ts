@@ -7,8 +7,9 @@ import {
   type ListSparedRequest,
   type ListSparedResponse,
 } from '../../../api/index.js';
+import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { dataRecord } from '../../data/model/index.js';
+import { dataRecord, servicesOf } from '../../data/model/index.js';
 import type { ImageNames } from '../model/index.js';
 
 /** Which of a node's volumes and images a prune must leave alone. */
@@ -18,8 +19,10 @@ export function spared(
   { nodeId, needed }: { readonly nodeId: string; readonly needed: ImageNames },
 ): ListSparedResponse {
   const records = volumes.flatMap((volume) => dataRecord(tx, volume) ?? []);
+  // Even a plain prune takes an anonymous volume, although a service mounts it by its name.
+  const mounted = volumes.filter((volume) => isAnonymousName(volume) && servicesOf(tx, [volume]).length > 0);
   return create(ListSparedResponseSchema, {
-    volumes: records.map(({ volume }) => volume),
+    volumes: [...new Set([...records.map(({ volume }) => volume), ...mounted])],
     volumesElsewhere: records
       .filter((record) => record.nodeId !== nodeId && isSafe(tx, record))
       .map(({ volume }) => volume),

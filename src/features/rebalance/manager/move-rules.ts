@@ -15,6 +15,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { asCopyOf } from '../../../manager/orchestrator/task.js';
+import { keptMountsOf } from '../../../specs/kept-mounts.js';
 import { MOVE_LABEL, MOVE_REASON_LABEL, movedFrom } from '../../../specs/labels.js';
 import { updateWait } from '../../../specs/waits.js';
 import { isHeld } from '../../automation/model/index.js';
@@ -59,7 +60,8 @@ export function isStartFirst(service: Service): boolean {
 /** Why tasks of the service cannot be moved now; undefined when they can. */
 export function immovableReason(service: Service): string | undefined {
   if (service.spec?.mode.case !== 'replicated') return 'only tasks of replicated services can be moved';
-  if (staysWithData(service.spec)) return 'its tasks stay with their data: see swarmctl data move';
+  if (staysWithData(service.spec) || keptMountsOf(service.spec.task).length > 0)
+    return 'its tasks stay with their data: see swarmctl data move';
   return whyTasksWait(service);
 }
 

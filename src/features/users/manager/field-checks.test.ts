@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 
-import { create, NetworkSchema, TaskSpecSchema, UserSchema } from '../../../api/index.js';
+import { create, Mount_Type, MountSchema, NetworkSchema, TaskSpecSchema, UserSchema } from '../../../api/index.js';
 import { ADDRESS_LABEL } from '../../ports/model/index.js';
-import { containerProblem, type Scope } from './field-checks.js';
+import { containerProblem, mountSourceProblem, type Scope } from './field-checks.js';
 
 const networkOf = (stack: string, subnet: string) => {
   const annotations = { name: `${stack}_net`, labels: { 'com.docker.stack.namespace': stack } };
@@ -22,4 +22,15 @@ it.each([
     networks: networks.map(({ id }) => ({ target: id })),
   });
   expect(containerProblem(task, { user, facts } as unknown as Scope)).toEqual(problem);
+});
+
+it.each([
+  ['shop', true],
+  ['blog', false],
+  [undefined, false],
+])('lets the role deploy mount an anonymous volume by name only if its stack has it: %s', (owner, isAllowed) => {
+  const user = create(UserSchema, { name: 'ci', role: 'deploy', grant: { stacks: ['shop'] } });
+  const facts = { stackOfVolume: () => owner, all: () => [], users: () => [] };
+  const mount = create(MountSchema, { type: Mount_Type.VOLUME, source: 'a'.repeat(64) });
+  expect(mountSourceProblem(mount, { user, facts, stack: 'shop' } as unknown as Scope) === undefined).toBe(isAllowed);
 });

@@ -15,6 +15,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { networkModeOf, parseNetworkMode } from '../../../specs/groups.js';
+import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { allowsPrivilegedHooks, POST_START_LABEL } from '../../hooks/model/index.js';
 import {
@@ -102,6 +103,7 @@ export function mountSourceProblem({ type, source }: Mount, scope: Scope): Objec
   if (source === '' || granted(scope.user, 'volumes').includes(source)) return undefined;
   if (type === Mount_Type.CLUSTER) return notGranted(scope.user, 'volumes', source);
   if (type !== Mount_Type.VOLUME) return undefined;
+  if (isAnonymousName(source) && scope.facts.stackOfVolume(source) === scope.stack) return undefined;
   const parts = partsAroundTemplates(source, scope);
   const isPlain = parts.every((part) => /^[\w.-]*$/.test(part));
   if (isPlain && isOwnName(scope, parts[0] ?? '', parts.length > 1)) return undefined;

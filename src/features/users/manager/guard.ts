@@ -106,6 +106,7 @@ function withFetched(local: Facts, fetched: ReadonlyMap<string, readonly object[
     proxy: () => local.proxy(),
     users: () => local.users(),
     enteredBy: (job) => local.enteredBy(job),
+    stackOfVolume: (volume) => local.stackOfVolume(volume),
     all: (table) => listOf(table) ?? local.all(table),
     get: ((table: JudgedTable, id: string) => {
       const list = listOf(table, id);

@@ -10,6 +10,7 @@ import { oneOffOf } from '../../../specs/job-kinds.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, type Objects, type ReadTransaction } from '../../../store/index.js';
 import { enteredBy } from '../../backups/model/job-author.js';
+import { dataRecord } from '../../data/model/index.js';
 import { storedSettings } from '../../proxy/model/index.js';
 import { granted } from '../model/index.js';
 import { usersOf } from './records.js';
@@ -24,6 +25,8 @@ export interface Facts {
   all<T extends JudgedTable>(table: T): readonly Objects[T][];
   /** Ignores the case, as the store does. */
   named<T extends NamedTable>(table: T, name: string): Objects[T] | undefined;
+  /** The stack that a recorded volume belongs to. */
+  stackOfVolume(volume: string): string | undefined;
   proxy(): ProxySettings | undefined;
   users(): readonly User[];
   /** The service in whose container a backup job runs commands. */
@@ -38,6 +41,7 @@ export interface Asker {
 export function factsIn(tx: ReadTransaction): Facts {
   return {
     get: (table, id) => tx.get(table, id),
+    stackOfVolume: (volume) => dataRecord(tx, volume)?.stack || undefined,
     all: (table) => tx.find(table, by.all()),
     named: (table, name) => tx.find(table, by.name(name))[0],
     proxy: () => storedSettings(tx),

@@ -18,6 +18,7 @@ import {
 } from '../../../../api/index.js';
 import { newId, type Random } from '../../../../base/index.js';
 import { unpinned } from '../../../../specs/data-pin.js';
+import { withoutKeptMounts } from '../../../../specs/kept-mounts.js';
 import { declareKind, type WriteTransaction } from '../../../../store/index.js';
 import { recordFolders } from '../../../folders/model/records.js';
 import { asByPerson } from '../../../automation/model/index.js';
@@ -66,7 +67,7 @@ export function asRemembered(tx: Names, service: Service): Service {
 }
 
 function rememberedSpec({ spec = create(ServiceSpecSchema) }: Service): ServiceSpec {
-  return withLabels(asByPerson(withoutCredentials(unpinned(spec))), NOT_REMEMBERED);
+  return withLabels(asByPerson(withoutCredentials(unpinned(withoutKeptMounts(spec)))), NOT_REMEMBERED);
 }
 
 function withoutCredentials(spec: ServiceSpec): ServiceSpec {

@@ -15,7 +15,7 @@ import {
 import { argv, Code, commandLine, errorText, newId, SwarmError } from '../../../../base/index.js';
 import { storeService, type ServiceDraft } from '../../../../manager/control-api/index.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
-import { areTwins, DATA_KIND, dataRecordIn, servedFiles } from '../../../data/model/index.js';
+import { areTwins, DATA_KIND, dataRecordIn, servedFiles, withKeptVolumes } from '../../../data/model/index.js';
 import { REQUEST_LABELS } from '../../../labels/manager/index.js';
 import { withProxyNetwork } from '../../../proxy/model/index.js';
 import { asFallback, referencedIds, withPresentNames } from '../../../secret-versions/manager/index.js';
@@ -144,7 +144,7 @@ export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: Roll
       throw cannotGoBack(stack, target, `service ${nameOf(now)} has a different mode now: remove it first`);
     }
     const prepared = deps.prepare(withProxyNetwork(tx, withPullOptions(specOf(earlier, now), credentialsOf(now))), now);
-    const spec = withStoredRequests(prepared, now);
+    const spec = withStoredRequests(withKeptVolumes(tx, prepared, now.spec), now);
     // An object that is written twice in a transaction already has its new version, which the next change uses for its
     // own spec. Two specs with the same version would count as one.
     const old = before?.id === now.id ? before : now;
@@ -161,7 +161,7 @@ export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: Roll
     if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
       throw cannotGoBack(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
     }
-    const spec = deps.prepare(withProxyNetwork(tx, specOf(earlier)), undefined);
+    const spec = deps.prepare(withProxyNetwork(tx, withKeptVolumes(tx, specOf(earlier), undefined)), undefined);
     const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
     return { before: undefined, after: withCause(service, wanted), spec, isRollback: true };
   });

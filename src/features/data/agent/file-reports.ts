@@ -1,0 +1,152 @@
+import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
+import { TemporaryError, type ContainerFiles } from '../../../agent/exec/index.js';
+import {
+  stackOf,
+  taskName,
+  TaskState,
+  taskState,
+  VolumeChecks,
+  type Task,
+  type TaskFiles,
+} from '../../../api/index.js';
+import {
+  Code,
+  errorText,
+  isSwarmError,
+  refusal,
+  reportBug,
+  sleep,
+  type Clock,
+  type Logger,
+} from '../../../base/index.js';
+import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import { collectsFiles, measured, unmeasured, type Growth } from '../model/growth.js';
+import { asksToKeepFiles } from '../model/index.js';
+
+/** Time between two rounds. Each measures at most one container. */
+const PERIOD_MS = 5_000;
+
+/** Time for the leader's change of a task to reach its node, which then begins the start again. */
+const UPDATE_MS = 5_000;
+
+interface FileReportsDeps {
+  readonly files: ContainerFiles;
+  readonly tasks: () => readonly Task[];
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Tells the leader where containers have files that their specs do not show: in an image's volumes, or outside any. */
+export class FileReports {
+  #channel: RpcChannel | undefined;
+  /** Ids of the tasks whose volumes need no further report. */
+  readonly #reported = new Set<string>();
+  readonly #growths = new Map<string, Growth>();
+
+  constructor(private readonly deps: FileReportsDeps) {}
+
+  /** Runs as long as a session, and so reaches the tasks that have started under an older release or leader. */
+  async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
+    this.#channel = channel;
+    try {
+      for (let isHeard = true; ; await sleep(this.deps.clock, PERIOD_MS, signal)) {
+        isHeard &&= await this.#round(signal);
+      }
+    } finally {
+      if (this.#channel === channel) this.#channel = undefined;
+    }
+  }
+
+  /** Holds the task's container back until the leader has stored its volumes, so that nothing it writes is unknown. */
+  stepFor(task: Task): ((signal: AbortSignal) => Promise<void>) | undefined {
+    if (!isWatched(task) || !asksToKeepFiles(task.serviceAnnotations)) return undefined;
+    return async (signal) => {
+      const failure = await this.#admit(task, signal).catch((error: unknown) => {
+        // Stock and older leaders keep nothing, and ours refuse a report of too many volumes.
+        if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.INVALID_ARGUMENT)) return '';
+        throw new TemporaryError(`cannot record the volumes of its image yet: ${errorText(error)}`, error);
+      });
+      if (failure !== '') throw refusal(failure);
+    };
+  }
+
+  async #admit(task: Task, signal: AbortSignal): Promise<string> {
+    const found = await this.deps.files.imageVolumes(taskName(task), signal);
+    if (found === undefined || Object.keys(found.imageVolumes).length === 0) return '';
+    const { imageVolumes, hasRun } = found;
+    const siblings = this.deps.tasks().filter(({ serviceId }) => serviceId === task.serviceId);
+    const stored = siblings.find(({ id }) => id === task.id)?.files;
+    const isStored = Object.entries(imageVolumes).every(([path, name]) => stored?.imageVolumes[path] === name);
+    if (isStored && stored?.isUnused === false) return '';
+    for (const sibling of siblings) await this.#reportVolumes(sibling, signal);
+    const failure = await this.#send(task, { imageVolumes }, signal, !hasRun);
+    if (failure !== '') return failure;
+    await sleep(this.deps.clock, UPDATE_MS, signal);
+    throw new TemporaryError('the leader has not updated the task');
+  }
+
+  /** Returns whether the leader takes reports. */
+  async #round(signal: AbortSignal): Promise<boolean> {
+    const tasks = this.deps.tasks().filter(isWatched);
+    const ids = new Set(tasks.map(({ id }) => id));
+    for (const known of [this.#reported, this.#growths])
+      for (const id of known.keys()) if (!ids.has(id)) known.delete(id);
+    for (const work of [
+      ...tasks.map((task) => () => this.#reportVolumes(task, signal)),
+      () => this.#measureOne(tasks, signal),
+    ]) {
+      try {
+        await work();
+      } catch (error) {
+        signal.throwIfAborted();
+        if (isSwarmError(error, Code.UNIMPLEMENTED)) return false;
+        reportBug(this.deps.log, error);
+        this.deps.log.debug({ error: errorText(error) }, 'cannot report the files of a task, will retry');
+      }
+    }
+    return true;
+  }
+
+  async #reportVolumes(task: Task, signal: AbortSignal): Promise<void> {
+    if (taskState(task) < TaskState.RUNNING || task.files !== undefined || this.#reported.has(task.id)) return;
+    const found = await this.deps.files.imageVolumes(taskName(task), signal);
+    if (found !== undefined && Object.keys(found.imageVolumes).length > 0) {
+      await this.#send(task, { imageVolumes: found.imageVolumes, isUnused: !found.hasRun }, signal);
+    }
+    this.#reported.add(task.id);
+  }
+
+  async #measureOne(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
+    const { clock, files } = this.deps;
+    const running = tasks.filter((task) => taskState(task) === TaskState.RUNNING);
+    for (const [task, ...replicas] of Map.groupBy(running, ({ serviceId }) => serviceId).values()) {
+      if (task === undefined || replicas.length > 0 || !asksToKeepFiles(task.serviceAnnotations)) continue;
+      const before = this.#growths.get(task.id) ?? unmeasured(clock.monotonicMs());
+      this.#growths.set(task.id, before);
+      if (before.dueMs > clock.monotonicMs() || (task.files?.collectedBytes ?? 0n) > 0n) continue;
+      this.#growths.set(task.id, measured(before, undefined, clock.monotonicMs()));
+      const growth = measured(before, await files.ownBytes(taskName(task), signal), clock.monotonicMs());
+      this.#growths.set(task.id, growth);
+      if (!collectsFiles(growth)) return;
+      const { imageVolumes = {} } = (await files.imageVolumes(taskName(task), signal)) ?? {};
+      return void (await this.#send(task, { imageVolumes, collectedBytes: BigInt(growth.bytes ?? 0) }, signal));
+    }
+  }
+
+  async #send(
+    { id }: Task,
+    files: Partial<Omit<TaskFiles, '$typeName' | '$unknown'>>,
+    signal: AbortSignal,
+    isStarting = false,
+  ): Promise<string> {
+    if (this.#channel === undefined) throw new TemporaryError('the node has no connection to a manager');
+    const leader = createClient(VolumeChecks, this.#channel);
+    return (await leader.reportFiles({ taskId: id, files, isStarting }, { signal, timeoutMs: RPC_TIMEOUT_MS })).failure;
+  }
+}
+
+/** A task keeps the labels that its service once had, so the first replica of any stack's service may come to count. */
+function isWatched({ slot, jobIteration, serviceAnnotations: annotations }: Task): boolean {
+  if (slot === 0n || jobIteration !== undefined) return false;
+  return asksToKeepFiles(annotations) || (slot === 1n && stackOf({ annotations }) !== undefined);
+}

@@ -1,0 +1,158 @@
+import {
+  create,
+  DataRecordSchema,
+  inheritReads,
+  isOnNode,
+  isRunnable,
+  nameOf,
+  stackOf,
+  TaskFilesSchema,
+  TaskState,
+  taskState,
+  type ReportFilesRequest,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { invalid, refusal, type Random } from '../../../base/index.js';
+import { isAnonymousName, keptMountsOf } from '../../../specs/kept-mounts.js';
+import {
+  by,
+  type ObjectEvent,
+  type ReadTransaction,
+  type Reconciler,
+  type WriteTransaction,
+} from '../../../store/index.js';
+import {
+  byLastUse,
+  dataRecord,
+  declaresMountAt,
+  keepsImageVolumes,
+  keptRecords,
+  mounting,
+  putDataRecord,
+  withKeptVolumes,
+} from '../model/index.js';
+import type { DataDeps } from './deps.js';
+
+/** The records of one task's volumes must fit into one transaction. */
+const VOLUMES_MAX = 64;
+
+/** Source: PATH_MAX of Linux. */
+const TARGET = /^\/[^\0]{1,4095}$/;
+
+/**
+ * Stores what a node has found in the container of its task.
+ * @returns why the task must never start; empty if it may.
+ */
+export function noteFiles(
+  tx: WriteTransaction,
+  { taskId, files = create(TaskFilesSchema), isStarting }: ReportFilesRequest,
+  nodeId: string | undefined,
+  random: Random,
+): string {
+  const reported = tx.get('task', taskId);
+  if (reported === undefined || reported.nodeId !== nodeId)
+    throw refusal('the leader has not given the task to this node');
+  const volumes = Object.entries(files.imageVolumes);
+  if (
+    volumes.length > VOLUMES_MAX ||
+    !volumes.every(([target, name]) => TARGET.test(target) && isAnonymousName(name))
+  ) {
+    throw invalid(`image_volumes: must be at most ${VOLUMES_MAX} absolute paths, each with an anonymous volume`);
+  }
+  // The files of the task before it come first.
+  if (isStarting) keepImageVolumes(tx, reported.serviceId, random);
+  const kept = isStarting ? keptMountsOf(tx.get('service', reported.serviceId)?.spec?.task) : [];
+  const missed = kept.find(({ source, target }) => (files.imageVolumes[target] ?? source) !== source);
+  const isUnused = files.isUnused || missed !== undefined;
+  tx.update('task', { ...(tx.get('task', taskId) ?? reported), files: { ...files, isUnused } });
+  keepImageVolumes(tx, reported.serviceId, random);
+  return missed === undefined
+    ? ''
+    : `it would start without the files in ${missed.target}, which the swarm has only just found: the next task gets them`;
+}
+
+/** Keeps the volumes of a service that asks for it only after its node has reported them, or is scaled down to one. */
+export function imageVolumeKeeper(tx: ReadTransaction, { store, random }: DataDeps): Reconciler {
+  let dirty = new Set(tx.find('service', by.all()).flatMap(({ id, spec }) => (keepsImageVolumes(spec) ? id : [])));
+  return {
+    tables: ['service', 'task'],
+    filter: concerns,
+    observe: (event) => void dirty.add(event.table === 'task' ? event.object.serviceId : event.object.id),
+    act: async (pace, isolation) => {
+      const serviceIds = dirty;
+      dirty = new Set();
+      await store.batch(async (batch) => {
+        for (const id of serviceIds) {
+          isolation.run(id, () => batch.update((inner) => keepImageVolumes(inner, id, random)));
+          if (isolation.hasFailed(id)) dirty.add(id);
+          if (pace.isDue()) await pace.rest();
+        }
+      });
+      return undefined;
+    },
+  };
+}
+
+function concerns(event: ObjectEvent): boolean {
+  if (event.table === 'service') return keepsImageVolumes(event.object.spec);
+  return event.table === 'task' && event.object.files !== undefined;
+}
+
+/** Records the anonymous volumes of the service's last task, and mounts them in its specs, which keep their versions. */
+function keepImageVolumes(tx: WriteTransaction, serviceId: string, random: Random): void {
+  const service = tx.get('service', serviceId);
+  if (service === undefined || !keepsImageVolumes(service.spec)) return;
+  const tasks = tx.find('task', by.service(serviceId)).filter(({ desiredState }) => desiredState < TaskState.REMOVE);
+  const last = lastToRun(tasks);
+  if (last !== undefined && tx.get('node', last.nodeId) !== undefined) recordVolumes(tx, service, last, random);
+  const records = keptRecords(tx, service.spec);
+  if (records.length === 0) return;
+  mountInSpecs(tx, service);
+  for (const task of tasks) {
+    // A task that has a node may have its container, so its spec gets only what that container has.
+    const own = [
+      ...Object.values(task.files?.imageVolumes ?? {}),
+      ...keptMountsOf(task.spec).map(({ source }) => source),
+    ];
+    if (task !== last && (task.nodeId !== '' || !isRunnable(task))) continue;
+    const spec =
+      task.spec &&
+      mounting(
+        task.spec,
+        records.filter(({ volume }) => task !== last || own.includes(volume)),
+      );
+    if (spec !== task.spec) tx.update('task', { ...task, spec });
+  }
+}
+
+/** Undefined while the service is still being scaled down. */
+function lastToRun(tasks: readonly Task[]): Task | undefined {
+  if (new Set(tasks.filter(isRunnable).map(({ slot }) => slot)).size > 1) return undefined;
+  return byLastUse(tasks).find((task) =>
+    task.files === undefined
+      ? taskState(task) >= TaskState.RUNNING && !!task.status?.runtimeStatus.value?.containerId
+      : !task.files.isUnused,
+  );
+}
+
+/** Only a task that runs on other files takes a path from its volume. That volume keeps its record, and so its files. */
+function recordVolumes(tx: WriteTransaction, service: Service, task: Task, random: Random): void {
+  const stack = stackOf(service.spec) ?? '';
+  for (const [target, volume] of Object.entries(task.files?.imageVolumes ?? {})) {
+    if (dataRecord(tx, volume) !== undefined || declaresMountAt(service.spec?.task, target)) continue;
+    const earlier = keptRecords(tx, service.spec).find(({ keptFor }) => keptFor?.target === target);
+    if (earlier !== undefined && !(isOnNode(task) && isRunnable(task))) continue;
+    if (earlier !== undefined) putDataRecord(tx, random, { ...earlier, keptFor: undefined });
+    const keptFor = { stack, service: nameOf(service), target };
+    putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId: task.nodeId, stack, keptFor }));
+  }
+}
+
+function mountInSpecs(tx: WriteTransaction, service: Service): void {
+  const spec = service.spec && withKeptVolumes(tx, service.spec, service.spec);
+  const previousSpec = service.previousSpec && withKeptVolumes(tx, service.previousSpec, spec);
+  if (spec === service.spec && previousSpec === service.previousSpec) return;
+  if (service.spec !== undefined && spec !== undefined) inheritReads(service.spec, spec);
+  tx.update('service', { ...service, spec, previousSpec });
+}
