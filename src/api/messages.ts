@@ -40,6 +40,7 @@ export * from './gen/swarmkit/v1/explain_pb.js';
 export * from './gen/swarmkit/v1/adopted_projects_pb.js';
 export * from './gen/swarmkit/v1/adoptions_pb.js';
 export * from './gen/swarmkit/v1/agent_requests_pb.js';
+export * from './gen/swarmkit/v1/handbacks_pb.js';
 export * from './gen/swarmkit/v1/heartbeats_pb.js';
 export * from './gen/swarmkit/v1/images_pb.js';
 export * from './gen/swarmkit/v1/inventory_pb.js';

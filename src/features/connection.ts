@@ -10,6 +10,7 @@ import {
   EngineConnections,
   Explain,
   Folders,
+  Handbacks,
   Health,
   Images,
   Inventory,
@@ -78,6 +79,7 @@ export class Connection {
   readonly engineConnections: RpcClient<typeof EngineConnections>;
   readonly explain: RpcClient<typeof Explain>;
   readonly folders: RpcClient<typeof Folders>;
+  readonly handbacks: RpcClient<typeof Handbacks>;
   readonly operator: RpcClient<typeof Operator>;
   readonly paths: RpcClient<typeof Paths>;
   readonly proxy: RpcClient<typeof SwarmProxy>;
@@ -118,6 +120,7 @@ export class Connection {
     this.engineConnections = createClient(EngineConnections, channel);
     this.explain = createClient(Explain, channel);
     this.folders = createClient(Folders, channel);
+    this.handbacks = createClient(Handbacks, channel);
     this.operator = createClient(Operator, channel);
     this.paths = createClient(Paths, channel);
     this.proxy = createClient(SwarmProxy, channel);

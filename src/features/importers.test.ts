@@ -11,6 +11,7 @@ const IMPORTERS = [
   'src/executors/docker/container-options.ts',
   'src/executors/docker/folder-volumes.ts',
   'src/executors/docker/grants.ts',
+  'src/executors/docker/handback.ts',
   'src/executors/docker/inventory.ts',
   'src/executors/docker/local-volumes.ts',
   'src/executors/docker/mounted-files.ts',

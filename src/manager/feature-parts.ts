@@ -12,6 +12,8 @@ import {
 import type { SecurityConfig, WebCrypto } from '../ca/index.js';
 import { isLostLeadership, type RaftGroup } from '../consensus/group/index.js';
 import { TakeoverServer } from '../features/adoption/manager/takeover-server.js';
+import { adoptedVolumes } from '../features/adoption/manager/adopted-volumes.js';
+import { handbackService } from '../features/adoption/manager/handback-service.js';
 import { alertReadings, managerAlerts } from '../features/alerts/manager/index.js';
 import { RestoreServer, SwarmBackupServer } from '../features/backups/manager/index.js';
 import { lastBackups } from '../features/backups/model/index.js';
@@ -121,6 +123,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const data: DataServer = new DataServer({
     ...baseOf('data'),
     lastBackups,
+    adopted: adoptedVolumes,
     tunnels: tunnels.opener,
     ...planning.placement,
     loginFor,
@@ -164,7 +167,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const parts: readonly FeaturePart[] = [
     { name: 'rebalance', services: [planning.explain.service()], onLeader: [rebalancer] },
     { name: 'automation', services: [], onLeader: automation.components },
-    { name: 'adoption', services: [takeovers.service()], onLeader: [takeovers] },
+    { name: 'adoption', services: [takeovers.service(), handbackService(data.shared)], onLeader: [takeovers] },
     { name: 'stops', services: [], onLeader: [new StopOrder(baseOf('stops'))] },
     { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
     { name: 'inventory', services: [inventory.service()], onLeader: [ports] },

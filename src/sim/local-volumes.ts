@@ -98,7 +98,7 @@ export class SimVolumes implements LocalVolumes {
 
   async list(signal: AbortSignal): ReturnType<LocalVolumes['list']> {
     await sleep(this.clock, CALL_MS, signal);
-    return [...this.volumes].map(([name, { labels }]) => ({ name, labels, hasDriver: false }));
+    return [...this.volumes].map(([name, { labels }]) => ({ name, labels, hasDriver: false, directory: '' }));
   }
 
   async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {

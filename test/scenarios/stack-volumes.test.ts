@@ -86,3 +86,25 @@ it('fails for a node that is down, and finishes when that is back', async () => 
   await cluster.step(30_000);
   expect([(await run(REMOVE)).code, volumes()]).toEqual([0, []]);
 });
+
+it('hands no stack back to Compose while the node of its data is down', async () => {
+  const { cluster, worker, run, deploy, volumes } = await begin();
+  await deploy('staging', 'staging_pg');
+  cluster.crash(worker, 'machine');
+  await cluster.step(60_000);
+  const back = () => run('stack rm --to-compose --yes staging');
+  expect(await back()).toMatchObject({ code: 1, err: expect.stringMatching(/nothing was removed: .* is down/) });
+  cluster.start(worker);
+  await cluster.step(30_000);
+  expect((await back()).out).toMatch(/removed service staging_db\n.*docker compose -p staging up -d/s);
+  expect([volumes(), (await run('data ls -q')).out]).toEqual([['staging_pg'], '']);
+});
+
+it('keeps the record of a volume that another stack uses, when it hands a stack back to Compose', async () => {
+  const { run, deploy } = await begin();
+  await deploy('staging', 'pg');
+  await deploy('shop', 'pg', true);
+  const err = expect.stringContaining('service shop_db continues to use volume pg');
+  expect(await run('stack rm --to-compose --yes staging')).toMatchObject({ code: 0, err });
+  expect((await run('data ls -q')).out).toBe('pg\n');
+});

@@ -1,4 +1,4 @@
-import type { ConflictChoice, FileConflict, NodeVolume, VolumeContent } from '../../api/index.js';
+import type { ConflictChoice, FileConflict, HandbackOrder, NodeVolume, VolumeContent } from '../../api/index.js';
 import type { OneAtATime } from '../../base/index.js';
 import type { MountedFiles } from './mounted-files.js';
 import type { NodeContainers } from './node-containers.js';
@@ -16,7 +16,7 @@ export interface LocalVolumes {
    */
   readonly turns: OneAtATime;
   /** Without anonymous volumes, unless they have a stamp. */
-  list(signal: AbortSignal): Promise<Pick<NodeVolume, 'name' | 'labels' | 'hasDriver'>[]>;
+  list(signal: AbortSignal): Promise<Pick<NodeVolume, 'name' | 'labels' | 'hasDriver' | 'directory'>[]>;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
   /** Changes nothing, so anybody may call it at any time. It looks at every file. */
@@ -39,6 +39,8 @@ export interface LocalVolumes {
   clear(name: string, signal: AbortSignal): Promise<void>;
   /** The conflicts in the volume of a project's folder, after the chosen one is resolved. */
   conflicts?(name: string, choice: ConflictChoice, signal: AbortSignal): Promise<FileConflict[]>;
+  /** Prepares the node for `docker compose up`. Returns the volumes in which it has put files aside. */
+  handBack?(order: HandbackOrder, signal: AbortSignal): Promise<string[]>;
   /** Fails if the engine remaps users. */
   open(name: string, signal: AbortSignal): Promise<OpenVolume>;
 }
@@ -47,6 +49,8 @@ export interface LocalVolume {
   readonly labels: Readonly<Record<string, string>>;
   /** Whether it has the local driver, and no options. */
   readonly isPlain: boolean;
+  /** As in `NodeVolume`. */
+  readonly directory?: string;
   /** The containers that mount it. */
   readonly users: VolumeUser[];
 }

@@ -5,7 +5,7 @@ import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 
 import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../agent/exec/index.js';
-import { VolumeContent, type ConflictChoice, type FileConflict } from '../../api/index.js';
+import { VolumeContent, type ConflictChoice, type FileConflict, type HandbackOrder } from '../../api/index.js';
 import {
   canceled,
   Code,
@@ -31,6 +31,7 @@ import { CheckedArchives } from './checked-archives.js';
 import { removeTaskContainer } from './container-files.js';
 import { hasSecurityOption } from './engine-traits.js';
 import { containerPath, type Engine } from './engine.js';
+import { handBack } from './handback.js';
 import { EngineFiles } from './mounted-files.js';
 import { EngineContainers } from './node-containers.js';
 import { clearFiles, transferFiles } from './transfer-files.js';
@@ -104,6 +105,7 @@ export class EngineVolumes implements LocalVolumes {
       name: Name,
       labels: { ...Labels },
       hasDriver: Driver !== 'local' || Object.keys(Options ?? {}).length > 0,
+      directory: folderOf({ Labels, Options }),
     }));
   }
 
@@ -178,6 +180,16 @@ export class EngineVolumes implements LocalVolumes {
     const directory = volume && (await directoryOf(this.engine, volume));
     if (directory === undefined) return [];
     return this.engine.folderTurns.run(() => conflictsIn(directory, choice, this.engine.clock.nowMs()));
+  }
+
+  handBack(order: HandbackOrder, signal: AbortSignal): Promise<string[]> {
+    return handBack(order, {
+      engine: this.engine,
+      volumes: this,
+      directoryOf: (name) => this.#directory(name, signal),
+      emptyImage: () => this.#emptyImage(signal),
+      signal,
+    });
   }
 
   async open(name: string, outer: AbortSignal): Promise<OpenVolume> {
@@ -283,14 +295,18 @@ export class EngineVolumes implements LocalVolumes {
     return { freeBytes: disk.freeBytes, ...(disk.totalInodes > 0 && { freeInodes: disk.freeInodes }) };
   }
 
-  async #createContainer(volume: string, signal: AbortSignal): Promise<string> {
+  async #emptyImage(signal: AbortSignal): Promise<string> {
     if ((await this.engine.find(`/images/${EMPTY_IMAGE}/json`, signal)) === undefined) {
       const query = { fromSrc: '-', repo: EMPTY_IMAGE };
       await this.engine.progress({ method: 'POST', path: '/images/create', query, body: EMPTY_ARCHIVE }, signal);
     }
+    return EMPTY_IMAGE;
+  }
+
+  async #createContainer(volume: string, signal: AbortSignal): Promise<string> {
     const mount = { Type: 'volume', Source: volume, Target: MOUNT_POINT, VolumeOptions: { NoCopy: true } };
     const body = {
-      Image: EMPTY_IMAGE,
+      Image: await this.#emptyImage(signal),
       Cmd: ['none'],
       Labels: { [DATA_MOVE_LABEL]: '' },
       HostConfig: { NetworkMode: 'none', Mounts: [mount] },
@@ -356,7 +372,13 @@ function unreachable(name: string): SwarmError {
 
 function stateOf(volume: EngineVolume, containers: readonly ListedContainer[]): LocalVolume {
   const users = containers.filter((container) => !isOwn(container)).map(userOf);
-  return { labels: volume.Labels ?? {}, isPlain: isPlain(volume), users };
+  return { labels: volume.Labels ?? {}, isPlain: isPlain(volume), directory: folderOf(volume), users };
+}
+
+function folderOf({ Labels, Options }: Pick<EngineVolume, 'Labels' | 'Options'>): string {
+  const label = Labels?.[DIRECTORY_LABEL];
+  const path = label === undefined ? '' : (Options?.['device'] ?? label);
+  return path.startsWith('/') ? path : '';
 }
 
 /** The directory of a volume, if this process can read all of it. */

@@ -19,7 +19,29 @@ export async function transferFiles(from: string, to: string, signal: AbortSigna
   await chown(to, uid, gid);
   await chmod(to, mode);
   await run('sync', ['-f', to, from], { signal });
-  return (await namesIn(to)).length > 0;
+  return hasFiles(to);
+}
+
+/**
+ * Fills an empty directory, and leaves the source as it is.
+ * @param mayLink whether the source is about to be removed. Hard links then save the time and the space of a copy.
+ */
+export async function copyFiles(
+  from: string,
+  to: string,
+  { mayLink }: { readonly mayLink: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  const copy = (flag: string) => run('cp', ['-a', flag, `${from}/.`, `${to}/`], { signal });
+  const canLink = mayLink && (await stat(from)).dev === (await stat(to)).dev;
+  // Links also fail between two mounts of one file system.
+  const isLinked = canLink && (await Promise.allSettled([copy('--link')]))[0].status === 'fulfilled';
+  if (!isLinked) await copy('--remove-destination');
+  await run('sync', ['-f', to], { signal });
+}
+
+export async function hasFiles(directory: string): Promise<boolean> {
+  return (await namesIn(directory)).length > 0;
 }
 
 export async function clearFiles(directory: string): Promise<void> {

@@ -1,9 +1,12 @@
-import { Adoptions } from '../../api/index.js';
+import { Adoptions, Handbacks } from '../../api/index.js';
 import type { Feature } from '../feature.js';
 
 export const adoption: Omit<Feature, 'labels'> = {
   services: () => {
     const { inspectProject, getTakeover, prepareTakeover, reportProject } = Adoptions.method;
-    return [{ service: Adoptions, reads: [inspectProject, getTakeover], repeatable: [prepareTakeover, reportProject] }];
+    return [
+      { service: Adoptions, reads: [inspectProject, getTakeover], repeatable: [prepareTakeover, reportProject] },
+      { service: Handbacks, reads: [Handbacks.method.planHandback], freshChanges: [Handbacks.method.finishHandback] },
+    ];
   },
 };

@@ -2,38 +2,23 @@ import { Option } from 'commander';
 
 import { DataVolumeSchema, msFromTimestamp, type DataVolume } from '../../../api/index.js';
 import { argv, commandLine, humanSize, oneLine } from '../../../base/index.js';
-import type { Report } from '../../../features/connection.js';
-import {
-  assignVolumes,
-  backupStateOf,
-  forgetVolume,
-  listVolumes,
-  moveVolumes,
-  outageMsOf,
-  UNLESS_SWITCHED,
-  type MoveEvent,
-} from '../../../features/data/client/volumes.js';
+import { assignVolumes, backupStateOf, forgetVolume, listVolumes } from '../../../features/data/client/volumes.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
-import { copyProgress, roundedTime } from '../render/copy-progress.js';
 import { ago } from '../render/human.js';
 import { backupText } from '../render/last-backup.js';
-import { redraw } from '../render/redraw.js';
 import type { Column } from '../render/table.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
-import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseMilliseconds } from '../values/duration.js';
 import { addBackupCommand } from './data-backups.js';
 import { addExportCommand } from './data-export.js';
+import { moveAndShow } from './data-move.js';
 import { addRestoreCommand } from './data-restore.js';
 import { addSnapshotsCommand, postponedLine } from './data-snapshots.js';
-
-/** Time between two lines about the same step, where they cannot be redrawn. */
-const LINE_PERIOD_MS = 5_000;
 
 /** An older size is shown with its age. */
 const FRESH_MS = 10_000;
@@ -173,58 +158,11 @@ async function move(session: Session, volumes: readonly string[], flags: MoveFla
   await moveAndShow(session, request, flags.to, { detach: flags.detach, timeoutMs });
 }
 
-/** Runs one move, waits for its tasks, and prints the length of their outage. Returns the ids of their services. */
-export async function moveAndShow(
-  session: Session,
-  request: Parameters<typeof moveVolumes>[1],
-  nodeName: string,
-  {
-    detach = false,
-    timeoutMs,
-  }: { readonly detach?: boolean | undefined; readonly timeoutMs: ReturnType<typeof timeoutOf> },
-): Promise<readonly string[]> {
-  const moved = await moveVolumes(session, request, moveProgress(session)).catch(async (error: unknown) => {
-    if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
-    throw error;
-  });
-  const switchedMs = session.clock.monotonicMs();
-  for (const volume of moved.volumes) await session.print(`${volume} is on ${nodeName}`);
-  const awaited = detach ? [] : moved.serviceIds;
-  for (const serviceId of awaited) await followService(session, serviceId, { aim: 'restart', timeoutMs });
-  if (moved.stoppedMs === undefined) return moved.serviceIds;
-  const [stoppedMs, outageMs] = [Number(moved.stoppedMs), detach ? undefined : await outageMsOf(session, moved)];
-  // The times of tasks are exact, unless a manager's clock has jumped.
-  const observedMs = stoppedMs + session.clock.monotonicMs() - switchedMs;
-  await session.note(
-    outageMs === undefined
-      ? `the outage has lasted ${roundedTime(stoppedMs)} so far, and ends when the tasks run`
-      : `the outage lasted ${roundedTime(outageMs < stoppedMs ? observedMs : Math.min(outageMs, observedMs))}`,
-  );
-  return moved.serviceIds;
-}
-
 function stallMsOf({ stallTimeout }: MoveFlags): bigint {
   if (stallTimeout === undefined) return 0n;
   const ms = parseMilliseconds('--stall-timeout', stallTimeout);
   if (ms < 1_000) throw new UsageError('--stall-timeout: must be at least 1s, such as 30m');
   return BigInt(Math.round(ms));
-}
-
-function moveProgress(session: Session): Report<MoveEvent> {
-  const width = session.terminal.errorColumns;
-  let shown = { step: '', atMs: 0 };
-  const startsMs = new Map<string, number>();
-  return async ({ step, bytes, totalBytes }) => {
-    const atMs = session.clock.monotonicMs();
-    const startMs = startsMs.get(step) ?? atMs;
-    startsMs.set(step, startMs);
-    const isSame = step === shown.step;
-    if (isSame && width === undefined && (bytes === 0n || atMs - shown.atMs < LINE_PERIOD_MS)) return;
-    const progress = copyProgress(bytes, totalBytes, atMs - startMs);
-    const line = session.hinted(oneLine(isSame && bytes > 0n ? `${step}: ${progress}` : step));
-    await session.terminal.writeError(redraw(isSame && width !== undefined ? 1 : 0, [line], width));
-    shown = { step, atMs };
-  };
 }
 
 async function assign(session: Session, volumes: readonly string[], flags: AssignFlags): Promise<void> {

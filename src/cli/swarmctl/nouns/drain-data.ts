@@ -9,7 +9,7 @@ import { followService } from '../service/follow.js';
 import { timeoutOf } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
-import { moveAndShow } from './data.js';
+import { moveAndShow } from './data-move.js';
 import { removalSteps } from './removal-steps.js';
 
 const COLUMNS = [

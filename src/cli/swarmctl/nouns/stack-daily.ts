@@ -16,6 +16,7 @@ import { eventText, type EventTexts } from '../render/events.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { composeDeps } from '../stack/compose-deps.js';
+import { mentionWayBack, removeToCompose } from '../stack/remove-to-compose.js';
 import { removeWithVolumes } from '../stack/remove-volumes.js';
 import { removeAndTell } from '../stack/remove.js';
 import { UsageError } from '../usage-error.js';
@@ -63,7 +64,7 @@ export function addDailyCommands(noun: Noun, world: World): void {
     },
   });
   addRunCommand(noun, world);
-  noun.command<WaitFlags & { readonly volumes?: boolean; readonly yes?: boolean }>(
+  noun.command<WaitFlags & { readonly volumes?: boolean; readonly toCompose?: boolean; readonly yes?: boolean }>(
     {
       usage: 'remove <stacks...>',
       aliases: ['rm'],
@@ -73,18 +74,23 @@ export function addDailyCommands(noun: Noun, world: World): void {
           '--volumes',
           "also delete the stacks' own volumes on all nodes; lists them, and prompts for confirmation",
         ),
-        new Option('-y, --yes', 'with --volumes: do not prompt for confirmation'),
+        new Option(
+          '--to-compose',
+          'also bring the current data to where docker compose up finds them; shows the steps, and prompts for confirmation',
+        ).conflicts('volumes'),
+        new Option('-y, --yes', 'with --volumes or --to-compose: do not prompt for confirmation'),
         new Option('--timeout <duration>', 'give up if the tasks have not ended by then (default: no limit)'),
       ],
     },
     (session, stacks, flags) => {
       const timeoutMs = timeoutOf(flags);
       stacks.forEach(checkName);
-      return forEach(session, stacks, (stack) =>
-        flags.volumes === true
-          ? removeWithVolumes(session, stack, timeoutMs, flags.yes === true)
-          : removeAndTell(session, stack, timeoutMs),
-      );
+      return forEach(session, stacks, async (stack) => {
+        if (flags.volumes === true) return removeWithVolumes(session, stack, timeoutMs, flags.yes === true);
+        if (flags.toCompose === true) return removeToCompose(session, stack, timeoutMs, flags.yes === true);
+        await removeAndTell(session, stack, timeoutMs);
+        await mentionWayBack(session, stack);
+      });
     },
   );
 }

@@ -44,7 +44,7 @@ export async function removeWithVolumes(
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
   const count = chosen.length === 1 ? '1 volume' : `${chosen.length} volumes`;
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete ${count}?`);
-  await removeAndTell(session, stack, timeoutMs, volumes.map(nameOf));
+  await removeAndTell(session, stack, timeoutMs, { flag: '--volumes', volumes: volumes.map(nameOf) });
   let hasFailed = false;
   for (const one of chosen) {
     try {

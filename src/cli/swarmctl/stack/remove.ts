@@ -12,26 +12,26 @@ import type { Session } from '../session.js';
 
 /**
  * Ends with a line for each volume that the stack leaves behind: where it is, and how to delete it.
- * @param listed the volumes that `--volumes` has listed already.
+ * @param listed the volumes that a flag of the command has listed already.
  */
 export async function removeAndTell(
   session: Session,
   stack: string,
   timeoutMs: number | undefined,
-  listed?: readonly string[],
+  listed?: { readonly flag: string; readonly volumes: readonly string[] },
 ): Promise<void> {
   const begun: { keptLines?: readonly string[] } = {};
   const tell = async (event: RemovalEvent): Promise<void> => {
     switch (event.kind) {
       case 'nothing-to-remove':
-        return listed?.length ? undefined : session.note(`stack ${stack} has nothing to remove`);
+        return listed?.volumes.length ? undefined : session.note(`stack ${stack} has nothing to remove`);
       case 'begun': {
         const names = await nodeNames(
           session,
           event.keptVolumes.flatMap((one) => (one.kind === 'local' ? one.nodeIds : [])),
         );
         const kept = event.keptVolumes.filter(
-          ({ kind, name }) => !listed || (kind !== 'local' && !listed.includes(name)),
+          ({ kind, name }) => !listed || (kind !== 'local' && !listed.volumes.includes(name)),
         );
         begun.keptLines = [...new Set(kept.map((volume) => keptLine(session, volume, names)))].sort();
         return;
@@ -52,7 +52,7 @@ export async function removeAndTell(
     await removeStack(session, stack, timeoutMs, tell);
   } catch (error) {
     if (begun.keptLines === undefined) throw error;
-    const again = `${session.command} stack rm ${listed ? '--volumes ' : ''}${shellWord(stack)}`;
+    const again = `${session.command} stack rm ${listed ? `${listed.flag} ` : ''}${shellWord(stack)}`;
     await session.note(`swarmctl: stack ${stack} is not removed yet: to continue, fix any errors, and run ${again}`);
     throw error instanceof RemovalsRefused ? new ReportedFailure() : error;
   } finally {

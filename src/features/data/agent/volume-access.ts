@@ -8,7 +8,7 @@ import type {
   OpenVolume,
   PassReport,
 } from '../../../agent/exec/index.js';
-import { pullFailure, type VolumeAccess, type VolumeReportSchema } from '../../../api/index.js';
+import { pullFailure, type HandbackOrder, type VolumeAccess, type VolumeReportSchema } from '../../../api/index.js';
 import { canceled, Code, Handoff, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js';
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
@@ -111,6 +111,8 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
       return removeUnused(volume, volumes, signal);
     case 'conflicts':
       return report(work, { conflicts: (await volumes.conflicts?.(volume, action.value, signal)) ?? [] });
+    case 'handBack':
+      return handBack(action.value, work);
     case 'findImage':
       return report(work, { exists: await hasImage(action.value, work) });
     case 'sendImage':
@@ -127,6 +129,12 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
     case undefined:
       throw new SwarmError(Code.UNIMPLEMENTED, 'its swarmd is too old for this: upgrade it');
   }
+}
+
+async function handBack(order: HandbackOrder, work: Work): Promise<void> {
+  const asides = await work.volumes.handBack?.(order, work.signal);
+  if (asides === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'it has no engine on which Compose could run');
+  await report(work, { volumes: asides.map((name) => ({ name })) });
 }
 
 async function reportState(name: string, work: Work): Promise<void> {

@@ -1,7 +1,7 @@
 import type { LocalVolume, LocalVolumes, OpenVolume, PassReport } from '../../../agent/exec/index.js';
 import type { VolumeCopy } from '../../../api/index.js';
 import { Code, refusal, SwarmError } from '../../../base/index.js';
-import { DATA_MOVE_LABEL } from '../model/index.js';
+import { DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../model/index.js';
 
 /** Tells how many bytes a step has read. */
 export type Progress = (step: string, bytes: number) => Promise<void>;
@@ -48,7 +48,7 @@ export class IncomingVolume {
     if (old === undefined) await this.#create(this.#mark, {}, moveId);
     else if (replace && old.isPlain) await this.#putAside(old, moveId);
     else throw new SwarmError(Code.ALREADY_EXISTS, `volume ${name} exists already`);
-    await this.#create(name, labels, moveId);
+    await this.#create(name, withDirectoryOf(old, labels), moveId);
   }
 
   /** Keeps the copy if this move made it. Otherwise removes it, and brings back what it has replaced. */
@@ -65,7 +65,7 @@ export class IncomingVolume {
 
   async #putAside(old: LocalVolume, moveId: string): Promise<void> {
     const { name, volumes, signal } = this;
-    await this.#create(this.#spare, old.labels, moveId);
+    await this.#create(this.#spare, withDirectoryOf(old, old.labels), moveId);
     await this.#copy(name, this.#spare);
     for (const user of old.users) if (user.isTask) await volumes.removeContainer(user.name, signal);
     await this.#create(this.#mark, {}, moveId);
@@ -155,6 +155,13 @@ export async function readVolume(volume: OpenVolume, take: (data: Uint8Array) =>
 export async function checkAlone(volume: OpenVolume, name: string): Promise<void> {
   const user = await volume.otherUser();
   if (user !== undefined) throw refusal(`container ${user} has used volume ${name} during the move`);
+}
+
+/** The way back to Compose needs the directory of a folder. One of another node means nothing here. */
+function withDirectoryOf(old: LocalVolume | undefined, labels: LocalVolume['labels']): LocalVolume['labels'] {
+  return old?.directory || DIRECTORY_LABEL in labels
+    ? { ...labels, [DIRECTORY_LABEL]: old?.directory || 'true' }
+    : labels;
 }
 
 function moveOf(volume: LocalVolume | undefined): string | undefined {

@@ -69,6 +69,11 @@ export class DataServer implements Component {
     }
   }
 
+  /** For the way back to Compose. */
+  get shared(): { readonly deps: DataDeps; readonly claims: VolumeClaims } {
+    return { deps: this.#deps, claims: this.#claims };
+  }
+
   /** For agents. */
   checks(): BoundService {
     return volumeChecksService(this.#deps);

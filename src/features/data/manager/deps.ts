@@ -1,7 +1,7 @@
-import type { Task } from '../../../api/index.js';
+import type { NodeVolume, Task } from '../../../api/index.js';
 import type { Clock, Logger, Random } from '../../../base/index.js';
 import type { TunnelOpener } from '../../../rpc/index.js';
-import type { ReadTransaction, Store } from '../../../store/index.js';
+import type { ReadTransaction, Store, WriteTransaction } from '../../../store/index.js';
 import type { BackupOf } from '../model/last-backup.js';
 
 /** A scheduler on a copy of the cluster. */
@@ -9,6 +9,13 @@ export interface TrialScheduler {
   obstacleOn(nodeId: string, task: Task): string | undefined;
   change(task: Task): void;
   remove(taskId: string): void;
+}
+
+/** The volumes that stacks have taken over from Compose, and that count as their own. */
+export interface AdoptedVolumes {
+  has(tx: ReadTransaction, stack: string, volume: NodeVolume): boolean;
+  /** After the volume was deleted. */
+  forget(tx: WriteTransaction, random: Random, stack: string, volume: string): void;
 }
 
 export interface DataDeps {
@@ -20,6 +27,7 @@ export interface DataDeps {
   /** Why the node would refuse the task even if it had its volumes. */
   readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
   readonly lastBackups: (tx: ReadTransaction) => BackupOf;
+  readonly adopted?: AdoptedVolumes;
   readonly trial: (signal: AbortSignal) => Promise<TrialScheduler>;
   /** Frees the disk space that the leader's own work takes. */
   readonly beforeMove?: (signal: AbortSignal) => Promise<void>;

@@ -1,6 +1,7 @@
 import {
   create,
   nameOf,
+  NAMESPACE_LABEL,
   stackOf,
   StackVolumeSchema,
   type DataRecord,
@@ -12,7 +13,14 @@ import { isNodeFailure } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY, hasAbility, LABELS_ABILITY } from '../../../specs/abilities.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, removeResource, type ReadTransaction } from '../../../store/index.js';
-import { dataRecord, dataRecords, dataResourceName, isVolumeName, localVolumesOf } from '../model/index.js';
+import {
+  DATA_MOVE_LABEL,
+  dataRecord,
+  dataRecords,
+  dataResourceName,
+  isVolumeName,
+  localVolumesOf,
+} from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { backupFields } from './listing.js';
 import { RemoteVolume } from './remote-volume.js';
@@ -39,7 +47,7 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
     ]);
     const volumes = [...names].sort().flatMap((name) => {
       const instances = byName.get(name) ?? [];
-      const reason = keepReason(tx, stack, services, { name, instances });
+      const reason = keepReason(tx, stack, services, { name, instances: asOwn(tx, stack, instances, deps) });
       if (reason === undefined) return [];
       const holders = [...instances, ...unseen.filter((task) => localVolumesOf(task).includes(name))].map(
         ({ nodeId }) => nodeId,
@@ -76,7 +84,7 @@ export async function removeStackVolume(
     const [service] = servicesIn(tx, stack);
     const obstacle = service
       ? `stack ${stack} has service ${nameOf(service)}`
-      : obstacleTo(tx, stack, { name: volume, instances });
+      : obstacleTo(tx, stack, { name: volume, instances: asOwn(tx, stack, instances, deps) });
     if (obstacle !== undefined) throw refusal(obstacle);
     if (dataRecord(tx, volume) !== undefined) afterForgetting(tx, volume);
   };
@@ -90,11 +98,23 @@ export async function removeStackVolume(
   await store.update((tx) => {
     check(tx);
     if (dataRecord(tx, volume) !== undefined) removeResource(tx, dataResourceName(volume));
+    deps.adopted?.forget(tx, deps.random, stack, volume);
+  });
+}
+
+/** Compose has created what a stack has taken over, and the labels of a volume cannot be changed. */
+function asOwn(tx: ReadTransaction, stack: string, instances: readonly VolumeInstance[], { adopted }: DataDeps) {
+  return instances.map((one) => {
+    // Another node may run a project of the same name. What a move has created there is no part of that.
+    const record = dataRecord(tx, one.name);
+    const isKnown = record !== undefined && (nodesIn(record).includes(one.nodeId) || DATA_MOVE_LABEL in one.labels);
+    const isAdopted = isKnown && adopted?.has(tx, stack, one) === true;
+    return isAdopted ? { ...one, labels: { [NAMESPACE_LABEL]: stack, ...one.labels } } : one;
   });
 }
 
 /** Nodes that were removed, or that run processes, have no volumes. The failures are by node id. */
-async function askNodes(nodeIds: readonly string[], deps: DataDeps, signal: AbortSignal) {
+export async function askNodes(nodeIds: readonly string[], deps: DataDeps, signal: AbortSignal) {
   const failures = new Map<string, string>();
   const ask = async (nodeId: string): Promise<readonly VolumeInstance[]> => {
     const node = deps.store.view((tx) => tx.get('node', nodeId));
@@ -117,10 +137,10 @@ async function askNodes(nodeIds: readonly string[], deps: DataDeps, signal: Abor
   return { byName: Map.groupBy(lists.flat(), baseName), failures };
 }
 
-function nodesIn(record: DataRecord | undefined): readonly string[] {
+export function nodesIn(record: DataRecord | undefined): readonly string[] {
   return record === undefined ? [] : [record.nodeId, ...record.earlierNodeIds];
 }
 
-function servicesIn(tx: ReadTransaction, stack: string): readonly Service[] {
+export function servicesIn(tx: ReadTransaction, stack: string): readonly Service[] {
   return tx.find('service', by.all()).filter((service) => isDeclared(service) && stackOf(service.spec) === stack);
 }

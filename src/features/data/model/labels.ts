@@ -4,7 +4,10 @@ export const DATA_SHARED_LABEL = 'com.swarmkit.data.shared';
 export const IMAGE_VOLUME_LABEL = 'com.swarmkit.image-volume';
 /** Of a volume that only holds sent files. Each node fills its own, so it ties no task to a node. */
 export const COPY_LABEL = 'com.swarmkit.data.copy';
-/** Of a volume that is bound to a directory which only this node has, so that a move copies its files. */
+/**
+ * Of a volume that is bound to a directory which only this node has, so that a move copies its files. A volume that has
+ * replaced such a one has that directory as the value.
+ */
 export const DIRECTORY_LABEL = 'com.swarmkit.data.directory';
 /** Its value where Compose has used the directory, whose files then come before those of the first deployment. */
 export const ADOPTED_DIRECTORY = 'adopted';

@@ -1,0 +1,112 @@
+import { posix } from 'node:path';
+
+import { explainOlderLeader, nameOf, stackOf, type HandbackPlan } from '../../../api/index.js';
+import { argv, Code, commandLine, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
+import { readAdopted } from '../../../features/adoption/client/adopted-project.js';
+import { recordedVolumes } from '../../../features/data/client/node-volumes.js';
+import { folderOfVolume } from '../../../features/folders/model/folder-names.js';
+import { confirm } from '../confirm.js';
+import { moveAndShow } from '../nouns/data-move.js';
+import type { Session } from '../session.js';
+import { removeAndTell } from './remove.js';
+
+/** Shows the plan, asks, brings the data to the project's node while the stack serves, and then removes the stack. */
+export async function removeToCompose(
+  session: Session,
+  stack: string,
+  timeoutMs: number | undefined,
+  isConfirmed: boolean,
+): Promise<void> {
+  const plan = await checkedPlan(session, stack);
+  const { nodeId, hostname, placeholders, deliveries, volumes } = plan;
+  const { services } = await session.control.listServices({}, session.call);
+  if (!plan.isAdopted && nodeId === '' && !services.some(({ spec }) => stackOf(spec) === stack))
+    return removeAndTell(session, stack, timeoutMs);
+  await session.notes(stepsOf(stack, plan).map(oneLine), '');
+  await session.notes([...plan.unseen, ...plan.notes].map(oneLine), 'Warning: ');
+  if (!isConfirmed) await confirm(session, `Remove stack ${stack}? It is down until you start Compose.`);
+  try {
+    for (const move of plan.moves) {
+      // A service that fails must not block the way back, so nothing waits for the new tasks.
+      await moveAndShow(session, { volumes: move.volumes, nodeId, replace: true }, hostname, {
+        detach: true,
+        timeoutMs,
+      });
+    }
+    if (plan.moves.length > 0) await checkedPlan(session, stack);
+    for (const job of services.filter((service) => plan.backupJobs.includes(nameOf(service)))) {
+      await session.control.removeService({ serviceId: job.id }, session.call);
+      await session.print(`removed service ${nameOf(job)}`);
+    }
+    await removeAndTell(session, stack, timeoutMs, { flag: '--to-compose', volumes });
+    const request = { stack, placeholders, delivered: deliveries.map(({ volume }) => volume) };
+    const { lines } = await session.handbacks.finishHandback(request, session.stream);
+    for (const line of lines) await session.print(oneLine(line));
+  } catch (error) {
+    await session.note(`swarmctl: do not start Compose yet: to continue, fix any errors, and run ${wayBack(stack)}`);
+    throw error;
+  }
+  await session.notes(plan.unseen.map(oneLine), 'Warning: ');
+  await session.print(oneLine(startLine(plan)));
+}
+
+/** After a plain removal. Only admins can ask for a plan, and only a current leader has one. */
+export async function mentionWayBack(session: Session, stack: string): Promise<void> {
+  try {
+    const adopted = await readAdopted(session, stack);
+    const hasFolders = (await recordedVolumes(session)).some(({ name }) => folderOfVolume(stack, name) !== undefined);
+    if (adopted !== undefined) await session.note(`to go back to Compose with the current data, run ${wayBack(stack)}`);
+    if (!hasFolders) return;
+    const { deliveries, hostname } = await session.handbacks.planHandback({ stack }, session.call);
+    for (const { volume, to } of deliveries.filter((one) => one.to.case === 'directory' && !one.isInPlace)) {
+      const remedy = `the current files are in volume ${volume}, and ${wayBack(stack)} brings them back`;
+      await session.note(oneLine(`Warning: ${to.value} on ${hostname} is outdated: ${remedy}`));
+    }
+  } catch (error) {
+    if (!isSwarmError(error) || session.signal.aborted) throw error;
+  }
+}
+
+function wayBack(stack: string): string {
+  return commandLine(argv`swarmctl stack rm --to-compose ${stack}`);
+}
+
+async function checkedPlan({ handbacks, stream }: Session, stack: string): Promise<HandbackPlan> {
+  const plan = await handbacks.planHandback({ stack, checksNode: true }, stream).catch((error: unknown) => {
+    if (!isSwarmError(error, Code.PERMISSION_DENIED)) return explainOlderLeader('hand a stack back to Compose')(error);
+    throw new SwarmError(error.code, 'nothing was removed: --to-compose needs the role admin');
+  });
+  if (plan.refusals.length > 0) throw refusal(`nothing was removed: ${plan.refusals.join('; ')}`);
+  return plan;
+}
+
+function stepsOf(stack: string, { moves, deliveries, placeholders, backupJobs, hostname }: HandbackPlan): string[] {
+  return [
+    ...moves.flatMap(({ volumes, replaced }) =>
+      volumes.map(
+        (name) =>
+          `move volume ${name} to ${hostname}${replaced.includes(name) ? ', and delete the outdated copy there' : ''}`,
+      ),
+    ),
+    ...backupJobs.map((job) => `remove backup job ${job}`),
+    `remove stack ${stack}, and keep its data`,
+    ...deliveries.map(({ volume, to, isInPlace }) => {
+      if (isInPlace) return `leave ${to.value} as it is: it has the current files`;
+      if (to.case === 'otherVolume') return `copy volume ${volume} to ${to.value}, where Compose looks for it`;
+      return `put the files of volume ${volume} into ${to.value}, and keep the outdated ones aside`;
+    }),
+    ...placeholders.map(
+      ({ service, volumes }) =>
+        `leave a stopped container of ${service}, from which Compose takes ${Object.keys(volumes).join(', ')}`,
+    ),
+  ];
+}
+
+function startLine({ project, hostname, directory, isAdopted }: HandbackPlan): string {
+  const isUsualName = isAdopted && posix.basename(directory) === project;
+  const up = commandLine(isUsualName ? argv`docker compose up -d` : argv`docker compose -p ${project} up -d`);
+  const where = `To start the project, run${hostname && ` on ${hostname}`}`;
+  return directory === ''
+    ? `${where} in its folder: ${up}`
+    : `${where}: ${commandLine(argv`cd ${directory}`)} && ${up}`;
+}

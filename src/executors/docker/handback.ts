@@ -1,0 +1,154 @@
+import { mkdir } from 'node:fs/promises';
+import { posix } from 'node:path';
+
+import type { LocalVolumes } from '../../agent/exec/index.js';
+import type { Delivery, HandbackOrder, Placeholder } from '../../api/index.js';
+import { argv, commandLine, humanSize, refusal } from '../../base/index.js';
+import { removeUnused } from '../../features/data/agent/volume-swap.js';
+import { asideName } from '../../features/data/model/index.js';
+import { containerPath, type Engine } from './engine.js';
+import { clearFiles, copyFiles, hasFiles, transferFiles } from './transfer-files.js';
+
+const COMPOSE = 'com.docker.compose';
+
+interface HandbackDeps {
+  readonly engine: Engine;
+  readonly volumes: LocalVolumes;
+  readonly directoryOf: (volume: string) => Promise<string>;
+  readonly emptyImage: () => Promise<string>;
+  readonly signal: AbortSignal;
+}
+
+interface ProjectContainer {
+  readonly Id: string;
+  readonly Names: readonly string[];
+  readonly State: string;
+  readonly Labels: Readonly<Record<string, string>>;
+  readonly Mounts: readonly { readonly Name?: string; readonly Destination: string }[] | null;
+}
+
+/** Prepares this node for `docker compose up`. Returns the volumes in which it has put files aside. */
+export async function handBack(order: HandbackOrder, deps: HandbackDeps): Promise<string[]> {
+  const containers = await containersOf(order.project, deps);
+  const placeholders = order.placeholders.filter((wanted) => !containers.some((one) => standsFor(one, wanted)));
+  const copies = order.deliveries.filter(({ isInPlace }) => !isInPlace);
+  const running = containers.find(({ State }) => ['running', 'paused', 'restarting'].includes(State));
+  if (running !== undefined && placeholders.length + copies.length > 0) {
+    const down = commandLine(argv`docker compose -p ${order.project} down`);
+    throw refusal(`Compose already runs ${running.Names[0]?.slice(1)}, without the current data: run ${down} there`);
+  }
+  for (const delivery of copies) await check(delivery, order, deps);
+  if (order.dryRun) return [];
+  for (const placeholder of placeholders) await createPlaceholder(placeholder, order, containers, deps);
+  const asides: string[] = [];
+  for (const delivery of order.deliveries) {
+    if (!delivery.isInPlace) asides.push(...(await deliver(delivery, order, deps)));
+    if (delivery.to.case === 'directory') await removeUnused(delivery.volume, deps.volumes, deps.signal);
+  }
+  return asides;
+}
+
+/** Tasks may inherit the project's label from their image, but not `oneoff`. */
+function containersOf(project: string, { engine, signal }: HandbackDeps): Promise<readonly ProjectContainer[]> {
+  const filters = JSON.stringify({ label: [`${COMPOSE}.project=${project}`, `${COMPOSE}.oneoff=False`] });
+  return engine.call({ method: 'GET', path: '/containers/json', query: { all: true, filters } }, signal);
+}
+
+function standsFor({ Labels, Mounts }: ProjectContainer, { service, volumes }: Placeholder): boolean {
+  const isMounted = ([target, volume]: readonly [string, string]) =>
+    Mounts?.some(({ Name, Destination }) => Name === volume && Destination === posix.resolve('/', target));
+  return Labels[`${COMPOSE}.service`] === service && Object.entries(volumes).every(isMounted);
+}
+
+async function createPlaceholder(
+  { service, volumes }: Placeholder,
+  { project, directory }: HandbackOrder,
+  containers: readonly ProjectContainer[],
+  { engine, emptyImage, signal }: HandbackDeps,
+): Promise<void> {
+  // A `docker compose up` beside the stack has left these, with other anonymous volumes, which stay.
+  for (const { Id } of containers.filter(({ Labels }) => Labels[`${COMPOSE}.service`] === service))
+    await engine.callIfPresent({ method: 'DELETE', path: containerPath(Id) }, signal);
+  const labels = {
+    project,
+    service,
+    oneoff: 'False',
+    'container-number': '1',
+    // It differs from that of every service, so Compose replaces the container.
+    'config-hash': 'placeholder',
+    'project.working_dir': directory,
+    'project.config_files': '',
+  };
+  const Mounts = Object.entries(volumes).map(([Target, Source]) => ({
+    Type: 'volume',
+    Source,
+    Target,
+    VolumeOptions: { NoCopy: true },
+  }));
+  const body = {
+    Image: await emptyImage(),
+    Cmd: ['none'],
+    Labels: Object.fromEntries(Object.entries(labels).map(([key, value]) => [`${COMPOSE}.${key}`, value])),
+    HostConfig: { NetworkMode: 'none', Mounts },
+  };
+  const query = { name: `${project}-${service}-1` };
+  await engine.call({ method: 'POST', path: '/containers/create', query, body }, signal);
+}
+
+async function check({ volume, to }: Delivery, order: HandbackOrder, deps: HandbackDeps): Promise<void> {
+  const { engine, volumes, signal } = deps;
+  if (process.getuid?.() !== 0 || (await engine.localPath(`${engine.dataDir}/volumes`)) === undefined)
+    throw refusal(`to copy the files of volume ${volume}, swarmd must run as root and see its engine's directory`);
+  for (const name of to.case === 'otherVolume' ? [volume, to.value] : [volume]) {
+    const users = await volumes.stamps.usersOf(name, signal);
+    const user = users.find(({ isTask, isRunning }) =>
+      isTask ? isRunning && !order.dryRun : isRunning || to.case === 'directory',
+    );
+    if (user !== undefined) throw refusal(`container ${user.name} mounts volume ${name}: remove that container`);
+  }
+  if (to.case === 'directory') return void (await localDirectory(to.value, order, deps));
+  const { sizes, freeBytes = Infinity } = await volumes.measure(volume, signal);
+  if (sizes !== undefined && sizes.usedBytes > freeBytes)
+    throw refusal(`a copy of volume ${volume} needs ${humanSize(BigInt(sizes.usedBytes))}: free up disk space`);
+}
+
+/** The source stays whole, and what the target has is put aside, so an interrupt at any point loses nothing. */
+async function deliver({ volume, to }: Delivery, order: HandbackOrder, deps: HandbackDeps): Promise<string[]> {
+  const { engine, volumes, directoryOf, signal } = deps;
+  const created = async (name: string, labels = {}): Promise<string> => {
+    await volumes.turns.run(() => volumes.create(name, labels, signal));
+    return directoryOf(name);
+  };
+  if (to.case === undefined) throw refusal('its swarmd is too old for this: upgrade it');
+  const isFolder = to.case === 'directory';
+  const source = await directoryOf(volume);
+  const labels = {
+    [`${COMPOSE}.project`]: order.project,
+    [`${COMPOSE}.volume`]: to.value.slice(order.project.length + 1),
+  };
+  const target = await (isFolder ? localDirectory(to.value, order, deps) : created(to.value, labels));
+  if (source === target) return [];
+  await mkdir(target, { recursive: true });
+  const aside = (await hasFiles(target)) ? await freeAsideName(isFolder ? volume : to.value, deps) : undefined;
+  if (aside !== undefined) {
+    await transferFiles(target, await created(aside), signal);
+    await clearFiles(target);
+    engine.log.info({ place: to.value, volume: aside }, 'put outdated files aside');
+  }
+  await copyFiles(source, target, { mayLink: isFolder }, signal);
+  return aside === undefined ? [] : [aside];
+}
+
+async function freeAsideName(volume: string, { engine, volumes, signal }: HandbackDeps): Promise<string> {
+  for (let atMs = engine.clock.nowMs(); ; atMs += 1_000) {
+    if ((await volumes.inspect(asideName(volume, atMs), signal)) === undefined) return asideName(volume, atMs);
+  }
+}
+
+/** The directory itself may be missing, but not the project's folder: Compose would then run elsewhere. */
+async function localDirectory(path: string, { directory }: HandbackOrder, { engine }: HandbackDeps): Promise<string> {
+  const base = directory !== '' && path.startsWith(`${directory}/`) ? directory : posix.dirname(path);
+  const local = await engine.localPath(base);
+  if (local === undefined) throw refusal(`${base} is gone: put the project there again`);
+  return posix.join(local, posix.relative(base, path));
+}

@@ -1,0 +1,24 @@
+import type { AdoptedVolumes } from '../../data/manager/deps.js';
+import { dataRecords } from '../../data/model/index.js';
+import { adoptedProjects } from '../model/adopted-projects.js';
+import { isAdoptedVolume } from '../model/handback-places.js';
+
+export const adoptedVolumes: AdoptedVolumes = {
+  has: (tx, stack, { name, labels }) => {
+    const adopted = adoptedProjects.get(tx, stack);
+    return adopted !== undefined && isAdoptedVolume(adopted, name, labels);
+  },
+  forget: (tx, random, stack, volume) => {
+    const adopted = adoptedProjects.get(tx, stack);
+    if (adopted === undefined) return;
+    const rest = {
+      volumes: adopted.volumes.filter(({ name }) => name !== volume),
+      anonymousVolumes: adopted.anonymousVolumes.filter(({ source }) => source !== volume),
+      folders: adopted.folders.filter((folder) => folder.volume !== volume),
+      binds: adopted.binds,
+    };
+    const hasData = Object.values(rest).flat().length > 0 || dataRecords(tx).some((record) => record.stack === stack);
+    if (hasData) adoptedProjects.put(tx, random, { ...adopted, ...rest });
+    else adoptedProjects.remove(tx, stack);
+  },
+};

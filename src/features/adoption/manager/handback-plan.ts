@@ -1,0 +1,216 @@
+import {
+  create,
+  HandbackPlanSchema,
+  nameOf,
+  stackOf,
+  VolumeTrouble,
+  type DataRecord,
+  type Delivery,
+  type HandbackPlan,
+  type Placeholder,
+} from '../../../api/index.js';
+import { argv, commandLine, isSwarmError } from '../../../base/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import type { DataDeps } from '../../data/manager/deps.js';
+import { beingChanged, nodeName, planMove } from '../../data/manager/rules.js';
+import type { VolumeInstance } from '../../data/manager/stack-volume-rules.js';
+import { servicesIn } from '../../data/manager/stack-volumes.js';
+import {
+  checkOf,
+  dataRecord,
+  dataRecords,
+  isMoving,
+  localVolumesOf,
+  mountsVolume,
+  servicesOf,
+  volumeUsers,
+  withUses,
+} from '../../data/model/index.js';
+import { adoptedProjects } from '../model/adopted-projects.js';
+import {
+  placeholdersOf,
+  projectHome,
+  wayOf,
+  type HeldVolume,
+  type ProjectHome,
+  type StackData,
+} from '../model/handback-places.js';
+
+/** What the nodes have by the name of a volume, and by node id why some have not answered. */
+export interface NodeAnswers {
+  readonly byName: ReadonlyMap<string, readonly VolumeInstance[]>;
+  readonly failures: ReadonlyMap<string, string>;
+}
+
+type PlanDeps = Pick<DataDeps, 'obstacleOn' | 'lastBackups'>;
+
+export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAnswers, deps: PlanDeps): HandbackPlan {
+  const data = stackData(tx, stack, answers, deps);
+  const home = projectHome(data);
+  const present = data.volumes.filter(
+    ({ record, copies }) => copies.has(record.nodeId) || answers.failures.has(record.nodeId),
+  );
+  const ways = present.map((held) => wayOf(held, data, home));
+  const deliveries = ways.filter((way) => typeof way === 'object');
+  const released = data.volumes.flatMap(({ record, sharer }) => (sharer === undefined ? record.volume : []));
+  const jobs = servicesOf(tx, released).filter((service) => isDeclared(service) && stackOf(service.spec) !== stack);
+  const refusals = [
+    ...homeRefusals(tx, data, home, answers),
+    ...present.flatMap((held) => volumeRefusal(tx, held, home) ?? []),
+    ...deliveries.flatMap((delivery) => nameRefusal(tx, delivery) ?? []),
+  ];
+  const moves = refusals.length === 0 ? movesOf(tx, { ...data, volumes: present }, home, deps) : [];
+  const placeholders = placeholdersOf({ ...data, volumes: present });
+  const missing = data.volumes.filter((held) => !present.includes(held) && !held.record.isNew);
+  return create(HandbackPlanSchema, {
+    ...home,
+    hostname: nodeName(tx, home.nodeId),
+    isAdopted: data.adopted !== undefined,
+    moves: typeof moves === 'string' ? [] : moves,
+    // An outer folder comes first, because its delivery puts the inner one aside.
+    deliveries: deliveries.sort((a, b) => (a.to.value?.length ?? 0) - (b.to.value?.length ?? 0)),
+    placeholders,
+    volumes: released,
+    backupJobs: jobs.map(nameOf),
+    refusals: typeof moves === 'string' ? [moves] : refusals,
+    unseen: [
+      ...ways.filter((way) => typeof way === 'string'),
+      ...missing.map(
+        ({ record }) =>
+          `volume ${record.volume} is gone from ${nodeName(tx, record.nodeId)}, so Compose uses whatever its node has`,
+      ),
+      ...unrecorded(tx, data),
+      ...(data.services.length === 0 ? placeholders.flatMap(unsureName) : []),
+    ],
+    notes: notesOn(tx, data, deps),
+  });
+}
+
+/** The records of the volumes that the stack mounts, or has mounted last. */
+export function recordsOfStack(tx: ReadTransaction, stack: string): readonly DataRecord[] {
+  const [services, users] = [servicesIn(tx, stack), volumeUsers(tx)];
+  return dataRecords(tx)
+    .map((record) => withUses(tx, record, users))
+    .filter(
+      ({ volume, stack: owner, externalIn }) =>
+        owner === stack || externalIn.includes(stack) || services.some((service) => mountsVolume(service, volume)),
+    );
+}
+
+function stackData(tx: ReadTransaction, stack: string, { byName }: NodeAnswers, deps: PlanDeps): StackData {
+  const backupOf = deps.lastBackups(tx);
+  const volumes = recordsOfStack(tx, stack).map((record): HeldVolume => {
+    const { volume } = record;
+    const sharer = servicesOf(tx, [volume]).find((service) => {
+      const own = stackOf(service.spec);
+      return isDeclared(service) && own !== stack && (own !== undefined || nameOf(service) !== backupOf(volume)?.job);
+    });
+    const copies = (byName.get(volume) ?? []).filter(({ name }) => name === volume);
+    return { record, sharer: sharer && nameOf(sharer), copies: new Map(copies.map((one) => [one.nodeId, one])) };
+  });
+  const stored = adoptedProjects.get(tx, stack);
+  const isNodeGone = stored !== undefined && tx.get('node', stored.nodeId) === undefined;
+  const adopted = isNodeGone ? { ...stored, nodeId: '', directory: '', folders: [], binds: [] } : stored;
+  return { stack, adopted, services: servicesIn(tx, stack), volumes };
+}
+
+function homeRefusals(tx: ReadTransaction, data: StackData, home: ProjectHome, { failures }: NodeAnswers): string[] {
+  const records = data.volumes.map(({ record }) => record);
+  if (records.length === 0) return [];
+  // Without a takeover, any earlier node may be the one that has the project.
+  const isPlaceKnown = data.adopted !== undefined || home.directory !== '';
+  const needed = records.flatMap(({ nodeId, earlierNodeIds }) => [nodeId, ...(isPlaceKnown ? [] : earlierNodeIds)]);
+  const silent = [...failures].filter(([id]) => id === home.nodeId || needed.includes(id));
+  if (silent.length > 0)
+    return silent.map(([id, why]) => `the volumes on ${nodeName(tx, id)} cannot be listed: ${why}`);
+  const lost = records.find(({ nodeId }) => tx.get('node', nodeId) === undefined);
+  if (lost !== undefined) {
+    const assign = commandLine(argv`swarmctl data assign ${lost.volume} --node NODE`);
+    return [`the node of volume ${lost.volume} was removed: restore a backup, or run ${assign}`];
+  }
+  if (home.nodeId !== '') return [];
+  const move = commandLine(argv`swarmctl data move ${records.map(({ volume }) => volume)} --to NODE`);
+  return [`the volumes are on several nodes, and the swarm does not know where Compose will run: first run ${move}`];
+}
+
+function volumeRefusal(tx: ReadTransaction, held: HeldVolume, { nodeId }: ProjectHome): string | undefined {
+  const { record, copies, sharer } = held;
+  const [{ volume }, node] = [record, nodeName(tx, nodeId)];
+  if (isMoving(record) || record.copyingTo !== '') return beingChanged(record).message;
+  if ((checkOf(record)?.trouble ?? VolumeTrouble.NONE) !== VolumeTrouble.NONE)
+    return `volume ${volume} does not have the recorded files: swarmctl cluster doctor says what to do`;
+  if (nodeId === '' || record.nodeId === nodeId) return undefined;
+  const move = commandLine(argv`swarmctl data move ${volume} --to ${node}`);
+  if (sharer !== undefined) return `service ${sharer} uses volume ${volume} too: to take it along, first run ${move}`;
+  if (!copies.has(nodeId) || record.earlierNodeIds.includes(nodeId)) return undefined;
+  return `${node} has a volume ${volume} that the stack has never used: to delete its files, first run ${move} --replace`;
+}
+
+function nameRefusal(tx: ReadTransaction, { volume, to }: Delivery): string | undefined {
+  if (to.case !== 'otherVolume' || dataRecord(tx, to.value) === undefined) return undefined;
+  const forget = commandLine(argv`swarmctl data forget ${to.value}`);
+  return `Compose looks for the files of ${volume} in ${to.value}, which the swarm knows as another volume: if no service needs that, run ${forget}`;
+}
+
+/** Returns a text if one of them would be refused. */
+function movesOf(
+  tx: ReadTransaction,
+  { stack, volumes, services }: StackData,
+  { nodeId }: ProjectHome,
+  deps: PlanDeps,
+) {
+  const moves: Record<'volumes' | 'replaced', string[]>[] = [];
+  const isReplaced = (name: string): boolean =>
+    volumes.some(({ record, copies }) => record.volume === name && copies.get(nodeId)?.hasDriver === false);
+  for (const { record } of volumes) {
+    if (record.nodeId === nodeId || moves.some((move) => move.volumes.includes(record.volume))) continue;
+    try {
+      const names = planMove(tx, { volumes: [record.volume], nodeId }, deps.obstacleOn).map(({ volume }) => volume);
+      moves.push({ volumes: names, replaced: names.filter(isReplaced) });
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      const stop = `. To move the data while nothing runs, first run ${commandLine(argv`swarmctl stack rm ${stack}`)}`;
+      return error.message + (services.length > 0 ? stop : '');
+    }
+  }
+  return moves;
+}
+
+/** Global and spread services have a volume on each node, and no copy is the current one. */
+function unrecorded(tx: ReadTransaction, { services }: StackData): readonly string[] {
+  const uses = services
+    .flatMap(({ id }) => tx.find('task', by.service(id)))
+    .flatMap((task) => localVolumesOf(task).map((volume) => ({ volume, nodeId: task.nodeId })))
+    .filter(({ volume, nodeId }) => nodeId !== '' && dataRecord(tx, volume) === undefined);
+  return [...Map.groupBy(uses, ({ volume }) => volume)].map(([volume, own]) => {
+    const nodes = [...new Set(own.map(({ nodeId }) => nodeName(tx, nodeId)))].sort().join(', ');
+    return `no task stays with volume ${volume}, so it is left as it is on ${nodes}, and Compose may not see its files. While the stack runs, swarmctl task cp fetches them`;
+  });
+}
+
+/** Only the spec of a service tells whether a hyphen in its name stands for a dot. */
+function unsureName({ service, volumes }: Placeholder): readonly string[] {
+  if (!service.includes('-')) return [];
+  const mounts = Object.entries(volumes)
+    .map(([target, volume]) => `${volume} at ${target}`)
+    .join(', ');
+  return [
+    `if your file writes ${service} with a dot, Compose will not see its anonymous volumes: mount ${mounts} as external`,
+  ];
+}
+
+function notesOn(tx: ReadTransaction, { adopted, volumes }: StackData, deps: PlanDeps): string[] {
+  const backupOf = deps.lastBackups(tx);
+  const saved = volumes.flatMap(({ record: { volume }, sharer }) => (!sharer && backupOf(volume) ? volume : []));
+  return [
+    ...(saved.length > 0 ? [`the backups of ${saved.join(', ')} end; their snapshots stay`] : []),
+    ...volumes.flatMap(({ record, sharer }) =>
+      sharer ? `service ${sharer} continues to use volume ${record.volume}` : [],
+    ),
+    ...(adopted?.images ?? []).map(
+      ({ service, written, image }) =>
+        `the takeover kept ${service} on ${image}, but Compose starts the image that ${written} names on its node`,
+    ),
+  ];
+}
