@@ -15,7 +15,7 @@ const REFERENCE = 'docs/reference/settings.md';
 const SOURCES = ['src/**/*.{ts,tsx}', 'bin/*'];
 const NAMERS = ['{bench,examples,proto,scripts,src,test}/**/*.{ts,tsx,mjs,sh,proto,yml,yaml}', 'bin/*', 'Dockerfile'];
 /** What follows their first operand is the command of another program. */
-const ENDS_WITH_COMMAND = ['swarmctl task exec', 'swarmctl stack run'];
+const ENDS_WITH_COMMAND = ['swarmctl task exec', 'swarmctl stack exec', 'swarmctl stack run'];
 const UPGRADING = 'docs/operate/upgrade.md';
 const INDEX = 'docs/README.md';
 const FINDINGS = 'docs/reference/findings.md';

@@ -30,7 +30,6 @@ import {
   SINCE_0_11,
   SINCE_0_12,
   SINCE_0_13,
-  STOPS_ABILITY,
   HOOKS_ABILITY,
   LABELS_ABILITY,
   RUN_ONCE_ABILITY,
@@ -406,15 +405,7 @@ export class Agent implements Component {
       const csiInfo = await this.#worker.volumes.describe(signal);
       const { engine } = described;
       const own = {
-        ...abilityLabels([
-          LABELS_ABILITY,
-          RUN_ONCE_ABILITY,
-          SINCE_0_11,
-          SINCE_0_12,
-          SINCE_0_13,
-          HOOKS_ABILITY,
-          STOPS_ABILITY,
-        ]),
+        ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, SINCE_0_11, SINCE_0_12, SINCE_0_13, HOOKS_ABILITY]),
         ...(await this.features.labels(signal)),
         ...this.#deps.labels?.(),
       };

@@ -10,8 +10,6 @@ export const SINCE_0_12 = 'folders';
 export const SINCE_0_13 = 'adoption';
 /** What tasks with hooks need. It has its own name because users see it in placement constraints. */
 export const HOOKS_ABILITY = 'hooks';
-/** What every agent announces whose program leaves stopped services stopped when it leads. */
-export const STOPS_ABILITY = 'stops';
 /** What every agent announces that runs tasks on a Docker Engine. */
 export const CONTAINERS_ABILITY = 'containers';
 /** What a node announces whose agent starts a one-off command only when its client has attached. */

@@ -11,7 +11,7 @@ import {
 import { Code, refusal, SwarmError } from '../../../base/index.js';
 import { tasksToHalt } from '../../../manager/orchestrator/slot.js';
 import { isUp } from '../../../manager/orchestrator/task.js';
-import { STOPS_ABILITY } from '../../../specs/abilities.js';
+import { SINCE_0_13 } from '../../../specs/abilities.js';
 import { oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { managersWithout, olderManagersWords } from '../../../specs/older-managers.js';
 import { isLive } from '../../../specs/replicas.js';
@@ -52,7 +52,7 @@ function phaseAfter(tx: ReadTransaction, verb: Verb, service: Service): StopPhas
 }
 
 function checkManagers(tx: ReadTransaction, verb: Exclude<Verb, 'start'>): void {
-  const older = managersWithout(tx.find('node', by.all()), STOPS_ABILITY).map(nodeName);
+  const older = managersWithout(tx.find('node', by.all()), SINCE_0_13).map(nodeName);
   if (older.length === 0) return;
   const otherwise = verb === 'stop' ? 'swarmctl service scale SERVICE=0' : 'swarmctl service restart SERVICE';
   throw refusal(`${olderManagersWords(older)}, which ignores a ${verb} when it leads: upgrade, or use ${otherwise}`);
