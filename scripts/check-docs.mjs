@@ -7,11 +7,11 @@ import { registerHooks } from 'node:module';
 import { dirname, join, relative } from 'node:path/posix';
 import { fileURLToPath } from 'node:url';
 
-import { labelProblems, referencePage, unlistedIn } from './reference.mjs';
+import { commandsPage, labelProblems, referencePage, unlistedIn } from './reference.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const PAGES = ['*.md', '{bench,docs,examples,src,testdata}/**/*.md'];
-const REFERENCE = 'docs/reference/settings.md';
+const GENERATED = { 'docs/reference/settings.md': referencePage, 'docs/reference/commands.md': commandsPage };
 const SOURCES = ['src/**/*.{ts,tsx}', 'bin/*'];
 const NAMERS = ['{bench,examples,proto,scripts,src,test}/**/*.{ts,tsx,mjs,sh,proto,yml,yaml}', 'bin/*', 'Dockerfile'];
 /** What follows their first operand is the command of another program. */
@@ -40,8 +40,8 @@ const BANNED_PHRASES = [
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const isWriting = process.argv.includes('--write');
   const known = { programs: await commandTrees(), scripts: JSON.parse(read('package.json')).scripts };
-  const reference = referencePage(known.programs);
-  if (isWriting) writeFileSync(`${root}${REFERENCE}`, reference);
+  const generated = Object.entries(GENERATED).map(([page, write]) => [page, write(known.programs)]);
+  if (isWriting) for (const [page, text] of generated) writeFileSync(`${root}${page}`, text);
   const sources = globSync(SOURCES, { cwd: root }).filter((file) => !/\.(test|gen)/.test(file));
   const namers = globSync(NAMERS, { cwd: root }).filter((file) => !file.includes('.test.'));
   const problems = [
@@ -51,7 +51,9 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     ...labelProblems([...(await import('../src/features/labels/model/list.ts')).LABELS.keys()]),
     ...findingProblems(read(FINDINGS), sources.filter((file) => WITH_FINDINGS.test(file)).map(read)),
     ...namers.flatMap((file) => deadEndsIn(file, read(file))),
-    ...(read(REFERENCE) === reference ? [] : [`${REFERENCE}: out of date: run "npm run docs:write"`]),
+    ...generated
+      .filter(([page, text]) => read(page) !== text)
+      .map(([page]) => `${page}: out of date: run "npm run docs:write"`),
   ];
   for (const problem of problems) process.stderr.write(`${problem}\n`);
   process.exitCode = problems.length === 0 ? 0 : 1;
@@ -73,7 +75,8 @@ export function problemsOf(page, text, known) {
       .filter((file) => !exists(file))
       .map((file) => `there is no ${file}`),
     ...strayReleases(page, text),
-    ...bannedPhrases(prose.replace(/`[^`\n]+`/g, '')),
+    // The tests of earlier releases compare the defaults in the help word for word.
+    ...bannedPhrases(prose.replace(/`[^`\n]+`|\(default: [^)\n]+\)/g, '')),
     ...blocks.flatMap(([, , , code]) => problemsOfCompose(code)),
     ...spans.flatMap((span) => strangeFlags(span, known.programs)),
     ...[...spans, ...lines].flatMap((line) => commandsIn(line).flatMap((words) => problemsOfCommand(words, known))),
@@ -220,6 +223,7 @@ function problemsOfCall(program, words) {
     if (ENDS_WITH_COMMAND.includes(called)) break;
     const { commands } = path.at(-1);
     if (commands.length === 0 || !/^[a-z][a-z-]*$/.test(word)) continue;
+    if (word === 'help') break;
     const command = commands.find(({ names }) => names.includes(word));
     if (command === undefined) return [...problems, `"${called}" has no command ${word}`];
     path.push(command);
@@ -232,7 +236,9 @@ function problemsOfCall(program, words) {
  */
 function strangeFlags(span, programs) {
   if (!/^--?[a-z]/.test(span)) return [];
-  const flags = new Set(programs.flatMap(allCommands).flatMap(({ options }) => options.map(({ long }) => long)));
+  const flags = new Set(
+    programs.flatMap(allCommands).flatMap(({ options }) => options.flatMap(({ long, short }) => [long, short])),
+  );
   const named = [...span.matchAll(/(?<![\w-])--[a-z][a-z-]*(?![\w…-])/g)].map(([flag]) => flag);
   return named.filter((flag) => !flags.has(flag)).map((flag) => `none of our programs has a flag ${flag}`);
 }

@@ -351,3 +351,27 @@ export const TASK_VARIABLES = {
   HOME: ['process', 'its home directory'],
   HOSTNAME: ['process', 'its hostname'],
 };
+
+/** The pages with the rules behind the commands of swarmctl. */
+export const PAGES_OF_NOUNS = {
+  stack:
+    '[Compose keys](compose.md), [deployments](deployments.md), [takeovers](takeovers.md), [stop and start](stops.md), and [exec and cp](exec.md)',
+  service: '[updates, logs and plans](swarmctl.md#service), and [cron jobs](automation.md#cron-jobs)',
+  data: '[local volumes](volumes.md), [their backups](volume-backups.md) and [restores](restores.md)',
+  proxy: '[the proxy](proxy.md)',
+  certificate: '[certificates for host names](certificates.md)',
+  secret: '[changed secrets and configs](automation.md#changed-secrets-and-configs)',
+  image: '[which nodes get an image](swarmctl.md#image)',
+  registry: '[registry logins](images.md)',
+  node: '[node add and node upgrade](node-add.md), [drains](placement.md#drain-a-node-without-downtime) and [old images](disks.md)',
+  cluster: '[the doctor](swarmctl.md#doctor), [backups of the swarm](swarm-backups.md) and [encryption](encryption.md)',
+  dashboard: '[the dashboard](dashboard.md)',
+  alert: '[alerts](alerts.md)',
+  user: '[users](users.md)',
+  audit: '[the audit log](users.md#audit)',
+  task: '[exec and cp](exec.md), and [why a task is where it is](swarmctl.md#why-is-a-task-where-it-is)',
+  network: '[overlay networks](networks.md)',
+  volume: '[cluster volumes](cluster-volumes.md)',
+  resource: '[objects of your own](swarmctl.md#extension-resource)',
+  watch: '[its output](swarmctl.md#watch)',
+};

@@ -130,4 +130,11 @@ requires({ ...MACHINES, newestClients: true, postgres: true, browser: true })("C
     await forward.stop('SIGINT');
     expect(forward.exitCode).toBe(0);
   });
+
+  it('leave a service in its stack, with its password, after an update by hand', async () => {
+    await ok('service update shop_web --env-add HOSTS=a.example,b.example --label team=a,b');
+    const script = 'echo $HOSTS; psql -h db -Atc "SELECT 42"';
+    expect(await swarmctl.ok([...words('stack exec shop web sh -c'), script], HEAVY)).toBe('a.example,b.example\n42');
+    expect(await ok(`stack deploy shop --dry-run --file ${directory}/compose.yaml`)).toContain('- variable HOSTS');
+  });
 });

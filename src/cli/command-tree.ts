@@ -9,11 +9,25 @@ export interface CommandEntry {
   readonly operands: readonly string[];
   /** All options except those hidden from help. */
   readonly options: readonly Option[];
+  readonly examples: readonly Example[];
   readonly commands: readonly CommandEntry[];
 }
 
+export interface Example {
+  readonly purpose: string;
+  readonly line: string;
+}
+
+/** The names that lead to a command, without the program's. */
+export function pathOf(command: Command): readonly string[] {
+  return command.parent === null ? [] : [...pathOf(command.parent), command.name()];
+}
+
 /** A command with all its subcommands. */
-export function commandTree(command: Command): CommandEntry {
+export function commandTree(
+  command: Command,
+  examplesOf?: (path: readonly string[]) => readonly Example[],
+): CommandEntry {
   const help = command.createHelp();
   return {
     names: [command.name(), ...command.aliases()],
@@ -23,9 +37,10 @@ export function commandTree(command: Command): CommandEntry {
       return operand.required ? `<${name}>` : `[${name}]`;
     }),
     options: help.visibleOptions(command),
+    examples: examplesOf?.(pathOf(command)) ?? [],
     commands: help
       .visibleCommands(command)
       .filter((below) => below.name() !== 'help')
-      .map(commandTree),
+      .map((below) => commandTree(below, examplesOf)),
   };
 }

@@ -41,6 +41,7 @@ function command(entry: CommandEntry, before: readonly string[]): readonly strin
     ...(entry.commands.length === 0 ? [usage(entry, before), '.PP'] : []),
     text(`${entry.description}${alias}`),
     ...own.flatMap(optionLines),
+    ...entry.examples.flatMap(({ purpose, line }) => ['.PP', text(`${purpose}:`), '.IP', text(line)]),
     ...below,
   ];
 }

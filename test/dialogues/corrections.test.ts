@@ -213,7 +213,7 @@ describe('a secret with versions', () => {
   });
 
   it('is not blamed for the failure of another service', async () => {
-    await run(`${KEY} two; service update web --update-delay 1s; api=crash1; 1m`);
+    await run(`${KEY} two; service update web --update-delay 1s --update-parallelism 0; api=crash1; 1m`);
     expect(running()).toBe('a1+one w1+one');
     await run('api=a2; web=w2; 1m');
     expect([running(), findings()]).toEqual(['a2+two w2+two', '']);

@@ -34,6 +34,21 @@ export function normalizeSwitches(
   return result;
 }
 
+/**
+ * Reads `-n 5` as `--tail 5`, as Docker does. Otherwise `-n` is the global switch, also if the number is the only
+ * operand, such as the prefix of an id.
+ */
+export function withShortTail(given: readonly string[], options: readonly KnownOption[]): readonly string[] {
+  const withValue = options.filter(({ takesValue }) => takesValue).flatMap(({ long, short }) => [long, short]);
+  const operands = given.filter((word, at) => !word.startsWith('-') && !withValue.includes(given[at - 1] ?? ''));
+  return given.flatMap((word, at) => {
+    const [, switches, lines] = /^(-[ft]*)n=?(\d*)$/.exec(word) ?? [];
+    const hasCount = lines !== '' || (operands.length > 1 && /^\d+$/.test(given[at + 1] ?? ''));
+    if (switches === undefined || !hasCount) return word;
+    return [...(switches === '-' ? [] : [switches]), lines === '' ? '--tail' : `--tail=${lines}`];
+  });
+}
+
 function normalized(argument: string, byName: ReadonlyMap<string, KnownOption>): readonly string[] {
   const match = /^(--[^=]+)=(.*)$/s.exec(argument);
   const [, name = '', value = ''] = match ?? [];

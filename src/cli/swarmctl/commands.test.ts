@@ -122,10 +122,7 @@ describe('wrong usage', () => {
     ['service create --mount=type=bind nginx', 'instead of --mount write --bind'],
     ['-s /manager.sock swarm join-token worker', 'see swarmctl cluster'],
     ['network create --driver overlay net', 'the name goes with --name'],
-    [
-      'service update web --env-add A=1',
-      'instead of --env-add write --env, with all values that the service should have',
-    ],
+    ['service update web -e A=1', 'instead of -e write --env-add'],
     ['service create -d --name web --image nginx --limit-cpu 2', 'instead of --limit-cpu write --cpu-limit'],
     ['service create --name web --image nginx --health-cmd=true', '--health-cmd is for the docker command'],
     ['node update alpha --availability drain', 'node drain'],

@@ -29,26 +29,26 @@ export async function runSwarmctl(args: readonly string[], world: World): Promis
 
 export function swarmctlProgram(world: World): Program {
   const program = new Program(world);
-  addNodeCommands(program, world);
-  addServiceCommands(program);
   addStackCommands(program, world);
-  addTaskCommands(program);
-  addNetworkCommands(program);
-  addClusterCommands(program, world.files);
-  addPayloadCommands(program);
-  addVolumeCommands(program);
+  addServiceCommands(program);
   addDataCommands(program);
-  addExtensionCommands(program);
-  addResourceCommands(program);
-  addRegistryCommands(program);
-  addCertificateCommands(program);
   addProxyCommands(program, world.files);
+  addCertificateCommands(program);
+  addPayloadCommands(program);
+  addImageCommands(program, (address) => world.openEngine(address));
+  addRegistryCommands(program);
+  addNodeCommands(program, world);
+  addClusterCommands(program, world.files);
+  addDashboardCommands(program, world.web);
   addAlertCommands(program);
   addUserCommands(program, world.files);
   addAuditCommand(program);
+  addTaskCommands(program);
+  addNetworkCommands(program);
+  addVolumeCommands(program);
+  addExtensionCommands(program);
+  addResourceCommands(program);
   addWatchCommand(program);
-  addImageCommands(program, (address) => world.openEngine(address));
-  addDashboardCommands(program, world.web);
   program.command({ usage: 'version', description: 'Print the version' }, (session) =>
     session.print(session.flags.json ? renderJson({ version: world.version }) : `swarmctl ${world.version}`),
   );

@@ -1,29 +1,15 @@
-import type { CommanderError } from 'commander';
+import type { Command, CommanderError } from 'commander';
 
-const ALL_OF_THEM = 'with all values that the service should have';
+import { pathOf } from '../command-tree.js';
+import { COMPOSE_COMMANDS } from './help/compose-commands.js';
+import { examplesOf } from './help/examples.js';
 
 /** Flags of docker and their equivalents in swarmctl. */
 const FLAGS: Readonly<Record<string, string>> = {
   '-p': '--ports 8080:80',
   '--publish': '--ports 8080:80',
-  '--publish-add': `--ports, ${ALL_OF_THEM}`,
-  '--publish-rm': `--ports, ${ALL_OF_THEM}`,
   '-e': '--env NAME=value',
-  '--env-add': `--env, ${ALL_OF_THEM}`,
-  '--env-rm': `--env, ${ALL_OF_THEM}`,
-  '--constraint-add': `--constraint, ${ALL_OF_THEM}`,
-  '--constraint-rm': `--constraint, ${ALL_OF_THEM}`,
-  '--network-add': `--network, ${ALL_OF_THEM}`,
-  '--network-rm': `--network, ${ALL_OF_THEM}`,
   '-l': '--label key=value',
-  '--label-add': '--add-label',
-  '--label-rm': '--rm-label',
-  '--container-label-add': '--container-label',
-  '--container-label-rm': '--rm-container-label',
-  '--secret-add': '--add-secret',
-  '--secret-rm': '--rm-secret',
-  '--config-add': '--add-config',
-  '--config-rm': '--rm-config',
   '-w': '--dir',
   '--workdir': '--dir',
   '-u': '--user',
@@ -43,6 +29,28 @@ const FLAGS: Readonly<Record<string, string>> = {
   '--role': 'node promote or node demote',
 };
 
+/** In an update, the equivalents above would replace a whole list. */
+const UPDATE_FLAGS: Readonly<Record<string, string>> = {
+  '-p': '--publish-add 8080:80',
+  '--publish': '--publish-add 8080:80',
+  '-e': '--env-add NAME=value',
+  '-l': '--label-add key=value',
+  '--plan': 'service plan',
+  '--dry-run': 'service plan',
+};
+
+/** Flags of Compose, by our command. */
+const COMPOSE_FLAGS: Readonly<Record<string, string>> = {
+  'stack deploy --build': 'leave it out: a deployment always builds',
+  'stack deploy --wait': 'leave it out: a deployment waits unless you add --detach',
+  'stack deploy --remove-orphans': 'write --prune',
+  'stack deploy --force-recreate': 'see swarmctl stack restart',
+  'stack deploy -p': 'give the name without a flag',
+  'stack deploy --project-name': 'give the name without a flag',
+  'stack run --rm': 'leave it out: the container is always removed',
+  'stack remove -v': 'write --volumes',
+};
+
 /** Flags of docker for settings that only docker changes. */
 const DOCKER_ONLY =
   /^--(cap|credential-spec|dns|endpoint-mode|group|health|host|isolation|limit-pids|no-healthcheck|stop-signal|sysctl|with-registry-auth)(-|$)/;
@@ -50,49 +58,89 @@ const DOCKER_ONLY =
 /** For commands whose docker version takes an operand: how to pass it to swarmctl. */
 const OPERANDS: Readonly<Record<string, string>> = {
   'service create': 'the image goes with --image, its arguments with --args',
-  'svc create': 'the image goes with --image, its arguments with --args',
   'secret create': 'the file goes with -f',
   'config create': 'the file goes with -f',
   'service run': 'for a one-off command, see swarmctl stack run',
-  'svc run': 'for a one-off command, see swarmctl stack run',
   'network create': 'the name goes with --name',
 };
 
-/** Commands of docker and their equivalents in swarmctl. */
-const COMMANDS: Readonly<Record<string, string>> = {
-  swarm: 'see swarmctl cluster: join-token, unlock-key, ca, update',
-  info: 'see swarmctl cluster inspect',
-  ps: 'see swarmctl task ls',
-  exec: 'see swarmctl task exec',
-  attach: 'see swarmctl task attach',
-  cp: 'see swarmctl task cp',
-  logs: 'see swarmctl service logs and swarmctl stack logs',
-  run: 'see swarmctl stack run',
-  restart: 'see swarmctl service restart',
-  compose: 'see swarmctl stack: deploy, ps, logs, run, rm',
-  events: 'see swarmctl watch',
-  'stack up': 'see swarmctl stack deploy',
-  'stack down': 'see swarmctl stack rm',
-  'stack restart': 'see swarmctl service restart',
-  'stack exec': 'see swarmctl task exec',
-};
+/** First guesses that are no commands of Compose, or that mean something else after a noun. */
+const GUESSES: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    swarm: 'see swarmctl cluster: join-token, unlock-key, ca, update',
+    info: 'see swarmctl cluster inspect',
+    compose: 'see swarmctl help compose',
+    labels: 'see swarmctl help labels',
+    cron: 'see swarmctl help labels',
+    domain: 'see swarmctl help labels',
+    init: 'see swarmctl node add HOST --init',
+    join: 'see swarmctl node add HOST',
+    status: 'see swarmctl stack ps STACK, and swarmctl cluster doctor',
+    backup: 'see swarmctl data backup for volumes, and swarmctl cluster backup for the swarm',
+    restore: 'see swarmctl data restore for volumes, and swarmctl node add HOST --restore FILE for the swarm',
+    'stack update': 'see swarmctl stack deploy STACK',
+    'stack services': 'see swarmctl stack ps STACK',
+    'node ps': 'see swarmctl node inspect NODE',
+  }),
+);
+
+/** After these, and without a noun, a verb of Compose has Compose's meaning. */
+const PROJECT_NOUNS: readonly string[] = ['stack', 'service', 'task'];
+
+/** A verb that more nouns have says nothing about what the user wants. */
+const NOUNS_MAX = 2;
 
 /** Global flags that take the next argument. */
 const WITH_VALUE: readonly string[] = ['-s', '--socket', '--context', '--format'];
 
 /** The swarmctl equivalent of the docker flag, operand or command that this error refuses; undefined if there is none. */
-export function dockerHint({ code, message }: CommanderError, args: readonly string[]): string | undefined {
-  if (code === 'commander.unknownOption') return flagHint(/'([^'=]+)/.exec(message)?.[1] ?? '');
-  const words = args.filter((argument, at) => !argument.startsWith('-') && !WITH_VALUE.includes(args[at - 1] ?? ''));
-  if (code === 'commander.excessArguments') return OPERANDS[words.slice(0, 2).join(' ')];
-  if (code !== 'commander.unknownCommand') return undefined;
-  return COMMANDS[words.slice(0, 2).join(' ')] ?? COMMANDS[words[0] ?? ''];
+export function dockerHint(
+  { code, message }: CommanderError,
+  args: readonly string[],
+  root: Command,
+): string | undefined {
+  const { command, next = '' } = findCommand(root, args);
+  const path = pathOf(command);
+  if (code === 'commander.unknownOption') return flagHint(path, /'([^'=]+)/.exec(message)?.[1] ?? '');
+  if (code === 'commander.unknownCommand') return commandHint(root, path, next);
+  const [example] = examplesOf(path).map(({ line }) => `for example: ${line}`);
+  if (code === 'commander.excessArguments') return OPERANDS[path.join(' ')] ?? example;
+  return code === 'commander.missingArgument' ? example : undefined;
 }
 
-function flagHint(given: string): string | undefined {
+/** The command with which the arguments begin, and the word after it. */
+export function findCommand(
+  root: Command,
+  args: readonly string[],
+): { readonly command: Command; readonly next?: string } {
+  let command = root;
+  for (const next of args.filter((word, at) => !word.startsWith('-') && !WITH_VALUE.includes(args[at - 1] ?? ''))) {
+    const below = command.commands.find((one) => [one.name(), ...one.aliases()].includes(next));
+    if (below === undefined) return { command, next };
+    command = below;
+  }
+  return { command };
+}
+
+/** Where to find a verb that the command at `path` lacks. */
+export function commandHint(root: Command, path: readonly string[], verb: string): string | undefined {
+  const isAboutProject = path.every((noun) => PROJECT_NOUNS.includes(noun));
+  const known =
+    GUESSES.get([...path, verb].join(' ')) ?? (isAboutProject || path[0] === 'cluster' ? GUESSES.get(verb) : undefined);
+  if (known !== undefined) return known;
+  const row = COMPOSE_COMMANDS.find(([theirs]) => theirs.split(' ')[0] === verb);
+  if (row !== undefined) return isAboutProject ? `see swarmctl ${row[1]}` : undefined;
+  const nouns = root.commands.filter(({ commands }) => commands.some((one) => one.name() === verb));
+  if (nouns.length === 0 || nouns.length > NOUNS_MAX) return undefined;
+  return `see ${nouns.map((noun) => `swarmctl ${noun.name()} ${verb}`).join(', or ')}`;
+}
+
+function flagHint(path: readonly string[], given: string): string | undefined {
   // The value of a short flag may follow without a blank.
   const flag = given.startsWith('--') ? given : given.slice(0, 2);
-  if (Object.hasOwn(FLAGS, flag)) return `instead of ${flag} write ${FLAGS[flag]}`;
+  if (path[0] === 'stack') return COMPOSE_FLAGS[[...path, flag].join(' ')];
+  const equivalent = (path.join(' ') === 'service update' ? UPDATE_FLAGS[flag] : undefined) ?? FLAGS[flag];
+  if (equivalent !== undefined) return `instead of ${flag} write ${equivalent}`;
   return DOCKER_ONLY.test(flag)
     ? `${flag} is for the docker command, at the Engine API of swarmd (--engine-api)`
     : undefined;

@@ -22,16 +22,16 @@ import type { ContextChannel } from '../../platform/docker-command/dial-context.
 import type { SocketProblem } from '../../platform/user-paths.js';
 import { isConnectionError, type RpcChannel } from '../../rpc/index.js';
 import { commandTree, type CommandEntry } from '../command-tree.js';
-import { normalizeSwitches } from './arguments.js';
+import { normalizeSwitches, withShortTail } from './arguments.js';
 import { dockerHint } from './docker-hint.js';
+import { examplesOf } from './help/examples.js';
+import { helpFormat, helpPage } from './help/pages.js';
 import { timeoutOf } from './service/wait-flags.js';
 import { Session, type GlobalFlags } from './session.js';
+import { otherSpellings } from './spellings.js';
 import type { Terminal } from './terminal.js';
 import { UsageError } from './usage-error.js';
-import { splitList } from './values/csv.js';
-
-/** Descriptions in the help are wrapped if they have at least this many columns. */
-const WRAPPED_COLUMNS_MIN = 30;
+import { splitList, splitPairs } from './values/csv.js';
 
 /** Exit codes. 130 is what shells report after an interrupt. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, interrupted: 130 } as const;
@@ -118,6 +118,7 @@ export class Program {
   /** Exit code if the current command fails. */
   #failureCode: number = EXIT.failed;
   #session: Session | undefined;
+  #isHelpComplete = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -126,18 +127,23 @@ export class Program {
       .version(world.version, '-v, --version')
       .exitOverride()
       .enablePositionalOptions()
-      .configureHelp({ minWidthToWrap: WRAPPED_COLUMNS_MIN })
+      .configureHelp(helpFormat(() => this.#isHelpComplete))
       .configureOutput({
         writeOut: (text) => (this.#printed.out += text),
         writeErr: (text) => (this.#printed.err += text),
         outputError: () => undefined,
       });
     addGlobalFlags(this.#root, world.environment);
+    this.#root
+      .command('help [words...]')
+      .description('Show the help of a command, or the topics compose and labels')
+      .allowUnknownOption()
+      .action((words: string[]) => world.terminal.write(helpPage(this.#root, words)));
   }
 
   /** All commands, for completion and manual pages. */
   get tree(): CommandEntry {
-    return commandTree(this.#root);
+    return commandTree(this.#root, examplesOf);
   }
 
   /** Adds a group of commands for one kind of object. */
@@ -156,6 +162,7 @@ export class Program {
   /** Runs the command in the arguments, and returns the exit code. */
   async run(args: readonly string[]): Promise<number> {
     const { terminal } = this.#world;
+    this.#isHelpComplete = terminal.columns === undefined && args.includes('--help');
     try {
       await this.#root.parseAsync([...args], { from: 'user' });
       return EXIT.ok;
@@ -174,6 +181,7 @@ export class Program {
     if (shape.endsWithCommand === true) command.passThroughOptions();
     for (const option of options) command.addOption(option);
     addGlobalFlags(command, this.#world.environment);
+    for (const option of otherSpellings(options)) command.addOption(option);
     command.action(async () => {
       this.#failureCode = failureCode;
       await this.#perform(command, body);
@@ -225,8 +233,9 @@ export class Program {
     if (this.#world.signal.aborted) return EXIT.interrupted;
     const isHelp = error instanceof CommanderError && error.code === 'commander.help';
     const isUsage = error instanceof CommanderError || error instanceof UsageError || error instanceof ArgumentError;
-    const hint = error instanceof CommanderError ? dockerHint(error, args) : undefined;
-    const shown = error instanceof CommanderError && hint !== undefined ? `${error.message} (${hint})` : error;
+    const hint = error instanceof CommanderError ? dockerHint(error, args, this.#root) : undefined;
+    const shown =
+      error instanceof CommanderError && hint !== undefined ? `${error.message.split('\n')[0]} (${hint})` : error;
     const line = errorLine(shown);
     if (!isHelp) await this.#world.terminal.writeError(this.#session?.hinted(line) ?? line);
     return isUsage ? EXIT.usage : this.#failureCode;
@@ -268,7 +277,8 @@ class Tool extends Command {
       short,
       takesValue: required || optional,
     }));
-    return super.parseOptions(normalizeSwitches(given, known, this.#endsWithCommand || this.commands.length > 0));
+    const args = known.some(({ long }) => long === '--tail') ? withShortTail(given, known) : given;
+    return super.parseOptions(normalizeSwitches(args, known, this.#endsWithCommand || this.commands.length > 0));
   }
 }
 
@@ -277,13 +287,27 @@ export function errorLine(error: unknown): string {
 }
 
 /** An option with a comma-separated list. If the user repeats it, the lists are joined. */
-export function listOption(flags: string, description: string): Option {
+export function listOption(flags: string, description: string, split = splitList): Option {
   const option = new Option(flags, description);
   const name = option.long ?? flags;
   return option.argParser((text: string, previous: readonly string[] | undefined) => [
     ...(previous ?? []),
-    ...splitList(name, text),
+    ...split(name, text),
   ]);
+}
+
+/** A list of `key=value`, whose values may contain commas. */
+export function pairsOption(flags: string, description: string): Option {
+  return listOption(flags, description, splitPairs);
+}
+
+/** The options with which an update changes labels. */
+export function labelOptions(replaces = 'replace all labels (key=value)'): readonly Option[] {
+  return [
+    repeatedOption('--label-add <key=value>', 'add or change a label; may be repeated'),
+    listOption('--label-rm <list>', 'remove labels by key'),
+    pairsOption('--label <list>', replaces),
+  ];
 }
 
 /** An option that may be repeated. Each value is used unchanged. */

@@ -41,7 +41,7 @@ export function pushProgress(writer: PushWriter, name: string, say: PushWriter['
       const mismatch = `it is ${architectureOf(node)}, and the image is for ${architectures.join(' and ')}`;
       return kind === 'emulated'
         ? writer.note(oneLine(`warning: ${nodeName(node)} runs the image only with emulation: ${mismatch}`))
-        : say(oneLine(`${nodeName(node)}: skipped: ${mismatch}; if it emulates that, name it with --node`));
+        : say(oneLine(`${nodeName(node)}: skipped: ${mismatch}; if it emulates that, name it with --to`));
     }
     const names = await writer.nodeNames(event.nodes.map(({ nodeId }) => nodeId));
     const tell = (nodeId: string, text: string): Promise<void> => say(`${names.get(nodeId) ?? nodeId}: ${text}`);

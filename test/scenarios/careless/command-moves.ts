@@ -69,6 +69,8 @@ export const COMMAND_MOVES: readonly Move[] = [
       await user.linger();
     },
   },
+  byHand('adds a variable', 'service update', (user) => `${user.service} --env-add N=${user.newNumber()}`),
+  byHand('replaces the labels', 'service update', (user) => `${user.service} --label n=${user.newNumber()}`),
   harmless('removes the task', 'task remove', (user) => `${user.service}.1`),
   harmless('rebalances the service', 'service rebalance', (user) => user.service),
   harmless('labels the node', 'node update', (user) => `${user.home} --add-label n=${user.newNumber()}`),

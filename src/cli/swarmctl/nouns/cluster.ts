@@ -65,7 +65,7 @@ interface UpdateFlags extends NetworkOptionFlags {
 type Rotation = MessageInitShape<typeof KeyRotationSchema>;
 
 export function addClusterCommands(program: Program, files: BackupFiles): void {
-  const noun = program.noun('cluster', 'The cluster');
+  const noun = program.noun('cluster', 'The swarm as a whole: its doctor, backups, tokens and settings');
   addReaders(noun);
   addDoctor(noun);
   addBackup(noun, files);

@@ -41,8 +41,8 @@ import {
 
 /** The flags that choose what the command does, and those that make no sense beside each. */
 const EXCLUDED = {
-  cancel: ['undo', 'test', 'as', 'node', 'snapshot', 'from', 'secret', 'method'],
-  undo: ['test', 'as', 'node', 'snapshot', 'from', 'secret', 'method'],
+  cancel: ['undo', 'test', 'as', 'to', 'snapshot', 'from', 'secret', 'method'],
+  undo: ['test', 'as', 'to', 'snapshot', 'from', 'secret', 'method'],
   test: ['as'],
   snapshot: ['from', 'stack'],
   as: ['stack'],
@@ -52,7 +52,7 @@ const EXCLUDED = {
 const METHODS = { files: RestoreMethod.FILES, dump: RestoreMethod.DUMP };
 
 const OLDER_LEADER =
-  'the leader runs stock Docker or an older swarmd, which can only restore a copy: upgrade the managers, or add --as NAME and --node NODE';
+  'the leader runs stock Docker or an older swarmd, which can only restore a copy: upgrade the managers, or add --as NAME and --to NODE';
 
 type RestoreEnd = Awaited<ReturnType<typeof awaitRestore>>;
 
@@ -60,7 +60,7 @@ interface RestoreFlags extends RepositoryFlags, WaitFlags {
   readonly all?: boolean;
   readonly stack?: string;
   readonly as?: string;
-  readonly node?: string;
+  readonly to?: string;
   readonly snapshot?: string;
   readonly from?: string;
   readonly method?: keyof typeof METHODS;
@@ -80,7 +80,7 @@ export function addRestoreCommand(noun: Noun): void {
       options: [
         new Option('--stack <stack>', 'all lost volumes of a stack; with --from or --test, all that have backups'),
         new Option('--all', 'like --stack, for one stack after the other'),
-        new Option('--node <node>', "the node of the new volume (default: the volume's own, unless that is lost)"),
+        new Option('--to <node>', "the node of the new volume (default: the volume's own, unless that is lost)"),
         new Option('--snapshot <id>', 'the snapshot (default: the newest that is finished)'),
         new Option(
           '--method <method>',
@@ -106,7 +106,7 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
   checkFlags(volumes, flags);
   const timeoutMs = timeoutOf(flags);
   if (flags.cancel === true) return cancel(session, volumes, flags.stack ?? '');
-  const node = flags.node === undefined ? undefined : await resolveReadyNode(session, flags.node);
+  const node = flags.to === undefined ? undefined : await resolveReadyNode(session, flags.to);
   const request = create(RestoreRequestSchema, {
     volumes: [...volumes],
     stack: flags.stack ?? '',

@@ -33,9 +33,9 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
   noun.command<DrainFlags>(
     {
       usage: 'drain <nodes...>',
-      description: 'Move the tasks of nodes elsewhere',
+      description: 'Move the tasks of nodes elsewhere; without --wait, all of them stop at once',
       options: [
-        new Option('--wait', 'start replacements elsewhere first, and wait until the node is drained'),
+        new Option('--wait', 'avoid downtime: start replacements elsewhere first, and wait until the node is drained'),
         new Option('--timeout <duration>', 'with --wait or --move-data: stop waiting for tasks after this time'),
         new Option('--move-data', "first move the node's volumes to nodes that fit; implies --wait"),
         listOption('--to <nodes>', 'with --move-data: the nodes to choose from (default: all active nodes)'),
@@ -54,6 +54,11 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       if (flags.wait !== true && flags.moveData !== true) {
         if (flags.timeout !== undefined) throw new UsageError('--timeout: only with --wait');
         await forEach(session, nodes, (given) => drain(given, drainedNode));
+        if (session.terminal.isInputTyped) {
+          await session.note(
+            'note: all tasks there stop at once; with --wait, a drain starts their replacements first',
+          );
+        }
         return;
       }
       const timeoutMs = flags.timeout === undefined ? undefined : parseMilliseconds('--timeout', flags.timeout);

@@ -14,20 +14,20 @@ const DEFAULT_ENGINE = 'unix:///var/run/docker.sock';
 
 export function addImageCommands(program: Program, openEngine: World['openEngine']): void {
   const noun = program.noun('image', 'Distribute images from this machine’s engine');
-  noun.command<{ readonly node?: readonly string[]; readonly engine?: string }>(
+  noun.command<{ readonly to?: readonly string[]; readonly engine?: string }>(
     {
       usage: 'push <image>',
       description: 'Copy a local image to nodes that lack it, without a registry',
       options: [
-        listOption('--node <list>', 'only to these nodes (default: all that can receive images)'),
+        listOption('--to <nodes>', 'only to these nodes (default: all that can receive images)'),
         new Option('--engine <url>', `the engine that has the image; $DOCKER_HOST (default: ${DEFAULT_ENGINE})`),
       ],
     },
-    async (session, [name = ''], { node = [], engine }) => {
+    async (session, [name = ''], { to = [], engine }) => {
       // In the context default, the variable names the manager.
       const variable = session.flags.context === 'default' ? undefined : session.environment['DOCKER_HOST'];
       using source = openEngine(engine ?? (variable || DEFAULT_ENGINE));
-      const nodes = await Promise.all(node.map((given) => resolveNode(session, given)));
+      const nodes = await Promise.all(to.map((given) => resolveNode(session, given)));
       const report = pushProgress(pushWriter(session), name, (line) => session.print(line));
       const { exact, asked, hasFailed } = await pushImage(session, { name, nodes }, source, report);
       if (nodes.length === 0) await noteLeftOut(session, exact, asked);

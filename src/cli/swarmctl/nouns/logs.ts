@@ -49,7 +49,7 @@ export function addLogsCommand(
       description: command.description,
       options: [
         new Option('-f, --follow', 'keep printing new lines'),
-        new Option('--tail <lines>', 'only the last lines of each replica (default all)'),
+        new Option('--tail <lines>', 'only the last lines of each replica; also -n LINES (default all)'),
         new Option('--since <time>', 'only lines after this time: 10m, 2026-01-31T12:00:00Z'),
         new Option('-t, --timestamps', 'show when each line was printed'),
       ],

@@ -25,7 +25,7 @@ import {
 } from '../../../base/index.js';
 import { forEach } from '../each.js';
 import { networkPage } from '../pages/network.js';
-import { listOption, type Noun, type Program } from '../program.js';
+import { listOption, pairsOption, type Noun, type Program } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { resolve } from '../../../features/resolve.js';
@@ -63,7 +63,7 @@ export function addNetworkCommands(program: Program): void {
       description: 'Create a network',
       options: [
         new Option('--name <name>', 'network name'),
-        listOption('--label <list>', 'labels (key=value)'),
+        pairsOption('--label <list>', 'labels (key=value)'),
         new Option('--driver <name>', 'network driver'),
         new Option('--ipam-driver <name>', 'IP address management driver'),
         listOption('--subnet <list>', 'subnets (CIDR)'),

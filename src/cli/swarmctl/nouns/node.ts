@@ -20,7 +20,7 @@ import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import { managerStatusText, nodePage } from '../pages/node.js';
 import { tasksTable } from '../pages/tasks.js';
-import { listOption, type Noun, type Program, type World } from '../program.js';
+import { labelOptions, type Noun, type Program, type World } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { resolveNode } from '../../../features/resolve.js';
@@ -75,15 +75,11 @@ export function addNodeCommands(program: Program, world: World): void {
     {
       usage: 'update <node>',
       description: 'Change the labels of a node',
-      options: [
-        listOption('--label <list>', 'replace all labels (key=value)'),
-        listOption('--add-label <list>', 'add or change labels (key=value)'),
-        listOption('--rm-label <list>', 'remove labels by key'),
-      ],
+      options: labelOptions(),
     },
     async (session, [given = ''], flags) => {
-      if (flags.label === undefined && flags.addLabel === undefined && flags.rmLabel === undefined) {
-        throw new UsageError('node update: nothing to change; use --label, --add-label or --rm-label');
+      if (flags.label === undefined && flags.labelAdd === undefined && flags.labelRm === undefined) {
+        throw new UsageError('node update: nothing to change; use --label, --label-add or --label-rm');
       }
       changeLabels({}, flags);
       await changeNode(session, given, (spec) => withLabels(spec, flags));

@@ -23,7 +23,7 @@ import {
 } from '../../../features/secret-versions/manager/index.js';
 import { forEach } from '../each.js';
 import { driverLines } from '../pages/driver.js';
-import { listOption, type Program } from '../program.js';
+import { labelOptions, pairsOption, type Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { entry, pairs, renderPage, section } from '../render/page.js';
 import type { Column } from '../render/table.js';
@@ -139,7 +139,7 @@ function add<T extends Secret | Config>(
       description: `Create a ${noun} from a file or standard input`,
       options: [
         new Option('-f, --file <file>', 'read from this file (-: standard input)'),
-        listOption('--label <list>', 'labels (key=value)'),
+        pairsOption('--label <list>', 'labels (key=value)'),
         ...createOptions,
       ],
     },
@@ -167,12 +167,7 @@ function add<T extends Secret | Config>(
     {
       usage: `update <${noun}>`,
       description: `Change the labels of a ${noun}, or its data if it has the label com.swarmkit.versions`,
-      options: [
-        new Option('-f, --file <file>', 'new data from this file (-: standard input)'),
-        listOption('--label <list>', 'replace all labels (key=value)'),
-        listOption('--add-label <list>', 'add or change labels (key=value)'),
-        listOption('--rm-label <list>', 'remove labels by key'),
-      ],
+      options: [new Option('-f, --file <file>', 'new data from this file (-: standard input)'), ...labelOptions()],
     },
     (session, [given = ''], flags) => updatePayload(session, kind, given, flags),
   );
@@ -218,9 +213,9 @@ async function updatePayload<T extends Secret | Config>(
   given: string,
   flags: LabelFlags & Pick<CreateFlags, 'file'>,
 ): Promise<void> {
-  const { file, label, addLabel, rmLabel } = flags;
-  if ([file, label, addLabel, rmLabel].every((flag) => flag === undefined)) {
-    throw new UsageError(`${kind.noun} update: nothing to change; use --file, --label, --add-label or --rm-label`);
+  const { file, label, labelAdd, labelRm } = flags;
+  if ([file, label, labelAdd, labelRm].every((flag) => flag === undefined)) {
+    throw new UsageError(`${kind.noun} update: nothing to change; use --file, --label, --label-add or --label-rm`);
   }
   changeLabels({}, flags);
   const data = file === undefined ? undefined : await readData(session, kind.noun, { file });

@@ -9,7 +9,7 @@ import type { Noun } from '../program.js';
 import { renderJson } from '../render/json.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { createOptions, serviceOptions, showValuesOption, updateOptions } from '../service/options.js';
-import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';
+import { lookUpReferences, withEnvironment } from '../service/references.js';
 import { readSpecFile } from '../service/spec-file.js';
 import { newServiceSpec, withFlags } from '../service/spec.js';
 import type { Session } from '../session.js';
@@ -25,7 +25,7 @@ interface PlanFlags extends ServiceFlags {
 interface RebalanceFlags {
   readonly all?: boolean;
   readonly budget?: string;
-  readonly dryRun?: boolean;
+  readonly plan?: boolean;
 }
 
 /** Adds `service plan` and `service rebalance`. */
@@ -55,7 +55,7 @@ export function addPlanCommands(noun: Noun): void {
       options: [
         new Option('--all', 'all replicated services'),
         new Option('--budget <count>', 'tasks of one service to move at a time (default: its update parallelism)'),
-        new Option('--dry-run', 'only show the moves'),
+        new Option('--plan', 'only show the moves'),
       ],
     },
     rebalance,
@@ -63,7 +63,7 @@ export function addPlanCommands(noun: Noun): void {
 }
 
 async function plan(session: Session, given: string | undefined, changes: PlanFlags): Promise<void> {
-  const flags = await withEnvironmentFiles(session, changes);
+  const flags = await withEnvironment(session, changes);
   if (changes.rollback === true && given === undefined) throw new UsageError('--rollback: name the service');
   if (given === undefined && changes.file === undefined && changes.name === undefined) {
     throw new UsageError('service plan: name a service, or give --name and --image of a new one');
@@ -88,7 +88,7 @@ async function rebalance(session: Session, given: readonly string[], flags: Reba
   const budget = flags.budget === undefined ? 0n : parseCount('--budget', flags.budget);
   const serviceIds: string[] = [];
   for (const name of given) serviceIds.push((await resolveService(session, name)).id);
-  const dryRun = flags.dryRun === true;
+  const dryRun = flags.plan === true;
   const request = { serviceIds, all: flags.all === true, budget, dryRun };
   const answer = await session.explain.rebalance(request, session.call);
   await session.printObject(RebalanceResponseSchema, answer, async () => session.hinted(rebalanceText(answer, dryRun)));

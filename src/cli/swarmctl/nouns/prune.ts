@@ -8,16 +8,16 @@ import { messageJson, renderJson } from '../render/json.js';
 import type { Session } from '../session.js';
 
 export function addNodePrune(noun: Noun): void {
-  noun.command<PruneOptions>(
+  noun.command<{ readonly plan?: boolean; readonly foreign?: boolean }>(
     {
       usage: 'prune [nodes...]',
       description: 'Remove unused images, and old containers of stopped tasks (default: on all nodes)',
       options: [
-        new Option('--dry-run', 'only show what would be removed'),
+        new Option('--plan', 'only show what would be removed'),
         new Option('--foreign', 'also remove images that swarmd did not pull, such as local builds'),
       ],
     },
-    prune,
+    (session, nodes, { plan = false, foreign = false }) => prune(session, nodes, { dryRun: plan, foreign }),
   );
 }
 

@@ -4,7 +4,7 @@ import { Option } from 'commander';
 import { create, AnnotationsSchema, ExtensionSchema, ResourceSchema, type Resource } from '../../../api/index.js';
 import { Code, humanSize, SwarmError } from '../../../base/index.js';
 import { forEach } from '../each.js';
-import { listOption, type Noun, type Program } from '../program.js';
+import { labelOptions, pairsOption, type Noun, type Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { entry, pairs, renderPage, section } from '../render/page.js';
 import type { Column } from '../render/table.js';
@@ -56,7 +56,7 @@ export function addExtensionCommands(program: Program): void {
       description: 'Declare a kind of resource',
       options: [
         new Option('--description <text>', 'description of the extension'),
-        listOption('--label <list>', 'labels (key=value)'),
+        pairsOption('--label <list>', 'labels (key=value)'),
       ],
     },
     async (session, [name = ''], { description = '', label = [] }) => {
@@ -96,7 +96,7 @@ export function addResourceCommands(program: Program): void {
       options: [
         new Option('--kind <extension>', 'name of the extension').makeOptionMandatory(),
         ...PAYLOAD_OPTIONS,
-        listOption('--label <list>', 'labels (key=value)'),
+        pairsOption('--label <list>', 'labels (key=value)'),
       ],
     },
     async (session, [name = ''], flags) => {
@@ -136,12 +136,7 @@ function addResourceChanges(noun: Noun): void {
     {
       usage: 'update <resource>',
       description: 'Change the payload or the labels of a resource',
-      options: [
-        ...PAYLOAD_OPTIONS,
-        listOption('--label <list>', 'replace all labels (key=value)'),
-        listOption('--add-label <list>', 'add or change labels (key=value)'),
-        listOption('--rm-label <list>', 'remove labels by key'),
-      ],
+      options: [...PAYLOAD_OPTIONS, ...labelOptions()],
     },
     (session, [given = ''], flags) => update(session, given, flags),
   );
@@ -155,10 +150,10 @@ function addResourceChanges(noun: Noun): void {
 }
 
 async function update(session: Session, given: string, flags: PayloadFlags & LabelFlags): Promise<void> {
-  const changesLabels = flags.label !== undefined || flags.addLabel !== undefined || flags.rmLabel !== undefined;
+  const changesLabels = flags.label !== undefined || flags.labelAdd !== undefined || flags.labelRm !== undefined;
   const payload = await readPayload(session, flags);
   if (!changesLabels && payload === undefined) {
-    throw new UsageError('resource update: nothing to change; use --file, --label, --add-label or --rm-label');
+    throw new UsageError('resource update: nothing to change; use --file, --label, --label-add or --label-rm');
   }
   const { id: resourceId, meta, annotations: old } = await resolve(session, 'resource', given);
   const present = old ?? create(AnnotationsSchema);

@@ -24,6 +24,7 @@ import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { isCronJob, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { updateWait } from '../../../specs/waits.js';
+import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
@@ -40,8 +41,9 @@ import { resolveService } from '../../../features/resolve.js';
 import { showRoutes } from '../routes.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { followService } from '../service/follow.js';
-import { createOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../service/options.js';
-import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';
+import { createOptions, listOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../service/options.js';
+import { lookUpReferences, withEnvironment } from '../service/references.js';
+import { sideEffects } from '../service/side-effects.js';
 import { newServiceSpec, withFlags, withReplicas } from '../service/spec.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
@@ -65,6 +67,8 @@ const COLUMNS: readonly Column[] = [
 /** An example spec that accepts every flag, for checking flags. */
 const ANY_SPEC = create(ServiceSpecSchema, { mode: { case: 'replicated', value: {} } });
 
+type UpdateFlags = ServiceFlags & WaitFlags & { readonly yes?: boolean };
+
 export function addServiceCommands(program: Program): void {
   const noun = program.noun('service', 'Services', ['svc']);
   addChanges(noun);
@@ -86,15 +90,20 @@ function addChanges(noun: Noun): void {
     {
       usage: 'create',
       description: 'Create a service, and wait until it runs',
-      options: [...serviceOptions(), ...createOptions(), ...WAIT_OPTIONS()],
+      options: [...serviceOptions(), ...listOptions(), ...createOptions(), ...WAIT_OPTIONS()],
     },
     (session, _args, flags) => createService(session, flags),
   );
-  noun.command<ServiceFlags & WaitFlags>(
+  noun.command<UpdateFlags>(
     {
       usage: 'update <service>',
       description: 'Update a service, and wait for it to converge',
-      options: [...serviceOptions(), ...updateOptions(), ...WAIT_OPTIONS()],
+      options: [
+        ...updateOptions(),
+        ...serviceOptions(),
+        new Option('-y, --yes', 'do not prompt when a flag removes other settings (prompts appear only on a terminal)'),
+        ...WAIT_OPTIONS(),
+      ],
     },
     (session, [given = ''], flags) => update(session, given, flags),
   );
@@ -158,7 +167,7 @@ function addReaders(noun: Noun): void {
 
 async function createService(session: Session, given: ServiceFlags & WaitFlags): Promise<void> {
   const timeoutMs = timeoutOf(given);
-  const flags = await withEnvironmentFiles(session, given);
+  const flags = await withEnvironment(session, given);
   // Check the flags before asking the cluster.
   newServiceSpec(flags);
   const spec = newServiceSpec(flags, await lookUpReferences(session, flags));
@@ -186,22 +195,31 @@ async function warnOfPorts(session: Session, service: Service | undefined): Prom
   await session.notes(await portWarnings(session, service?.spec, '--publish-mode host'));
 }
 
-async function update(session: Session, given: string, changes: ServiceFlags & WaitFlags): Promise<void> {
+async function update(session: Session, given: string, changes: UpdateFlags): Promise<void> {
   const timeoutMs = timeoutOf(changes);
-  const flags = await withEnvironmentFiles(session, changes);
+  const flags = await withEnvironment(session, changes);
   // Check the flags before asking the cluster.
   withFlags(ANY_SPEC, flags);
   const references = await lookUpReferences(session, flags);
+  const accepted = new Set<string>();
   const outcome = await onLatest(
     () => resolveService(session, given),
     async (service) => {
       const spec = withFlags(specOf(service), flags, references);
-      return equals(ServiceSpecSchema, specOf(service), spec) ? 'unchanged' : send(session, service, spec);
+      if (equals(ServiceSpecSchema, specOf(service), spec)) return 'unchanged';
+      const networks = await networkNames(session, flags.network === undefined ? [] : networkTargets(service.spec));
+      const effects = sideEffects(specOf(service), spec, flags, networks).filter((effect) => !accepted.has(effect));
+      await session.notes(effects, 'swarmctl: warning: ');
+      if (effects.length > 0 && session.terminal.isInputTyped && flags.yes !== true) {
+        await confirm(session, `Update ${oneLine(nameOf(service))}?`);
+      }
+      for (const effect of effects) accepted.add(effect);
+      return send(session, service, spec);
     },
   );
   if (outcome === 'unchanged') await session.note(`service ${given}: nothing to change`);
   else {
-    if (flags.ports !== undefined) await warnOfPorts(session, outcome);
+    if ((flags.ports ?? flags.publishAdd) !== undefined) await warnOfPorts(session, outcome);
     await finish(session, outcome, 'forward', changes, timeoutMs);
   }
 }

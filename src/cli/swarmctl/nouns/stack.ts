@@ -81,7 +81,7 @@ export function addStackCommands(program: Program, world: World): void {
           '--to <revision>',
           'number of the revision; a new one that has run counts as good (default: the newest good one before the present)',
         ),
-        new Option('--dry-run', 'only show what would change'),
+        new Option('--plan', 'only show what would change'),
         showValuesOption(),
         new Option('--prune', 'remove services that are not in the revision'),
         new Option(

@@ -17,7 +17,7 @@ import { Code, SwarmError, compareTexts, cutAt } from '../../../base/index.js';
 import { forEach } from '../each.js';
 import { nodeNames } from '../names.js';
 import { availabilityWord, volumePage } from '../pages/volume.js';
-import { listOption, repeatedOption, type Noun, type Program } from '../program.js';
+import { labelOptions, listOption, pairsOption, repeatedOption, type Noun, type Program } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { resolve } from '../../../features/resolve.js';
@@ -62,7 +62,10 @@ const SETTERS: readonly (readonly [command: string, description: string, to: Vol
 ];
 
 export function addVolumeCommands(program: Program): void {
-  const noun = program.noun('volume', 'Cluster volumes');
+  const noun = program.noun(
+    'volume',
+    'Cluster volumes of CSI plugins; for the volumes of a project, see swarmctl data',
+  );
   addReaders(noun);
   addCreate(noun);
   for (const [command, description, availability] of SETTERS) {
@@ -100,7 +103,7 @@ function addCreate(noun: Noun): void {
       options: [
         new Option('-d, --driver <name>', 'CSI plugin that provisions the volume'),
         listOption('-o, --opt <list>', 'options of the driver (key=value)'),
-        listOption('--label <list>', 'labels (key=value)'),
+        pairsOption('--label <list>', 'labels (key=value)'),
         new Option('--group <name>', 'tasks can ask for any volume of a group'),
         new Option('--type <type>', 'mount (a directory) or block (a device)').default('mount'),
         new Option('--fs-type <name>', 'file system to mount'),
@@ -130,18 +133,13 @@ function addUpdate(noun: Noun): void {
     {
       usage: 'update <volume>',
       description: 'Change the labels or the availability of a volume',
-      options: [
-        new Option('--availability <word>', 'active, pause or drain'),
-        listOption('--label <list>', 'replace all labels (key=value)'),
-        listOption('--add-label <list>', 'add or change labels (key=value)'),
-        listOption('--rm-label <list>', 'remove labels by key'),
-      ],
+      options: [new Option('--availability <word>', 'active, pause or drain'), ...labelOptions()],
     },
     async (session, [given = ''], flags) => {
-      const { availability: word, label, addLabel, rmLabel } = flags;
-      if ([word, label, addLabel, rmLabel].every((value) => value === undefined)) {
+      const { availability: word, label, labelAdd, labelRm } = flags;
+      if ([word, label, labelAdd, labelRm].every((value) => value === undefined)) {
         throw new UsageError(
-          'volume update: nothing to change; use --availability, --label, --add-label or --rm-label',
+          'volume update: nothing to change; use --availability, --label, --label-add or --label-rm',
         );
       }
       changeLabels({}, flags);
@@ -156,7 +154,7 @@ function addReaders(noun: Noun): void {
     {
       usage: 'ls',
       aliases: ['list'],
-      description: 'List volumes',
+      description: 'List cluster volumes',
       options: [new Option('-q, --quiet', 'show ids only')],
     },
     (session, _args, flags) => list(session, flags.quiet === true),
@@ -195,6 +193,9 @@ async function list(session: Session, quiet: boolean): Promise<void> {
     ]);
   };
   await session.printList({ schema: VolumeSchema, objects, columns: COLUMNS, rows }, quiet);
+  if (objects.length === 0 && !quiet && !session.flags.json) {
+    await session.note('this lists only CSI volumes; for the volumes of your stacks, run: swarmctl data ls');
+  }
 }
 
 /**

@@ -11,11 +11,12 @@ import {
   type SecretReference,
   type TaskSpec,
 } from '../../../api/index.js';
-import { errorText } from '../../../base/index.js';
+import { cutAt, errorText } from '../../../base/index.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseInteger } from '../values/amounts.js';
 import { parseAttachment } from '../values/attachment.js';
 import { parseDuration } from '../values/duration.js';
+import { editedList } from '../values/edited-list.js';
 import { parseBind, parseNamedPipe, parseTmpfs, parseVolume, withMounts } from '../values/mounts.js';
 import { changeLabels, parseLabels } from '../values/pairs.js';
 import { parseClusterVolume } from '../values/volume.js';
@@ -31,11 +32,14 @@ const OOM_SCORE = { min: -1000, max: 1000 } as const;
 const CONTAINER_FLAGS: readonly (keyof ServiceFlags)[] = [
   'image',
   'containerLabel',
-  'rmContainerLabel',
+  'containerLabelAdd',
+  'containerLabelRm',
   'hostname',
   'command',
   'args',
   'env',
+  'envAdd',
+  'envRm',
   'dir',
   'user',
   'tty',
@@ -45,6 +49,9 @@ const CONTAINER_FLAGS: readonly (keyof ServiceFlags)[] = [
   'stopGracePeriod',
   'oomScoreAdj',
   'ulimit',
+  'ulimitAdd',
+  'ulimitRm',
+  'mountRm',
   'bind',
   'volume',
   'clusterVolume',
@@ -52,12 +59,12 @@ const CONTAINER_FLAGS: readonly (keyof ServiceFlags)[] = [
   'npipe',
   'secret',
   'config',
-  'addSecret',
-  'rmSecret',
-  'addConfig',
-  'rmConfig',
-  'addCapability',
-  'rmCapability',
+  'secretAdd',
+  'secretRm',
+  'configAdd',
+  'configRm',
+  'capAdd',
+  'capDrop',
 ];
 
 /** Applies the flags to the task's container. */
@@ -68,14 +75,18 @@ export function withContainer(task: TaskSpec, flags: ServiceFlags, references: R
   }
   const present = task.runtime.value ?? create(ContainerSpecSchema);
   const container = withLists(withScalars(present, flags), flags);
-  const labels = { ...present.labels, ...parseLabels('--container-label', flags.containerLabel ?? []) };
+  const labels = {
+    ...present.labels,
+    ...parseLabels('--container-label', flags.containerLabel ?? []),
+    ...parseLabels('--container-label-add', flags.containerLabelAdd ?? []),
+  };
   return {
     ...task,
     runtime: {
       case: 'container',
       value: {
         ...container,
-        labels: changeLabels(labels, { rmLabel: flags.rmContainerLabel ?? [] }),
+        labels: changeLabels(labels, { labelRm: flags.containerLabelRm ?? [] }),
         secrets: secretsOf(container.secrets, flags, references),
         configs: configsOf(container.configs, flags, references),
         ...capabilitiesOf(container, flags),
@@ -115,15 +126,22 @@ function checkedImage(image: string): string {
 }
 
 function withLists(container: ContainerSpec, flags: ServiceFlags): ContainerSpec {
-  const { command, args, env, ulimit } = flags;
+  const { command, args, env, ulimit, mountRm = [] } = flags;
+  const ulimits = ulimit?.map((text) => parseUlimit('--ulimit', text)) ?? container.ulimits;
+  const addedUlimits = flags.ulimitAdd?.map((text) => parseUlimit('--ulimit-add', text));
+  const mounts = container.mounts.filter(({ target }) => !mountRm.includes(target));
   return {
     ...container,
     ...(command === undefined ? {} : { command: [...command] }),
     ...(args === undefined ? {} : { args: [...args] }),
-    ...(env === undefined ? {} : { env: [...env] }),
-    ...(ulimit === undefined ? {} : { ulimits: ulimit.map((text) => parseUlimit('--ulimit', text)) }),
-    mounts: withMounts(container.mounts, mountsOf(flags)),
+    env: editedList(env ?? container.env, variableName, flags.envAdd, flags.envRm?.map(variableName)),
+    ulimits: editedList(ulimits, ({ name }) => name, addedUlimits, flags.ulimitRm),
+    mounts: withMounts(mounts, mountsOf(flags)),
   };
+}
+
+export function variableName(entry: string): string {
+  return cutAt(entry, '=')[0];
 }
 
 function mountsOf({ bind, volume, clusterVolume, tmpfs, npipe }: ServiceFlags): readonly Mount[] {
@@ -142,10 +160,10 @@ export function addedNames(flags: ServiceFlags, kind: 'secret' | 'config'): read
 }
 
 function additions(flags: ServiceFlags, kind: 'secret' | 'config'): ReturnType<typeof parseAttachment>[] {
-  const [atCreation, atUpdate] = kind === 'secret' ? [flags.secret, flags.addSecret] : [flags.config, flags.addConfig];
+  const [atCreation, atUpdate] = kind === 'secret' ? [flags.secret, flags.secretAdd] : [flags.config, flags.configAdd];
   return [
     ...(atCreation ?? []).map((text) => parseAttachment(`--${kind}`, text)),
-    ...(atUpdate ?? []).map((text) => parseAttachment(`--add-${kind}`, text)),
+    ...(atUpdate ?? []).map((text) => parseAttachment(`--${kind}-add`, text)),
   ];
 }
 
@@ -157,7 +175,7 @@ function secretsOf(present: SecretReference[], flags: ServiceFlags, { secretIds 
       target: { case: 'file', value: fileTarget(target) },
     }),
   );
-  const removed = new Set((flags.rmSecret ?? []).map((text) => parseAttachment('--rm-secret', text).name));
+  const removed = new Set((flags.secretRm ?? []).map((text) => parseAttachment('--secret-rm', text).name));
   const files = new Set(added.map((reference) => reference.target.value?.name));
   const kept = present.filter(({ secretName, target }) => !removed.has(secretName) && !files.has(target.value?.name));
   return [...kept, ...added];
@@ -171,7 +189,7 @@ function configsOf(present: ConfigReference[], flags: ServiceFlags, { configIds 
       target: { case: 'file', value: fileTarget(target) },
     }),
   );
-  const removed = new Set((flags.rmConfig ?? []).map((text) => parseAttachment('--rm-config', text).name));
+  const removed = new Set((flags.configRm ?? []).map((text) => parseAttachment('--config-rm', text).name));
   const files = new Set(additions(flags, 'config').map(({ target }) => target));
   const kept = present.filter(
     ({ configName, target }) => !removed.has(configName) && !(target.case === 'file' && files.has(target.value.name)),
@@ -186,14 +204,14 @@ function fileTarget(name: string): ReturnType<typeof create<typeof FileTargetSch
 /** Adding a capability removes it from the dropped ones, and vice versa. Duplicates are ignored. */
 function capabilitiesOf(
   { capabilityAdd, capabilityDrop }: ContainerSpec,
-  { addCapability = [], rmCapability = [] }: ServiceFlags,
+  { capAdd = [], capDrop = [] }: ServiceFlags,
 ): Pick<ContainerSpec, 'capabilityAdd' | 'capabilityDrop'> {
-  const both = addCapability.find((name) => rmCapability.includes(name));
-  if (both !== undefined) throw new UsageError(`--add-capability and --rm-capability both name ${both}`);
+  const both = capAdd.find((name) => capDrop.includes(name));
+  if (both !== undefined) throw new UsageError(`--cap-add and --cap-drop both name ${both}`);
   const without = (list: readonly string[], gone: readonly string[]): string[] =>
     list.filter((name) => !gone.includes(name));
   return {
-    capabilityAdd: [...new Set([...without(capabilityAdd, rmCapability), ...addCapability])],
-    capabilityDrop: [...new Set([...without(capabilityDrop, addCapability), ...rmCapability])],
+    capabilityAdd: [...new Set([...without(capabilityAdd, capDrop), ...capAdd])],
+    capabilityDrop: [...new Set([...without(capabilityDrop, capAdd), ...capDrop])],
   };
 }

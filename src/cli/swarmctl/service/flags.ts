@@ -2,10 +2,11 @@
 export interface ServiceFlags {
   readonly name?: string;
   readonly label?: readonly string[];
-  readonly addLabel?: readonly string[];
-  readonly rmLabel?: readonly string[];
+  readonly labelAdd?: readonly string[];
+  readonly labelRm?: readonly string[];
   readonly containerLabel?: readonly string[];
-  readonly rmContainerLabel?: readonly string[];
+  readonly containerLabelAdd?: readonly string[];
+  readonly containerLabelRm?: readonly string[];
   readonly mode?: string;
   readonly replicas?: string;
   readonly maxConcurrent?: string;
@@ -60,12 +61,25 @@ export interface ServiceFlags {
   readonly logOpt?: readonly string[];
   readonly secret?: readonly string[];
   readonly config?: readonly string[];
-  readonly addSecret?: readonly string[];
-  readonly rmSecret?: readonly string[];
-  readonly addConfig?: readonly string[];
-  readonly rmConfig?: readonly string[];
-  readonly addCapability?: readonly string[];
-  readonly rmCapability?: readonly string[];
+  readonly secretAdd?: readonly string[];
+  readonly secretRm?: readonly string[];
+  readonly configAdd?: readonly string[];
+  readonly configRm?: readonly string[];
+  readonly capAdd?: readonly string[];
+  readonly capDrop?: readonly string[];
+  readonly envAdd?: readonly string[];
+  readonly envRm?: readonly string[];
+  readonly constraintAdd?: readonly string[];
+  readonly constraintRm?: readonly string[];
+  readonly placementPrefAdd?: readonly string[];
+  readonly placementPrefRm?: readonly string[];
+  readonly publishAdd?: readonly string[];
+  readonly publishRm?: readonly string[];
+  readonly networkAdd?: readonly string[];
+  readonly networkRm?: readonly string[];
+  readonly ulimitAdd?: readonly string[];
+  readonly ulimitRm?: readonly string[];
+  readonly mountRm?: readonly string[];
   readonly force?: boolean;
 }
 
@@ -73,6 +87,8 @@ export interface ServiceFlags {
 export interface References {
   /** In the order of `--network`. */
   readonly networkIds: readonly string[];
+  readonly addedNetworkIds?: readonly string[];
+  readonly removedNetworkIds?: readonly string[];
   /** Ids by name. */
   readonly secretIds: ReadonlyMap<string, string>;
   readonly configIds: ReadonlyMap<string, string>;

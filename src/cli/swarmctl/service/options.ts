@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { listOption, repeatedOption, switchOptions } from '../program.js';
+import { labelOptions, listOption, pairsOption, repeatedOption, switchOptions } from '../program.js';
 
 export const WAIT_OPTIONS = (): readonly Option[] => [
   new Option('-d, --detach', 'do not wait for the service to converge'),
@@ -9,7 +9,16 @@ export const WAIT_OPTIONS = (): readonly Option[] => [
 
 /** Options of both create and update. */
 export function serviceOptions(): readonly Option[] {
-  return [...identity(), ...process(), ...resources(), ...updates(), ...placement(), ...mounts(), ...logging()];
+  return [...identity(), ...process(), ...resources(), ...updates(), ...mounts()];
+}
+
+/** The lists of a new service. */
+export function listOptions(): readonly Option[] {
+  return [
+    pairsOption('--label <list>', 'service labels (key=value); see swarmctl help labels'),
+    repeatedOption('--container-label <key=value>', 'a label of the containers; may be repeated'),
+    ...wholeLists(''),
+  ];
 }
 
 /** Options of create only. */
@@ -24,15 +33,29 @@ export function createOptions(): readonly Option[] {
 /** Options of update only. */
 export function updateOptions(): readonly Option[] {
   return [
-    listOption('--add-label <list>', 'add or change labels (key=value); --label replaces all of them'),
-    listOption('--rm-label <list>', 'remove labels by key'),
-    listOption('--rm-container-label <list>', 'remove labels of the containers by key'),
-    listOption('--add-secret <list>', 'add secrets: name[:file]'),
-    listOption('--rm-secret <list>', 'remove secrets by name'),
-    listOption('--add-config <list>', 'add configs: name[:file]'),
-    listOption('--rm-config <list>', 'remove configs by name'),
-    listOption('--add-capability <list>', 'add capabilities'),
-    listOption('--rm-capability <list>', 'drop capabilities'),
+    repeatedOption('--env-add <NAME=value>', 'add or change a variable; NAME alone takes the value from your shell'),
+    listOption('--env-rm <list>', 'remove variables by name'),
+    ...labelOptions("replace all labels (key=value), except a stack's own"),
+    repeatedOption('--container-label-add <key=value>', 'add or change a label of the containers; may be repeated'),
+    listOption('--container-label-rm <list>', 'remove labels of the containers by key'),
+    listOption('--secret-add <list>', 'add secrets: name[:file]'),
+    listOption('--secret-rm <list>', 'remove secrets by name'),
+    listOption('--config-add <list>', 'add configs: name[:file]'),
+    listOption('--config-rm <list>', 'remove configs by name'),
+    listOption('--cap-add <list>', 'add capabilities'),
+    listOption('--cap-drop <list>', 'drop capabilities'),
+    listOption('--constraint-add <list>', 'add placement constraints'),
+    listOption('--constraint-rm <list>', 'remove placement constraints'),
+    listOption('--placement-pref-add <list>', 'add preferences for spreading tasks'),
+    listOption('--placement-pref-rm <list>', 'remove preferences for spreading tasks'),
+    listOption('--publish-add <list>', 'publish ports (e.g. 8080:80) on all nodes, unless --publish-mode is host'),
+    listOption('--publish-rm <list>', 'remove published ports by their target (e.g. 80, 53/udp, 8080:80)'),
+    listOption('--network-add <list>', 'connect to networks'),
+    listOption('--network-rm <list>', 'disconnect from networks'),
+    listOption('--ulimit-add <list>', 'add or change ulimits'),
+    listOption('--ulimit-rm <list>', 'remove ulimits by name'),
+    listOption('--mount-rm <list>', 'remove mounts by their target path'),
+    ...wholeLists('replace all '),
     new Option('--force', 'replace all tasks even if nothing has changed'),
   ];
 }
@@ -40,8 +63,6 @@ export function updateOptions(): readonly Option[] {
 function identity(): readonly Option[] {
   return [
     new Option('--name <name>', 'service name'),
-    listOption('--label <list>', 'service labels (key=value)'),
-    repeatedOption('--container-label <key=value>', 'add or change a label of the containers; may be repeated'),
     new Option(
       '--replicas <count>',
       'number of tasks of a replicated service, or completions of a replicated job (default 1)',
@@ -57,8 +78,6 @@ function process(): readonly Option[] {
     new Option('--hostname <name>', 'hostname inside the container'),
     listOption('--command <list>', 'command instead of the image’s entry point'),
     listOption('--args <list>', 'arguments of the command'),
-    listOption('--env <list>', 'environment (NAME=value)'),
-    repeatedOption('--env-file <file>', 'read environment from a file, one NAME=value per line'),
     new Option('--dir <path>', 'working directory'),
     new Option('--user <user[:group]>', 'user that runs the command'),
     ...switchOptions('tty', 'allocate a pseudo-TTY'),
@@ -76,8 +95,6 @@ function resources(): readonly Option[] {
     new Option('--memory-limit <size>', 'maximum memory of a task (e.g. 512m)'),
     new Option('--cpu-reservation <cores>', 'CPU cores reserved for a task (e.g. 0.5)'),
     new Option('--cpu-limit <cores>', 'maximum number of CPU cores of a task (e.g. 0.5)'),
-    new Option('--generic-resources <list>', 'user-defined resources (e.g. gpu=3,fpga=1)'),
-    listOption('--ulimit <list>', 'ulimits (e.g. nofile=1024:2048)'),
   ];
 }
 
@@ -103,13 +120,19 @@ function an(kind: 'update' | 'rollback'): string {
   return kind === 'update' ? 'an update' : 'a rollback';
 }
 
-function placement(): readonly Option[] {
+function wholeLists(verb: '' | 'replace all '): readonly Option[] {
   return [
-    listOption('--constraint <list>', 'placement constraints (e.g. node.labels.disk==ssd)'),
-    listOption('--placement-pref <list>', 'spread tasks evenly over the values of a label (spread=node.labels.zone)'),
-    listOption('--ports <list>', 'ports (e.g. 8080:80, dns:53/udp, web:80:8080)'),
+    pairsOption('--env <list>', `${verb}environment variables (NAME=value)`),
+    repeatedOption('--env-file <file>', `${verb}environment variables, from a file with one NAME=value per line`),
+    listOption('--constraint <list>', `${verb}placement constraints (e.g. node.labels.disk==ssd)`),
+    listOption('--placement-pref <list>', `${verb}preferences for spreading tasks (e.g. spread=node.labels.zone)`),
+    listOption('--ports <list>', `${verb}ports (e.g. 8080:80, dns:53/udp, web:80:8080)`),
     new Option('--publish-mode <mode>', 'with --ports: host (on each task’s node) or ingress (default host)'),
-    listOption('--network <list>', 'networks by name or id'),
+    listOption('--network <list>', `${verb}networks, by name or id`),
+    listOption('--ulimit <list>', `${verb}ulimits (e.g. nofile=1024:2048)`),
+    new Option('--generic-resources <list>', `${verb}user-defined resources (e.g. gpu=3,fpga=1)`),
+    new Option('--log-driver <name>', 'log driver, with only the options of --log-opt'),
+    listOption('--log-opt <list>', `${verb}options of the log driver (key=value)`),
   ];
 }
 
@@ -120,13 +143,6 @@ function mounts(): readonly Option[] {
     listOption('--cluster-volume <list>', 'cluster volumes (volume:target[:ro], or group:name:target[:ro])'),
     repeatedOption('--tmpfs <mount>', 'tmpfs mounts (target[:size=64m,mode=755,ro,noexec])'),
     listOption('--npipe <list>', 'named pipes of a Windows node (source:target)'),
-  ];
-}
-
-function logging(): readonly Option[] {
-  return [
-    new Option('--log-driver <name>', 'log driver'),
-    listOption('--log-opt <list>', 'options of the log driver (key=value)'),
   ];
 }
 

@@ -258,7 +258,7 @@ describe('a change', () => {
   test('removes and replaces attachments and mounts', () => {
     const changed = withFlags(
       present,
-      { rmSecret: ['pw'], addConfig: ['cf'], bind: ['/srv:/data'], rmLabel: ['a'] },
+      { secretRm: ['pw'], configAdd: ['cf'], bind: ['/srv:/data'], labelRm: ['a'] },
       REFERENCES,
     );
     expect(container(changed).secrets).toEqual([]);
@@ -268,11 +268,11 @@ describe('a change', () => {
   });
 
   test('a capability is added or dropped, never both', () => {
-    const added = withFlags(present, { addCapability: ['NET_ADMIN', 'NET_ADMIN'] });
+    const added = withFlags(present, { capAdd: ['NET_ADMIN', 'NET_ADMIN'] });
     expect(container(added).capabilityAdd).toEqual(['NET_ADMIN']);
-    const dropped = withFlags(added, { rmCapability: ['NET_ADMIN'] });
+    const dropped = withFlags(added, { capDrop: ['NET_ADMIN'] });
     expect(container(dropped)).toMatchObject({ capabilityAdd: [], capabilityDrop: ['NET_ADMIN'] });
-    expect(() => withFlags(present, { addCapability: ['X'], rmCapability: ['X'] })).toThrow(UsageError);
+    expect(() => withFlags(present, { capAdd: ['X'], capDrop: ['X'] })).toThrow(UsageError);
   });
 
   test('with --force increments forceUpdate', () => {

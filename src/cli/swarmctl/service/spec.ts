@@ -4,15 +4,18 @@ import {
   EndpointSpecSchema,
   GlobalJobSchema,
   GlobalServiceSchema,
+  NAMESPACE_LABEL,
   NetworkAttachmentConfigSchema,
   PortConfig_PublishMode,
   ReplicatedJobSchema,
   ReplicatedServiceSchema,
+  serviceNetworks,
   ServiceSpecSchema,
   TaskSpecSchema,
   withNetworksMigrated,
   type EndpointSpec,
   type NetworkAttachmentConfig,
+  type PortConfig,
   type ReplicatedJob,
   type ServiceSpec,
   type TaskSpec,
@@ -20,8 +23,9 @@ import {
 import { UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
 import { parseChoice } from '../values/choice.js';
-import { changeLabels } from '../values/pairs.js';
-import { parsePort } from '../values/port.js';
+import { editedList } from '../values/edited-list.js';
+import { changeLabels, parseLabels } from '../values/pairs.js';
+import { parsePort, parsePortFilter } from '../values/port.js';
 import { withContainer } from './container.js';
 import { logDriverOf } from './log-driver.js';
 import { placementOf } from './placement.js';
@@ -30,6 +34,9 @@ import { withResources } from './resources.js';
 import { NO_REFERENCES, type References, type ServiceFlags } from './flags.js';
 
 const PUBLISH_MODES = { host: PortConfig_PublishMode.HOST, ingress: PortConfig_PublishMode.INGRESS };
+
+/** They tie a service to its stack, its data and its domain. */
+const STACK_LABELS = /^com\.(docker\.stack|swarmkit)\./;
 
 /** Modes of new services, with their defaults. */
 const NEW_MODES: Readonly<Record<string, ServiceSpec['mode']>> = {
@@ -72,7 +79,7 @@ export function withFlags(spec: ServiceSpec, flags: ServiceFlags, references: Re
     ...(rollback === undefined ? {} : { rollback }),
     ...(endpoint === undefined ? {} : { endpoint }),
   };
-  return flags.network === undefined ? changed : withNetworksMigrated({ ...changed, networks: [] }, spec);
+  return changesNetworks(flags) ? withNetworksMigrated({ ...changed, networks: [] }, spec) : changed;
 }
 
 export function withReplicas(name: string, spec: ServiceSpec, replicas: bigint): ServiceSpec {
@@ -84,7 +91,15 @@ export function withReplicas(name: string, spec: ServiceSpec, replicas: bigint):
 
 function annotationsOf(spec: ServiceSpec, flags: ServiceFlags): NonNullable<ServiceSpec['annotations']> {
   const present = spec.annotations ?? create(AnnotationsSchema);
-  return { ...present, name: flags.name ?? present.name, labels: changeLabels(present.labels, flags) };
+  const { label, ...edits } = flags;
+  const labels = label === undefined ? present.labels : replacedLabels(present.labels, parseLabels('--label', label));
+  return { ...present, name: flags.name ?? present.name, labels: changeLabels(labels, edits) };
+}
+
+/** A list that names the stack is complete. Any other was written without the stack's own labels in mind. */
+function replacedLabels(current: Record<string, string>, given: Record<string, string>): Record<string, string> {
+  if (!(NAMESPACE_LABEL in current) || NAMESPACE_LABEL in given) return given;
+  return { ...Object.fromEntries(Object.entries(current).filter(([key]) => STACK_LABELS.test(key))), ...given };
 }
 
 function modeOf(spec: ServiceSpec, flags: ServiceFlags): ServiceSpec['mode'] {
@@ -121,27 +136,43 @@ function taskOf(spec: ServiceSpec, flags: ServiceFlags, references: References):
     ...(restart === undefined ? {} : { restart }),
     ...(placement === undefined ? {} : { placement }),
     ...(logDriver === undefined ? {} : { logDriver }),
-    networks: networksOf(present.networks, flags, references),
+    networks: changesNetworks(flags) ? networksOf(spec, flags, references) : present.networks,
     forceUpdate: flags.force === true ? present.forceUpdate + 1n : present.forceUpdate,
   };
   return withContainer(withResources(task, flags), flags, references);
 }
 
-function networksOf(
-  present: NetworkAttachmentConfig[],
-  flags: ServiceFlags,
-  { networkIds }: References,
-): NetworkAttachmentConfig[] {
-  if (flags.network === undefined) return present;
-  return networkIds.map((target) => create(NetworkAttachmentConfigSchema, { target }));
+function changesNetworks({ network, networkAdd, networkRm }: ServiceFlags): boolean {
+  return (network ?? networkAdd ?? networkRm) !== undefined;
 }
 
-function endpointOf(present: EndpointSpec | undefined, flags: ServiceFlags): EndpointSpec | undefined {
-  const mode = parseChoice('--publish-mode', flags.publishMode ?? 'host', PUBLISH_MODES);
-  if (flags.ports === undefined) {
+/** A network that stays keeps its aliases, by which the other services of a stack find this one. */
+function networksOf(spec: ServiceSpec, flags: ServiceFlags, references: References): NetworkAttachmentConfig[] {
+  const current = serviceNetworks(spec);
+  const attachment = (target: string): NetworkAttachmentConfig =>
+    current.find((one) => one.target === target) ?? create(NetworkAttachmentConfigSchema, { target });
+  return editedList(
+    flags.network === undefined ? current : references.networkIds.map(attachment),
+    ({ target }) => target,
+    references.addedNetworkIds?.map(attachment),
+    references.removedNetworkIds,
+  );
+}
+
+/** `--ports` has SwarmKit's default mode, and `--publish-add` has Docker's. */
+function endpointOf(current: EndpointSpec | undefined, flags: ServiceFlags): EndpointSpec | undefined {
+  const modeOr = (standard: string) => parseChoice('--publish-mode', flags.publishMode ?? standard, PUBLISH_MODES);
+  const all = flags.ports?.map((port) => parsePort('--ports', port, modeOr('host')));
+  const added = flags.publishAdd?.map((port) => parsePort('--publish-add', port, modeOr('ingress')));
+  const removals = (flags.publishRm ?? []).map((port) => parsePortFilter('--publish-rm', port));
+  if (all === undefined && added === undefined) {
     if (flags.publishMode !== undefined) throw new UsageError('--publish-mode: needs --ports');
-    return present;
+    if (current === undefined) return undefined;
   }
-  const ports = flags.ports.map((port) => parsePort('--ports', port, mode));
-  return { ...(present ?? create(EndpointSpecSchema)), ports };
+  const kept = (all ?? current?.ports ?? []).filter((port) => !removals.some((names) => names(port)));
+  return { ...(current ?? create(EndpointSpecSchema)), ports: editedList(kept, portKey, added) };
+}
+
+function portKey({ protocol, publishedPort, targetPort }: PortConfig): string {
+  return `${protocol} ${publishedPort || `any to ${targetPort}`}`;
 }

@@ -23,7 +23,7 @@ import { followStack } from './follow-stack.js';
 
 export interface RollbackFlags extends WaitFlags {
   readonly to?: string;
-  readonly dryRun?: boolean;
+  readonly plan?: boolean;
   readonly showValues?: boolean;
   readonly prune?: boolean;
   readonly yes?: boolean;
@@ -37,7 +37,7 @@ export async function rollBack(
   world: OrderDeps,
 ): Promise<void> {
   const request = { stack, revision, prune: flags.prune === true };
-  if (flags.dryRun === true) return show(session, await awaitRollbackPlan(session, request), flags);
+  if (flags.plan === true) return show(session, await awaitRollbackPlan(session, request), flags);
   let asks = false;
   const agree = async (planned: PlannedRollback): Promise<void> => {
     await show(session, planned, flags);

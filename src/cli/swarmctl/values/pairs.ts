@@ -1,28 +1,16 @@
 import { AnnotationsSchema, create, type NodeSpec, type VolumeSpec } from '../../../api/index.js';
 import { cutAt } from '../../../base/index.js';
-import { AFTER_LABEL, AFTER_START_LABEL } from '../../../features/start-order/model/index.js';
 import { badValue } from '../usage-error.js';
 
 /** Parses `key=value` labels, and trims blanks around both. */
 export function parseLabels(flag: string, given: readonly string[]): Record<string, string> {
   return Object.fromEntries(
-    rejoined(given).map((label) => {
+    given.map((label) => {
       const [key, value] = cutAt(label, '=');
       if (key.trim() === '' || value === undefined) throw badValue(flag, label, 'write key=value');
       return [key.trim(), value.trim()];
     }),
   );
-}
-
-/** Commas separate labels, but also the names in `com.swarmkit.after=db,migrate`. */
-function rejoined(parts: readonly string[]): readonly string[] {
-  const labels: string[] = [];
-  for (const part of parts) {
-    const goesOn =
-      !part.includes('=') && [AFTER_LABEL, AFTER_START_LABEL].some((key) => labels.at(-1)?.startsWith(`${key}=`));
-    labels.push(goesOn ? `${labels.pop()},${part}` : part);
-  }
-  return labels;
 }
 
 /** Parses driver options: `key[=value]`. */
@@ -36,19 +24,19 @@ export function parseOptions(flag: string, given: readonly string[]): Record<str
   );
 }
 
-/** Label changes, applied in this order: `label` replaces all labels, then `addLabel`, then `rmLabel`. */
+/** Label changes, applied in this order: `label` replaces all labels, then `labelAdd`, then `labelRm`. */
 export interface LabelFlags {
   readonly label?: readonly string[];
-  readonly addLabel?: readonly string[];
-  readonly rmLabel?: readonly string[];
+  readonly labelAdd?: readonly string[];
+  readonly labelRm?: readonly string[];
 }
 
 export function changeLabels(present: Readonly<Record<string, string>>, flags: LabelFlags): Record<string, string> {
   const labels = {
     ...(flags.label === undefined ? present : parseLabels('--label', flags.label)),
-    ...parseLabels('--add-label', flags.addLabel ?? []),
+    ...parseLabels('--label-add', flags.labelAdd ?? []),
   };
-  const removed = new Set(flags.rmLabel ?? []);
+  const removed = new Set(flags.labelRm ?? []);
   return Object.fromEntries(Object.entries(labels).filter(([key]) => !removed.has(key)));
 }
 

@@ -50,6 +50,15 @@ export function parsePort(flag: string, text: string, publishMode: PortConfig_Pu
   });
 }
 
+/** Parses `target[/protocol]` or `published:target[/protocol]`, and returns a test for the ports that it names. */
+export function parsePortFilter(flag: string, text: string): (port: PortConfig) => boolean {
+  const [, published, rest] = /^(?:(\d+):)?(.*)$/.exec(text.trim()) ?? [];
+  const target = side(rest);
+  if (target === undefined) throw badValue(flag, text, 'write [published:]target[/protocol], such as 80 or 53/udp');
+  return ({ targetPort, protocol, publishedPort }) =>
+    targetPort === target.port && protocol === target.protocol && Number(published ?? publishedPort) === publishedPort;
+}
+
 function side(text: string | undefined): { readonly port: number; readonly protocol: PortConfig_Protocol } | undefined {
   const match = /^(\d{1,5})(?:\/([a-z]+))?$/i.exec(text ?? '');
   const port = Number(match?.[1]);

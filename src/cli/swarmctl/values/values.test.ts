@@ -247,7 +247,7 @@ describe('other values', () => {
     expect(parseOptions('--log-opt', ['a', 'b='])).toEqual({ a: '', b: '' });
     refuses((flag, text) => parseLabels(flag, [text]), ['a', '=b', '']);
     refuses((flag, text) => parseOptions(flag, [text]), ['=b']);
-    expect(changeLabels({ a: '1', b: '2' }, { addLabel: ['c=3'], rmLabel: ['a'] })).toEqual({ b: '2', c: '3' });
+    expect(changeLabels({ a: '1', b: '2' }, { labelAdd: ['c=3'], labelRm: ['a'] })).toEqual({ b: '2', c: '3' });
     expect(changeLabels({ a: '1' }, { label: ['x=y'] })).toEqual({ x: 'y' });
   });
 

@@ -7,6 +7,8 @@ import {
   isComplete,
   isJob,
   isPaused,
+  nameOf,
+  NAMESPACE_LABEL,
   PlannedStep_Action,
   ServiceSpecSchema,
   stackOf,
@@ -17,7 +19,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '../../../api/index.js';
-import { refusal } from '../../../base/index.js';
+import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
 import { asksForPlan, checkService, draftService, storeService } from '../../../manager/control-api/index.js';
 import { hasEndedItself, replicasOf, type Replica } from '../../../specs/replicas.js';
 import { isStopped, resumed } from '../../../specs/stops.js';
@@ -45,6 +47,13 @@ export function desiredServiceOf(
   const old = found !== undefined && stackOf(found.spec) === stack ? found : undefined;
   const spec = forced(withIds(tx, declared), old?.spec?.task?.forceUpdate ?? 0n);
   permits?.change('service', old, spec);
+  if (found !== undefined && stackOf(found.spec) === undefined) {
+    const join = commandLine(
+      argv`swarmctl service update ${nameOf(found)} --label-add ${`${NAMESPACE_LABEL}=${stack}`}`,
+    );
+    const cause = `name conflicts with an existing object: service ${nameOf(found)} already exists, and is in no stack`;
+    throw new SwarmError(Code.ALREADY_EXISTS, `${cause}: use another name, or add it to this stack with ${join}`);
+  }
   return { serviceId: old?.id ?? '', spec: permits?.signed(spec, old) ?? spec };
 }
 

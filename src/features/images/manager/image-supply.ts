@@ -1,4 +1,12 @@
-import { imageOfSpec, isSwarmImage, nameOf, NodeRole, NodeStatus_State, type Service } from '../../../api/index.js';
+import {
+  imageOfSpec,
+  isSwarmImage,
+  nameOf,
+  stackOf,
+  NodeRole,
+  NodeStatus_State,
+  type Service,
+} from '../../../api/index.js';
 import { argv, Code, isSwarmError, remedy, within, type Clock } from '../../../base/index.js';
 import { isNodeFailure, openTunnel, type TunnelOpener } from '../../../rpc/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
@@ -83,7 +91,7 @@ function diagnosis(image: string, services: readonly Service[]): Diagnosis {
     subject,
     what: `${who} cannot start on another node`,
     why: `no manager that is up has the image ${image}, and nodes get it from nowhere else`,
-    ...remedy('deploy the project again:', argv`swarmctl stack deploy`),
+    ...remedy('deploy the project again:', argv`swarmctl stack deploy ${stackOf(first.spec) ?? 'STACK'}`),
     serviceId: first.id,
   };
 }

@@ -29,7 +29,7 @@ export async function awaitRoutes(connection: Connection): Promise<AwaitedRoutes
 }
 
 function lagOf({ nodes }: ReadProxyResponse): string | undefined {
-  if (nodes.length === 0) return 'the proxy runs on no node: see swarmctl service why swarm-proxy';
+  if (nodes.length === 0) return 'the proxy runs on no node: see swarmctl service ps swarm-proxy';
   const behind = nodes.filter(({ isCurrent }) => !isCurrent).map(({ name }) => name);
   if (behind.length === 0) return undefined;
   return `the proxy on ${behind.join(', ')} does not serve the routes yet: see swarmctl proxy status`;

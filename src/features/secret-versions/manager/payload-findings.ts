@@ -72,7 +72,7 @@ function withoutEffect({ table, name, payload }: About): PayloadFinding | undefi
     what: `a label of ${table} ${name} has no effect`,
     why,
     ...remedy(
-      'correct the stack file and deploy again, or use --add-label and --rm-label of:',
+      'correct the stack file and deploy again, or use --label-add and --label-rm of:',
       argv`swarmctl ${table} update ${name}`,
     ),
     sinceMs: msFromTimestamp(payload.meta?.updatedAt),
