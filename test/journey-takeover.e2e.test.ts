@@ -34,7 +34,6 @@ requires(NEEDED)('a project that runs under Compose on a worker', () => {
 
   async function swarmctl(command: string, expected = 0): Promise<string> {
     const { code, stdout, stderr } = await laptop.run(`--context prod ${command}`);
-    process.stderr.write(`${new Date().toISOString()} $ ${command}\n${stdout}${stderr}`); // TRACE
     expect(code, stdout + stderr).toBe(expected);
     return stdout + stderr;
   }
@@ -157,6 +156,5 @@ requires(NEEDED)('a project that runs under Compose on a worker', () => {
     await customer.checkOrders();
     expect(await running()).toBe(UNDER_COMPOSE);
     await waitForPage([url('/blog'), url(':8081')], 'blog');
-    process.stderr.write(`${customer.acknowledged.length} orders\n`); // TRACE
   });
 });
