@@ -27,6 +27,7 @@ import {
   Usage,
   UserAccess,
   Users,
+  Variables,
   Watch,
   type Cluster,
   type Service,
@@ -88,6 +89,7 @@ export class Connection {
   readonly usage: RpcClient<typeof Usage>;
   readonly users: RpcClient<typeof Users>;
   readonly userAccess: RpcClient<typeof UserAccess>;
+  readonly variables: RpcClient<typeof Variables>;
   readonly audit: RpcClient<typeof Audit>;
   readonly cleanup: RpcClient<typeof Cleanup>;
   readonly images: RpcClient<typeof Images>;
@@ -129,6 +131,7 @@ export class Connection {
     this.usage = createClient(Usage, channel);
     this.users = createClient(Users, channel);
     this.userAccess = createClient(UserAccess, channel);
+    this.variables = createClient(Variables, channel);
     this.audit = createClient(Audit, channel);
     this.cleanup = createClient(Cleanup, channel);
     this.images = createClient(Images, channel);

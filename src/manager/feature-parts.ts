@@ -47,6 +47,7 @@ import {
   UsersOneOffs,
   type ManagerUsersDeps,
 } from '../features/users/manager/index.js';
+import { variablesService } from '../features/variables/manager/service.js';
 import { createClient, LocalChannel, mapHandlers, type BoundService } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import type { AgentRequests } from './agent-requests/index.js';
@@ -168,6 +169,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'rebalance', services: [planning.explain.service()], onLeader: [rebalancer] },
     { name: 'automation', services: [], onLeader: automation.components },
     { name: 'adoption', services: [takeovers.service(), handbackService(data.shared)], onLeader: [takeovers] },
+    { name: 'variables', services: [variablesService(deps)] },
     { name: 'stops', services: [], onLeader: [new StopOrder(baseOf('stops'))] },
     { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
     { name: 'inventory', services: [inventory.service()], onLeader: [ports] },

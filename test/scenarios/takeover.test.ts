@@ -37,6 +37,8 @@ class Engine implements ComposeProjects {
     return [...this.containers].flatMap(([id, { startedAt, policy }]) => (startedAt ? `${id} ${policy}` : []));
   }
 
+  envFiles = async () => [];
+
   check(): void {
     this.hasRunBoth ||= this.tasks.size > 0 && this.running.length > 0;
   }

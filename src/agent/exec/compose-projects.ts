@@ -1,4 +1,4 @@
-import type { AdoptedFolder, ContainerDetails, SavedProject } from '../../api/index.js';
+import type { AdoptedFolder, ContainerDetails, ProjectEnvFile, SavedProject } from '../../api/index.js';
 
 export interface PlainContainerState {
   /** Empty if it does not run. */
@@ -10,6 +10,8 @@ export interface PlainContainerState {
 /** The containers that Compose has created on this node. A change of one that is gone does nothing. */
 export interface ComposeProjects {
   inspect(project: string, signal: AbortSignal): Promise<ContainerDetails[]>;
+  /** @param path from the project's folder; empty for the files that Compose has read for interpolation. */
+  envFiles(project: string, path: string, signal: AbortSignal): Promise<ProjectEnvFile[]>;
   save(project: string, signal: AbortSignal): Promise<SavedProject>;
   /** Refuses a volume of that name that has other files. */
   bind(folder: AdoptedFolder, signal: AbortSignal): Promise<void>;

@@ -147,8 +147,8 @@ export class Program {
   }
 
   /** Adds a group of commands for one kind of object. */
-  noun(name: string, description: string, aliases: readonly string[] = []): Noun {
-    const command = this.#root.command(name).description(description);
+  noun(name: string, description: string, aliases: readonly string[] = [], parent?: Noun): Noun {
+    const command = (parent?.group ?? this.#root).command(name).description(description);
     for (const alias of aliases) command.alias(alias);
     addGlobalFlags(command, this.#world.environment);
     return new Noun(command, (shape, body) => this.#add(command, shape, body));

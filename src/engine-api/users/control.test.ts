@@ -6,7 +6,9 @@ import { withLabels } from '../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER } from '../../base/index.js';
 import { MARKER, plantMarkers, QUOTING_ERROR } from '../../dashboard/marked-swarm.test-helper.js';
 import { DEPLOYMENT_KIND, deploymentResource, deploymentsIn } from '../../features/stacks/model/index.js';
+import { variablesService } from '../../features/variables/manager/service.js';
 import { bindService, createClient, LocalChannel, type RpcChannel } from '../../rpc/index.js';
+import { SeededRandom } from '../../sim/index.js';
 import { inStack, UserWorld } from './world.test-helper.js';
 
 const CALL = { signal: NEVER };
@@ -146,6 +148,19 @@ describe('the control connection', () => {
     const { nodes } = await run.done(createClient(api.Inventory, run.as('deploy')).listInventory(query, CALL));
     expect(nodes).toMatchObject([{ holders: [{ port: { port: 8080 } }], volumes: [{ name: 'shop_db' }] }]);
     expect(textOf(nodes)).not.toContain(MARKER);
+  });
+
+  test('gives stored variables only to those who may deploy the stack, and logs no value', async () => {
+    await using run = await start();
+    const { world, as, done } = run;
+    world.offered = [variablesService({ store: world.swarm.store, random: new SeededRandom(7) })];
+    const [deploy, view] = [createClient(api.Variables, as('deploy')), createClient(api.Variables, as('view'))];
+    const request = (name: string) => ({ stack: 'shop', set: [{ file: '.env', name, value: MARKER }] });
+    await done(deploy.updateVariables(request('A'), CALL));
+    expect((await done(deploy.readVariables({ stack: 'shop' }, CALL))).variables).toMatchObject(request('A').set);
+    await expect(done(view.readVariables({ stack: 'shop' }, CALL))).rejects.toThrow('needs the role deploy');
+    await expect(done(deploy.updateVariables(request('COMPOSE_FILE'), CALL))).rejects.toThrow('needs the role admin');
+    expect(await world.audit('deploy')).toEqual(['variables update shop: ok', 'variables update shop: refused']);
   });
 
   test('shows deploy the records and revisions of its own stack in full', async () => {

@@ -1,4 +1,5 @@
-import { stat } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
+import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 
 import type { ComposeProjects, PlainContainerState } from '../../agent/exec/index.js';
@@ -6,10 +7,12 @@ import {
   ContainerDetailsSchema,
   create,
   NAMESPACE_LABEL,
+  ProjectEnvFileSchema,
   SavedProjectSchema,
   type AdoptedFolder,
   type ComposeContainer,
   type ContainerDetails,
+  type ProjectEnvFile,
   type SavedProject,
 } from '../../api/index.js';
 import { argv, commandLine, cutAt, refusal } from '../../base/index.js';
@@ -22,6 +25,7 @@ import {
   isTaskContainer,
   type ContainerEntry,
 } from '../../features/inventory/model/index.js';
+import { DOT_ENV, VARIABLES_BYTES_MAX } from '../../features/variables/model/variables.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { treeAt } from '../../platform/local-files/tree.js';
 import { containerPath, networkPath, type Engine } from './engine.js';
@@ -59,6 +63,25 @@ export class EngineProjects implements ComposeProjects {
   async inspect(project: string, signal: AbortSignal): Promise<ContainerDetails[]> {
     const containers = await this.#containersOf(project, signal);
     return Promise.all(containers.map(([container, inspected]) => this.#detailsOf(container, inspected, signal)));
+  }
+
+  async envFiles(project: string, wanted: string, signal: AbortSignal): Promise<ProjectEnvFile[]> {
+    const containers = (await this.#containersOf(project, signal)).filter(([{ isOneOff }]) => !isOneOff);
+    const [container, inspected] = containers.find(([{ isRunning }]) => isRunning) ?? containers[0] ?? [];
+    if (!container?.directory) return [];
+    const given = inspected?.Config.Labels?.[`${PROJECT_LABEL}.environment_file`] || DOT_ENV;
+    const files: ProjectEnvFile[] = [];
+    for (const name of wanted === '' ? given.split(',') : [wanted]) {
+      const path = posix.resolve(container.directory, name);
+      const local = KERNEL_PATH.test(path) ? undefined : await this.engine.localPath(path);
+      if (local === undefined) continue;
+      const facts = await stat(local);
+      if (!facts.isFile()) continue;
+      if (facts.size > VARIABLES_BYTES_MAX)
+        throw refusal(`${path} has over ${VARIABLES_BYTES_MAX / 1024} KiB: put large values into secrets`);
+      files.push(create(ProjectEnvFileSchema, { path, content: await readFile(local) }));
+    }
+    return files;
   }
 
   async save(project: string, signal: AbortSignal): Promise<SavedProject> {

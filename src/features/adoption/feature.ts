@@ -3,9 +3,13 @@ import type { Feature } from '../feature.js';
 
 export const adoption: Omit<Feature, 'labels'> = {
   services: () => {
-    const { inspectProject, getTakeover, prepareTakeover, reportProject } = Adoptions.method;
+    const { inspectProject, readEnvFiles, getTakeover, prepareTakeover, reportProject } = Adoptions.method;
     return [
-      { service: Adoptions, reads: [inspectProject, getTakeover], repeatable: [prepareTakeover, reportProject] },
+      {
+        service: Adoptions,
+        reads: [inspectProject, readEnvFiles, getTakeover],
+        repeatable: [prepareTakeover, reportProject],
+      },
       { service: Handbacks, reads: [Handbacks.method.planHandback], freshChanges: [Handbacks.method.finishHandback] },
     ];
   },

@@ -58,6 +58,12 @@ export const COMMAND_MOVES: readonly Move[] = [
   byHand('removes the service', 'service remove', (user) => user.service),
   byHand('removes the stack', 'stack remove', (user) => user.project.stack),
   harmless('restarts the service', 'service restart', (user) => `--detach ${user.service}`),
+  harmless('stores a variable', 'stack env set', (user) => `${user.project.stack} N=${user.newNumber()}`),
+  harmless(
+    'removes stored variables',
+    'stack env remove',
+    (user) => `${user.project.stack} ${user.pick(['N', '--all'])}`,
+  ),
   harmless('restarts the stack', 'stack restart', (user) => `--detach ${user.project.stack}`),
   {
     name: 'stops the stack and starts it later',

@@ -5,7 +5,7 @@ export const READING = list(`node ls, node inspect, node top, service plan, serv
   secret inspect, config ls, config inspect, volume ls, volume inspect, data ls, data snapshots, data export,
   extension inspect,
   resource ls, resource inspect, registry ls, certificate ls, proxy status,
-  alert ls, user ls, audit, watch, version, completion`);
+  stack env ls, alert ls, user ls, audit, watch, version, completion`);
 
 /** Why a command, route or key has no move. Each is named in full, so that a new one falls into no group by itself. */
 export const REASONS: Readonly<Record<string, readonly string[]>> = {
@@ -14,6 +14,8 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   'The last test of database.e2e.test.ts does it, after it has destroyed the node.': list(
     'service run, data backup, data restore',
   ),
+
+  'It has Compose read a file, and then does what stack env set does.': list('stack env import'),
 
   'The users in test/scenarios/folders run it, on the files of a project.': list('stack conflicts'),
 

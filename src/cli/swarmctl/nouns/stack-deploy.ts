@@ -13,8 +13,9 @@ interface Flags extends DeployFlags {
 export function addDeployCommand(noun: Noun, world: World): void {
   noun.command<Flags>(
     {
-      usage: 'deploy <stack>',
-      description: 'Build and deploy the Compose project in this folder, and wait until it runs',
+      usage: 'deploy <stack> [services...]',
+      description:
+        'Build and deploy the Compose project in this folder, or some of its services, and wait until it runs',
       options: [
         repeatedOption('-f, --file <path>', 'Compose file, or - for standard input; may be repeated'),
         repeatedOption('--profile <name>', 'also deploy the services of this profile; may be repeated'),
@@ -43,10 +44,15 @@ export function addDeployCommand(noun: Noun, world: World): void {
         ).conflicts(['file', 'profile', 'envFile', 'print']),
       ],
     },
-    async (session, [stack = ''], flags) => {
+    async (session, [stack = '', ...services], flags) => {
+      if (services.length > 0 && (flags.prune || flags.adopt || flags.composeFile)) {
+        throw new UsageError(
+          'stack deploy: --prune, --adopt and --compose-file are for a whole stack: name no services',
+        );
+      }
       if (flags.composeFile !== undefined) return planStackFiles(session, stack, flags, world);
       const { deployProject } = await import('../stack/deploy.js');
-      return deployProject(session, stack, flags, world);
+      return deployProject(session, stack, { ...flags, services }, world);
     },
   );
 }

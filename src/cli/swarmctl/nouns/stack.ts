@@ -37,6 +37,7 @@ import { parseCount } from '../values/amounts.js';
 import { addStackAccessCommands } from './stack-access.js';
 import { addDailyCommands } from './stack-daily.js';
 import { addDeployCommand } from './stack-deploy.js';
+import { addEnvCommands } from './stack-env.js';
 import { addStopCommands } from './stack-stop.js';
 
 export function addStackCommands(program: Program, world: World): void {
@@ -60,6 +61,7 @@ export function addStackCommands(program: Program, world: World): void {
   );
   addDailyCommands(noun, world);
   addStopCommands(noun);
+  addEnvCommands(program.noun('env', "Keep a stack's variables in the swarm, in place of .env", [], noun), world);
   addStackAccessCommands(noun);
   noun.command<ConflictFlags>(
     {

@@ -1,5 +1,6 @@
 import { explainOlderLeader, type StackVolume } from '../../../api/index.js';
 import { argv, Code, commandLine, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
+import { askForVariables } from '../../../features/variables/client/stored-variables.js';
 import { confirm } from '../confirm.js';
 import { nodeNames } from '../names.js';
 import { errorLine, ReportedFailure } from '../program.js';
@@ -42,6 +43,10 @@ export async function removeWithVolumes(
   }
   await session.notes(warnings.map(oneLine), 'Warning: ');
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
+  // A volume that stays may need its password.
+  const { variables = [] } = (await askForVariables(session, stack)) ?? {};
+  const keepsData = chosen.length < volumes.length;
+  if (variables.length > 0) await session.note(`${keepsData ? 'keep' : 'delete'} the stored variables of ${stack}`);
   const count = chosen.length === 1 ? '1 volume' : `${chosen.length} volumes`;
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete ${count}?`);
   await removeAndTell(session, stack, timeoutMs, { flag: '--volumes', volumes: volumes.map(nameOf) });
@@ -58,6 +63,8 @@ export async function removeWithVolumes(
       );
     }
   }
+  if (!hasFailed && !keepsData && variables.length > 0)
+    await session.variables.updateVariables({ stack, remove: variables }, session.call);
   if (!hasFailed) return;
   await session.note(
     `swarmctl: to remove the rest, fix the cause, and run ${commandLine(argv`swarmctl stack rm --volumes ${stack}`)}`,

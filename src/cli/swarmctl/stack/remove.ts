@@ -6,6 +6,7 @@ import {
   type KeptVolume,
   type RemovalEvent,
 } from '../../../features/deployments/client/index.js';
+import { askForVariables } from '../../../features/variables/client/stored-variables.js';
 import { nodeNames, type Names } from '../names.js';
 import { errorLine, ReportedFailure } from '../program.js';
 import type { Session } from '../session.js';
@@ -58,6 +59,11 @@ export async function removeAndTell(
   } finally {
     for (const line of begun.keptLines ?? []) await session.print(oneLine(line));
   }
+  if (listed?.flag === '--volumes' || !(await askForVariables(session, stack))?.variables.length) return;
+  const env = (verb: string): string => `${session.command} stack env ${verb} ${shellWord(stack)}`;
+  await session.print(
+    `kept the stored variables, which Compose does not read; to see them: ${env('ls --print')}; to delete them: ${env('rm --all')}`,
+  );
 }
 
 function keptLine({ command }: Session, volume: KeptVolume, names: Names): string {

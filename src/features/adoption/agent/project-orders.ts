@@ -20,7 +20,7 @@ const HEALTH_POLL_MS = 250;
 
 type Container = SavedProject_Container;
 
-type Result = Partial<Pick<ProjectReport, 'containers' | 'saved' | 'missing'>>;
+type Result = Partial<Pick<ProjectReport, 'containers' | 'saved' | 'missing' | 'envFiles'>>;
 
 /** Stops, resumes and removes Compose projects for the leader. */
 export class ProjectOrders {
@@ -51,6 +51,8 @@ export class ProjectOrders {
     switch (action.case) {
       case 'inspect':
         return { containers: await projects.inspect(action.value, signal) };
+      case 'read':
+        return { envFiles: await projects.envFiles(action.value.project, action.value.path, signal) };
       case 'save':
         return { saved: await projects.save(action.value, signal) };
       case 'bind':

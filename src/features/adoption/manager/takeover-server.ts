@@ -13,8 +13,9 @@ import { bindService, callingNode, type BoundService } from '../../../rpc/index.
 import type { ReadTransaction } from '../../../store/index.js';
 import { supplyImage, type SupplyDeps } from '../../data/manager/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
+import { checkVariables } from '../../variables/model/variables.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
-import { isUnderWay, projectOf, takeovers } from '../model/takeovers.js';
+import { isUnderWay, projectOf, takeovers, withoutVariables } from '../model/takeovers.js';
 import { ProjectNodes } from './project-nodes.js';
 import { deploymentOf, objectsOf, plannedPart } from './takeover-rules.js';
 import { TakeoverSteps, type StepDeps } from './takeover-steps.js';
@@ -54,6 +55,7 @@ export class TakeoverServer implements Component {
     return bindService(Adoptions, {
       inspectProject: (request, { signal }) =>
         this.#nodes.ask(request, { case: 'inspect', value: request.project }, signal),
+      readEnvFiles: (request, { signal }) => this.#nodes.ask(request, { case: 'read', value: request }, signal),
       prepareTakeover: async ({ nodeId, folders, images }, { signal }) => {
         for (const image of images) await supplyImage(image, nodeId, this.deps, signal);
         if (folders.length > 0) await this.#nodes.ask({ nodeId }, { case: 'bind', value: { folders } }, signal);
@@ -62,7 +64,9 @@ export class TakeoverServer implements Component {
       getTakeover: async ({ stack }) =>
         this.deps.store.view((tx) => {
           const found = takeovers.get(tx, stack);
-          return { takeover: found && { ...found, deployment: found.deployment ?? deploymentOf(tx, found) } };
+          return {
+            takeover: found && { ...withoutVariables(found), deployment: found.deployment ?? deploymentOf(tx, found) },
+          };
         }),
       reportProject: async ({ orderId, report }, context) => {
         this.#nodes.reports.take(callingNode(context), orderId, report);
@@ -105,6 +109,7 @@ export class TakeoverServer implements Component {
     const { store, clock, random } = this.deps;
     const { stack, order, adoption: request } = deployment;
     if (request?.project?.stack !== stack) throw invalid('adoption.project.stack: must be the stack of the deployment');
+    checkVariables(request.variables);
     const { project, containerIds } = request;
     const report = await this.#nodes.ask(project, { case: 'save', value: project.project }, signal);
     const saved = plannedPart(report.saved ?? create(SavedProjectSchema), containerIds);

@@ -16,8 +16,10 @@ import { by, type ReadTransaction, type WriteTransaction } from '../../../store/
 import { nodeTrouble } from '../../data/model/index.js';
 import { endOfLog } from '../../logs/model/end-of-log.js';
 import { servicesOfStack, witnessOf } from '../../stacks/model/index.js';
+import { putVariables, storedVariables } from '../../variables/model/records.js';
+import { merged } from '../../variables/model/variables.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
-import { isUnderWay, projectOf, takeovers } from '../model/takeovers.js';
+import { isUnderWay, projectOf, takeovers, withoutVariables } from '../model/takeovers.js';
 import type { ProjectNodeDeps, ProjectNodes } from './project-nodes.js';
 import { deploymentOf, isStalled, jobsOf, objectsOf, verdictOn } from './takeover-rules.js';
 
@@ -72,7 +74,12 @@ export class TakeoverSteps {
       return found && { ...found, deployment };
     });
     const log = verdict?.state === REVERTING && (await this.#lastLines(verdict.deployment));
-    return this.#put({ ...takeover, ...verdict, ...log, ...store.view((tx) => jobsOf(tx, verdict?.deployment)) });
+    const jobs = store.view((tx) => jobsOf(tx, verdict?.deployment));
+    return this.#put({ ...withoutVariables(takeover), ...verdict, ...log, ...jobs }, (tx) => {
+      if (verdict?.state !== Takeover_State.FINISHING) return;
+      const variables = merged(takeover.request?.variables ?? [], storedVariables(tx, this.stack));
+      putVariables(tx, this.deps.random, this.stack, variables);
+    });
   }
 
   /** The logs go with the stack's tasks. */

@@ -42,3 +42,7 @@ export function isLatest(takeover: Takeover, deployments: readonly Deployment[])
     services.some(({ change }) => change !== DeployedService_Change.REMOVED);
   return isUnderWay(takeover) || (takeover.state === Takeover_State.REVERTED && !deployments.some(isLater));
 }
+
+export function withoutVariables(takeover: Takeover): Takeover {
+  return { ...takeover, request: takeover.request && { ...takeover.request, variables: [] } };
+}

@@ -1,7 +1,10 @@
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, dirname, join, resolve } from 'node:path';
 
-import { decodeText, encodingOf, invalid } from '../../../base/index.js';
+import { HIDDEN, type StackVariable } from '../../../api/index.js';
+import { decodeText, invalid } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
+import type { KnownVariables } from '../../variables/client/stored-variables.js';
+import { DOT_ENV, merged } from '../../variables/model/variables.js';
 import type { FoundProject } from '../model/found-projects.js';
 import { isWithin } from '../model/mounts.js';
 import { withOnlyService } from '../model/only-service.js';
@@ -19,6 +22,16 @@ import { swarmName, withKeys, withSwarmNames } from '../model/swarm-names.js';
 import type { Toolchain } from './deps.js';
 import type { DockerCommand, DockerResult, RunOptions } from './docker-command.js';
 import { misreadingOf } from './env-files.js';
+import {
+  FILE_BYTES_MAX,
+  fileName,
+  knownVariables,
+  openEnvFile,
+  standIns,
+  usualFiles,
+  withStored,
+  type EnvFile,
+} from './project-variables.js';
 
 /** Which project to read: the flags that Compose has too. */
 export interface ProjectFlags {
@@ -41,8 +54,8 @@ const OVERRIDE_FILES = [
   'docker-compose.override.yaml',
 ];
 
-/** Far more than any compose file or file of variables. */
-const FILE_BYTES_MAX = 16 * 2 ** 20;
+/** Shorter values are no secrets, and hiding them would garble a message. */
+const HIDDEN_LENGTH_MIN = 6;
 
 /** Compose's warning about a key that has no effect. */
 const OBSOLETE_VERSION = /`version` is obsolete/;
@@ -52,9 +65,12 @@ const OBSOLETE_VERSION = /`version` is obsolete/;
  * else tells a value from the .env of an included project.
  */
 interface RawProject {
+  readonly name?: string;
   readonly services?: Named<ProjectService>;
   readonly secrets?: Named<{ readonly 'x-#value'?: string }>;
 }
+
+const RAW = ['config', '--no-interpolate', '--format=json'];
 
 interface Invocation {
   readonly stack: string;
@@ -66,8 +82,9 @@ interface Invocation {
   readonly input: string | undefined;
   /** False if no variable can name the Compose files, which saves a call of Compose. */
   readonly mayNameFiles: boolean;
-  /** By path: what Compose misreads in the files of variables. */
-  readonly misreadings: ReadonlyMap<string, string | undefined>;
+  /** The files for interpolation, and whether `--env-file` has named them. */
+  readonly envFiles: readonly EnvFile[];
+  readonly areEnvFilesGiven: boolean;
 }
 
 export interface ProjectDeps extends Toolchain {
@@ -81,12 +98,22 @@ export interface ProjectDeps extends Toolchain {
   readonly offerTakeover?: ((found: FoundProject) => Promise<boolean>) | undefined;
   /** The service of a one-off command. The others are left out. */
   readonly only?: string;
+  /** Only these are built and changed. Undefined for all. */
+  readonly services?: readonly string[] | undefined;
 }
 
 /** `docker compose` for one project. Its callers know services only by their names in the swarm. */
 export class ComposeCli {
   /** The names of services in the project, by those in the swarm. */
   readonly #writtenNames = new Map<string, string>();
+  #known: Promise<KnownVariables> | undefined;
+  /** What depends on the stored variables. */
+  #cached: {
+    flags?: Promise<readonly string[]>;
+    raw?: Promise<RawProject>;
+    serviceFiles?: Promise<Named<readonly EnvFile[]>>;
+    standIns?: Promise<readonly string[]>;
+  } = {};
 
   private constructor(
     private readonly deps: Toolchain,
@@ -103,24 +130,45 @@ export class ComposeCli {
     const directory = first
       ? dirname(files.absolute(first))
       : (nearestProject(files.absolute('.'), docker) ?? files.absolute('.'));
-    const variables: string[] = [];
-    const misreadings = new Map<string, string | undefined>();
-    const standard = [join(directory, '.env')].filter((path) => docker.exists(path) && !docker.exists(`${path}/.`));
-    let mayNameFiles =
-      directory !== files.absolute('.') || 'COMPOSE_FILE' in environment || 'COMPOSE_ENV_FILES' in environment;
-    for (const path of envFile.length > 0 ? envFile : standard) {
-      const bytes = await machine.readFile(path, FILE_BYTES_MAX);
-      // Compose reads variables only in UTF-8 with LF, and a pipe can be read only once.
-      const hasOnlyCr = bytes.includes(0x0d) && !bytes.includes(0x0a);
-      const needsCopy = encodingOf(bytes) !== 'utf-8' || hasOnlyCr || path.startsWith('/dev/');
-      if (needsCopy) variables.push(`--env-file=${docker.lend(decodeText(bytes, path))}`);
-      else if (envFile.length > 0) variables.push(`--env-file=${path}`);
-      if (!needsCopy) misreadings.set(path, misreadingOf(bytes));
-      mayNameFiles ||= needsCopy || Buffer.from(bytes).includes('COMPOSE_');
-    }
+    const areEnvFilesGiven = envFile.length > 0;
+    const paths = areEnvFilesGiven ? envFile : usualFiles(deps, directory, file.length > 0);
+    const envFiles = await Promise.all(paths.map((path) => openEnvFile(deps, directory, path)));
+    const needsFlags = areEnvFilesGiven || envFiles.some(({ isCopy }) => isCopy);
+    const variables = needsFlags ? envFiles.map(({ path }) => `--env-file=${path}`) : [];
+    const mayNameFiles =
+      directory !== files.absolute('.') ||
+      'COMPOSE_FILE' in environment ||
+      envFiles.some(({ bytes }) => Buffer.from(bytes).includes('COMPOSE_'));
     const selection = [...file.map((path) => `--file=${path}`), ...profile.map((name) => `--profile=${name}`)];
     const input = file.includes('-') ? decodeText(await machine.readInput(FILE_BYTES_MAX), '--file -') : undefined;
-    return new ComposeCli(deps, { stack, directory, selection, variables, input, mayNameFiles, misreadings });
+    return new ComposeCli(deps, {
+      stack,
+      directory,
+      selection,
+      variables,
+      input,
+      mayNameFiles,
+      envFiles,
+      areEnvFilesGiven,
+    });
+  }
+
+  /** What the swarm has of the stack's variables. */
+  known(): Promise<KnownVariables> {
+    return (this.#known ??= knownVariables(this.deps, this.invocation.stack));
+  }
+
+  /** From now on, these count as stored, unless the swarm has other values. */
+  async assume(variables: readonly StackVariable[]): Promise<void> {
+    if (variables.length === 0) return;
+    const known = await this.known();
+    this.#known = Promise.resolve({ ...known, variables: merged(variables, known.variables) });
+    this.#cached = {};
+  }
+
+  /** The files under `env_file`, by the names that the services have in the project. */
+  serviceFiles(): Promise<Named<readonly EnvFile[]>> {
+    return (this.#cached.serviceFiles ??= this.#readServiceFiles());
   }
 
   /**
@@ -128,13 +176,22 @@ export class ComposeCli {
    * @param only the service of a one-off command, as the files name it.
    */
   async read(remarks: Remarks, only?: string): Promise<Project> {
-    const { stack, selection, input, misreadings } = this.invocation;
-    const [{ printed: whole, warnings }, raw] = await Promise.all([
-      this.#config([`--project-name=${stack}`, ...selection], input),
+    const words = ['config', '--format=json'];
+    // Most projects need no stand-ins, so Compose reads them while it looks for their env files.
+    const mayBePlain = (await this.known()).variables.every(({ file }) => file === DOT_ENV);
+    const [plain, last, raw, byService] = await Promise.all([
+      mayBePlain ? this.#runWith([], words) : undefined,
+      this.#standIns(),
       this.#uninterpolated(),
+      this.serviceFiles(),
     ]);
+    const { printed: whole, warnings } = await this.#parsed(
+      plain && last.length === 0 ? plain : await this.#run(words),
+    );
     const printed = only === undefined ? whole : withOnlyService(whole, only);
-    for (const [path, text] of [...misreadings, ...(await this.#misreadEnvFiles(printed, raw))]) {
+    const ofServices = Object.keys({ ...printed.services }).flatMap((name) => byService[name] ?? []);
+    for (const { path, bytes } of [...this.invocation.envFiles, ...ofServices]) {
+      const text = bytes && misreadingOf(bytes);
       if (text !== undefined) remarks.note('misread-file', path, text);
     }
     for (const warning of warnings) this.#judge(warning, remarks);
@@ -153,11 +210,12 @@ export class ComposeCli {
   }
 
   /** The variables that are not set, where the files say what holds then. None if Compose is too old to list them. */
-  async defaulted(): Promise<readonly string[]> {
+  async defaulted(further: readonly string[] = []): Promise<readonly string[]> {
     const { code, out } = await this.#run(['config', '--variables', '--format=json']);
     // Some versions print a table, whatever the format.
     const isJson = code === 0 && out.startsWith('{');
-    const names = isJson ? Object.keys(JSON.parse(out) as object) : code === 0 ? (out.match(/(?<=\n)\w+/g) ?? []) : [];
+    const listed = isJson ? Object.keys(JSON.parse(out) as object) : code === 0 ? (out.match(/(?<=\n)\w+/g) ?? []) : [];
+    const names = [...listed, ...further];
     const values = await this.#values(names);
     return names.filter((name) => values[name] === null).sort();
   }
@@ -186,7 +244,10 @@ export class ComposeCli {
 
   /** The name that `docker compose up` gives the project. */
   async usualName(): Promise<string> {
-    return (await this.#config(this.invocation.selection, this.invocation.input)).printed.name;
+    const { selection, input, stack } = this.invocation;
+    const nameBy = async (words: readonly string[]) => rawProjectIn(await this.#call(selection, words, { input })).name;
+    // A clone may lack a variable or an env file that the project requires.
+    return (await nameBy(['config', '--format=json'])) ?? (await nameBy(RAW)) ?? stack;
   }
 
   /** The value of a variable in the shell or in the project's files of variables. Empty if it is not set. */
@@ -207,43 +268,59 @@ export class ComposeCli {
     const last = this.deps.docker.lend(JSON.stringify({ ...override, services: withKeys(override.services, written) }));
     const flags = [...(pull === true ? ['--pull'] : []), ...(cache === false ? ['--no-cache'] : [])];
     const words = ['build', ...flags, '--', ...services.map(written)];
-    if (this.invocation.selection.some((flag) => flag.startsWith('--file='))) {
-      return (await this.#run([`--file=${last}`, ...words], { isShown: true })).code === 0;
-    }
-    // With --file, Compose would no longer read the .env of the current folder.
-    const variables = { COMPOSE_FILE: [...(await this.#foundFiles()), last].join('\n'), COMPOSE_PATH_SEPARATOR: '\n' };
-    return (await this.#run(words, { isShown: true, variables })).code === 0;
+    return (await this.#runWith([...(await this.#standIns()), last], words, { isShown: true })).code === 0;
   }
 
-  async #uninterpolated(): Promise<RawProject> {
-    const { code, out } = await this.#run(['config', '--no-interpolate', '--format=json']);
-    return code === 0 && out.startsWith('{') ? (JSON.parse(out) as RawProject) : {};
+  #uninterpolated(): Promise<RawProject> {
+    return (this.#cached.raw ??= this.#runWith([], RAW).then(rawProjectIn));
   }
 
-  async #misreadEnvFiles(
-    { services }: Project,
-    { services: written = {} }: RawProject,
-  ): Promise<ReadonlyMap<string, string | undefined>> {
-    const paths = Object.keys({ ...services })
-      .flatMap((name) => written[name]?.env_file ?? [])
-      .map((one) => (typeof one === 'string' ? one : one.path));
+  async #readServiceFiles(): Promise<Named<readonly EnvFile[]>> {
+    const [{ docker, machine }, { directory }] = [this.deps, this.invocation];
+    const written = mapValues((await this.#uninterpolated()).services, ({ env_file = [] }) =>
+      [env_file].flat().map((one) => (typeof one === 'string' ? { path: one } : one)),
+    );
+    const paths = [...new Set(Object.values(written).flatMap((files) => files.map(({ path }) => path)))];
     const hasVariables = paths.some((path) => path.includes('$'));
     const filled = hasVariables ? ((await this.#sample({ command: paths })).command ?? []) : paths;
-    const found = new Map<string, string | undefined>();
-    for (const path of new Set(filled)) {
-      const [file] = this.deps.docker.filesAt(path, 1) ?? [];
-      if (file?.isPlain !== true || file.path !== '' || file.size > FILE_BYTES_MAX) continue;
-      found.set(path, misreadingOf(await this.deps.machine.readFile(path, FILE_BYTES_MAX)));
+    const found = new Map<string | undefined, EnvFile>();
+    for (const [at, text] of filled.entries()) {
+      // Compose has put the project's folder before a variable, which may hold a whole path.
+      const path = resolve(directory, text.replace(`${directory}//`, '/'));
+      const [file] = docker.filesAt(path, 1) ?? [];
+      const isReadable = file?.isPlain === true && file.path === '' && file.size <= FILE_BYTES_MAX;
+      // Compose names a file that it needs and cannot read.
+      const bytes = isReadable ? await machine.readFile(path, FILE_BYTES_MAX).catch(() => undefined) : undefined;
+      found.set(paths[at], { file: fileName(directory, path), path, bytes });
     }
-    return found;
+    return mapValues(written, (files) =>
+      files.map((one) => ({ file: one.path, bytes: undefined, ...one, ...found.get(one.path) })),
+    );
+  }
+
+  #standIns(): Promise<readonly string[]> {
+    return (this.#cached.standIns ??= this.known().then(async ({ variables }) => {
+      const byService = variables.length === 0 ? {} : await this.serviceFiles();
+      return [standIns(this.deps, this.invocation.directory, byService, variables) ?? []].flat();
+    }));
+  }
+
+  #variableFlags(): Promise<readonly string[]> {
+    return (this.#cached.flags ??= this.known().then(({ variables }) => {
+      const stored = variables.filter(({ file }) => file === DOT_ENV);
+      if (stored.length === 0) return this.invocation.variables;
+      return withStored(this.deps, this.invocation, stored).map((path) => `--env-file=${path}`);
+    }));
   }
 
   /** The files that Compose reads if the command names none. */
   async #foundFiles(): Promise<readonly string[]> {
     const { directory, mayNameFiles } = this.invocation;
-    const sample = mayNameFiles
-      ? await this.#sample({ environment: ['COMPOSE_FILE', 'COMPOSE_PATH_SEPARATOR'] }, '.')
-      : {};
+    const isStored = (await this.known()).variables.some(({ name }) => name === 'COMPOSE_FILE');
+    const sample =
+      mayNameFiles || isStored
+        ? await this.#sample({ environment: ['COMPOSE_FILE', 'COMPOSE_PATH_SEPARATOR'] }, '.')
+        : {};
     const { COMPOSE_FILE, COMPOSE_PATH_SEPARATOR } = sample.environment ?? {};
     if (COMPOSE_FILE) return COMPOSE_FILE.split(COMPOSE_PATH_SEPARATOR || delimiter);
     return [DEFAULT_FILES, OVERRIDE_FILES].flatMap(
@@ -251,10 +328,27 @@ export class ComposeCli {
     );
   }
 
-  #run(words: readonly string[], options: RunOptions = {}): Promise<DockerResult> {
-    const { stack, selection, variables, input } = this.invocation;
-    const args = ['compose', `--project-name=${stack}`, ...selection, ...variables, ...words];
-    return this.deps.docker.run(args, { ...options, input }, this.deps.connection.signal);
+  async #run(words: readonly string[]): Promise<DockerResult> {
+    return this.#runWith(await this.#standIns(), words);
+  }
+
+  /** @param last further Compose files. */
+  async #runWith(last: readonly string[], words: readonly string[], options: RunOptions = {}): Promise<DockerResult> {
+    const { stack, selection, input } = this.invocation;
+    const flags = [`--project-name=${stack}`, ...selection];
+    if (last.length === 0 || selection.some((flag) => flag.startsWith('--file=')))
+      return this.#call(flags, [...last.map((path) => `--file=${path}`), ...words], { ...options, input });
+    // With --file, Compose would no longer read the .env of the current folder.
+    const variables = {
+      COMPOSE_FILE: [...(await this.#foundFiles()), ...last].join('\n'),
+      COMPOSE_PATH_SEPARATOR: '\n',
+    };
+    return this.#call(flags, words, { ...options, input, variables });
+  }
+
+  async #call(flags: readonly string[], words: readonly string[], options: RunOptions): Promise<DockerResult> {
+    const args = ['compose', ...flags, ...(await this.#variableFlags()), ...words];
+    return this.deps.docker.run(args, options, this.deps.connection.signal);
   }
 
   /**
@@ -329,21 +423,25 @@ export class ComposeCli {
   async #sample(keys: object, directory = this.invocation.directory): Promise<ProjectService> {
     const { stack } = this.invocation;
     const args = [`--project-name=${stack}`, `--project-directory=${directory}`, '--file=-'];
-    const { printed } = await this.#config(args, JSON.stringify({ services: { s: { image: 'i', ...keys } } }));
+    const input = JSON.stringify({ services: { s: { image: 'i', ...keys } } });
+    const { printed } = await this.#parsed(await this.#call(args, ['config', '--format=json'], { input }));
     return printed.services['s'] ?? {};
   }
 
-  async #config(
-    flags: readonly string[],
-    input: string | undefined,
-  ): Promise<{ printed: Project; warnings: string[] }> {
-    const args = ['compose', ...flags, ...this.invocation.variables, 'config', '--format=json'];
-    const { code, out, err } = await this.deps.docker.run(args, { input }, this.deps.connection.signal);
+  async #parsed({ code, out, err }: DockerResult): Promise<{ printed: Project; warnings: string[] }> {
     const warnings = [...new Set(err.split('\n').filter(Boolean).map(messageOf))];
-    if (code !== 0) throw invalid(failureText(warnings.join('; ')));
+    if (code !== 0) {
+      const values = (await this.known()).variables.flatMap(({ value }) => value.split('\n'));
+      const hidden = values.filter(({ length }) => length >= HIDDEN_LENGTH_MIN).sort((a, b) => b.length - a.length);
+      throw invalid(failureText(hidden.reduce((text, value) => text.replaceAll(value, HIDDEN), warnings.join('; '))));
+    }
     // Compose doubles every `$`, also in keys.
     return { printed: JSON.parse(out.replaceAll('$$', '$')) as Project, warnings };
   }
+}
+
+function rawProjectIn({ code, out }: DockerResult): RawProject {
+  return code === 0 && out.startsWith('{') ? (JSON.parse(out) as RawProject) : {};
 }
 
 function nearestProject(directory: string, docker: DockerCommand): string | undefined {

@@ -1,4 +1,12 @@
-import { isSwarmImage, nameOf, stackOf, type Service, type StackItem, type StackPlan } from '../../../api/index.js';
+import {
+  isSwarmImage,
+  nameOf,
+  PlannedStep_Action,
+  stackOf,
+  type Service,
+  type StackItem,
+  type StackPlan,
+} from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import {
   emptyStack,
@@ -15,7 +23,12 @@ import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { describeProject } from '../model/found-projects.js';
+import { lossWarnings } from '../model/losses.js';
+import { hostPathsOf } from '../model/mounts.js';
+import { neededServices } from '../model/named-services.js';
+import { membersOf } from '../model/project.js';
 import { stackText, withImages } from '../model/stack-file.js';
+import { swarmName } from '../model/swarm-names.js';
 import { takeoverDifferences } from '../model/takeover-differences.js';
 import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from './compose-cli.js';
 import type { Toolchain } from './deps.js';
@@ -30,6 +43,8 @@ import { projectSteps } from './project-plan.js';
 import { fetchImages, takeoverObstacles, takeoverRequest } from './takeover.js';
 
 export interface ProjectOptions extends ProjectFlags, BuildFlags {
+  /** Only these are built and changed. None stands for all. */
+  readonly services?: readonly string[];
   readonly plan?: boolean;
   readonly print?: boolean;
   readonly showValues?: boolean;
@@ -81,13 +96,15 @@ export async function readyProject(
   // An empty plan is refused for a stack that is not the user's, and so before the build.
   if (!isAdmin && flags.print !== true) await planDeployment(connection, emptyStack(stack), machine.files.random);
   const compose = await ComposeCli.open(toolchain, { ...flags, stack });
+  const services = flags.services?.length ? flags.services.map(swarmName) : undefined;
   const tools = {
     ...toolchain,
     compose,
     wantsNewDefaults: flags.newDefaults === true,
     mayBindFolders: flags.print !== true,
     adopt: flags.adopt,
-    offerTakeover,
+    offerTakeover: services === undefined ? offerTakeover : undefined,
+    services,
   };
   const first = await prepare(tools);
   const spared = await sparedBy(compose, first, flags);
@@ -101,7 +118,8 @@ export async function readyProject(
   const learnsVolumes =
     first.opened.takeover === undefined && (await pullNewImages({ ...tools, built }, first.project, first.site));
   let prepared = learnsVolumes || built.size > 0 ? await prepare(tools, first, built) : first;
-  const order = await newOrder(connection, machine, compose.invocation.directory);
+  const hasStoredVariables = (await compose.known()).variables.length > 0;
+  const order = { ...(await newOrder(connection, machine, compose.invocation.directory)), hasStoredVariables };
   let adopts = false;
   const agree = async (isFirst: boolean): Promise<Agreed> => {
     // What the project becomes depends on what runs.
@@ -224,12 +242,32 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
     declared,
     claims: Object.fromEntries(claims),
     adoption: takeoverRequest(translated, flags.timeoutMs),
+    variableSources: { files: translated.opened.envFiles },
   };
   const planned = await planDeployment(connection, wanted, machine.files.random);
+  const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
+  const deployed = site.services.filter(({ spec }) => stackOf(spec) === stack);
   const obstacles = [...planned.plan.obstacles, ...takeoverObstacles(translated, planned.plan)];
-  return { planned: { ...planned, plan: { ...planned.plan, obstacles } }, items, messages: [...messages, ...notes] };
+  let { steps } = planned.plan;
+  if (tools.services !== undefined) {
+    obstacles.push(...neededServices(specs, steps, { stack, deployed, all: Object.keys(project.services) }));
+    steps = steps.filter(({ action, detail }) => action !== PlannedStep_Action.KEEP || detail !== '');
+  }
+  const replaced = new Set([
+    ...specs.map((spec) => nameOf({ spec })),
+    ...steps.flatMap(({ action, name }) => (action === PlannedStep_Action.REMOVE ? name : [])),
+  ]);
+  const before = deployed.flatMap(({ spec }) => spec ?? []);
+  const losses = lossWarnings(before, [...specs, ...before.filter((spec) => !replaced.has(nameOf({ spec })))]);
+  return {
+    planned: { ...planned, plan: { ...planned.plan, steps, obstacles } },
+    items,
+    messages: [...messages, ...notes, ...losses],
+  };
 }
 
-function viewOf({ project, spared, flags, folders }: TranslatedProject): PlanView {
-  return { showValues: flags.showValues, spared, adapt: projectSteps(project), files: folders.checkout.changes() };
+function viewOf({ project, spared, flags, folders, opened, file }: TranslatedProject): PlanView {
+  const named = membersOf(opened.project).filter(({ name }) => name in file.services);
+  const files = folders.checkout.changes(flags.services?.length ? named.flatMap(hostPathsOf) : undefined);
+  return { showValues: flags.showValues, spared, adapt: projectSteps(project), files };
 }

@@ -27,7 +27,7 @@ import type { Toolchain } from './deps.js';
 /** Time for a node to describe a container. It only yields a note or a label, so a deployment does not wait long. */
 const INSPECT_MS = 5_000;
 
-type ImageVolumeDeps = Toolchain & { readonly built?: BuiltImages };
+type ImageVolumeDeps = Toolchain & { readonly built?: BuiltImages; readonly services?: readonly string[] | undefined };
 
 /** What the engine says about an image or a container. */
 interface Inspected {
@@ -95,7 +95,7 @@ export async function pullNewImages(tools: ImageVolumeDeps, project: Project, si
   for (const member of mayLeaveOut && availability === NodeSpec_Availability.DRAIN ? [] : takers) {
     const { image } = member.service;
     if (image === undefined || pulled.has(image) || (mayLeaveOut && isConstrained(member))) continue;
-    if ((await localImageOf(member)) !== undefined) continue;
+    if (tools.services?.includes(member.name) === false || (await localImageOf(member)) !== undefined) continue;
     pulled.add(image);
     await tools.report({ kind: 'pulling', image });
     await tools.docker.run(['pull', '--quiet', '--', image], {}, tools.connection.signal);

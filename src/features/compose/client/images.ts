@@ -32,10 +32,12 @@ const CLEAN_UP_MS = 20_000;
  */
 export async function buildImages(
   tools: ProjectDeps,
-  { project, site }: Prepared,
+  { project, site, file }: Prepared,
   flags: BuildFlags = {},
 ): Promise<BuiltImages> {
-  const local = localImagesOf(project);
+  const local = localImagesOf(project)
+    .map((one) => ({ ...one, users: one.users.filter(({ name }) => name in file.services) }))
+    .filter(({ users }) => users.length > 0);
   const builders = local.flatMap(({ builder }) => builder ?? []);
   const own = runImagesOf(project, newId(tools.machine.files.random));
   try {
@@ -128,13 +130,15 @@ async function wholeImage({ connection, engine }: ProjectDeps, image: ImageInspe
 }
 
 /** In place of a build: the images that the services have now. */
-export function unbuiltImages({ project, site }: Prepared): Images {
+export function unbuiltImages({ project, site, file }: Prepared): Images {
   return new Map(
     localImagesOf(project).flatMap(({ repository, users }) =>
-      users.map((user) => {
-        const present = deployedImage(user, site);
-        return [user.name, present.startsWith(`${repository}:`) ? present : `${repository}:unbuilt`] as const;
-      }),
+      users
+        .filter(({ name }) => name in file.services)
+        .map((user) => {
+          const present = deployedImage(user, site);
+          return [user.name, present.startsWith(`${repository}:`) ? present : `${repository}:unbuilt`] as const;
+        }),
     ),
   );
 }
@@ -201,7 +205,7 @@ export async function copiedInstead(
   const services = [...built].flatMap(([service, { name }]) => (error.images.includes(name) ? service : []));
   const renamed = new Map(built);
   for (const one of localImagesOf(withCopied(prepared.project, services))) {
-    const image = built.get(one.builder ?? '');
+    const image = one.users.map(({ name }) => built.get(name)).find(Boolean);
     if (image === undefined || !error.images.includes(image.name)) continue;
     const whole = await wholeImage(tools, await localImage(engine, image.name, connection.signal));
     const name = await tagByContent(tools, one, prepared.site, whole);

@@ -19,6 +19,9 @@ import { SeededRandom } from '../../../sim/index.js';
 import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
 import { digestOfFiles, digestOfValue } from '../../adoption/model/digests.js';
 import { putDataRecord } from '../../data/model/index.js';
+import { variablesService } from '../../variables/manager/service.js';
+import { putVariables } from '../../variables/model/records.js';
+import { variableOf } from '../../variables/model/variables.js';
 import { emptyEntry } from '../model/project-disk.js';
 
 type Details = Exclude<MessageInitShape<typeof ContainerDetailsSchema>, { $typeName: string }>;
@@ -94,7 +97,11 @@ beforeEach(async () => {
         nodes: Object.entries(nodes).map(([nodeId, has]) => ({ nodeId, hostname: nodeId, ...has })),
       }),
     }),
-    serving(Adoptions, { inspectProject: async () => ({ containers: details }), prepareTakeover: async () => ({}) }),
+    serving(Adoptions, {
+      inspectProject: async () => ({ containers: details }),
+      readEnvFiles: async () => ({}),
+      prepareTakeover: async () => ({}),
+    }),
     serving(Data, {
       assignData: async ({ volumes, nodeId }: { volumes: string[]; nodeId: string }) => {
         assigned.push(...volumes.map((volume) => `${volume} on ${nodeId}`));
@@ -266,5 +273,41 @@ describe('--adopt', () => {
     arrange();
     expect(await deploy(`--adopt${value}`)).toMatchObject({ code: 1, err: expect.stringContaining(text) });
     expect(assigned).toEqual([]);
+  });
+});
+
+it('refuses a stack with stored variables under a leader that cannot hand them over', async () => {
+  await world.store.update((tx) => putVariables(tx, random, 'shop', [variableOf('.env', 'A', 'b')]));
+  expect(await deploy()).toMatchObject({ code: 1, err: expect.stringContaining('cannot read the stored variables') });
+  world.extraServices.push(variablesService({ store: world.store, random }));
+  expect(await deploy()).toMatchObject({ code: 0 });
+});
+
+describe('a deployment of some services', () => {
+  const app = (image: string) => ({
+    services: {
+      migrate: { image },
+      web: { image, depends_on: { migrate: { condition: 'service_completed_successfully' } } },
+    },
+  });
+
+  it('names those for which they would wait for ever', async () => {
+    project = app('app:1');
+    expect((await deploy('wbe')).err).toContain('choose among migrate, web');
+    expect((await deploy('web --prune')).code).toBe(2);
+    expect((await deploy('web')).err).toContain('name the service migrate too, because shop_web depends on it');
+    await deploy();
+    expect(await deploy('web --plan')).toMatchObject({ code: 0 });
+    project = app('app:2');
+    expect((await deploy('web --plan')).err).toContain('only after this job has run with the new image');
+    expect(await deploy('web migrate --plan')).toMatchObject({ code: 0 });
+  });
+
+  it('gives no other service a new secret', async () => {
+    const service = { image: 'app:1', secrets: [{ source: 'key' }] };
+    project = { services: { a: service, b: service }, secrets: { key: { name: 'shop_key', file: '/p/key' } } };
+    await deploy();
+    world.terminal.readFile = async () => Buffer.from('other');
+    expect((await deploy('a --plan')).err).toContain('name the service b too, because it would get the new data');
   });
 });

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 
-import type { AdoptedProject, NodeInventory } from '../../../api/index.js';
+import type { AdoptedProject, NodeInventory, StackVariable, UsedEnvFile } from '../../../api/index.js';
 import { argv, commandLine, refusal } from '../../../base/index.js';
 import { longCall } from '../../connection.js';
 import { listInventory } from '../../inventory/client/index.js';
@@ -22,6 +22,8 @@ import type { Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { isInRegistry } from './image-sources.js';
+import { adoptVariables } from './import-variables.js';
+import { checkEnvFiles, noteOverrides } from './variable-checks.js';
 
 /** The project of the files, joined with what Compose has made of it on the nodes. */
 export interface OpenedProject {
@@ -31,25 +33,41 @@ export interface OpenedProject {
   readonly takeover?: { readonly found: FoundProject; readonly twins: readonly Twin[] };
   /** Otherwise, the running projects that may be this one. */
   readonly candidates: readonly FoundProject[];
+  /** Those that a takeover stores. */
+  readonly variables: StackVariable[];
+  readonly envFiles: UsedEnvFile[];
 }
 
 /** Only a first deployment asks the nodes. Later ones follow the record of the takeover, if there was one. */
 export async function openProject(tools: ProjectDeps, site: DeployTarget, remarks: Remarks): Promise<OpenedProject> {
-  const { connection, compose, isAdmin, only } = tools;
+  const { connection, compose, isAdmin } = tools;
   const isFirst = containersOfStack(compose.invocation.stack, site).length === 0;
-  const [project, inventory] = await Promise.all([
-    compose.read(remarks, only),
+  // It may fail for lack of variables that a takeover brings.
+  const reading = read(tools);
+  const [early, inventory] = await Promise.all([
+    reading.catch(() => undefined),
     isFirst && isAdmin ? listInventory(connection, { compose: true }) : undefined,
   ]);
   if (inventory === undefined) checkWithoutNodes(tools, site, isFirst);
-  const { chosen, candidates = [] } = inventory === undefined ? {} : await choose(tools, project, inventory);
+  const { chosen, candidates = [] } = inventory === undefined ? {} : await choose(tools, early?.project, inventory);
+  const variables = chosen === undefined ? [] : await adoptVariables(tools, chosen, remarks);
+  const { project, said } = await (variables.length === 0 ? reading : read(tools));
+  remarks.add(said);
+  const envFiles = await checkEnvFiles(tools, project, isFirst, remarks);
   const opened =
     chosen === undefined
       ? { ...(await continued(tools, project, { ...site, inventory }, remarks)), candidates }
       : await takenOver(tools, project, chosen, site, remarks);
   const target = { ...opened.target, inventory };
   checkExternalBridges(project, { ...site, ...target }, remarks);
-  return { ...opened, target };
+  return { ...opened, target, variables, envFiles };
+}
+
+async function read(tools: ProjectDeps): Promise<{ readonly project: Project; readonly said: Remarks }> {
+  const [said, overrides] = [new Remarks(), new Remarks()];
+  const [project] = await Promise.all([tools.compose.read(said, tools.only), noteOverrides(tools, overrides)]);
+  said.add(overrides);
+  return { project, said };
 }
 
 /** After a takeover, the same command is an ordinary deployment. */
@@ -64,18 +82,19 @@ function checkWithoutNodes({ adopt, isAdmin, compose, manager }: ProjectDeps, si
 
 async function choose(
   { adopt, offerTakeover, compose }: ProjectDeps,
-  project: Project,
+  project: Project | undefined,
   nodes: readonly NodeInventory[],
 ): Promise<{ readonly chosen?: FoundProject; readonly candidates?: readonly FoundProject[] }> {
   const found = projectsOn(nodes);
   if (found.length === 0 && adopt === undefined) return {};
-  const names = typeof adopt === 'string' ? [adopt] : [project.name, await compose.usualName()];
+  const names = typeof adopt === 'string' ? [adopt] : [compose.invocation.stack, await compose.usualName()];
   const named = projectsNamed(found, names);
   if (adopt !== undefined) {
     if (named[0] === undefined || named.length > 1) throw refusal(`--adopt: ${choiceObstacle(nodes, names)}`);
     return { chosen: named[0] };
   }
-  const alike = named.length > 0 ? named : found.filter((one) => hasSameServices(one, project));
+  const alike =
+    named.length > 0 ? named : found.filter((one) => project !== undefined && hasSameServices(one, project));
   const candidates = alike.filter(({ isRunning }) => isRunning);
   for (const one of candidates) if (await offerTakeover?.(one)) return { chosen: one };
   return { candidates };
@@ -87,7 +106,7 @@ async function takenOver(
   found: FoundProject,
   site: DeployTarget,
   remarks: Remarks,
-): Promise<OpenedProject> {
+): Promise<Omit<OpenedProject, 'variables' | 'envFiles'>> {
   const { connection, docker } = tools;
   const request = { nodeId: found.node.nodeId, project: found.name };
   const { containers } = await connection.adoptions.inspectProject(request, longCall(connection));

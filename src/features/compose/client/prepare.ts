@@ -2,6 +2,7 @@ import type { BuiltImages } from '../model/builds.js';
 import { describeProject } from '../model/found-projects.js';
 import { checkLeader, checkUsersImages } from '../model/leader.js';
 import { isWithin } from '../model/mounts.js';
+import { withNamedServices } from '../model/named-services.js';
 import { homeOf, type DeployTarget } from '../model/placement.js';
 import { withProjectFiles } from '../model/project-files.js';
 import { membersOf, type Project } from '../model/project.js';
@@ -48,7 +49,7 @@ export async function prepare(
   built: BuiltImages = new Map(),
 ): Promise<Prepared> {
   const { connection, compose, isAdmin } = tools;
-  const read = await readSite(tools, compose.invocation);
+  const [read] = await Promise.all([readSite(tools, compose.invocation), compose.known()]);
   const remarks = new Remarks();
   const valid = earlier && hasSameFiles(earlier.project.name, earlier.site, read) ? earlier : undefined;
   const opened = valid?.opened ?? (await openProject(tools, read, remarks));
@@ -67,7 +68,8 @@ export async function prepare(
   };
   const project = withProjectFiles(mounted, { ...folders, site, docker: folders.checkout }, remarks);
   if (site.isRemote !== true) await noteEditedFiles(tools, project, site, remarks);
-  const file = translate(project, site, remarks);
+  const whole = translate(project, site, remarks);
+  const file = tools.services === undefined ? whole : withNamedServices(whole, tools.services, remarks);
   // The specs are made after the build, but wrong values are refused before it.
   const items = stackItems(file, { stack: project.name }, remarks);
   await checkHeldPorts(tools, { items, site }, remarks);

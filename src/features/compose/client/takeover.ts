@@ -15,7 +15,10 @@ import type { ProjectDeps } from './compose-cli.js';
 import type { Prepared } from './prepare.js';
 
 /** Undefined unless the deployment takes a project over. */
-export function takeoverRequest({ site, folders, claims }: Prepared, timeoutMs = 0): TakeoverRequest | undefined {
+export function takeoverRequest(
+  { site, folders, claims, opened }: Prepared,
+  timeoutMs = 0,
+): TakeoverRequest | undefined {
   const { adopted, leaving } = site;
   if (adopted === undefined || leaving === undefined) return undefined;
   return create(TakeoverRequestSchema, {
@@ -23,6 +26,7 @@ export function takeoverRequest({ site, folders, claims }: Prepared, timeoutMs =
     containerIds: leaving.map(({ id }) => id),
     claims: [...claims.keys()],
     timeoutMs,
+    variables: opened.variables,
   });
 }
 

@@ -123,16 +123,17 @@ export class Checkout {
   }
 
   /** Against what was sent last. A folder is named only if it is new and empty. */
-  changes(): readonly FileChange[] {
+  changes(roots?: readonly string[]): readonly FileChange[] {
+    const isMeant = ([source]: readonly [string, unknown]) => roots?.some((root) => isWithin(source, root)) ?? true;
     const parents = new Set([...this.#sent.keys()].map((source) => posix.dirname(source)));
-    const written = [...this.#sent].flatMap(([source, file]): FileChange | [] => {
+    const written = [...this.#sent].filter(isMeant).flatMap(([source, file]): FileChange | [] => {
       const [path, earlier] = [projectPath(source, this.where), this.#earlier.get(source)];
       if (file.kind === 'folder')
         return earlier !== undefined || file.isData || parents.has(source) ? [] : { path: `${path}/`, action: 'add' };
       if (earlier === undefined || file.isData) return { path, action: file.isData ? 'fill' : 'add' };
       return isSameFile(file, earlier) ? [] : { path, action: 'change' };
     });
-    const removed = [...this.#earlier].flatMap(([source, { kind, isReadOnly }]): FileChange | [] => {
+    const removed = [...this.#earlier].filter(isMeant).flatMap(([source, { kind, isReadOnly }]): FileChange | [] => {
       const isGone = kind !== 'folder' && !this.#sent.has(source) && (isReadOnly || this.before.deleted.has(source));
       const isMounted = isGone && pathsDownTo(source).some((above) => this.#roots.has(above));
       return isMounted ? { path: projectPath(source, this.where), action: 'remove' } : [];

@@ -2,6 +2,7 @@ import { listOf, oneLine } from '../../../base/index.js';
 
 /** In alphabetical order. */
 export type NoteKind =
+  | 'adopted-variables'
   | 'architecture'
   | 'backup-label'
   | 'changed-file'
@@ -34,6 +35,7 @@ export type NoteKind =
   | 'one-address'
   | 'optional-dependency'
   | 'outer-folder'
+  | 'overriding-variable'
   | 'present-volume'
   | 'private-file'
   | 'project-files'
@@ -43,6 +45,7 @@ export type NoteKind =
   | 'running-image'
   | 'selinux'
   | 'stored-secret'
+  | 'stored-variable'
   | 'unsent-files'
   | 'unset-variable';
 
@@ -70,6 +73,11 @@ export class Remarks {
 
   note(kind: NoteKind, key: string, text: string, more: Pick<Note, 'about' | 'remedy'> = {}): void {
     this.noted.push({ kind, key, text, ...more });
+  }
+
+  add({ obstacles, noted }: Remarks): void {
+    this.obstacles.push(...obstacles);
+    this.noted.push(...noted);
   }
 
   get notes(): readonly string[] {

@@ -11,6 +11,7 @@ import {
   type StackItem,
   type StackPlan,
   type TakeoverRequest,
+  type UsedEnvFile,
 } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
 import { longCall, withRetries, type Connection } from '../../connection.js';
@@ -39,6 +40,7 @@ export interface StackToPlan {
   /** Volumes that will be assigned first, with the id of their node. */
   readonly claims: Readonly<Record<string, string>>;
   readonly adoption?: TakeoverRequest | undefined;
+  readonly variableSources?: { readonly files: UsedEnvFile[] };
 }
 
 /** Has the leader plan the stack. In the place of a stock or older one, this program does its work. */
@@ -51,13 +53,13 @@ export async function planDeployment(
   await withRetries(connection, () => checkLeaderKnowsAuth(connection, ...specs));
   try {
     const plan = await askForPlan(connection, wanted);
-    const { stack, declared, adoption } = wanted;
+    const { stack, declared, adoption, variableSources } = wanted;
     const { basis } = plan;
     const planned: PlannedDeployment = {
       plan,
       isOutdated: async () => (await askForPlan(connection, emptyStack(stack))).basis !== basis,
       deploy: async (order, takeOver) => {
-        const head = { stack, order, takeOver, basis, adoption };
+        const head = { stack, order, takeOver, basis, adoption, variableSources };
         // The leader limits how long Compose's containers may take to stop.
         const call = adoption === undefined ? longCall(connection) : connection.stream;
         const send = () => connection.deployments.deployStack(inMessages(head, declared), call);

@@ -15,6 +15,7 @@ import {
 import { errorText, orAborted, refusal, WakeUp } from '../../../base/index.js';
 import { isStopped, resumed } from '../../../specs/stops.js';
 import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
+import { putUsedFiles } from '../../variables/model/records.js';
 import type { StackAutomation } from './deps.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
 import { deployedService, digestOf } from './history/stack-deployments.js';
@@ -44,7 +45,10 @@ export interface IntakeDeps extends WriteDeps {
   readonly automation: StackAutomation;
 }
 
-type Turn = Pick<DeployStackRequest, 'stack' | 'user' | 'order' | 'takeOver' | 'declared' | 'basis'>;
+type Turn = Pick<
+  DeployStackRequest,
+  'stack' | 'user' | 'order' | 'takeOver' | 'declared' | 'basis' | 'variableSources'
+>;
 
 type Write = (tx: WriteTransaction, begun: Deployment) => Deployment;
 
@@ -198,6 +202,7 @@ export class Intake {
       const known = this.knownAnswer(tx, request);
       if (known !== undefined) return known;
       if (request.declared !== undefined) checkTakeOver(tx, stack, request.declared);
+      if (request.variableSources !== undefined) putUsedFiles(tx, random, stack, request.variableSources.files);
       const begun = startWriting(tx, { stack, origin, user, order }, { random, nowMs: clock.nowMs() });
       return { case: 'accepted', value: write(tx, begun) };
     });

@@ -5,6 +5,7 @@ import {
   hasRolledItselfBack,
   imageOfSpec,
   isComplete,
+  isDown,
   isJob,
   isPaused,
   isRunnable,
@@ -12,6 +13,7 @@ import {
   NodeSpec_Availability,
   RestartPolicy_RestartCondition,
   TaskState,
+  taskState,
   type Service,
   type Task,
 } from '../../../api/index.js';
@@ -65,7 +67,20 @@ function obstacleIn(
   const tasks = waiter.tx.find('task', by.service(service.id));
   if (isJob(service)) return jobObstacle(service, tasks, waiter);
   const obstacle = serviceObstacle(service, tasks, waiter);
-  return obstacle === 'busy' && isStartEnough && hasStarted(service, tasks, waiter) ? undefined : obstacle;
+  if (obstacle !== 'busy' || !isStartEnough) return obstacle;
+  return hasStarted(service, tasks, waiter) || lacksOnlyNodes(service, tasks, waiter) ? undefined : obstacle;
+}
+
+/** Whether this version has started in all replicas, and some have lost their node since. A hotfix must not wait for that. */
+function lacksOnlyNodes(service: Service, tasks: readonly Task[], { tx, check }: Waiter): boolean {
+  if (isPerNode(service) || isUpdating(service)) return false;
+  const started = tasks.filter((task) => {
+    const node = tx.get('node', task.nodeId);
+    const isLost = (node === undefined || isDown(node)) && taskState(task) >= TaskState.RUNNING;
+    const isWaitedFor = () => tasks.some((one) => one.slot === task.slot && isRunnable(one) && one.nodeId === '');
+    return (isUp(task) || (isLost && task.nodeId !== '' && isWaitedFor())) && !check.isDirty(service, task, node);
+  });
+  return new Set(started.map(({ slot }) => slot)).size >= replicas(service);
 }
 
 /** Whether all replicas have started, and only their health is open. An update without a health check is waited out. */

@@ -15,6 +15,7 @@ import {
   Tunnels,
   Usage,
   UserAccess,
+  Variables,
   type TunnelMessage,
 } from '../../../api/index.js';
 import {
@@ -32,6 +33,7 @@ import { guardedDeployments, inNameOf, type PlanRefused } from './guarded-deploy
 import { guardedFolders } from './guarded-folders.js';
 import { guardedImages } from './guarded-images.js';
 import { guardedInventory } from './guarded-inventory.js';
+import { guardedVariables } from './guarded-variables.js';
 import { withHiddenLogins } from './hidden-logins.js';
 import type { Pass } from './passes.js';
 import { needsRole } from './refusal.js';
@@ -59,6 +61,7 @@ export function guardedServices(
     entry(Folders, (all) => guardedFolders(all, guard)),
     entry(Images, (all) => guardedImages(all, guard)),
     entry(Inventory, (all) => guardedInventory(all, guard)),
+    entry(Variables, (all) => guardedVariables(all, guard)),
     entry(Data, ({ listData }) => ({ listData })),
     entry(SwarmBackups, ({ hasRepository }) => ({ hasRepository })),
     entry(Usage, ({ readUsage, readUsageHistory }) => ({ readUsage, readUsageHistory })),

@@ -13,6 +13,7 @@ import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
 import { DATA_KIND } from '../../data/model/index.js';
 import { CRON_RECORD_KIND } from '../../jobs/manager/index.js';
 import { deploymentIn, deploymentResource, REVISION_KIND } from '../../stacks/model/index.js';
+import { variableSources } from '../../variables/model/records.js';
 import type { Guard } from './guard.js';
 
 /** A resource as a user with the role view or deploy may see it. Undefined for all kinds that are not named here. */
@@ -21,8 +22,8 @@ export function shownResource(guard: Guard, resource: Resource): Resource | unde
   if (kind === DATA_KIND || kind === CRON_RECORD_KIND) return resource;
   // A revision holds specs, with the values of their variables.
   if (kind === REVISION_KIND) return guard.ownsStack(annotations?.labels[NAMESPACE_LABEL]) ? resource : undefined;
-  const adopted = adoptedProjects.recordIn(resource);
-  if (adopted !== undefined) return guard.ownsStack(adopted.stack) ? resource : undefined;
+  const record = adoptedProjects.recordIn(resource) ?? variableSources.recordIn(resource);
+  if (record !== undefined) return guard.ownsStack(record.stack) ? resource : undefined;
   const deployment = deploymentIn(resource);
   if (deployment === undefined) return undefined;
   if (guard.ownsStack(deployment.stack)) return resource;

@@ -1,0 +1,158 @@
+import { posix } from 'node:path';
+
+import { Option } from 'commander';
+
+import { explainOlderLeader, NAMESPACE_LABEL, type StackVariable } from '../../../api/index.js';
+import { argv, Code, commandLine, cutAt, decodeText, invalid, oneLine, SwarmError } from '../../../base/index.js';
+import {
+  DOT_ENV,
+  envFileText,
+  keyOf,
+  variableOf,
+  VARIABLES_BYTES_MAX,
+} from '../../../features/variables/model/variables.js';
+import { repeatedOption, type Noun, type World } from '../program.js';
+import { renderJson } from '../render/json.js';
+import type { Session } from '../session.js';
+import { UsageError } from '../usage-error.js';
+
+interface Flags {
+  readonly for?: string;
+  readonly print?: boolean;
+  readonly all?: boolean;
+  readonly file?: readonly string[];
+}
+
+const forOption = (description = 'a path under env_file, whose variables are meant (default: .env)'): Option =>
+  new Option('--for <path>', description).argParser((path) => posix.normalize(path));
+
+export function addEnvCommands(noun: Noun, world: World): void {
+  noun.command<Flags>(
+    {
+      usage: 'ls <stack>',
+      aliases: ['list'],
+      description: 'List the names of the stored variables of a stack',
+      options: [
+        forOption('only those for this file (default: all, and .env with --print)'),
+        new Option('--print', 'print them with their values, as an env file'),
+      ],
+    },
+    (session, [stack = ''], flags) => list(session, stack, flags),
+  );
+  noun.command<Flags>(
+    {
+      usage: 'set <stack> <variables...>',
+      description: 'Store variables, given as NAME=value; NAME alone takes its value from standard input',
+      options: [forOption()],
+    },
+    async (session, [stack = '', ...words], flags) =>
+      update(session, stack, 'set', await given(session, words, flags.for ?? DOT_ENV)),
+  );
+  noun.command<Flags>(
+    {
+      usage: 'remove <stack> [names...]',
+      aliases: ['rm'],
+      description: 'Remove stored variables',
+      options: [forOption(), new Option('--all', 'remove all of the stack, or with --for all of that file')],
+    },
+    (session, [stack = '', ...names], flags) => remove(session, stack, names, flags),
+  );
+  noun.command<Flags>(
+    {
+      usage: 'import <stack> [env-file]',
+      description:
+        "Store the variables of a file, or - for standard input; by default the project's .env and untracked env files",
+      options: [
+        forOption('the file that it stands for (default: itself if it is under env_file, else .env)'),
+        repeatedOption('-f, --file <path>', 'Compose file; may be repeated'),
+      ],
+    },
+    async (session, [stack = '', path], { file = [], for: target }) => {
+      const { importedVariables } = await import('../stack/import-variables.js');
+      const variables = await importedVariables(session, { stack, file, path: path ?? target, target }, world);
+      if (variables.length === 0) throw invalid(`${path ?? DOT_ENV} has no variables, so nothing was stored`);
+      await update(session, stack, 'set', variables);
+    },
+  );
+}
+
+const explain = explainOlderLeader('keep the variables of a stack');
+
+/** A forgotten stack would put a value in its place, and so into the audit log. */
+function checkStack(stack: string): void {
+  if (stack.includes('=')) throw new UsageError('name the stack first, as in swarmctl stack env set shop NAME=value');
+}
+
+async function read(session: Session, stack: string, file: string | undefined): Promise<StackVariable[]> {
+  checkStack(stack);
+  const { variables } = await session.variables.readVariables({ stack }, session.call).catch(explain);
+  return variables.filter((one) => file === undefined || one.file === file);
+}
+
+async function list(session: Session, stack: string, { print = false, for: only }: Flags): Promise<void> {
+  const variables = await read(session, stack, only ?? (print ? DOT_ENV : undefined));
+  if (session.flags.json)
+    return session.print(
+      renderJson(variables.map(({ file, name, value }) => ({ name, file, ...(print && { value }) }))),
+    );
+  if (print) return session.terminal.write(envFileText(variables));
+  const rows = variables.map(({ name, file }) => [name, file]);
+  return session.print(
+    session.table(
+      [
+        { title: 'Name', weight: 2 },
+        { title: 'For', weight: 1 },
+      ],
+      rows,
+    ),
+  );
+}
+
+async function given(session: Session, words: readonly string[], file: string): Promise<StackVariable[]> {
+  const pairs = words.map((word) => cutAt(word, '='));
+  if (words.every((word) => word.includes('='))) return pairs.map(([name, value]) => variableOf(file, name, value));
+  if (words.length > 1) throw new UsageError('write NAME=value, or one NAME alone with its value on standard input');
+  if (session.terminal.isInputTyped) await session.note('type the value, and then Enter and Ctrl-D');
+  const text = decodeText(await session.terminal.readInput(VARIABLES_BYTES_MAX), 'standard input');
+  const value = text.replace(/\r?\n$/, '');
+  if (value === '') throw invalid('standard input is empty, so nothing was stored: for an empty value, write NAME=');
+  return words.map((name) => variableOf(file, name, value));
+}
+
+async function remove(session: Session, stack: string, names: readonly string[], flags: Flags): Promise<void> {
+  const { all = false, for: file = DOT_ENV } = flags;
+  if (all === names.length > 0 || names.some((name) => name.includes('=')))
+    throw new UsageError('give either the names of the variables, or --all');
+  const stored = await read(session, stack, flags.for);
+  const named = names.map((name) => variableOf(file, name));
+  const unknown = named.find((one) => !stored.map(keyOf).includes(keyOf(one)));
+  if (unknown !== undefined) {
+    const see = commandLine(argv`swarmctl stack env ls ${stack}`);
+    throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no variable ${unknown.name} for ${file}: see ${see}`);
+  }
+  await update(session, stack, 'remove', all ? stored : named);
+}
+
+async function update(
+  session: Session,
+  stack: string,
+  verb: 'set' | 'remove',
+  variables: StackVariable[],
+): Promise<void> {
+  checkStack(stack);
+  await session.variables.updateVariables({ stack, [verb]: variables }, session.call).catch(explain);
+  const lines = [...Map.groupBy(variables, ({ file }) => file)].map(([file, own]) =>
+    oneLine(`${verb === 'set' ? 'stored' : 'removed'} for ${file}: ${own.map(({ name }) => name).join(', ')}`),
+  );
+  await session.print(
+    session.flags.json
+      ? renderJson(variables.map(({ name, file }) => ({ name, file })))
+      : lines.join('\n') || 'no variables are stored',
+  );
+  const filters = { labels: { [NAMESPACE_LABEL]: stack } };
+  const { services } = await session.control.listServices({ filters }, session.call);
+  const deploy = commandLine(argv`swarmctl stack deploy ${stack}`);
+  await session.note(
+    services.length > 0 ? `to apply the change, run ${deploy}` : `note: stack ${stack} is not deployed`,
+  );
+}

@@ -1,0 +1,90 @@
+import type { StackVariable } from '../../../api/index.js';
+import { invalid } from '../../../base/index.js';
+import { longCall } from '../../connection.js';
+import { swarmctlFor } from '../../manager-address.js';
+import { checkVariables, differing, DOT_ENV, merged } from '../../variables/model/variables.js';
+import type { FoundProject } from '../model/found-projects.js';
+import type { Remarks } from '../model/remarks.js';
+import type { ProjectDeps } from './compose-cli.js';
+import { misreadingOf } from './env-files.js';
+import { distinctFiles, FILE_BYTES_MAX, parseEnvFiles, untrackedFiles, type EnvFile } from './project-variables.js';
+
+export interface Source {
+  /** `-` for standard input. Without it: .env, and each file under `env_file` that git does not track. */
+  readonly path: string | undefined;
+  /** The file for which it stands. Default: itself if a service names it, and else .env. */
+  readonly target: string | undefined;
+}
+
+/** The variables in files of this machine. */
+export async function localVariables(
+  tools: ProjectDeps,
+  { path, target }: Source,
+  remarks: Remarks,
+): Promise<StackVariable[]> {
+  const { compose, machine } = tools;
+  const { stack, envFiles, directory } = compose.invocation;
+  const { variables: stored } = await compose.known();
+  const parse = async (file: string, files: readonly Omit<EnvFile, 'path'>[], known: readonly StackVariable[] = []) => {
+    const { variables, hasUnsetReference } = await parseEnvFiles(tools, files, { stack, file, known });
+    const unset = 'a $ in it names a variable that is not set, and so empty: to keep a $, use single quotes';
+    for (const one of files) {
+      const text = hasUnsetReference ? unset : one.bytes?.includes(0) === false && misreadingOf(one.bytes);
+      if (text) remarks.note('misread-file', one.file, text);
+    }
+    return variables;
+  };
+  const byService = await compose.serviceFiles();
+  if (path !== undefined) {
+    const bytes = await (path === '-' ? machine.readInput(FILE_BYTES_MAX) : machine.readFile(path, FILE_BYTES_MAX));
+    const named = distinctFiles(byService).find((one) =>
+      target === undefined ? one.path === machine.files.absolute(path) : one.file === target,
+    );
+    const file = target ?? named?.file ?? DOT_ENV;
+    const known = file === DOT_ENV ? [] : merged(await parse(DOT_ENV, envFiles), stored);
+    return parse(file, [{ ...named, file: path, bytes }], known);
+  }
+  const files = untrackedFiles(tools, byService).filter(({ bytes }) => bytes !== undefined);
+  if (envFiles.length + files.length === 0) throw invalid(`${directory} has no ${DOT_ENV}: name the file to import`);
+  const own = await parse(DOT_ENV, envFiles);
+  return merged(own, ...(await Promise.all(files.map((one) => parse(one.file, [one], merged(stored, own))))));
+}
+
+/** The variables in the files of a project's server. From now on, Compose reads the project as if they were stored. */
+export async function adoptVariables(
+  tools: ProjectDeps,
+  { node, name: project, directory }: FoundProject,
+  remarks: Remarks,
+): Promise<StackVariable[]> {
+  const { connection, compose, manager } = tools;
+  const { stack } = compose.invocation;
+  const { variables: stored } = await compose.known();
+  const adopt = async (wanted?: EnvFile): Promise<StackVariable[]> => {
+    const request = { nodeId: node.nodeId, project, path: wanted?.file ?? '' };
+    const { envFiles } = await connection.adoptions.readEnvFiles(request, longCall(connection));
+    const files = envFiles.map(({ path, content }) => ({
+      ...wanted,
+      file: `${path} on ${node.hostname}`,
+      bytes: content,
+    }));
+    const known = wanted === undefined ? [] : (await compose.known()).variables;
+    const parsing = { stack, file: wanted?.file ?? DOT_ENV, known, shell: { PWD: directory } };
+    const { variables } = await parseEnvFiles(tools, files, parsing);
+    if (variables.length === 0) return [];
+    const key = files.map(({ file }) => file).join(', ');
+    const text = 'the takeover stores these variables in the swarm, where they override later edits of env files';
+    remarks.note('adopted-variables', key, text, { remedy: `change them with ${swarmctlFor(manager)} stack env set` });
+    const names = differing(variables, stored)
+      .map(({ name }) => name)
+      .join(', ');
+    if (names !== '') remarks.note('stored-variable', key, `the stored values of ${names} differ, and override it`);
+    return variables;
+  };
+  // The paths under env_file may depend on these.
+  const own = await adopt();
+  await compose.assume(own);
+  const others = (await Promise.all(untrackedFiles(tools, await compose.serviceFiles()).map(adopt))).flat();
+  await compose.assume(others);
+  checkVariables(merged(own, others, stored));
+  return merged(own, others);
+}

@@ -1,0 +1,158 @@
+import { join, relative, resolve, sep } from 'node:path';
+
+import { Deployment_Origin, needsNewerLeader, type StackVariable } from '../../../api/index.js';
+import { decodeText, encodingOf, invalid } from '../../../base/index.js';
+import { readDeployments } from '../../deployments/client/records.js';
+import { askForVariables, type KnownVariables } from '../../variables/client/stored-variables.js';
+import { VARIABLES_KIND, variableSources } from '../../variables/model/records.js';
+import { DOT_ENV, envFileText, namesIn, variableOf } from '../../variables/model/variables.js';
+import type { Named, Project } from '../model/project.js';
+import type { Toolchain } from './deps.js';
+import type { Environment } from './docker-command.js';
+
+/** Far more than any compose file or file of variables. */
+export const FILE_BYTES_MAX = 16 * 2 ** 20;
+
+/** A file of variables, which this machine may lack. */
+export interface EnvFile {
+  /** Its name in the swarm, which is the same for every checkout. */
+  readonly file: string;
+  /** Where Compose reads it. */
+  readonly path: string;
+  readonly bytes: Uint8Array | undefined;
+  readonly required?: boolean | string | undefined;
+  readonly format?: string | undefined;
+}
+
+/** Refuses a stack whose stored variables cannot be read. */
+export async function knownVariables({ connection, isAdmin }: Toolchain, stack: string): Promise<KnownVariables> {
+  const known = await askForVariables(connection, stack);
+  if (known !== undefined) return known;
+  const { resources } = await connection.control.listResources({ filters: { kind: VARIABLES_KIND } }, connection.call);
+  const sources = resources.map(variableSources.recordIn).find((one) => one?.stack === stack);
+  // An older manager hides that record from its users.
+  const deployments = isAdmin ? [] : await readDeployments(connection, stack);
+  const last = deployments.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
+  if (!(sources?.hasStored ?? last?.order?.hasStoredVariables)) return { variables: [], files: sources?.files ?? [] };
+  const otherwise = isAdmin ? undefined : 'check that you may deploy this stack';
+  throw needsNewerLeader(`read the stored variables of ${stack}`, otherwise);
+}
+
+/** Compose prints only whole paths. One that has nothing in common with the project's was written that way. */
+export function fileName(directory: string, path: string): string {
+  return path.split(sep)[1] === directory.split(sep)[1] ? relative(directory, path) : path;
+}
+
+/** Compose reads variables only in UTF-8 with LF. */
+function needsDecoding(bytes: Uint8Array): boolean {
+  return encodingOf(bytes) !== 'utf-8' || (bytes.includes(0x0d) && !bytes.includes(0x0a));
+}
+
+/** The files that Compose reads for interpolation without `--env-file`. */
+export function usualFiles({ machine, docker }: Toolchain, directory: string, hasFileFlag: boolean): string[] {
+  const { COMPOSE_ENV_FILES, COMPOSE_DISABLE_ENV_FILE = '' } = machine.environment;
+  if (COMPOSE_ENV_FILES) return COMPOSE_ENV_FILES.split(',').filter(Boolean);
+  if (/^(1|t|true)$/i.test(COMPOSE_DISABLE_ENV_FILE)) return [];
+  return [...new Set([directory, hasFileFlag ? directory : machine.files.absolute('.')])]
+    .map((folder) => join(folder, DOT_ENV))
+    .filter((path) => docker.exists(path) && !docker.exists(`${path}/.`));
+}
+
+/** Makes a copy for Compose where that needs one. A pipe can be read only once. */
+export async function openEnvFile({ machine, docker }: Toolchain, directory: string, path: string) {
+  const bytes = await machine.readFile(path, FILE_BYTES_MAX);
+  const file = fileName(directory, machine.files.absolute(path));
+  if (!needsDecoding(bytes) && !path.startsWith('/dev/')) return { file, path, bytes, isCopy: false };
+  const text = decodeText(bytes, path);
+  return { file, path: docker.lend(text), bytes: Buffer.from(text), isCopy: true };
+}
+
+export function namesOfFile({ bytes }: EnvFile): string[] {
+  return namesIn(new TextDecoder().decode(bytes));
+}
+
+/**
+ * The files for interpolation, with the stored variables. The last value of a name counts, but a reference within a
+ * file takes that of an earlier file. So the stored ones also come before .env.
+ */
+export function withStored(
+  { docker }: Toolchain,
+  { envFiles, areEnvFilesGiven }: { readonly envFiles: readonly EnvFile[]; readonly areEnvFilesGiven: boolean },
+  stored: readonly StackVariable[],
+): readonly string[] {
+  const overridden = new Set(areEnvFilesGiven ? envFiles.flatMap(namesOfFile) : []);
+  const lent = docker.lend(envFileText(stored.filter(({ name }) => !overridden.has(name))));
+  return [lent, ...envFiles.map(({ path }) => path), ...(areEnvFilesGiven ? [] : [lent])];
+}
+
+/** A Compose file that puts the stored variables after each `env_file` that has some. Undefined if none has. */
+export function standIns(
+  { docker }: Toolchain,
+  directory: string,
+  byService: Named<readonly EnvFile[]>,
+  stored: readonly StackVariable[],
+): string | undefined {
+  const byPath = Map.groupBy(stored, ({ file }) => resolve(directory, file));
+  const entriesOf = ({ path, required = true, format }: EnvFile): readonly object[] => {
+    const [own, variables] = [{ path: path.replaceAll('$', () => '$$'), required, format }, byPath.get(path)];
+    if (variables === undefined) return [own];
+    const lent = () => ({ path: docker.lend(envFileText(variables)) });
+    return docker.exists(path) ? [lent(), own, lent()] : [lent()];
+  };
+  const lines = Object.entries(byService)
+    .filter(([, files]) => files.some(({ path }) => byPath.has(path)))
+    .map(([name, files]) => `  "${name}": { env_file: !override ${JSON.stringify(files.flatMap(entriesOf))} }`);
+  return lines.length === 0 ? undefined : docker.lend(['services:', ...lines].join('\n'));
+}
+
+interface Parsing {
+  readonly stack: string;
+  /** The file for which the variables stand. */
+  readonly file: string;
+  /** The variables to which the files may refer, besides those of the shell. */
+  readonly known?: readonly StackVariable[];
+  readonly shell?: Environment;
+}
+
+/** Has Compose read env files. Its own messages would quote values. */
+export async function parseEnvFiles(
+  { docker, connection }: Pick<Toolchain, 'docker' | 'connection'>,
+  files: readonly Omit<EnvFile, 'path'>[],
+  { stack, file, known = [], shell = {} }: Parsing,
+): Promise<{ readonly variables: StackVariable[]; readonly hasUnsetReference: boolean }> {
+  const entries = files.flatMap(({ file: name, bytes, format }) => {
+    if (bytes === undefined) return [];
+    const path = docker.lend(needsDecoding(bytes) ? decodeText(bytes, name) : bytes);
+    return [format === undefined ? path : { path, format }];
+  });
+  if (entries.length === 0) return { variables: [], hasUnsetReference: false };
+  const context = docker.lend(envFileText(known.filter((one) => one.file === DOT_ENV)));
+  const args = ['compose', `--project-name=${stack}`, '--file=-', `--env-file=${context}`, 'config', '--format=json'];
+  const input = JSON.stringify({ services: { s: { image: 'i', env_file: entries } } });
+  const { code, out, err } = await docker.run(args, { input, variables: shell }, connection.signal);
+  if (code !== 0) {
+    const [names, where] = [files.map((one) => one.file).join(', '), /line \d+/.exec(err)?.[0] ?? 'it'];
+    throw invalid(
+      `${names}: Compose cannot read ${where}: write NAME=value, close all quotes, and put a $ in single quotes`,
+    );
+  }
+  const { environment = {} } = (JSON.parse(out.replaceAll('$$', '$')) as Project).services['s'] ?? {};
+  return {
+    variables: Object.entries(environment).flatMap(([name, value]) =>
+      value === null ? [] : variableOf(file, name, value),
+    ),
+    hasUnsetReference: err.includes('variable is not set'),
+  };
+}
+
+/** Each file once. Those that git tracks come with every checkout, and their edits must keep counting. */
+export function untrackedFiles({ docker }: Toolchain, byService: Named<readonly EnvFile[]>): EnvFile[] {
+  const files = distinctFiles(byService).filter(({ file }) => file !== DOT_ENV);
+  return files.filter(({ path }) => !docker.exists(path) || (docker.trackedIn(path)?.size ?? 0) === 0);
+}
+
+export function distinctFiles(byService: Named<readonly EnvFile[]>): EnvFile[] {
+  return [
+    ...new Map(Object.values(byService).flatMap((files) => files.map((one) => [one.path, one] as const))).values(),
+  ];
+}

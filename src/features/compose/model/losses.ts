@@ -1,0 +1,48 @@
+import { containerOfSpec, nameOf, type ServiceSpec } from '../../../api/index.js';
+import { cutAt } from '../../../base/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
+import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
+import { AUTH_LABEL, hostsOf } from '../../proxy/model/labels.js';
+
+const PASSWORD = /(PASSWORD|PASSWD|PASSPHRASE|(^|_)(PASS|SECRET|TOKEN)|_PWD|_KEY(_BASE)?)$/i;
+
+/** Warns of the passwords, domains and backup schedules that a stack has before a deployment, and lacks after it. */
+export function lossWarnings(before: readonly ServiceSpec[], after: readonly ServiceSpec[]): readonly string[] {
+  const lost = (of: (spec: ServiceSpec) => readonly string[]) => [
+    ...new Set(before.flatMap(of)).difference(new Set(after.flatMap(of))),
+  ];
+  const opened = lost(guardedDomains).filter((domain) => after.flatMap(domainsOf).includes(domain));
+  const successors = new Map(after.map((spec) => [nameOf({ spec }), spec]));
+  return [
+    ...opened.map((domain) => `the password of ${domain}, which is then open to everybody`),
+    ...before.flatMap((spec) => lostPasswords(spec, successors.get(nameOf({ spec })) ?? spec)),
+    ...lost(domainsOf).map((domain) => `the domain ${domain}`),
+    ...lost(scheduledVolumes).map((volume) => `the backup schedule of the volume ${volume}`),
+  ].map((what) => `warning: this deployment removes ${what}`);
+}
+
+function domainsOf(spec: ServiceSpec): readonly string[] {
+  return hostsOf(spec).map(({ name, path }) => name + path);
+}
+
+function guardedDomains(spec: ServiceSpec): readonly string[] {
+  return spec.annotations?.labels[AUTH_LABEL]?.trim() ? domainsOf(spec) : [];
+}
+
+function scheduledVolumes({ annotations }: ServiceSpec): readonly string[] {
+  const { [BACKUP_OF_LABEL]: volume, [CRON_LABEL]: schedule } = annotations?.labels ?? {};
+  return volume && schedule ? [volume] : [];
+}
+
+function lostPasswords(spec: ServiceSpec, next: ServiceSpec): readonly string[] {
+  const kept = filledVariables(next);
+  return filledVariables(spec)
+    .filter((name) => PASSWORD.test(name) && !kept.includes(name) && !kept.includes(`${name}_FILE`))
+    .map((name) => `the password in ${name} of ${nameOf({ spec })}`);
+}
+
+function filledVariables({ task }: ServiceSpec): readonly string[] {
+  return (containerOfSpec(task)?.env ?? [])
+    .map((one) => cutAt(one, '='))
+    .flatMap(([name, value]) => (value ? name : []));
+}

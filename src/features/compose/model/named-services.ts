@@ -1,0 +1,78 @@
+// A deployment of some services translates the whole project, so that they get the specs of a whole deployment.
+import {
+  containerOfSpec,
+  create,
+  imageOfSpec,
+  isJob,
+  nameOf,
+  PlannedStep_Kind,
+  ServiceSchema,
+  type PlannedStep,
+  type Service,
+  type ServiceSpec,
+} from '../../../api/index.js';
+import { isSameImage, upstreamOf } from '../../start-order/model/index.js';
+import type { Named } from './project.js';
+import type { Remarks } from './remarks.js';
+import type { StackFile } from './stack-file.js';
+
+/** The file with only these services, and with the volumes, secrets and configs that they use. */
+export function withNamedServices(file: StackFile, names: readonly string[], remarks: Remarks): StackFile {
+  for (const name of names.filter((one) => !Object.hasOwn(file.services, one))) {
+    const remedy = `choose among ${Object.keys(file.services).sort().join(', ')}, or add its --profile`;
+    remarks.refuse(`services.${name}`, `the project has no such active service: ${remedy}`);
+  }
+  const only = <T>(all: Named<T>, keys: readonly (string | undefined)[]): Named<T> =>
+    Object.fromEntries(Object.entries(all).filter(([key]) => keys.includes(key)));
+  const services = only(file.services, names);
+  const used = (kind: 'volumes' | 'secrets' | 'configs') =>
+    Object.values(services).flatMap((service) => service[kind]?.map(({ source }) => source) ?? []);
+  const credentials = Object.values(services).map(({ credential_spec }) => credential_spec?.config);
+  return {
+    ...file,
+    services,
+    volumes: only(file.volumes, used('volumes')),
+    secrets: only(file.secrets, used('secrets')),
+    configs: only(file.configs, [...used('configs'), ...credentials]),
+  };
+}
+
+/**
+ * Why these services cannot be deployed without others: they would wait for ever, or change them too.
+ * @param deployed the services of the stack.
+ * @param all the names of the project's services.
+ */
+export function neededServices(
+  specs: readonly ServiceSpec[],
+  steps: readonly PlannedStep[],
+  {
+    stack,
+    deployed,
+    all,
+  }: { readonly stack: string; readonly deployed: readonly Service[]; readonly all: readonly string[] },
+): readonly string[] {
+  const named = new Map(specs.map((spec) => [nameOf({ spec }), create(ServiceSchema, { spec })]));
+  const present = new Map(deployed.map((service) => [nameOf(service), service]));
+  const imageOf = (service: Service | undefined): string => imageOfSpec(service?.spec?.task);
+  const reasons = new Map<string, string>();
+  for (const [name, own] of named) {
+    const old = imageOf(present.get(name));
+    for (const { name: other, service } of upstreamOf(own, (one) => named.get(one) ?? present.get(one))) {
+      if (service === undefined) reasons.set(`${stack}_${other}`, `${name} depends on it, and it is not deployed`);
+      else if (old !== '' && isJob(service) && isSameImage(old, imageOf(service)) && !isSameImage(old, imageOf(own)))
+        reasons.set(other, `${name} starts only after this job has run with the new image`);
+    }
+  }
+  for (const { kind, name } of steps.filter(({ detail }) => detail.startsWith('new data'))) {
+    for (const [other, { spec }] of present) {
+      const { secrets = [], configs = [] } = containerOfSpec(spec?.task) ?? {};
+      const used =
+        kind === PlannedStep_Kind.SECRET ? secrets.map((one) => one.secretName) : configs.map((one) => one.configName);
+      if (used.includes(name)) reasons.set(other, `it would get the new data of ${name}`);
+    }
+  }
+  return all.flatMap((name) => {
+    const reason = named.has(`${stack}_${name}`) ? undefined : reasons.get(`${stack}_${name}`);
+    return reason === undefined ? [] : `name the service ${name} too, because ${reason}`;
+  });
+}

@@ -1,0 +1,29 @@
+import { Variables } from '../../../api/index.js';
+import { invalid, type Random } from '../../../base/index.js';
+import { bindService, type BoundService } from '../../../rpc/index.js';
+import type { Store } from '../../../store/index.js';
+import { putVariables, storedVariables, variableSources } from '../model/records.js';
+import { checkVariables, keyOf, merged } from '../model/variables.js';
+
+const STACK_NAME = /^[a-z0-9][\w-]{0,62}$/i;
+
+export function variablesService({ store, random }: { readonly store: Store; readonly random: Random }): BoundService {
+  return bindService(Variables, {
+    readVariables: async ({ stack }) =>
+      store.view((tx) => ({
+        variables: storedVariables(tx, stack),
+        files: variableSources.get(tx, stack)?.files ?? [],
+      })),
+    updateVariables: async ({ stack, set, remove }) => {
+      if (!STACK_NAME.test(stack)) throw invalid('stack: must be a name of up to 63 letters, digits, "_" and "-"');
+      const removed = new Set(remove.map(keyOf));
+      await store.update((tx) => {
+        const kept = storedVariables(tx, stack).filter((one) => !removed.has(keyOf(one)));
+        const next = merged(kept, set);
+        checkVariables(next);
+        putVariables(tx, random, stack, next);
+      });
+      return {};
+    },
+  });
+}

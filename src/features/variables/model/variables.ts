@@ -1,0 +1,66 @@
+import { create, StackVariableSchema, type StackVariable } from '../../../api/index.js';
+import { compareTexts, invalid } from '../../../base/index.js';
+
+/** The file whose variables serve interpolation. */
+export const DOT_ENV = '.env';
+
+/** Of a stack's variables together. A takeover writes them in one transaction with its own record. */
+export const VARIABLES_BYTES_MAX = 256 * 1024;
+
+/** The names that Compose takes in an env file. */
+const NAME = /^[\p{L}\p{N}_.[\]-]+$/u;
+
+/** It takes in a quoted value, so that no line of one counts as a name. */
+const ASSIGNMENT =
+  /^[ \t\ufeff]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*("(?:\\[^]|[^"\\])*"|'(?:\\[^]|[^'\\])*'|.*)/gm;
+
+const ESCAPES: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', $: '$$', '\n': '\\n', '\r': '\\r' };
+
+type Key = Pick<StackVariable, 'file' | 'name'>;
+
+export function variableOf(file: string, name: string, value = ''): StackVariable {
+  return create(StackVariableSchema, { file, name, value });
+}
+
+export function keyOf({ file, name }: Key): string {
+  return `${file}\0${name}`;
+}
+
+/** Of two with the same file and name, the later one counts. */
+export function merged(...lists: readonly (readonly StackVariable[])[]): StackVariable[] {
+  const byKey = new Map(lists.flat().map((one) => [keyOf(one), one]));
+  return [...byKey.values()].sort((a, b) => compareTexts(keyOf(a), keyOf(b)));
+}
+
+/** Those of `given` that have another value in `stored`. */
+export function differing(given: readonly StackVariable[], stored: readonly StackVariable[]): StackVariable[] {
+  const values = new Map(stored.map((one) => [keyOf(one), one.value]));
+  return given.filter((one) => (values.get(keyOf(one)) ?? one.value) !== one.value);
+}
+
+/** A wrong name may be a misplaced value, so the error does not quote it. */
+export function checkVariables(variables: readonly StackVariable[]): void {
+  let bytes = 0;
+  for (const { file, name, value } of variables) {
+    if (!NAME.test(name)) throw invalid('the name of a variable may have only letters, digits, "_", "." and "-"');
+    if (!/^\P{Cc}+$/u.test(file)) throw invalid(`variable ${name}: its file must be a path, such as ${DOT_ENV}`);
+    if (value.includes('\0')) throw invalid(`variable ${name}: it has a NUL byte: use a secret for binary data`);
+    bytes += Buffer.byteLength(file + name + value);
+  }
+  if (bytes <= VARIABLES_BYTES_MAX) return;
+  throw invalid(`the variables of a stack may have ${VARIABLES_BYTES_MAX / 1024} KiB: put large values into secrets`);
+}
+
+/** An env file from which Compose reads exactly these values. */
+export function envFileText(variables: readonly StackVariable[]): string {
+  const escaped = (value: string): string => value.replace(/[\\"$\n\r]/g, (one) => ESCAPES[one] ?? one);
+  return variables.map(({ name, value }) => `${name}="${escaped(value)}"\n`).join('');
+}
+
+/** The names to which an env file gives a value that is not empty. Only Compose reads the values. */
+export function namesIn(text: string): string[] {
+  const names = [...text.matchAll(ASSIGNMENT)].flatMap(([, name = '', value = '']) =>
+    /^(""|''|\s*)$/.test(value) ? [] : name,
+  );
+  return [...new Set(names)].sort();
+}
