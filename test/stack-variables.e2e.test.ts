@@ -49,7 +49,6 @@ requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored
     };
     const result = await runCommand('sh', ['-ec', script], { cwd, env, stdin, ...HEAVY });
     const said = result.stdout + result.stderr;
-    process.stderr.write(`$ ${script}\n${said}`); // TRACE
     expect(result.code, `${script}\n${said}`).toBe(code);
     if (!/printf|--print/.test(script)) expect(said).not.toContain('sesame');
     return said;
@@ -120,7 +119,9 @@ requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored
     expect(await shell('swarmctl stack env import shop -', { stdin: 'A="sesame', code: 1 })).toContain('line 1');
     await shell('swarmctl stack env rm shop MODE; swarmctl stack env ls shop --print >../printed.env');
     await shell('swarmctl stack env rm shop --all; swarmctl stack env import shop', { cwd: server });
-    await shell('swarmctl stack env import shop ../printed.env; swarmctl stack deploy shop --yes');
+    await shell('swarmctl stack env import shop ../printed.env --replace');
+    expect(await shell('swarmctl stack env import shop', { cwd: server })).toContain('of PASSWORD differ, and stay');
+    await shell('swarmctl stack deploy shop --yes');
     expect(await printenv('web', 'PASSWORD MODE API_KEY TOKEN')).toBe(`${AWKWARD},live,sesame,sesame-live,`);
   });
 

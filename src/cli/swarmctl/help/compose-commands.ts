@@ -4,6 +4,7 @@
  */
 export const COMPOSE_COMMANDS: readonly (readonly [theirs: string, ours: string])[] = [
   ['up -d --build', 'stack deploy STACK'],
+  ['up --no-deps SERVICE', 'stack deploy STACK SERVICE'],
   ['up --remove-orphans', 'stack deploy STACK --prune'],
   ['up --dry-run', 'stack deploy STACK --plan'],
   ['build --pull', 'stack deploy STACK --pull'],

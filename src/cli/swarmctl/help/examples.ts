@@ -7,7 +7,18 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
     'Only show what would change': 'shop --plan',
     'Take over the project that runs under Compose, with its data': 'shop --adopt',
     'Deploy from CI, with a second file': 'shop --yes -f compose.yaml -f prod.yaml',
+    'Build and change only the service web': 'shop web',
   },
+  'stack env import': {
+    'Store the .env of the project in this folder': 'shop',
+    'Store another file in its place': 'shop prod.env',
+  },
+  'stack env set': {
+    'Change a variable for the next deployment': 'shop LOG_LEVEL=debug',
+    'Read the value from standard input': 'shop API_KEY',
+  },
+  'stack env ls': { 'List the names': 'shop', 'Print an env file with the values': 'shop --print' },
+  'stack env remove': { 'Remove a variable': 'shop LOG_LEVEL' },
   'stack ls': { 'List the stacks of a swarm on another machine': '--context prod' },
   'stack ps': { 'Show where the tasks run, and why earlier ones ended': 'shop --all' },
   'stack logs': {

@@ -5,6 +5,7 @@ import { Option } from 'commander';
 import { explainOlderLeader, NAMESPACE_LABEL, type StackVariable } from '../../../api/index.js';
 import { argv, Code, commandLine, cutAt, decodeText, invalid, oneLine, SwarmError } from '../../../base/index.js';
 import {
+  differing,
   DOT_ENV,
   envFileText,
   keyOf,
@@ -19,6 +20,7 @@ import { UsageError } from '../usage-error.js';
 interface Flags {
   readonly for?: string;
   readonly print?: boolean;
+  readonly replace?: boolean;
   readonly all?: boolean;
   readonly file?: readonly string[];
 }
@@ -64,15 +66,39 @@ export function addEnvCommands(noun: Noun, world: World): void {
         "Store the variables of a file, or - for standard input; by default the project's .env and untracked env files",
       options: [
         forOption('the file that it stands for (default: itself if it is under env_file, else .env)'),
+        new Option('--replace', 'also replace stored values that differ'),
         repeatedOption('-f, --file <path>', 'Compose file; may be repeated'),
       ],
     },
-    async (session, [stack = '', path], { file = [], for: target }) => {
-      const { importedVariables } = await import('../stack/import-variables.js');
-      const variables = await importedVariables(session, { stack, file, path: path ?? target, target }, world);
-      if (variables.length === 0) throw invalid(`${path ?? DOT_ENV} has no variables, so nothing was stored`);
-      await update(session, stack, 'set', variables);
-    },
+    (session, [stack = '', path], flags) => importFiles(session, { ...flags, stack, path: path ?? flags.for }, world),
+  );
+}
+
+/** The file may be outdated, or that of a developer, and a replaced value cannot be brought back. */
+async function importFiles(
+  session: Session,
+  {
+    stack,
+    path,
+    file = [],
+    for: target,
+    replace,
+  }: Flags & { readonly stack: string; readonly path: string | undefined },
+  world: World,
+): Promise<void> {
+  const stored = await read(session, stack, undefined);
+  const { importedVariables } = await import('../stack/import-variables.js');
+  const variables = await importedVariables(session, { stack, file, path, target }, world);
+  if (variables.length === 0) throw invalid(`${path ?? DOT_ENV} has no variables, so nothing was stored`);
+  const kept = replace === true ? [] : differing(variables, stored);
+  const names = kept.map(({ name }) => name).join(', ');
+  if (names !== '')
+    await session.note(`warning: the stored values of ${names} differ, and stay: to replace them, add --replace`);
+  await update(
+    session,
+    stack,
+    'set',
+    variables.filter((one) => !kept.includes(one)),
   );
 }
 
@@ -147,8 +173,9 @@ async function update(
   await session.print(
     session.flags.json
       ? renderJson(variables.map(({ name, file }) => ({ name, file })))
-      : lines.join('\n') || 'no variables are stored',
+      : lines.join('\n') || 'nothing was changed',
   );
+  if (variables.length === 0) return;
   const filters = { labels: { [NAMESPACE_LABEL]: stack } };
   const { services } = await session.control.listServices({ filters }, session.call);
   const deploy = commandLine(argv`swarmctl stack deploy ${stack}`);

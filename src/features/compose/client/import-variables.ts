@@ -42,7 +42,7 @@ export async function localVariables(
     );
     const file = target ?? named?.file ?? DOT_ENV;
     const known = file === DOT_ENV ? [] : merged(await parse(DOT_ENV, envFiles), stored);
-    return parse(file, [{ ...named, file: path, bytes }], known);
+    return parse(file, [{ ...named, file: path === '-' ? 'standard input' : path, bytes }], known);
   }
   const files = untrackedFiles(tools, byService).filter(({ bytes }) => bytes !== undefined);
   if (envFiles.length + files.length === 0) throw invalid(`${directory} has no ${DOT_ENV}: name the file to import`);

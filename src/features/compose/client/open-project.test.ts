@@ -9,8 +9,8 @@ import {
   Data,
   DataRecordSchema,
   Inventory,
-  NodeInventorySchema,
   type ContainerDetailsSchema,
+  type NodeInventorySchema,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
@@ -298,7 +298,7 @@ describe('a deployment of some services', () => {
     expect((await deploy('web')).err).toContain('name the service migrate too, because shop_web depends on it');
     await deploy();
     expect(await deploy('web --plan')).toMatchObject({ code: 0 });
-    project = app('app:2');
+    project = app(`app@${RUNNING}`);
     expect((await deploy('web --plan')).err).toContain('only after this job has run with the new image');
     expect(await deploy('web migrate --plan')).toMatchObject({ code: 0 });
   });

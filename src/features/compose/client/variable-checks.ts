@@ -24,7 +24,7 @@ export async function noteOverrides(tools: ProjectDeps, remarks: Remarks): Promi
       .join(', ');
     if (names === '') return;
     const remedy = `to change those, use ${swarmctlFor(manager)} stack env set`;
-    if (wins) remarks.note('overriding-variable', key, `it overrides the stored values of ${names}`);
+    if (wins) remarks.note('overriding-variable', key, `these override the stored values: ${names}`);
     else remarks.note('stored-variable', key, `the stored values of ${names} differ, and override it`, { remedy });
   };
   const shell = Object.entries(machine.environment).flatMap(([name, value]) =>
