@@ -298,6 +298,11 @@ export const LABELS = {
 export const VARIABLES = {
   SWARM_CONTEXT: ['`swarmctl`', 'default for `--context`'],
   SWARM_SOCKET: ['`swarmctl`', 'default for `--socket`'],
+  COMPOSE_DISABLE_ENV_FILE: [
+    '`swarmctl stack deploy`',
+    'as in Compose, `.env` is not read. Stored variables still count',
+  ],
+  COMPOSE_ENV_FILES: ['`swarmctl stack deploy`', 'files in place of `.env`. Stored variables override them'],
   COMPOSE_FILE: [
     '`swarmctl stack deploy`',
     'default for `--file`. The other variables of Compose and docker apply too',

@@ -190,7 +190,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
   it('is refused while docker compose has it', LONG, async () => {
     expect(await inProject('docker', 'compose create db')).toMatchObject({ code: 0 });
     await writeFile(`${project}/.env`, 'DB_PASSWORD=a\nTOKEN=b');
-    expect(await deploy(1)).toContain('run docker compose -p shop down first');
+    expect(await deploy(1)).toContain('add --adopt=shop');
     expect(await inProject('docker', 'compose down')).toMatchObject({ code: 0 });
   });
 

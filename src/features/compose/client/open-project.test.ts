@@ -279,7 +279,7 @@ describe('--adopt', () => {
 it('refuses a stack with stored variables under a leader that cannot hand them over', async () => {
   await world.store.update((tx) => putVariables(tx, random, 'shop', [variableOf('.env', 'A', 'b')]));
   expect(await deploy()).toMatchObject({ code: 1, err: expect.stringContaining('cannot read the stored variables') });
-  world.extraServices.push(variablesService({ store: world.store, random }));
+  world.extraServices = [...world.extraServices, variablesService({ store: world.store, random })];
   expect(await deploy()).toMatchObject({ code: 0 });
 });
 
