@@ -16,7 +16,7 @@ import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { composeDeps } from './compose-deps.js';
 import { followStack } from './follow-stack.js';
-import { continuesText, followAdoption } from './follow-takeover.js';
+import { awaitEarlierTakeover, continuesText, followAdoption } from './follow-takeover.js';
 import { showPlan } from './show-plan.js';
 import { submitAgreed, type SubmitFlags } from './submit.js';
 
@@ -59,6 +59,7 @@ export async function deployProject(
       (error: unknown) => (ready.adopts() ? unlessBegun(session, stack, ready.order.id, error) : Promise.reject(error)),
     );
   };
+  if (flags.adopt !== undefined) await awaitEarlierTakeover(session, stack);
   const sent = await send();
   if (sent === 'takeover')
     await (flags.detach === true ? session.note(continuesText(session, stack)) : followAdoption(session, stack));

@@ -1,7 +1,7 @@
 import { Takeover_State, type Takeover } from '../../../api/index.js';
 import { Code, listOf, oneLine, shellWord, SwarmError } from '../../../base/index.js';
-import { followTakeover } from '../../../features/adoption/client/takeovers.js';
-import { projectOf } from '../../../features/adoption/model/takeovers.js';
+import { followTakeover, readTakeover } from '../../../features/adoption/client/takeovers.js';
+import { isUnderWay, projectOf } from '../../../features/adoption/model/takeovers.js';
 import { ProgressView } from '../service/progress-view.js';
 import type { Session } from '../session.js';
 import { followStack, progressOf } from './follow-stack.js';
@@ -23,25 +23,41 @@ export async function followAdoption(session: Session, stack: string): Promise<v
     throw error;
   });
   const { state, deployment, trouble } = takeover;
-  if (deployment === undefined || (state !== ADOPTED && state !== FINISHING)) return tellFailure(session, takeover);
+  if (deployment === undefined || (state !== ADOPTED && state !== FINISHING)) {
+    await tellFailure(session, takeover);
+    const remedy = deployment === undefined ? 'run the command again' : 'correct it and run the command again';
+    throw new SwarmError(Code.ABORTED, `${takeover.reason}; ${remedy}`);
+  }
   await followStack(session, { deployment, reread: async () => deployment, deadlineMs: Infinity }, false, view);
-  const { project, services } = projectOf(takeover);
+  const { project } = projectOf(takeover);
+  const example = deployment.services.find(({ isJob }) => !isJob)?.name ?? `${stack}_SERVICE`;
   const lines = [
     state === ADOPTED
       ? `the containers of the Compose project ${project} are removed`
       : `warning: Compose's containers are stopped, and the swarm keeps trying to remove them: ${trouble}`,
-    `  change scripts and cron lines that call docker compose: docker exec takes a container_name, or on a manager ${stack}_${services.toSorted()[0]}.1`,
+    `  change scripts and cron lines that call docker compose: docker exec takes a container_name, or on a manager ${example}.1`,
     `  to go back to Compose: ${session.command} stack rm ${shellWord(stack)} --to-compose`,
   ];
   await session.note(lines.join('\n'));
+}
+
+/** A command that is repeated after an interruption can make its plan only when the stack or Compose runs. */
+export async function awaitEarlierTakeover(session: Session, stack: string): Promise<void> {
+  const earlier = await readTakeover(session, stack);
+  if (earlier === undefined || !isUnderWay(earlier)) return;
+  await session.note(`waiting for the end of an earlier takeover by ${stack}`);
+  const ended = await followTakeover(session, stack, () => undefined);
+  if (ended.reason === '') return;
+  await session.note(oneLine(`it has failed: ${ended.reason}`));
+  await tellFailure(session, ended);
 }
 
 export function continuesText({ command }: Session, stack: string): string {
   return `the swarm ends the takeover by itself, and starts Compose again if it fails: see ${command} stack follow ${shellWord(stack)}`;
 }
 
-async function tellFailure(session: Session, takeover: Takeover): Promise<never> {
-  const { reason, lastLines, loggedService, completedJobs, begunJobs } = takeover;
+async function tellFailure(session: Session, takeover: Takeover): Promise<void> {
+  const { lastLines, loggedService, completedJobs, begunJobs } = takeover;
   if (lastLines.length > 0)
     await session.note([`last lines of ${loggedService}:`, ...lastLines.map(oneLine)].join('\n  '));
   const jobs = [
@@ -49,7 +65,6 @@ async function tellFailure(session: Session, takeover: Takeover): Promise<never>
     ...begunJobs.map((name) => `the job ${name} has begun and not completed, so a migration may be partly applied`),
   ];
   await session.note([...(jobs.length > 0 ? jobs : ['no migration job has run']), composeText(takeover)].join('\n'));
-  throw new SwarmError(Code.ABORTED, `${reason}; correct it and run the command again`);
 }
 
 function composeText(takeover: Takeover): string {

@@ -38,6 +38,8 @@ let project: object;
 let nodes: Record<'alpha' | 'beta' | 'gamma', OnNode>;
 let details: Details[];
 let assigned: string[];
+/** The states in which the command sees an earlier takeover. */
+let earlier: Takeover_State[];
 
 const random = new SeededRandom(9);
 const write = (db: object, more = {}) =>
@@ -90,6 +92,7 @@ beforeEach(async () => {
   [nodes, details, assigned] = [{ alpha: {}, beta: {}, gamma: {} }, [], []];
   for (const name of Object.keys(nodes)) await world.put('node', workerNode(name, name));
   write(DB);
+  earlier = [];
   world.terminal.readFile = async () => KEY.read();
   world.extraServices = [
     serving(Inventory, {
@@ -101,6 +104,8 @@ beforeEach(async () => {
       inspectProject: async () => ({ containers: details }),
       readEnvFiles: async () => ({}),
       prepareTakeover: async () => ({}),
+      getTakeover: async () =>
+        earlier.length === 0 ? {} : { takeover: { state: earlier.shift(), reason: 'no such table' } },
     }),
     serving(Data, {
       assignData: async ({ volumes, nodeId }: { volumes: string[]; nodeId: string }) => {
@@ -211,6 +216,15 @@ describe('--adopt', () => {
     expect(spec()?.image).toBe(image);
   });
 
+  it('waits for an earlier takeover, tells of its failure, and claims the volumes of that one again', async () => {
+    runs();
+    const record = create(DataRecordSchema, { volume: 'app_pg', nodeId: 'beta' });
+    await world.store.update((tx) => putDataRecord(tx, random, record));
+    earlier = [Takeover_State.REVERTING, Takeover_State.REVERTED];
+    expect((await deploy('--adopt=app')).err).toMatch(/^waiting for .*\nit has failed: no such table\n/);
+    expect(assigned).toEqual(['app_pg on beta']);
+  });
+
   it('never returns to that image once the user has released it', async () => {
     const images = [{ service: 'db', written: DB.image, image: RUNNING }];
     await world.store.update((tx) =>
@@ -253,7 +267,7 @@ describe('--adopt', () => {
   });
 
   it.each<[string, string, () => unknown]>([
-    ['', 'named shop: choose --adopt=app (/srv/app on beta)', () => runs()],
+    ['', 'without --adopt; if it has another name there, choose --adopt=app (/srv/app on beta)', () => runs()],
     ['=app', 'beta could not be asked (it is down)', () => (nodes.beta = { unanswered: 'it is down' })],
     ['=app', 'or --adopt=app@gamma', () => (runs(), (nodes.gamma = nodes.beta))],
     ['=app', 'its service cron is not in these files', () => runs({}, [], { service: 'cron' })],

@@ -54,10 +54,10 @@ export function choiceObstacle(nodes: readonly NodeInventory[], names: readonly 
   const choices = (among: readonly FoundProject[]): string =>
     among.map(({ flag, directory, node }) => `${flag} (${directory} on ${node.hostname})`).join(' or ');
   if (matches.length > 0) return `several nodes have that project: choose ${choices(matches)}`;
-  const remedy =
-    found.length > 0 ? `choose ${choices(found)}` : 'start it with docker compose up, or deploy without --adopt';
+  const remedy = 'if it was taken down, start it with docker compose up, or deploy without --adopt';
+  const others = found.length > 0 ? `; if it has another name there, choose ${choices(found)}` : '';
   const cause = `found no containers of a Compose project named ${[...new Set(names)].join(' or ')}`;
-  return `${[cause, ...unansweredOf(nodes)].join('; ')}: ${remedy}`;
+  return `${[cause, ...unansweredOf(nodes)].join('; ')}: ${remedy}${others}`;
 }
 
 export function unansweredOf(nodes: readonly NodeInventory[]): readonly string[] {

@@ -81,7 +81,9 @@ export function volumesToClaim(
 ): ReadonlyMap<string, string> {
   const [mounting, recorded] = [new VolumeUsers(site.services), new Set(site.records.map(({ volume }) => volume))];
   const isUnused = (name: string): boolean => mounting.of(name).length === 0;
-  const isNew = ({ name }: { readonly name: string }): boolean => !recorded.has(name) && isUnused(name);
+  // A takeover that has just failed may still be forgetting its records.
+  const isNew = ({ name }: { readonly name: string }): boolean =>
+    (site.leaving !== undefined || !recorded.has(name)) && isUnused(name);
   const ties = membersOf(project)
     .filter((member) => staysWithData(member, site))
     .flatMap((member) =>
