@@ -69,7 +69,8 @@ it('takes a directory along when its group moves, but not for the label alone', 
   await create('files', ['directory'], 'stay');
   await run('nodes w2');
   await create('db', ['pg'], 'stay');
-  for (const name of ['files', 'db']) await run(`service update ${name} --label-add com.swarmkit.group=app --label-rm com.swarmkit.data`, 'advance 10s');
+  for (const name of ['files', 'db'])
+    await run(`service update ${name} --label-add com.swarmkit.group=app --label-rm com.swarmkit.data`, 'advance 10s');
   expect(running()).toEqual(['db w2', 'files w1']);
   await run('data move pg --to w1', 'advance 30s', 'nodes w3', 'data move pg --to w3', 'advance 30s');
   expect([records(), running()]).toEqual([

@@ -9,6 +9,7 @@ import {
   Data,
   DataRecordSchema,
   Inventory,
+  Takeover_State,
   type ContainerDetailsSchema,
   type NodeInventorySchema,
 } from '../../../api/index.js';

@@ -11,6 +11,7 @@ import { keyOfFolder, projectPath, writtenPath } from '../../folders/model/folde
 import { placeOf, takesVolume, type Place } from './folder-places.js';
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
 import { HERE, FOLDERS_KEY, settingText, sourceOfPath } from './folder-settings.js';
+import type { ExpectedFolder } from './local-data.js';
 import { isWithin } from './mounts.js';
 import { mapValues, type Declared, type Mount, type PayloadUse, type Project, type ProjectService } from './project.js';
 import { FILES_NOTE, hasTravelled, travelsAsConfigs } from './project-files.js';
@@ -27,8 +28,7 @@ export interface BoundFolder {
 export interface WithFolders {
   readonly project: Project;
   readonly bound: readonly BoundFolder[];
-  /** The folders with `from: DIRECTORY` whose volume the swarm has already. */
-  readonly expected: readonly (Omit<BoundFolder, 'isHere'> & { readonly path: string })[];
+  readonly expected: readonly ExpectedFolder[];
 }
 
 /** How the services get the files of a root: by its volume, or by bind mounts of its place. */

@@ -7,7 +7,6 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
-import type { WithFolders } from './folders.js';
 import { formerNamesOf } from './former-names.js';
 import { hasComposeDefaults } from './defaults.js';
 import { folderOfVolume } from '../../folders/model/folder-names.js';
@@ -57,6 +56,9 @@ export class VolumeHolders {
     return this.#byName.get(name)?.find((volume) => volume.nodeId === nodeId);
   }
 }
+
+/** A folder with `from: DIRECTORY` whose volume the swarm has already. */
+export type ExpectedFolder = Readonly<Record<'volume' | 'directory' | 'path', string>>;
 
 export interface DataFacts {
   readonly holders: VolumeHolders;
@@ -159,7 +161,7 @@ function checkRecords({ volumes = {} }: Project, site: DeployTarget, remarks: Re
 
 /** Refuses a `from` that came too late. A volume that has moved or was restored may have begun in that directory. */
 export function checkExpected(
-  expected: WithFolders['expected'],
+  expected: readonly ExpectedFolder[],
   site: DeployTarget,
   holders: VolumeHolders,
   remarks: Remarks,
