@@ -105,7 +105,9 @@ function stepsOf(stack: string, { moves, deliveries, placeholders, backupJobs, h
 function startLine({ project, hostname, directory, isAdopted }: HandbackPlan): string {
   const isUsualName = isAdopted && posix.basename(directory) === project;
   // A deployment gives its builds Compose's names too, so those may stand for a version that was rolled back.
-  const up = commandLine(argv`docker compose ${isUsualName ? [] : ['-p', project]} up -d --build`);
+  const up = commandLine(
+    isUsualName ? argv`docker compose up -d --build` : argv`docker compose -p ${project} up -d --build`,
+  );
   const where = `To start the project, add your usual profiles and files, and run${hostname && ` on ${hostname}`}`;
   return directory === ''
     ? `${where} in its folder: ${up}`

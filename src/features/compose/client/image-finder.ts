@@ -1,6 +1,7 @@
 import { isSwarmImage } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
-import { isSettled, plainName, referenceIn, type ImageFacts, type ImageUse } from '../../images/client/image-choice.js';
+import { isSettled, type ImageFacts, type ImageUse } from '../../images/client/image-choice.js';
+import { plainName, referenceIn } from '../../images/model/image-names.js';
 import { findImage, localImage } from '../../images/client/push.js';
 import { ADVICE_MS, askRegistry, failedAnswer, type RegistryAnswer } from '../../images/client/registry.js';
 import type { FindImage } from '../../images/client/stack-images.js';

@@ -1,7 +1,7 @@
 import { isSwarmImage } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
 import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { isImageOf, plainName, referenceIn } from '../../images/client/image-choice.js';
+import { isImageOf, plainName, referenceIn } from '../../images/model/image-names.js';
 import { ADVICE_MS, askRegistry } from '../../images/client/registry.js';
 import { repositoryOf, withCopied } from '../model/builds.js';
 import { hasComposeDefaults, managersHave } from '../model/defaults.js';

@@ -11,7 +11,7 @@ import {
 import { argv, commandLine } from '../../../base/index.js';
 import { digestOfFiles } from '../../adoption/model/digests.js';
 import { cleanPath, databaseAt, DATABASES, serverIn, withoutTag } from '../../data/model/index.js';
-import { digestOf, plainName } from '../../images/client/image-choice.js';
+import { digestOf, plainName } from '../../images/model/image-names.js';
 import { mountOfPayload, writtenSource } from './adopted.js';
 import { repositoryFor } from './builds.js';
 import { bindsOf, type ProjectPaths } from './folder-roots.js';

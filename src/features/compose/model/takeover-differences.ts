@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { listOf } from '../../../base/index.js';
 import { digestOfValue } from '../../adoption/model/digests.js';
-import { isImageOf, plainName } from '../../images/client/image-choice.js';
+import { isImageOf, plainName } from '../../images/model/image-names.js';
 import { mountedAs, runningDigest, type Twin } from './adoption.js';
 import { repositoryFor } from './builds.js';
 import { hasAddress } from './ports.js';

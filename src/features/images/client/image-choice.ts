@@ -1,4 +1,5 @@
-import { parseImageReference, type ImageReference, type Platform } from '../../../api/index.js';
+import type { Platform } from '../../../api/index.js';
+import { digestOf } from '../model/image-names.js';
 import type { RegistryAnswer } from './registry.js';
 
 /** An image as a spec names it. */
@@ -10,7 +11,7 @@ export interface ExactImage {
 
 /** How the stack uses one image name. */
 export interface ImageUse {
-  /** As {@link plainName} writes it. */
+  /** As `plainName` writes it. */
   readonly name: string;
   /** What the services have that were deployed with this name and still have it. The one changed last comes first. */
   readonly held: readonly ExactImage[];
@@ -76,38 +77,5 @@ export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string):
         : [];
     case 'unasked':
       return [];
-  }
-}
-
-/** One spelling for each name, which is the docker command's: `redis:latest` for `docker.io/library/redis`. */
-export function plainName(image: string): string {
-  const reference = referenceIn(image);
-  if (reference === undefined) return image;
-  const { domain, path, digest, tag = digest === undefined ? 'latest' : undefined } = reference;
-  const repository = domain === 'docker.io' ? path.replace(/^library\/(?=[^/]+$)/, '') : `${domain}/${path}`;
-  return `${repository}${tag === undefined ? '' : `:${tag}`}${digest === undefined ? '' : `@${digest}`}`;
-}
-
-/** Whether an image is the named one, with or without a digest. */
-export function isImageOf(image: string, name: string): boolean {
-  const plain = plainName(image);
-  return plain === name || plain.startsWith(`${name}@`);
-}
-
-/** Whether two spellings stand for the same. Earlier releases wrote a followed `latest` without its tag. */
-export function isSameImage(deployed: string, wanted: string): boolean {
-  return [wanted, wanted.replace(':latest@', '@')].some((one) => plainName(one) === plainName(deployed));
-}
-
-export function digestOf(image: string): string | undefined {
-  return image.split('@')[1];
-}
-
-/** Undefined for an id, and for a wrong name, which the leader refuses. */
-export function referenceIn(image: string): ImageReference | undefined {
-  try {
-    return parseImageReference(image);
-  } catch {
-    return undefined;
   }
 }

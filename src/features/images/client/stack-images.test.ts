@@ -12,7 +12,8 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
-import { plainName, type ImageFacts } from './image-choice.js';
+import { type ImageFacts } from './image-choice.js';
+import { plainName } from '../model/image-names.js';
 import { withExactImages } from './stack-images.js';
 
 const [OLD, NEW, FIX] = ['1', '2', '3'].map((digit) => `sha256:${digit.repeat(64)}`) as [string, string, string];

@@ -11,17 +11,8 @@ import {
   type StackItem,
 } from '../../../api/index.js';
 import { oneLine, shellWord } from '../../../base/index.js';
-import {
-  chooseImage,
-  digestOf,
-  imageRemarks,
-  isImageOf,
-  isSameImage,
-  plainName,
-  type ExactImage,
-  type ImageFacts,
-  type ImageUse,
-} from './image-choice.js';
+import { chooseImage, imageRemarks, type ExactImage, type ImageFacts, type ImageUse } from './image-choice.js';
+import { digestOf, isImageOf, isSameImage, plainName } from '../model/image-names.js';
 
 /**
  * Stands in for the digest of an image that no registry has: `NODE/FINGERPRINT` of what a manager had under its name.
