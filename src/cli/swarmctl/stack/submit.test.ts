@@ -25,7 +25,7 @@ function sendClaiming(isOutdated: PlannedDeployment['isOutdated']): Promise<unkn
     deploy: () => Promise.reject(refusal('a port is taken')),
     reread: () => expect.unreachable(),
   };
-  const agree = async () => ({ planned, claim: { volumes: ['pg'], nodeId: 'node1', node: 'alpha' } });
+  const agree = async () => ({ planned, claims: [{ volumes: ['pg'], nodeId: 'node1', node: 'alpha' }] });
   const order = create(DeploymentOrderSchema);
   return submitAgreed(session, { stack: 'shop', order, flags: { yes: true, takeOver: true }, agree });
 }
