@@ -137,4 +137,10 @@ requires({ ...MACHINES, newestClients: true, postgres: true, browser: true })("C
     expect(await swarmctl.ok([...words('stack exec shop web sh -c'), script], HEAVY)).toBe('a.example,b.example\n42');
     expect(await ok(`stack deploy shop --dry-run --file ${directory}/compose.yaml`)).toContain('- variable HOSTS');
   });
+
+  it('copy a file into every replica', async () => {
+    await ok('service scale shop_web=2');
+    await ok(`stack cp shop ${directory}/state web:/tmp/sent`);
+    for (const index of [1, 2]) expect(await ok(`stack exec --index ${index} shop web cat /tmp/sent`)).toBe('started');
+  });
 });

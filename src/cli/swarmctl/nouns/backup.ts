@@ -47,7 +47,10 @@ export function addBackup(noun: Noun, files: BackupFiles): void {
       description:
         'Back up the running cluster to its repository, or to an encrypted file; restore with node add --restore',
       options: [
-        new Option('--to <file>', 'from now on, back up to the restic repository of this restic.env'),
+        new Option(
+          '--to <file>',
+          'from now on, back up with restic; this env file has RESTIC_REPOSITORY, RESTIC_PASSWORD and the keys of the storage',
+        ),
         new Option('--recovery-file <file>', 'with --to: write the file that you keep to restore the swarm'),
         new Option('--schedule <cron>', 'when to back up, besides after each change (default: hourly)'),
         new Option('--image <image>', 'with --to: another image with restic and BusyBox'),

@@ -25,8 +25,8 @@ interface Target extends IndexFlag {
   readonly name: string;
 }
 
-const indexOption = (): Option =>
-  new Option('--index <number>', 'number of the replica (default: the first one that runs)');
+const indexOption = (usual = 'the first one that runs'): Option =>
+  new Option('--index <number>', `number of the replica (default: ${usual})`);
 
 /** Adds `stack exec`, `cp` and `port-forward`. */
 export function addStackAccessCommands(noun: Noun): void {
@@ -40,7 +40,7 @@ export function addStackAccessCommands(noun: Noun): void {
     (session, [stack = '', name = '', ...words], flags) => {
       const example = 'the stack, as in swarmctl stack exec -u root shop web sh';
       wordsOf([name], example);
-      const find = () => taskOf(session, { stack, name, index: flags.index }, 'running');
+      const find = async () => (await tasksOf(session, { stack, name, index: flags.index }, 'running'))[0];
       return execIn(session, find, wordsOf(words, example), flags);
     },
   );
@@ -48,14 +48,14 @@ export function addStackAccessCommands(noun: Noun): void {
     {
       usage: 'cp <stack> <source> <target>',
       description: 'Copy a file or folder from or to SERVICE:PATH; - is a tar archive on standard input or output',
-      options: [...COPY_OPTIONS(), indexOption()],
+      options: [...COPY_OPTIONS(), indexOption('from the first one, and to all that run')],
     },
     async (session, [stack = '', ...operands], flags) =>
       (await import('./task-copy.js')).copy(session, operands, flags, {
         noun: 'service',
         example: 'web',
         // What is copied into a container that has ended would be lost, because none starts again.
-        find: (name, isSource) => taskOf(session, { stack, name, index: flags.index }, isSource ? 'any' : 'running'),
+        find: (name, isSource) => tasksOf(session, { stack, name, index: flags.index }, isSource ? 'any' : 'running'),
       }),
   );
   noun.command<IndexFlag>(
@@ -76,7 +76,12 @@ async function forward(session: Session, target: Target, ports: string): Promise
   }
   // Each connection looks for the task again, so the command outlives a deployment.
   const connect = async (signal: AbortSignal): Promise<Tunnel> =>
-    openTask(session.tunnels, (await taskOf(session, target, 'running')).id, { case: 'connect', value: port }, signal);
+    openTask(
+      session.tunnels,
+      (await tasksOf(session, target, 'running'))[0].id,
+      { case: 'connect', value: port },
+      signal,
+    );
   // A refusal should end the command, and not only the first connection.
   (await connect(session.signal))[Symbol.dispose]();
   const { forwardPort } = await import('../../../platform/port-forward.js');
@@ -91,7 +96,11 @@ async function forward(session: Session, target: Target, ports: string): Promise
 }
 
 /** @param wanted with `any`, the last task that had a container stands in for a running one. */
-async function taskOf(session: Session, { stack, name, index }: Target, wanted: 'running' | 'any'): Promise<Task> {
+async function tasksOf(
+  session: Session,
+  { stack, name, index }: Target,
+  wanted: 'running' | 'any',
+): Promise<readonly [Task, ...Task[]]> {
   const number = index === undefined ? undefined : Number(parseCount('--index', index));
   const service = serviceIn((await readServices(session, stack)).services, stack, name);
   const { tasks } = await session.control.listTasks({ filters: { serviceIds: [service.id] } }, session.call);
@@ -100,10 +109,10 @@ async function taskOf(session: Session, { stack, name, index }: Target, wanted: 
     .toSorted((a, b) => a.key.localeCompare(b.key, 'en', { numeric: true }))
     .filter(({ key }, at) => number === undefined || number === (hasSlots ? Number(key) : at + 1));
   const hasStarted = (task: Task): boolean => taskState(task) >= TaskState.STARTING;
+  const [first, ...others] = replicas.flatMap(({ running }) => running ?? []);
   const found =
-    replicas.find(({ running }) => running !== undefined)?.running ??
-    replicas.flatMap((replica) => (wanted === 'any' ? replica.tasks : replica.live)).find(hasStarted);
-  if (found !== undefined) return found;
+    first ?? replicas.flatMap((replica) => (wanted === 'any' ? replica.tasks : replica.live)).find(hasStarted);
+  if (found !== undefined) return [found, ...others];
   const run = commandLine(argv`swarmctl stack run ${stack} ${name} COMMAND`, session.command);
   const problem = isStopped(service)
     ? `is stopped: start it with ${commandLine(argv`swarmctl stack start ${stack} ${name}`, session.command)}`

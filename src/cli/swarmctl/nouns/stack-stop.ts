@@ -18,7 +18,7 @@ import { readServices, serviceIn } from './stack-daily.js';
 const DESCRIPTIONS: readonly (readonly [Verb, string])[] = [
   ['stop', 'Stop the services of a stack, or some, and keep their logs and replica counts'],
   ['start', 'Start the stopped services of a stack, or some, after those that they depend on'],
-  ['restart', 'Stop the services of a stack, or some, and start them again'],
+  ['restart', 'Stop the services of a stack, or some, and start them again; service restart replaces tasks one by one'],
 ];
 
 /** Adds `stack stop`, `start` and `restart`. */

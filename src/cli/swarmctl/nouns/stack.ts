@@ -77,7 +77,7 @@ export function addStackCommands(program: Program, world: World): void {
   noun.command<RollbackFlags>(
     {
       usage: 'rollback <stack>',
-      description: 'Roll all services of a stack back to an earlier revision',
+      description: 'Roll the services of a stack, except its jobs, back to an earlier revision',
       options: [
         new Option(
           '--to <revision>',

@@ -70,7 +70,7 @@ export function addAccessCommands(noun: Noun): void {
       (await import('./task-copy.js')).copy(session, operands, flags, {
         noun: 'task',
         example: 'web.1',
-        find: (name) => resolveTask(session, name),
+        find: async (name) => [await resolveTask(session, name)],
       }),
   );
 }

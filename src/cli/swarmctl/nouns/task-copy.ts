@@ -22,7 +22,7 @@ export interface CopyFlags {
 interface Naming {
   readonly noun: string;
   readonly example: string;
-  readonly find: (name: string, isSource: boolean) => Promise<Task>;
+  readonly find: (name: string, isSource: boolean) => Promise<readonly [Task, ...Task[]]>;
 }
 
 /** `task cp` and `stack cp`. */
@@ -40,9 +40,10 @@ export async function copy(
     throw new UsageError(`exactly one of source and target must be in a ${naming.noun}, ${example}`);
   }
   const showBytes = flags.quiet === true ? undefined : byteProgress(session, 'copied');
+  const tasks = await naming.find(given, from.task !== undefined);
   const job: Copy = {
     connection: session,
-    taskId: (await naming.find(given, from.task !== undefined)).id,
+    taskId: tasks[0].id,
     followsLink: flags.followLink === true,
     asTaskUser: flags.asTaskUser === true,
     files: localFiles,
@@ -52,7 +53,11 @@ export async function copy(
         : session.note(`skipped ${oneLine(event.path)}: it is not a file, folder or link`),
   };
   if (from.task === undefined) {
-    if (from.path !== '-') return copyToTask(job, from.path, to.path);
+    if (from.path !== '-') {
+      for (const { id } of tasks) await copyToTask({ ...job, taskId: id }, from.path, to.path);
+      return;
+    }
+    if (tasks.length > 1) throw new UsageError('-: standard input can go to only one replica: choose it with --index');
     if (terminal.isInputTyped) throw new UsageError('-: pipe a tar archive into this command, or name a path');
     using input = terminal.openInput(false);
     return await writeArchive(job, input, to.path);

@@ -19,6 +19,7 @@ import {
 } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { swarmName, withKeys, withSwarmNames } from '../model/swarm-names.js';
+import { failureText, messageOf } from './compose-messages.js';
 import type { Toolchain } from './deps.js';
 import type { DockerCommand, DockerResult, RunOptions } from './docker-command.js';
 import { misreadingOf } from './env-files.js';
@@ -447,19 +448,4 @@ function rawProjectIn({ code, out }: DockerResult): RawProject {
 function nearestProject(directory: string, docker: DockerCommand): string | undefined {
   if (DEFAULT_FILES.some((name) => docker.exists(join(directory, name)))) return directory;
   return directory === dirname(directory) ? undefined : nearestProject(dirname(directory), docker);
-}
-
-function messageOf(line: string): string {
-  return /^time=.* msg="(.*)"$/.exec(line)?.[1]?.replaceAll('\\"', '"') ?? line;
-}
-
-function failureText(message: string): string {
-  if (message.includes('no configuration file provided')) {
-    return 'there is no compose.yaml in this folder or above: change to the project, or name its file with --file';
-  }
-  // Compose would quote a line of the file, with its value.
-  const wide = /failed to read (.*?): line \d+: .*\\x00/.exec(message)?.[1];
-  return wide === undefined
-    ? `docker compose: ${message}`
-    : `env_file ${wide}: Compose cannot read UTF-16: save the file as UTF-8`;
 }

@@ -50,12 +50,12 @@ export async function findData(
   const usualName = mayHaveRun && site.adopted === undefined ? await compose.usualName() : project.name;
   const claims = volumesToClaim(project, site, { holders, usualName, isAdmin }, remarks);
   if (isAdmin) checkExpected(expected, site, holders, remarks);
+  const nodeOf = (name: string) =>
+    claims.get(name) ?? site.records.find(({ volume }) => volume === name && volumes.includes(name))?.nodeId;
   const rivals = nodes.flatMap(({ nodeId, hostname, containers }) => {
     const holding = containers.filter(
       ({ isRunning, service, mounts }) =>
-        isRunning &&
-        swarmName(service) in project.services &&
-        mounts.some(({ source }) => claims.get(source) === nodeId),
+        isRunning && swarmName(service) in project.services && mounts.some(({ source }) => nodeOf(source) === nodeId),
     );
     const names = nodeId === site.nodeId && own ? rivalsOf(project, own) : holding.map((one) => one.project);
     const isLeaving = (name: string): boolean => name === site.leaving?.[0]?.project;

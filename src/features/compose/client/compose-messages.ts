@@ -1,0 +1,16 @@
+export function messageOf(line: string): string {
+  return /^time=.* msg="(.*)"$/.exec(line)?.[1]?.replaceAll('\\"', '"') ?? line;
+}
+
+export function failureText(message: string): string {
+  if (message.includes('no configuration file provided')) {
+    return 'there is no compose.yaml in this folder or above: change to the project, or name its file with --file';
+  }
+  if (/required variable .* is missing a value|env file .* not found/.test(message))
+    return `docker compose: ${message}. If another checkout has the values, run swarmctl stack env import STACK there`;
+  // Compose would quote a line of the file, with its value.
+  const wide = /failed to read (.*?): line \d+: .*\\x00/.exec(message)?.[1];
+  return wide === undefined
+    ? `docker compose: ${message}`
+    : `env_file ${wide}: Compose cannot read UTF-16: save the file as UTF-8`;
+}
