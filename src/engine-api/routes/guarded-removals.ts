@@ -3,6 +3,7 @@ import { argv, commandLine } from '../../base/index.js';
 import { localVolumesOf } from '../../features/data/model/index.js';
 import { serviceNeeding } from '../../features/data/model/needed-volumes.js';
 import { createClient } from '../../rpc/index.js';
+import { isAnonymousName } from '../../specs/kept-mounts.js';
 import { ApiError, looseBoolean, passOn, type HttpHandler, type HttpRequest } from '../http/index.js';
 import type { RouteContext } from './context.js';
 import { askLeader } from './leader-question.js';
@@ -10,9 +11,6 @@ import type { MachineEngine } from './machine-engine.js';
 
 /** Some releases of Compose send the user agent of the docker command's library, which has no version there. */
 const COMPOSE_AGENT = /compose|^Docker-Client\/unknown-version/i;
-
-/** How engines name anonymous volumes. */
-const RANDOM_NAME = /^[0-9a-f]{64}$/;
 
 /** Compose takes a volume for its own by the name. Whoever names one to `docker volume rm` means it. */
 export async function checkVolumeRemoval(context: RouteContext, request: HttpRequest, volume: string): Promise<void> {
@@ -33,7 +31,7 @@ export function guardedRemoval(context: RouteContext, machine: MachineEngine): H
       signal,
     );
     for (const { Name = '' } of Mounts ?? []) {
-      if (!RANDOM_NAME.test(Name) || (await reasonToKeep(context, Name, signal)) === undefined) continue;
+      if (!isAnonymousName(Name) || (await reasonToKeep(context, Name, signal)) === undefined) continue;
       return passOn(request, { query: new URLSearchParams([...request.query].filter(([key]) => key !== 'v')) });
     }
     return passOn(request);

@@ -9,6 +9,7 @@ import {
   type ContainerDetails,
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
+import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { digestOfFiles } from '../../adoption/model/digests.js';
 import { cleanPath, databaseAt, DATABASES, serverIn, withoutTag } from '../../data/model/index.js';
 import { digestOf, plainName } from '../../images/model/image-names.js';
@@ -21,9 +22,6 @@ import type { ProjectDisk } from './project-disk.js';
 import { isGlobal, isJob, replicasOf, type Mount, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
-
-/** The engine's names for anonymous volumes. */
-const ANONYMOUS = /^[\da-f]{64}$/;
 
 /** A service of the files, with a container that Compose has made for it. */
 export interface Twin {
@@ -102,7 +100,7 @@ export function runningDigest({ image, imageDigests }: ContainerDetails): string
 export function isDatabase({ member, container, details: { image, entrypoint, command } }: Twin): boolean {
   const written = container.mounts.filter(({ readOnly }) => !readOnly);
   // A program that is built on a database's image inherits its VOLUME.
-  const hasPath = written.some(({ source, target }) => databaseAt(target) !== undefined && !ANONYMOUS.test(source));
+  const hasPath = written.some(({ source, target }) => databaseAt(target) !== undefined && !isAnonymousName(source));
   const isServer =
     serverIn([...entrypoint, ...command].join(' ')) !== undefined ||
     DATABASES.some(({ images }) => images.test(posix.basename(withoutTag(image))));
@@ -134,7 +132,7 @@ function anonymousVolumesOf(replicas: readonly Twin[], remarks: Remarks) {
       if (replicas.length === 1 && replicasOf(member.service) <= 1 && !isGlobal(member.service))
         return { service: member.name, target: cleanPath(target), source };
       const key = `services.${member.name}.volumes`;
-      if (!ANONYMOUS.test(source))
+      if (!isAnonymousName(source))
         remarks.refuse(key, `these files do not mount ${source} at ${target}: ${SAME_FILES}`);
       remarks.note('left-volume', key, `replicas start with an empty ${target}, and the files there stay in`, {
         about: source,
