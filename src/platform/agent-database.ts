@@ -5,14 +5,10 @@ import { storedForm, type AgentDatabase, type DatabaseWrite, type StoredTask } f
 import { fromBinary, toBinary, TaskSchema, TaskStatusSchema } from '../api/index.js';
 import { Code, SwarmError, errorText, NEVER, Pace, type Clock } from '../base/index.js';
 import { SystemClock } from './clock.js';
+import { inTransaction, isDamage, isFullDisk } from './sqlite-file.js';
 
 /** Version of the tables. Newer versions are refused, because their contents may have another meaning. */
 const FORMAT_VERSION = 1;
-/** SQLite's codes for a full disk. The second is for the file with the index of the write-ahead log. */
-const FULL: readonly unknown[] = [13, 4874];
-
-/** SQLite's codes for a damaged file, and for one that is no database. */
-const DAMAGED: readonly unknown[] = [11, 26];
 
 /**
  * The agent's database in one SQLite file (mode 0600). A commit is one transaction in the write-ahead log. A killed
@@ -54,12 +50,11 @@ export class SqliteAgentDatabase implements AgentDatabase {
 
   async commit(writes: readonly DatabaseWrite[]): Promise<void> {
     try {
-      this.#database.exec('BEGIN');
-      for (const write of writes) this.#apply(write);
-      this.#database.exec('COMMIT');
+      inTransaction(this.#database, () => {
+        for (const write of writes) this.#apply(write);
+      });
     } catch (error) {
-      if (this.#database.isTransaction) this.#database.exec('ROLLBACK');
-      const code = FULL.includes(sqliteCode(error)) ? Code.RESOURCE_EXHAUSTED : Code.INTERNAL;
+      const code = isFullDisk(error) ? Code.RESOURCE_EXHAUSTED : Code.INTERNAL;
       throw new SwarmError(code, `cannot write the task database ${this.#path}: ${errorText(error)}`, { cause: error });
     }
   }
@@ -133,9 +128,8 @@ export class SqliteAgentDatabase implements AgentDatabase {
 /** The error for a database that cannot be opened. Only a damaged file may be moved away. */
 export function openError(path: string, error: unknown): SwarmError {
   if (error instanceof SwarmError) return error;
-  const code = sqliteCode(error);
-  if (DAMAGED.includes(code)) return damaged(path, errorText(error), error);
-  return FULL.includes(code)
+  if (isDamage(error)) return damaged(path, errorText(error), error);
+  return isFullDisk(error)
     ? new SwarmError(
         Code.RESOURCE_EXHAUSTED,
         `cannot open the task database ${path}: the disk is full; free some space there`,
@@ -150,10 +144,4 @@ function damaged(path: string, what: string, cause?: unknown): SwarmError {
     `the task database ${path} is damaged (${what}): move it away, the managers assign the tasks of this node again`,
     { cause },
   );
-}
-
-/** SQLite's error number; undefined for other errors. */
-function sqliteCode(error: unknown): number | undefined {
-  const code = (error as { readonly errcode?: unknown }).errcode;
-  return typeof code === 'number' ? code : undefined;
 }
