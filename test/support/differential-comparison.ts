@@ -50,7 +50,8 @@ export function useComparison(lab: Lab): Comparison {
   async function freshSwarm(): Promise<void> {
     await leave();
     await expectSame(PLAIN);
-    for (const { values } of first) values.set('started', (Date.now() / 1000).toFixed(3));
+    const started = (Date.now() / 1000).toFixed(3);
+    for (const { values } of first) values.set('started', started);
   }
 
   return { expectSame, freshSwarm, leave, restart, startSecond: () => startPair(lab, first) };

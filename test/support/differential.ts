@@ -77,7 +77,7 @@ export class ComparedEngine {
 
   #expand(text: string): string {
     return text.replace(/\$([a-z][A-Za-z0-9]*)/g, (whole, name: string) =>
-      name === 'now' ? String(Math.floor(Date.now() / 1000)) : (this.values.get(name) ?? whole),
+      name === 'now' ? (Date.now() / 1000).toFixed(3) : (this.values.get(name) ?? whole),
     );
   }
 }
