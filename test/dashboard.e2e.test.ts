@@ -43,7 +43,7 @@ const PAGES: Readonly<Record<View, Readonly<Record<string, string>>>> = {
   now: { '': 'Lately' },
   map: { '': 'Ended tasks are not shown' },
   services: { '': LONG, [`/${LONG}`]: 'environment', [`/${JOB}`]: 'Next run:' },
-  stacks: { '': LONG, '/shop': 'present' },
+  stacks: { '': LONG, '/shop': 'current' },
   cron: { '': '@yearly' },
   tasks: { [`/${LONG}.1`]: 'The task is' },
   nodes: { '': 'Rebalance', '/alpha': 'The last hour' },
@@ -249,7 +249,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
   it('takes a stack back on a phone, after a plan without values', async () => {
     const page = await enter('operate', { viewport: { width: 360, height: 800 } });
     await go(page, '#/stacks/shop');
-    await page.locator('.deployments').getByText('present').waitFor();
+    await page.locator('.deployments').getByText('current', { exact: true }).waitFor();
     await swarmctl(manager, ['service', 'update', LONG, '--detach', '--env', 'MODE=hunter3']);
     await page.getByRole('button', { name: 'Roll back to 1' }).click();
     await page.locator('dialog').getByText('variable MODE changes').waitFor();

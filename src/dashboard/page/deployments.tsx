@@ -74,7 +74,7 @@ function Entry(props: DeploymentProps & { readonly isLast: boolean }): JSX.Eleme
           <Mark tone={TONES[state]} />
           <span>
             {line}
-            {kept?.isPresent === true && <span class="tag busy">present</span>}
+            {kept?.isPresent === true && <span class="tag busy">current</span>}
           </span>
           <span class="quiet" aria-live={isLast ? 'polite' : 'off'}>
             {state !== 'succeeded' && `${state} · `}

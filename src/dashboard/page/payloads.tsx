@@ -16,7 +16,7 @@ export function Payloads(
   const [kind, wanted] = [title.toLowerCase(), parseFilter(filter)];
   const columns: readonly Column<PayloadRow>[] = [
     { title, class: 'name', cell: (row) => <Name {...row} /> },
-    { title: 'Version', cell: ({ version, versionOf }) => version && `${version} (${versionOf ? 'old' : 'present'})` },
+    { title: 'Version', cell: ({ version, versionOf }) => version && `${version} (${versionOf ? 'old' : 'current'})` },
     { title: 'Used by', class: 'grow', cell: (row) => <Users {...row} /> },
     { title: 'Created', cell: ({ createdMs }) => <Since atMs={createdMs} nowMs={nowMs} /> },
   ];

@@ -77,9 +77,9 @@ describe('cluster doctor', () => {
     expect([code, err]).toEqual([1, '']);
     expect(out).toMatchInlineSnapshot(`
       "Manager  Address        Program  Role       Term  Committed  Applied  Sees            Round trip  Clock     Sync (worst)    Disk free  Loop   Certificate
-      node1    10.0.0.1:2377  ours     leader     4     812        812      2/3, not node3                        2.5 ms (19 ms)  20 GiB     11 ms  89 days
-      beta     10.0.0.2:2377  ours     follower   4     812        812      2/3, not node3  1.3 ms      -2400 ms  2.5 ms (19 ms)  20 GiB     11 ms  89 days
-      node3    10.0.0.3:2377  ours     no answer
+      node1    10.0.0.1:2377  swarmd   leader     4     812        812      2/3, not node3                        2.5 ms (19 ms)  20 GiB     11 ms  89 days
+      beta     10.0.0.2:2377  swarmd   follower   4     812        812      2/3, not node3  1.3 ms      -2400 ms  2.5 ms (19 ms)  20 GiB     11 ms  89 days
+      node3    10.0.0.3:2377  swarmd   no answer
       You asked node1, so round trips and clocks are measured from there.
 
       Paths between nodes are not checked: the leader or this manager runs stock Docker or an older swarmd; upgrade it.

@@ -173,9 +173,17 @@ function rowsOf({ self, members }: ExamineResponse, nowMs: number): readonly (re
   if (self === undefined) return [];
   const total = members.length + 1;
   return [
-    [hostnameOf(self, self.nodeId), self.addr, 'ours', ...standing(self, total, self), '', '', ...machine(self, nowMs)],
+    [
+      hostnameOf(self, self.nodeId),
+      self.addr,
+      'swarmd',
+      ...standing(self, total, self),
+      '',
+      '',
+      ...machine(self, nowMs),
+    ],
     ...members.map(({ nodeId, addr, program, error, health, examination, roundTrip, clockDifference }) => {
-      const head = [hostnameOf(self, nodeId), addr, program];
+      const head = [hostnameOf(self, nodeId), addr, program === 'ours' ? 'swarmd' : program];
       if (examination === undefined) {
         const state = error === '' ? health.toLowerCase() : 'no answer';
         return [...head, state, '', '', '', '', milliseconds(roundTrip), '', '', '', '', ''];

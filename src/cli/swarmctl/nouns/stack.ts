@@ -81,7 +81,7 @@ export function addStackCommands(program: Program, world: World): void {
       options: [
         new Option(
           '--to <revision>',
-          'number of the revision; a new one that has run counts as good (default: the newest good one before the present)',
+          'number of the revision; a new one that has run counts as good (default: the newest good one before the current one)',
         ),
         new Option('--plan', 'only show what would change'),
         showValuesOption(),
@@ -114,7 +114,7 @@ async function list(session: Session): Promise<void> {
     { title: 'Stack', weight: 4, widthMin: 8 },
     { title: 'Services', weight: 2 },
     { title: 'Revisions', weight: 1 },
-    { title: 'Present', weight: 3 },
+    { title: 'Current', weight: 3 },
   ];
   const rows = facts.map(({ name, services, stopped, revisions, present }) => [
     name,
