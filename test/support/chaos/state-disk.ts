@@ -21,8 +21,10 @@ const LAST_BYTES = 32 * 2 ** 20;
 /** Writes per second of a slow disk. Each sync needs two or three. */
 const SLOW_WRITES_PER_S = 20;
 const FILLERS = ['filler', 'last-filler'];
-/** Directory of the block device limits in control groups v1. */
-const BLKIO = '/sys/fs/cgroup/blkio';
+/** Where and how control groups v2 or v1 limit the writes to a block device. */
+const IO = existsSync('/sys/fs/cgroup/cgroup.controllers')
+  ? { root: '/sys/fs/cgroup', file: 'io.max', slow: `wiops=${SLOW_WRITES_PER_S}`, fast: 'wiops=max' }
+  : { root: '/sys/fs/cgroup/blkio', file: 'blkio.throttle.write_iops_device', slow: SLOW_WRITES_PER_S, fast: 0 };
 
 /** A small separate file system for a manager's state. Tests can fill it and slow it down. */
 export class StateDisk {
@@ -33,7 +35,7 @@ export class StateDisk {
   private constructor(directory: string, name: string, mountPoint: string) {
     this.#image = join(directory, `${name}.img`);
     this.#mountPoint = mountPoint;
-    this.#group = `${BLKIO}${cgroupParent(directory)}-${name}`;
+    this.#group = `${IO.root}${cgroupParent(directory)}-${name}`;
   }
 
   /** Creates and mounts the file system. The clean-up of `directory` unmounts it. */
@@ -74,11 +76,11 @@ export class StateDisk {
 
   /** Limits the process's writes per second. Returns false if this machine does not support that. */
   slow(pid: number): boolean {
-    if (!existsSync(join(BLKIO, 'cgroup.procs'))) return false;
+    if (!existsSync(join(IO.root, 'cgroup.procs'))) return false;
     mkdirSync(this.#group, { recursive: true });
-    const limit = join(this.#group, 'blkio.throttle.write_iops_device');
+    const limit = join(this.#group, IO.file);
     if (!existsSync(limit)) return false;
-    writeFileSync(limit, `${this.#device()} ${SLOW_WRITES_PER_S}`);
+    writeFileSync(limit, `${this.#device()} ${IO.slow}`);
     writeFileSync(join(this.#group, 'cgroup.procs'), String(pid));
     return true;
   }
@@ -86,9 +88,9 @@ export class StateDisk {
   /** Removes the limits of {@link slow}. */
   speedUp(): void {
     if (!existsSync(this.#group)) return;
-    writeFileSync(join(this.#group, 'blkio.throttle.write_iops_device'), `${this.#device()} 0`);
+    writeFileSync(join(this.#group, IO.file), `${this.#device()} ${IO.fast}`);
     for (const pid of readFileSync(join(this.#group, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean)) {
-      writeFileSync(join(BLKIO, 'cgroup.procs'), pid);
+      writeFileSync(join(IO.root, 'cgroup.procs'), pid);
     }
     rmdirSync(this.#group);
   }
