@@ -1,13 +1,12 @@
-import { existsSync } from 'node:fs';
-
 import { defineConfig } from 'vitest/config';
 
 import { PATTERNS } from './scripts/testing/files.mjs';
 import { BUILT, builtCode } from './test/support/built-code.js';
 import { FILES_MAX, ownNetwork } from './test/support/own-network.js';
+import { canMakeNetworks, isPrivileged } from './test/support/privileges.js';
 import { SlowestFirst } from './test/support/slowest-first.js';
 
-const canUnshare = process.getuid?.() === 0 && existsSync('/usr/bin/unshare');
+const canUnshare = isPrivileged() && canMakeNetworks();
 /** `npm test` has just built, so unit tests can take the built modules, which run faster. */
 const isBuilt = process.env['SWARMKIT_BUILT'] === '1';
 
@@ -83,6 +82,15 @@ export default defineConfig({
           testTimeout: 900_000,
           hookTimeout: 900_000,
           ...(canUnshare ? { pool: ownNetwork } : {}),
+        },
+      },
+      {
+        test: {
+          name: 'setups',
+          include: [PATTERNS.setups],
+          globalSetup: ['test/support/global-setup.ts'],
+          testTimeout: 3_600_000,
+          hookTimeout: 900_000,
         },
       },
       {

@@ -129,7 +129,7 @@ function reportFailure(error: unknown): readonly never[] {
 }
 
 const stopping = stopOnSignals();
-if (IS_ROOT) process.on('exit', setUp());
+if (IS_ROOT) process.on('exit', await setUp());
 if (isBusy) keepBusy();
 const parts = new Map<Part, Rounds>();
 const rows: Row[] = [];

@@ -50,6 +50,6 @@ async function install({ name, program = name, version, more = [], tests }) {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   if (status === 0) return;
-  const reason = error?.code === 'ENOENT' ? 'is not installed' : 'has failed';
-  process.stdout.write(`cannot install ${name}, because micromamba ${reason}: ${tests} cannot run\n`);
+  // Without micromamba, the summary of the run says what is missing.
+  if (error?.code !== 'ENOENT') process.stdout.write(`micromamba could not install ${name}: ${tests} cannot run\n`);
 }

@@ -22,6 +22,7 @@ const PARTS = {
   check: () => succeeds('npm', ['run', '--silent', 'check']),
   unit: () => tests('unit'),
   e2e: () => tests('e2e'),
+  setups: () => tests('setups'),
   sim: () => script('sim.mjs', ['--first', seed]),
   chaos: () => script('chaos.mjs', ['--seed', seed]),
   machine: () => tests('machine', '--bail=1'),

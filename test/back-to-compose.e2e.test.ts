@@ -1,5 +1,4 @@
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
@@ -33,8 +32,6 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
   let m1: OurMachine;
 
   beforeAll(async () => {
-    // The nodes find Koffi there, which they need to copy while the tasks run.
-    await symlink(join(SWARMCTL, '../../node_modules'), join(lab.makeDirectory(), '../node_modules'));
     const network = await lab.network();
     const start = async (name: string): Promise<OurMachine> => addSwarmd(lab, await startMachine(lab, network, name));
     const [manager, w1] = await Promise.all([start('m1'), start('w1')]);

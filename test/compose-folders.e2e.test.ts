@@ -44,7 +44,7 @@ const SEEDS = (process.env['FOLDER_REAL_SEEDS'] ?? '1,2,3').split(',').map(Numbe
 
 const NEEDED = { ...MACHINES, newestClients: true, newestEngine: true, compose5: true, postgres: true };
 
-requires(NEEDED)('the folders of a Compose project', () => {
+requires({ ...NEEDED, release: '0.11.0' })('the folders of a Compose project', () => {
   const lab = useLab();
   let [m1, w1] = [] as unknown as [OurMachine, OurMachine];
   let home: string;

@@ -30,7 +30,7 @@ const server = (first = 'true') => [
 
 const LONG_IN_FULL_RUN = { ...LONG, ...IN_FULL_RUN };
 
-requires({ ...MACHINES, newestClients: true })('deployments with real programs', () => {
+requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments with real programs', () => {
   const lab = useLab();
   const home = lab.makeDirectory();
   const gate = lab.makeDirectory();

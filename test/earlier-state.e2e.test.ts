@@ -117,7 +117,11 @@ requires({ cli: true })('what users stored with an earlier release', () => {
         'as many running tasks as before',
         async () => lost(stored.running, await runningTasks(manager), () => true) === '',
         SLOW,
-      );
+      ).catch(async (cause: unknown) => {
+        const tasks = await manager.engine.json<readonly { Status: { Err?: string } }[]>('GET', '/tasks');
+        const errors = new Set(tasks.flatMap(({ Status }) => Status.Err ?? []));
+        throw new Error(`tasks do not run: ${[...errors].join('; ')}`, { cause });
+      });
       const ran = Object.entries(stored.objects).flatMap(([name, object]) =>
         (object as { readonly State?: string }).State === 'running' ? [name.replace('task ', '')] : [],
       );

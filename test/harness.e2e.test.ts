@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, statSync } from 'node:fs';
 
 import { expect, it } from 'vitest';
 
@@ -9,7 +9,7 @@ import { freePort } from './support/free-port.js';
 import { Lab, useLab } from './support/lab.js';
 import { Program } from './support/program.js';
 import { CLIS, everyCli, installedClis, missing, requires } from './support/requirements.js';
-import { isClean, remainsOf } from './support/scratch.js';
+import { abandonedRuns, claim, isClean, remainsOf, runDirectory } from './support/scratch.js';
 import { HOST_NETWORK_ONLY } from './support/test-swarm.js';
 import { waitFor } from './support/wait.js';
 
@@ -120,4 +120,14 @@ requires({ root: true, dockerd: true, newestEngine: true })('the engine of the t
     });
     expect(engineMajor()).toBeGreaterThanOrEqual(28);
   });
+});
+
+it('a run counts as abandoned only when the process that has claimed it is gone', () => {
+  const parent = mkdtempSync(`${runDirectory()}/runs-`);
+  for (const name of ['living', 'killed', 'starting']) mkdirSync(`${parent}/swk-${name}`);
+  claim(`${parent}/swk-living`);
+  const script = '(await import(process.argv[1])).claim(process.argv[2])';
+  const scratch = new URL('support/scratch.ts', import.meta.url).href;
+  execFileSync(process.execPath, ['--eval', script, scratch, `${parent}/swk-killed`]);
+  expect(abandonedRuns(parent)).toEqual([`${parent}/swk-killed`]);
 });

@@ -20,7 +20,7 @@ const WEB = 'echo "$(cat /run/secrets/version): $(wget -qO- "http://store/?$QUER
 const SERVE = `mkdir /www/cgi-bin; echo "$0" >/www/cgi-bin/index.cgi; chmod +x /www/cgi-bin/index.cgi
   trap exit TERM; httpd -f -h /www & wait`;
 
-requires(MACHINES)('an application in a swarm of stock Docker', () => {
+requires({ ...MACHINES, release: LAST_RELEASE })('an application in a swarm of stock Docker', () => {
   const lab = useLab();
   const step = useSteps();
   let stock: Machine;

@@ -1,6 +1,3 @@
-import { symlink } from 'node:fs/promises';
-import { join } from 'node:path';
-
 import { beforeAll, describe, expect, it } from 'vitest';
 
 import { words, type DockerCli } from './support/docker-cli.js';
@@ -26,7 +23,7 @@ const DRAIN = 'node drain leader --move-data --yes';
 
 const TABLE = 'cd /data; sha1sum table; stat -c "%u:%g %a %Y" table';
 
-requires(MACHINES)('moves beside release 0.11.0, which cannot copy while tasks run', () => {
+requires({ ...MACHINES, release: '0.11.0' })('moves beside release 0.11.0, which cannot copy while tasks run', () => {
   describe.each(['leader', 'worker'])('as the %s', (older) => {
     const lab = useLab();
     let leader: OurMachine;
@@ -38,10 +35,6 @@ requires(MACHINES)('moves beside release 0.11.0, which cannot copy while tasks r
       const start = async (name: string) =>
         addSwarmd(lab, await startMachine(lab, network, name), [], name === older ? earlier : undefined);
       [leader, worker] = await Promise.all([start('leader'), start('worker')]);
-      // Without Koffi, the current swarmd could not copy while tasks run either.
-      for (const { nodePath } of [leader, worker]) {
-        await symlink(`${REPOSITORY}/node_modules/@koromix`, join(nodePath, '../../../@koromix'));
-      }
       swarmctl = lab.cli(`${REPOSITORY}/bin/swarmctl`, leader.swarmd, { SWARM_SOCKET: leader.swarmd.controlSocket });
       await leader.docker.ok(words(`swarm init --advertise-addr ${leader.address}`));
       await leader.docker.ok([...words(CREATE), WRITER]);

@@ -25,8 +25,8 @@ jobs:
       matrix:
         include:
           - { name: checks, command: npm run check && npm start -- --once }
-          - { name: unit tests, command: npm test -- unit }
-          - { name: journeys, command: npm test -- journeys }
+          - { name: default tests, command: npm test }
+          - { name: slow and rotating tests, command: CUT_CONNECTIONS=1000 npm test -- more }
     uses: ./.github/workflows/debian.yml
     with:
       command: ${{ matrix.command }}
@@ -36,7 +36,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [check, unit, e2e, sim, chaos, machine, kernel, vm, soak]
+        part: [check, unit, e2e, setups, sim, chaos, machine, kernel, vm, soak]
     uses: ./.github/workflows/debian.yml
     with:
       command: npm run test:release -- ${{ matrix.part }}
@@ -56,7 +56,7 @@ jobs:
         with:
           node-version: 24
       - run: npm run package
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: packages
           path: dist/packages

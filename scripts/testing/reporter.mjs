@@ -16,16 +16,19 @@ export default class Reporter {
     const tests = [...module.children.allTests()].map((test) => ({
       name: test.fullName,
       state: test.result().state,
-      isLong: test.tags.includes('long'),
+      reason: test.meta().reason,
+      error: test.result().errors?.[0]?.message,
     }));
     const seconds = module.diagnostic().duration / 1000;
-    write({ file: module.relativeModuleId, state: module.state(), seconds, tests });
+    const [error] = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
+    write({ file: module.relativeModuleId, state: module.state(), seconds, tests, error: error?.message });
     // An interruption must not hide these errors from the run that resumes.
     this.#journal(this.#vitest.state.getUnhandledErrors());
   }
 
   onTestRunEnd(_modules, unhandledErrors) {
-    if (unhandledErrors.length > 0) write(FAILED_RUN, [process.env.TEST_REPORT]);
+    if (unhandledErrors.length > 0)
+      write({ ...FAILED_RUN, error: unhandledErrors[0].message }, [process.env.TEST_REPORT]);
     this.#journal(unhandledErrors);
   }
 

@@ -23,7 +23,12 @@ it.each([
   const pending = () => pendingFiles(FILES, readLines(`${directory}/journal`));
   const reporter = new Reporter();
   reporter.onInit({ config: { root: '/project' }, state: { getUnhandledErrors: () => [error] } });
-  const passed = { children: { allTests: () => [] }, diagnostic: () => ({ duration: 1 }), state: () => 'passed' };
+  const passed = {
+    children: { allTests: () => [], allSuites: () => [] },
+    errors: () => [],
+    diagnostic: () => ({ duration: 1 }),
+    state: () => 'passed',
+  };
   for (const relativeModuleId of FILES) reporter.onTestModuleEnd({ ...passed, relativeModuleId });
   expect(pending()).toEqual(repeated);
   reporter.onTestRunEnd([], [error]);

@@ -8,8 +8,9 @@ const UNKNOWN_SECONDS = { e2e: 300, unit: 0.1 };
 /** Multiples of the golden ratio spread most evenly around a circle. */
 const ROTATION_STEP = (Math.sqrt(5) - 1) / 2;
 
-/** Two workers need three minutes for this much, since they also have to load the files. */
+/** The stored durations of the unit tests in `npm run test:quick`, and in `npm test`. */
 const QUICK_SECONDS = 270;
+export const DEFAULT_SECONDS = 400;
 /** They run the orchestration, a whole cluster, and the features that have no tests in their own folder. */
 const ALWAYS_QUICK = new Set([
   'src/cli/swarmctl/nouns/network-options.test.ts',

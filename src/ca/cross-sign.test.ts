@@ -2,13 +2,14 @@ import { X509Certificate } from 'node:crypto';
 
 import { describe, expect, it } from 'vitest';
 
+import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { Code } from '../base/index.js';
 import { parseCertificates } from './certificate.js';
 import { issueLocally } from './cluster-root.js';
 import { crossSign, crossSigningRequest } from './cross-sign.js';
 import { toX509, x509 } from './crypto.js';
 import { RootCa } from './root-ca.js';
-import { bytes, HAS_OPENSSL, MANAGER, newRoot, openssl, testWorld } from './world.test-helper.js';
+import { bytes, MANAGER, newRoot, openssl, testWorld } from './world.test-helper.js';
 
 /** A world with the real time, because openssl uses that. */
 function presentWorld() {
@@ -57,7 +58,7 @@ describe('a root cross-signed by the one before it', () => {
     for (const { root } of [old, next]) await root.verify(chain, Date.now());
   });
 
-  it.skipIf(!HAS_OPENSSL)('lets OpenSSL verify a new leaf against both roots, and against no other', async () => {
+  it('lets OpenSSL verify a new leaf against both roots, and against no other', NEEDS_OPENSSL, async () => {
     const { world, old, next, cross, chain } = await rotation();
     const verify = (root: Uint8Array): string =>
       openssl(['verify', '-CAfile', '@root', '-untrusted', '@cross', '@leaf'], { root, cross, leaf: chain });
@@ -67,10 +68,10 @@ describe('a root cross-signed by the one before it', () => {
     expect(() => verify(other.bundle)).toThrow();
   });
 
-  it.skipIf(!HAS_OPENSSL).each([
+  it.each([
     ['RSA roots', ['rsa:2048'], ''],
     ['a new EC root without key identifier', ['ec', '-pkeyopt', 'ec_paramgen_curve:P-384'], 'none'],
-  ])('works with what openssl made: %s', async (_, algorithm, newIdentifiers) => {
+  ])('works with what openssl made: %s', NEEDS_OPENSSL, async (_, algorithm, newIdentifiers) => {
     const world = presentWorld();
     const make = (identifiers = ''): { certificate: string; key: string } => {
       const extensions = identifiers === '' ? [] : ['-addext', 'subjectKeyIdentifier=none'];
@@ -123,7 +124,7 @@ describe('a root cross-signed by the one before it', () => {
     await expect(crossSign(world.deps, mixed, next.root.bundle)).rejects.toMatchObject({ code: Code.INVALID_ARGUMENT });
   });
 
-  it.skipIf(!HAS_OPENSSL)('can be requested with its name, extensions and key', async () => {
+  it('can be requested with its name, extensions and key', NEEDS_OPENSSL, async () => {
     const { world, next } = await rotation();
     const { csrPem } = await crossSigningRequest(world.crypto, {
       certificate: next.root.bundle,

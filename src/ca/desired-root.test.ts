@@ -1,6 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 
+import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { CAConfigSchema, type RootCA } from '../api/index.js';
 import { Code } from '../base/index.js';
 import { parseCertificates } from './certificate.js';
@@ -10,17 +11,7 @@ import { DesiredRoot } from './desired-root.js';
 import { generateKey, keyPem, type PrivateKey } from './keys.js';
 import { pemText } from './pem.js';
 import { RootCa } from './root-ca.js';
-import {
-  bytes,
-  externalCas,
-  FakeLog,
-  HAS_OPENSSL,
-  MANAGER,
-  newRoot,
-  openssl,
-  testWorld,
-  text,
-} from './world.test-helper.js';
+import { bytes, externalCas, FakeLog, MANAGER, newRoot, openssl, testWorld, text } from './world.test-helper.js';
 
 type ConfigInit = Parameters<typeof create<typeof CAConfigSchema>>[1];
 
@@ -208,8 +199,9 @@ describe('a desired root CA is refused', () => {
     }
   });
 
-  it.runIf(HAS_OPENSSL)(
+  it(
     'when it is signed in a way that stock nodes do not know, with the name of the algorithm',
+    NEEDS_OPENSSL,
     async () => {
       const made = ['req', '-x509', '-newkey', 'ed25519', '-nodes', '-subj', '/CN=swarm-ca', '-keyout', '@key.pem'];
       const { decide, nextKey } = await worldOfRoots();

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
+import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { Code } from '../base/index.js';
 import { SimDisk } from '../sim/index.js';
 import { createCluster, issueLocally } from './cluster-root.js';
@@ -10,7 +11,7 @@ import { parseOnePem } from './pem.js';
 import { RootCa } from './root-ca.js';
 import { checkCredentials, loadSecurity, SecurityConfig } from './security-config.js';
 import { tlsProblemOf } from './tls-problem.js';
-import { bytes, HAS_OPENSSL, MANAGER, newRoot, openssl, testWorld, text, WORKER } from './world.test-helper.js';
+import { bytes, MANAGER, newRoot, openssl, testWorld, text, WORKER } from './world.test-helper.js';
 
 const KEY = '/c/swarm-node.key';
 const CERT = '/c/swarm-node.crt';
@@ -238,7 +239,7 @@ describe('the key-encrypting key', () => {
     expect([...(await files.headers())]).toEqual([['raft-dek', 'a@7@9']]);
   });
 
-  it.skipIf(!HAS_OPENSSL)('encrypts a key that was written in an older form', async () => {
+  it('encrypts a key that was written in an older form', NEEDS_OPENSSL, async () => {
     const { put, files, pair } = await written();
     await put(KEY, openssl(['pkey', '-in', '@k', '-traditional'], { k: keyPem(pair.key) }));
     expect((await files.read()).key.spki).toEqual(pair.key.spki);

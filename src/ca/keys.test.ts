@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
+import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { Code } from '../base/index.js';
 import { WEB_CRYPTO } from '../platform/crypto.js';
 import { SIM_CRYPTO } from '../sim/crypto.js';
@@ -8,7 +9,7 @@ import { decryptKey, encryptKey } from './encrypted-key.js';
 import { generateKey, keyPem, parsePrivateKey } from './keys.js';
 import { encodePem, parseOnePem, pemText } from './pem.js';
 import { tlsProblemOf } from './tls-problem.js';
-import { bytes, HAS_OPENSSL, openssl, testWorld } from './world.test-helper.js';
+import { bytes, openssl, testWorld } from './world.test-helper.js';
 
 const EC = ['-newkey', 'ec', '-pkeyopt'];
 
@@ -95,7 +96,7 @@ describe('a certificate request', () => {
   });
 });
 
-describe.skipIf(!HAS_OPENSSL)('compatibility with OpenSSL', () => {
+describe('compatibility with OpenSSL', NEEDS_OPENSSL, () => {
   it.each([
     ['P-256', [...EC, 'ec_paramgen_curve:P-256'], { kind: 'ec', curve: 'P-256' }],
     ['P-384', [...EC, 'ec_paramgen_curve:P-384'], { kind: 'ec', curve: 'P-384' }],

@@ -3,6 +3,7 @@ import { connect, createServer, type TLSSocket } from 'node:tls';
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 
+import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { ClusterSchema, durationFromMs, NodeRole, RootCASchema } from '../api/index.js';
 import { Code } from '../base/index.js';
 import { WEB_CRYPTO } from '../platform/crypto.js';
@@ -14,7 +15,7 @@ import { parseJoinToken } from './join-token.js';
 import { generateKey, keyPem } from './keys.js';
 import { nodeValidityMs, RootCa } from './root-ca.js';
 import { tlsProblemOf } from './tls-problem.js';
-import { bytes, HAS_OPENSSL, MANAGER, newRoot, openssl, testWorld, text, WORKER } from './world.test-helper.js';
+import { bytes, MANAGER, newRoot, openssl, testWorld, text, WORKER } from './world.test-helper.js';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -256,7 +257,7 @@ describe('join tokens of a cluster', () => {
   });
 });
 
-describe.skipIf(!HAS_OPENSSL)('compatibility with OpenSSL', () => {
+describe('compatibility with OpenSSL', NEEDS_OPENSSL, () => {
   it('our certificates verify, with the extensions that SwarmKit sets', async () => {
     const { root, pem, world } = await leafFor(MANAGER);
     const at = ['-attime', String(world.clock.nowMs() / 1000)];

@@ -101,15 +101,6 @@ export class FakeLog implements Logger {
   }
 }
 
-export const HAS_OPENSSL = ((): boolean => {
-  try {
-    execFileSync('openssl', ['version']);
-    return true;
-  } catch {
-    return false;
-  }
-})();
-
 /** Runs openssl in a temporary directory with these files. `@name` in the arguments is the path of a file there. */
 export function openssl(args: readonly string[], files: Readonly<Record<string, string | Uint8Array>> = {}): string {
   const directory = mkdtempSync(join(tmpdir(), 'ca-test-'));

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { DescField } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
+import { NEEDS_PRIVILEGES } from '../base/needs.test-helper.js';
 import {
   ContainerSpec_Isolation,
   ContainerSpecSchema,
@@ -12,7 +13,6 @@ import {
   durationFromMs,
 } from '../api/index.js';
 import { createRequest } from '../executors/docker/container-config.js';
-import { ownCapabilities } from '../executors/process/capabilities.js';
 import { NEVER, NO_DEPENDENCIES, World, shell, type taskOf } from '../executors/process/process.test-helper.js';
 
 type Container = Parameters<typeof taskOf>[0];
@@ -77,47 +77,44 @@ describe('every field of a container', () => {
   });
 });
 
-describe.skipIf(!ownCapabilities()('sys_admin'))(
-  'every field of a container, where tasks are processes of root',
-  () => {
-    let world: World;
-    let cgroupRoot: string;
-    beforeEach(() => {
-      world = new World();
-      cgroupRoot = join(world.dir, 'cgroup');
-      for (const controller of ['memory', 'cpu', 'pids']) mkdirSync(join(cgroupRoot, controller), { recursive: true });
-      world.cgroupRoot = cgroupRoot;
-    });
-    afterEach(async () => {
-      rmSync(cgroupRoot, { recursive: true });
-      await world.dispose();
-    });
+describe('every field of a container, where tasks are processes of root', NEEDS_PRIVILEGES, () => {
+  let world: World;
+  let cgroupRoot: string;
+  beforeEach(() => {
+    world = new World();
+    cgroupRoot = join(world.dir, 'cgroup');
+    for (const controller of ['memory', 'cpu', 'pids']) mkdirSync(join(cgroupRoot, controller), { recursive: true });
+    world.cgroupRoot = cgroupRoot;
+  });
+  afterEach(async () => {
+    rmSync(cgroupRoot, { recursive: true });
+    await world.dispose();
+  });
 
-    /** All files that were written to start a task. */
-    async function written(container: Container): Promise<string> {
-      const task = shell('true', container);
-      const controller = world.executor.controller(task, NO_DEPENDENCIES);
-      await controller.prepare(NEVER);
-      const dir = join(world.dir, 'state', 'tasks', task.id);
-      const texts = ['run', 'probe', 'plan.json'].map((name) => {
-        try {
-          return readFileSync(join(dir, name), 'utf8');
-        } catch {
-          return '';
-        }
-      });
-      return texts.join('\n').replaceAll(task.id, '<task>');
-    }
-
-    const protoName = (localName: string): string =>
-      (ContainerSpecSchema.fields.find((field: DescField) => field.localName === localName)?.name ?? '').replace(
-        /s$/,
-        '',
-      );
-
-    it.each(Object.entries(FIELDS))('%s is applied, ignored or refused', async (name, [container, , fate]) => {
-      if (fate === 'refused') await expect(written(container)).rejects.toThrow(protoName(name));
-      else expect((await written(container)) !== (await written({}))).toBe(fate === 'started');
+  /** All files that were written to start a task. */
+  async function written(container: Container): Promise<string> {
+    const task = shell('true', container);
+    const controller = world.executor.controller(task, NO_DEPENDENCIES);
+    await controller.prepare(NEVER);
+    const dir = join(world.dir, 'state', 'tasks', task.id);
+    const texts = ['run', 'probe', 'plan.json'].map((name) => {
+      try {
+        return readFileSync(join(dir, name), 'utf8');
+      } catch {
+        return '';
+      }
     });
-  },
-);
+    return texts.join('\n').replaceAll(task.id, '<task>');
+  }
+
+  const protoName = (localName: string): string =>
+    (ContainerSpecSchema.fields.find((field: DescField) => field.localName === localName)?.name ?? '').replace(
+      /s$/,
+      '',
+    );
+
+  it.each(Object.entries(FIELDS))('%s is applied, ignored or refused', async (name, [container, , fate]) => {
+    if (fate === 'refused') await expect(written(container)).rejects.toThrow(protoName(name));
+    else expect((await written(container)) !== (await written({}))).toBe(fate === 'started');
+  });
+});

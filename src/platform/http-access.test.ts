@@ -6,6 +6,7 @@ import { connect, type TLSSocket } from 'node:tls';
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
+import { NEEDS_OTHER_USERS } from '../base/needs.test-helper.js';
 import { Code } from '../base/index.js';
 import type { TlsIdentity } from '../rpc/index.js';
 import { DockerClient, type EngineTls } from './docker-client/index.js';
@@ -73,7 +74,7 @@ describe('over TLS', () => {
   });
 });
 
-test.runIf(process.getuid?.() === 0)('a socket is accessible to its owner and the given group', async () => {
+test('a socket is accessible to its owner and the given group', NEEDS_OTHER_USERS, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'http-access-'));
   try {
     const path = join(directory, 'api.sock');

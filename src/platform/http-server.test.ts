@@ -16,6 +16,7 @@ import { join } from 'node:path';
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
+import { needs } from '../base/needs.test-helper.js';
 import { Code } from '../base/index.js';
 import { ApiError, type HttpResponse, type IncomingRequest } from '../engine-api/index.js';
 import { HttpServer, parseHttpAddress } from './http-server.js';
@@ -118,8 +119,12 @@ describe('requests', () => {
     expect(answer).toMatchObject({ status: 200, body: String(filters.length) });
   });
 
-  test.runIf(existsSync(SOMAXCONN) && Number(readFileSync(SOMAXCONN, 'utf8')) >= 1_000)(
+  test(
     'may come from a thousand clients at once',
+    needs(
+      'net.core.somaxconn of at least 1000',
+      existsSync(SOMAXCONN) && Number(readFileSync(SOMAXCONN, 'utf8')) >= 1_000,
+    ),
     async () => {
       // Connecting does not wait for the event loop, so the server accepts none of them before the last one came.
       const clients = Array.from({ length: 1_000 }, () => connect(socketPath));

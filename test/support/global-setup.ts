@@ -4,15 +4,17 @@ import { removeDeadPlugins } from '../../src/platform/plugin-server.js';
 import { prepareEngines } from './engine-programs.js';
 import { copyWithFixedAddress } from './fixed-address.js';
 import { CLIS, everyCli } from './requirements.js';
-import { isClean, remainsOf, runDirectory, sweep } from './scratch.js';
+import { abandonedRuns, claim, isClean, remainsOf, runDirectory, sweep } from './scratch.js';
 
 /**
- * Creates the directory of the test run. After the run, it removes everything that tests have left behind, and reports
- * it.
+ * Removes what killed runs have left, and creates the directory of this one. After the run, it removes everything that
+ * tests have left behind, and reports it.
  */
-export default function setup(): () => void {
-  void removeDeadPlugins();
+export default async function setup(): Promise<() => void> {
+  for (const abandoned of abandonedRuns()) sweep(abandoned);
+  await removeDeadPlugins();
   const directory = runDirectory();
+  claim(directory);
   for (const program of CLIS) copyWithFixedAddress(program);
   const clis = everyCli().map(({ version }) => version);
   process.stderr.write(`${prepareEngines()}\ndocker CLI: ${clis.join(', ') || 'none'}\n`);

@@ -80,6 +80,7 @@ export async function addSwarmd(
   await link(process.execPath, nodePath).catch(() => copyFile(process.execPath, nodePath));
   await cp(dirname(SWARMD), `${home}/bin`, { recursive: true });
   await symlink(join(program, '../../dist'), `${home}/dist`);
+  await symlink(join(SWARMD, '../../node_modules/@koromix'), `${home}/node_modules/@koromix`);
   await mkdir(`${home}/sbin`);
   if (machine.legacyFor === 'swarmd') await linkLegacy(`${home}/sbin`);
   await writeFile(`${home}/resolv.conf`, 'nameserver 127.0.0.1\n');

@@ -6,12 +6,16 @@ import { describe, it } from 'vitest';
 import { DOCKERD, engineMajor, hasNewestEngine, NEWEST_ENGINE, versionOf } from './engine-programs.js';
 import { quickToStart } from './fixed-address.js';
 import { inFullRunIf } from './long-tests.js';
+import { canMakeNetworks, isPrivileged, PRIVILEGES } from './privileges.js';
+import { isAvailable, type Release } from './releases/commits.js';
 import { runDirectory } from './scratch.js';
 
 /** What a group of tests needs on this machine. */
 export interface Requirements {
-  /** Root permissions. */
+  /** The full permissions of root, which it lacks in most containers. */
   readonly root?: boolean;
+  /** An earlier release, which is built from the git history. */
+  readonly release?: Release;
   /** A Docker engine, and a static busybox for its image. */
   readonly dockerd?: boolean;
   /** Network namespaces, and the tools for them. */
@@ -177,13 +181,17 @@ export function hasEsp(): boolean {
 
 /** Descriptions of missing requirements; empty if there are none. */
 export function missing(requirements: Requirements): readonly string[] {
+  // Nothing is installed without privileges, so further reasons would only mislead.
+  if ((requirements.root === true || requirements.netns === true) && !isPrivileged()) return [`needs ${PRIVILEGES}`];
   const reasons: string[] = [];
-  if (requirements.root === true && process.getuid?.() !== 0) reasons.push('needs root');
+  if (requirements.release !== undefined && !isAvailable(requirements.release))
+    reasons.push('needs an earlier release from the git history (use a full clone, or run git fetch --unshallow)');
   if (requirements.dockerd === true && !isExecutable(DOCKERD)) reasons.push(`needs ${DOCKERD} (Debian: docker.io)`);
   if (requirements.dockerd === true && !isExecutable(BUSYBOX))
     reasons.push(`needs ${BUSYBOX} (Debian: busybox-static)`);
   if (requirements.faketime === true && FAKETIME === undefined) reasons.push('needs libfaketime (Debian: libfaketime)');
-  if (requirements.netns === true) reasons.push(...namespaceProblems());
+  if (requirements.netns === true && !canMakeNetworks())
+    reasons.push('needs ip and nft (Debian: iproute2, nftables), and a kernel with bridges, veth, VXLAN and nftables');
   if (requirements.cli === true && !CLIS.some(isExecutable)) reasons.push(`needs a docker CLI (${CLIS.join(', ')})`);
   if (requirements.cli29 === true && !everyCli().some(({ version }) => version.startsWith('29.')))
     reasons.push(`needs ${CLI_29} (npm test installs it if micromamba exists)`);
@@ -254,23 +262,13 @@ export function requires(requirements: Requirements): (name: string, body: () =>
       });
       return;
     }
-    process.stderr.write(`skipped: ${name}: ${reason}\n`);
-    describe.skip(`${name} (${reason})`, body);
+    describe(name, { skip: true, meta: { reason: reasons.join('\n') } }, body);
   };
 }
 
 /** They may be unpacked and still need a newer C library. */
 function hasNewestClients(): boolean {
   return spawnSync(NEWEST_CLI, ['--version'], { timeout: 60_000 }).status === 0;
-}
-
-function namespaceProblems(): readonly string[] {
-  const tools = ['ip', 'nsenter'].filter(
-    (tool) => !['/usr/sbin', '/usr/bin', '/sbin', '/bin'].some((dir) => isExecutable(`${dir}/${tool}`)),
-  );
-  if (tools.length > 0) return tools.map((tool) => `needs the program ${tool}`);
-  if (process.getuid?.() !== 0) return ['network namespaces need root'];
-  return existsSync('/proc/self/ns/net') ? [] : ['the kernel has no network namespaces'];
 }
 
 function isExecutable(path: string): boolean {

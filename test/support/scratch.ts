@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   existsSync,
+  lstatSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -38,6 +39,21 @@ export function runDirectory(): string {
   const directory = mkdtempSync('/tmp/swk-');
   process.env[VARIABLE] = directory;
   return directory;
+}
+
+/** Marks the directory as in use for as long as this process lives. */
+export function claim(directory: string): void {
+  writeFileSync(join(directory, 'owner'), `${link('/proc/self/ns/pid')} ${process.pid}`);
+}
+
+/** The directories of this user's test runs that were killed before they could clean up. */
+export function abandonedRuns(parent = '/tmp'): readonly string[] {
+  const runs = list(parent).flatMap((name) => (name.startsWith('swk-') ? join(parent, name) : []));
+  return runs.filter((directory) => {
+    if (lstatSync(directory, { throwIfNoEntry: false })?.uid !== process.getuid?.()) return false;
+    const [namespace, pid] = read(join(directory, 'owner')).split(' ');
+    return pid !== undefined && namespace === link('/proc/self/ns/pid') && !existsSync(`/proc/${pid}/exe`);
+  });
 }
 
 /** Records a network namespace or link, so that it can be removed later. */

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
+import { needs } from '../../base/needs.test-helper.js';
 import { create, ResourceRequirementsSchema } from '../../api/index.js';
 import { SystemClock } from '../../platform/clock.js';
 import { Cgroups } from './cgroups.js';
@@ -91,15 +92,19 @@ describe('limits of a task', () => {
   });
   afterEach(() => world.dispose());
 
-  it.skipIf(!canLimit())('are named when the kernel kills it for its memory', async () => {
-    const task = shell('exec tail /dev/zero');
-    const resources = create(ResourceRequirementsSchema, { limits: { memoryBytes: 16n << 20n } });
-    const controller = await world.run({ ...task, spec: task.spec && { ...task.spec, resources } });
-    await expect(controller.wait(NEVER)).rejects.toThrow('(137): killed for lack of memory: its limit is 16 MiB');
-    await controller.remove(NEVER);
-  });
+  it(
+    'are named when the kernel kills it for its memory',
+    needs('the right to create control groups', canLimit()),
+    async () => {
+      const task = shell('exec tail /dev/zero');
+      const resources = create(ResourceRequirementsSchema, { limits: { memoryBytes: 16n << 20n } });
+      const controller = await world.run({ ...task, spec: task.spec && { ...task.spec, resources } });
+      await expect(controller.wait(NEVER)).rejects.toThrow('(137): killed for lack of memory: its limit is 16 MiB');
+      await controller.remove(NEVER);
+    },
+  );
 
-  it.skipIf(!canLimit())('are enforced', async () => {
+  it('are enforced', needs('the right to create control groups', canLimit()), async () => {
     const task = shell('for i in 1 2 3 4 5 6 7 8; do sleep 60 & done; echo reached', { pidsLimit: 4n });
     const controller = await world.run(task);
     await expect(controller.wait(NEVER)).rejects.toThrow('non-zero exit');
@@ -109,15 +114,19 @@ describe('limits of a task', () => {
     await controller.remove(NEVER);
   });
 
-  it.skipIf(!canLimit())('leave no control group behind, even if processes end slowly', async () => {
-    const cgroups = new Cgroups(LIVE, CLOCK);
-    const id = `test${process.pid}`;
-    const [file = ''] = await cgroups.create(id, { ...NONE, pids: 100n });
-    const line = `echo 0 >${file}; for i in 1 2 3 4 5 6 7 8; do setsid sleep 60 & done`;
-    execFileSync('/bin/sh', ['-c', line], { stdio: 'ignore' });
-    await cgroups.remove(id);
-    expect(existsSync(dirname(file))).toBe(false);
-  });
+  it(
+    'leave no control group behind, even if processes end slowly',
+    needs('the right to create control groups', canLimit()),
+    async () => {
+      const cgroups = new Cgroups(LIVE, CLOCK);
+      const id = `test${process.pid}`;
+      const [file = ''] = await cgroups.create(id, { ...NONE, pids: 100n });
+      const line = `echo 0 >${file}; for i in 1 2 3 4 5 6 7 8; do setsid sleep 60 & done`;
+      execFileSync('/bin/sh', ['-c', line], { stdio: 'ignore' });
+      await cgroups.remove(id);
+      expect(existsSync(dirname(file))).toBe(false);
+    },
+  );
 });
 
 /** Whether this machine allows groups that limit the number of processes. */

@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { create } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
+import { NEEDS_OTHER_USERS } from '../../base/needs.test-helper.js';
 import { ExitError } from '../../agent/exec/index.js';
 import {
   ConfigSchema,
@@ -27,8 +28,6 @@ import { NEVER, NO_DEPENDENCIES, World, linesOf, shell, taskOf, textOf } from '.
 
 /** Timeout for steps that depend on other processes. */
 const BUSY_MACHINE_MS = 60_000;
-
-const AS_ROOT = process.getuid?.() === 0;
 
 let world: World;
 beforeEach(() => {
@@ -115,7 +114,7 @@ describe('a task as a process', () => {
     expect(String(status?.pid)).toBe(await firstLog(controller));
   });
 
-  it.skipIf(!AS_ROOT)('runs as its user and groups', async () => {
+  it('runs as its user and groups', NEEDS_OTHER_USERS, async () => {
     const controller = await world.run(shell('id -u; id -g; id -G', { user: 'nobody:daemon', groups: ['2'] }));
     await controller.wait(NEVER);
     expect(await linesOf(controller)).toEqual(['65534\n', '1\n', '1 2\n']);

@@ -3,7 +3,8 @@ import { hostname } from 'node:os';
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { capabilitySet, ownCapabilities } from './capabilities.js';
+import { NEEDS_PRIVILEGES } from '../../base/needs.test-helper.js';
+import { capabilitySet } from './capabilities.js';
 import { launchersOf } from './launchers.js';
 import { NEVER, World, linesOf, shell } from './process.test-helper.js';
 
@@ -43,7 +44,7 @@ it('the hostname is set before the privileges for it are dropped', () => {
   expect(launchers.slice(-3)).toEqual(['/x/setpriv', '--bounding-set=-all,+chown', '--inh-caps=-all']);
 });
 
-describe.skipIf(!ownCapabilities()('sys_admin') || !ownCapabilities()('setpcap'))('a process of root', () => {
+describe('a process of root', NEEDS_PRIVILEGES, () => {
   let world: World;
   beforeEach(() => {
     world = new World();

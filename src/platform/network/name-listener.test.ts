@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 
+import { needs, NEEDS_LINUX, NEEDS_PRIVILEGES } from '../../base/needs.test-helper.js';
 import { askByDatagram, askOnConnection } from './name-clients.js';
 import { NameListener } from './name-listener.js';
 import { openNameSockets } from './name-sockets.js';
@@ -12,7 +13,7 @@ import { NativeSockets } from './native-sockets.js';
 const [ADDRESS, PORT] = ['127.0.0.77', 20_000 + (process.pid % 10_000)];
 const WAYS = { UDP: askByDatagram, TCP: askOnConnection };
 
-describe.runIf(process.platform === 'linux')('a name server', () => {
+describe('a name server', NEEDS_LINUX, () => {
   const native = NativeSockets.load(import.meta.filename);
   const OPENERS = { 'a process': undefined, 'the library': native };
 
@@ -40,14 +41,18 @@ describe.runIf(process.platform === 'linux')('a name server', () => {
     expect([...answers]).toEqual(['old', 'new']);
   });
 
-  it.runIf(native !== undefined)('names the error of an address that it lacks, and keeps no socket', async () => {
-    const before = readdirSync('/proc/self/fd').length;
-    const opening = openNameSockets(native, undefined, '192.0.2.77', PORT);
-    expect(readdirSync('/proc/self/fd')).toHaveLength(before);
-    await expect(opening).rejects.toThrow('no name server at 192.0.2.77: bind EADDRNOTAVAIL');
-  });
+  it(
+    'names the error of an address that it lacks, and keeps no socket',
+    needs('Koffi', native !== undefined),
+    async () => {
+      const before = readdirSync('/proc/self/fd').length;
+      const opening = openNameSockets(native, undefined, '192.0.2.77', PORT);
+      expect(readdirSync('/proc/self/fd')).toHaveLength(before);
+      await expect(opening).rejects.toThrow('no name server at 192.0.2.77: bind EADDRNOTAVAIL');
+    },
+  );
 
-  it.runIf(process.getuid?.() === 0)('listens in another namespace, while this process stays in its own', async () => {
+  it('listens in another namespace, while this process stays in its own', NEEDS_PRIVILEGES, async () => {
     const holder = spawn('unshare', ['--net', 'sh', '-c', 'ip link set lo up; echo; exec sleep 60']);
     onTestFinished(() => void holder.kill());
     await once(holder.stdout, 'data');

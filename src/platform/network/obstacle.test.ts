@@ -1,11 +1,12 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 
 import { expect, it, onTestFinished } from 'vitest';
 
+import { needsProgram } from '../../base/needs.test-helper.js';
 import { rulesObstacle } from './obstacle.js';
 
-it.runIf(existsSync('/usr/sbin/nft'))('an nft that does not know the rules is reported with its error', () => {
+it('an nft that does not know the rules is reported with its error', needsProgram('/usr/sbin/nft'), () => {
   expect(rulesObstacle('table ip swarmkit-ts-check {\n  chain new {\n    a rule of tomorrow\n  }\n}\n')).toMatch(
     /^networks between nodes need rules that nft refuses here \(version \d\S+ is new enough\): .*:3:\d+.* [Ee]rror/,
   );

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
+import { needs } from '../../base/needs.test-helper.js';
 import { outcome, until } from '../../../test/support/network-fixtures.js';
 import { Dispatcher } from '../../api/index.js';
 import { Code, SILENT_LOGGER, aborted } from '../../base/index.js';
@@ -320,14 +321,18 @@ describe('listening', () => {
     await expect(stat(socketPath())).rejects.toThrow('ENOENT');
   });
 
-  it.runIf(WAITING_MAX >= 1_000)('accepts a thousand clients that come at once', async () => {
-    const server = await network.listenSocket(socketPath(), [dispatcher], () => undefined);
-    cleanups.push(() => server.close());
-    // Connecting does not wait for the event loop, so the server accepts none of them before the last one came.
-    const clients = Array.from({ length: 1_000 }, () => net.connect(socketPath()));
-    await Promise.all(clients.map((client) => once(client, 'connect')));
-    for (const client of clients) client.destroy();
-  });
+  it(
+    'accepts a thousand clients that come at once',
+    needs('net.core.somaxconn of at least 1000', WAITING_MAX >= 1_000),
+    async () => {
+      const server = await network.listenSocket(socketPath(), [dispatcher], () => undefined);
+      cleanups.push(() => server.close());
+      // Connecting does not wait for the event loop, so the server accepts none of them before the last one came.
+      const clients = Array.from({ length: 1_000 }, () => net.connect(socketPath()));
+      await Promise.all(clients.map((client) => once(client, 'connect')));
+      for (const client of clients) client.destroy();
+    },
+  );
 
   it('creates the directory of the socket, or says why it cannot', async () => {
     const server = await network.listenSocket(join(directory, 'new/socket'), [dispatcher], () => undefined);

@@ -3,8 +3,8 @@ import { statSync } from 'node:fs';
 
 import { beforeEach, describe, expect, it } from 'vitest';
 
+import { NEEDS_OTHER_USERS } from '../../../src/base/needs.test-helper.js';
 import { SINCE_0_12 } from '../../../src/specs/abilities.js';
-import { IS_ROOT } from './disk-node.js';
 import { MemoryStage } from './memory-stage.js';
 import type { Project } from './stage.js';
 
@@ -21,7 +21,7 @@ function project(mounts: string, tracked: Texts, ignored: Texts = {}, more: Part
   };
 }
 
-describe.runIf(IS_ROOT)('a deployment', () => {
+describe('a deployment', NEEDS_OTHER_USERS, () => {
   let stage: MemoryStage;
 
   beforeEach(async () => {

@@ -3,9 +3,6 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { Code, OneAtATime, SwarmError } from '../../../src/base/index.js';
 import type { Engine } from '../../../src/executors/docker/engine.js';
 
-/** Preparing a folder changes owners. */
-export const IS_ROOT = process.platform === 'linux' && process.getuid?.() === 0;
-
 /** As much of an engine as the preparation of folders needs. Its volumes are real directories, and all images run as root. */
 export class DiskNode {
   readonly #labels = new Map<string, object>();

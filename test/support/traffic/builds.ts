@@ -1,20 +1,13 @@
 import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
 
 import type { Lab } from '../lab.js';
+import { cacheOf, COMMITS, type Release } from '../releases/commits.js';
 import { REPOSITORY } from '../repository.js';
 import { shell } from './shell.js';
 
-/** In 0.5.0, gossip and name servers are part of swarmd and containers use macvlan. */
-const COMMITS = {
-  '0.5.0': '60aec853',
-  '0.9.0': 'b0f20aad',
-  '0.10.0': '82907e28',
-  '0.11.0': '44c7a595',
-  '0.12.0': '426a6a85',
-} as const;
-export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as keyof typeof COMMITS;
-const CACHE = '/var/cache/swarmkit-ts';
+export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as Release;
 const COPY_PROGRAMS = 'cp --archive --parents bin package.json dist/programs "$to"';
 
 /** Installs a copy of the current programs, which they take for another build. Returns the path of swarmd. */
@@ -23,8 +16,8 @@ export function installPresent(lab: Lab): Promise<string> {
 }
 
 /** Installs a release, which is built once on each machine. Returns the path of swarmd. */
-export async function installEarlier(lab: Lab, release: keyof typeof COMMITS = '0.5.0'): Promise<string> {
-  const cached = `${CACHE}/programs-${COMMITS[release]}`;
+export async function installEarlier(lab: Lab, release: Release = '0.5.0'): Promise<string> {
+  const cached = cacheOf(release);
   if (!existsSync(cached)) await buildEarlier(lab, COMMITS[release], cached);
   return install(lab, cached);
 }
@@ -35,8 +28,9 @@ async function install(lab: Lab, from: string): Promise<string> {
   await shell(
     `cd "$from"
      ${COPY_PROGRAMS}
-     install -D "$node" "$to/node_modules/node-linux-${process.arch}/bin/node"`,
-    { from, to, node: process.execPath },
+     install -D "$node" "$to/node_modules/node-linux-${process.arch}/bin/node"
+     cp --archive "$repository/node_modules/@koromix" "$to/node_modules"`,
+    { from, to, repository: REPOSITORY, node: process.execPath },
   );
   return `${to}/bin/swarmd`;
 }
@@ -47,7 +41,7 @@ async function buildEarlier(lab: Lab, commit: string, cached: string): Promise<v
     const remedy = 'use a full clone, or run "git fetch --unshallow"';
     throw new Error(`cannot read commit ${commit} from the history of this repository: ${remedy}`, { cause });
   });
-  mkdirSync(CACHE, { recursive: true });
+  mkdirSync(dirname(cached), { recursive: true });
   const to = mkdtempSync(`${cached}-`);
   try {
     await shell(

@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 
 import { describe, expect, it } from 'vitest';
 
+import { needsProgram } from '../../../../base/needs.test-helper.js';
 import { SETTINGS } from './fake-host.test-helper.js';
 import { shellText, stepsTo, wantedUnits } from './plan.js';
 import { UNIT_FILES } from './units.js';
@@ -74,7 +75,7 @@ describe('the units of a node', () => {
     expect(service).toContain(String.raw`fd:// --label "a=50%% \"$$HOME\" \\"` + '\n');
   });
 
-  it.skipIf(!existsSync(ANALYZE))('pass systemd-analyze verify', () => {
+  it('pass systemd-analyze verify', needsProgram(ANALYZE), () => {
     const directory = mkdtempSync(join(tmpdir(), 'swarmkit-units-'));
     try {
       const units = wantedUnits({ ...SETTINGS, program: '/bin/true', flags: ODD_FLAGS });
