@@ -25,15 +25,7 @@ import {
   type Component,
 } from '../base/index.js';
 import type { CsiPlugins } from '../rpc/index.js';
-import {
-  abilityLabels,
-  SINCE_0_11,
-  SINCE_0_12,
-  SINCE_0_13,
-  HOOKS_ABILITY,
-  LABELS_ABILITY,
-  RUN_ONCE_ABILITY,
-} from '../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL, HOOKS_ABILITY } from '../specs/abilities.js';
 import { NetworkAttachments } from './attachments.js';
 import { CopyMark, saysCopy, type CopyMarkDeps } from './copy-mark.js';
 import type { AgentDatabase } from './database.js';
@@ -405,7 +397,7 @@ export class Agent implements Component {
       const csiInfo = await this.#worker.volumes.describe(signal);
       const { engine } = described;
       const own = {
-        ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, SINCE_0_11, SINCE_0_12, SINCE_0_13, HOOKS_ABILITY]),
+        ...abilityLabels([PROTOCOL_LEVEL, HOOKS_ABILITY]),
         ...(await this.features.labels(signal)),
         ...this.#deps.labels?.(),
       };

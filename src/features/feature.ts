@@ -25,7 +25,7 @@ export interface Label {
   /** What happens to the service while a stock or older manager leads. Absent if nothing does. */
   readonly loss?: string;
   /** The ability by which a manager shows that it knows the label, if the label is newer than abilities are. */
-  readonly ability?: string;
+  readonly ability?: number;
 }
 
 /** A service whose calls a follower forwards to the leader. */

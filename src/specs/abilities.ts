@@ -1,13 +1,25 @@
 import { ABILITY_LABEL_PREFIX, type Node } from '../api/index.js';
 
-/** What every agent announces: its program knows the labels of this release, also when it leads. */
-export const LABELS_ABILITY = 'labels';
-/** What every agent after 0.9.0 announces: its program knows the label `com.swarmkit.restart`. */
-export const RUN_ONCE_ABILITY = 'run-once';
-/** Every agent announces these from that release on, so each stands for all that the release has added. */
-export const SINCE_0_11 = 'compose';
-export const SINCE_0_12 = 'folders';
-export const SINCE_0_13 = 'adoption';
+/** A protocol level, which includes all lower ones, or the name of something that depends on the node's set-up. */
+export type Ability = number | string;
+
+/** Each protocol level stands for all that a release has added, to agents and to managers. */
+export const SINCE_0_9 = 9;
+export const SINCE_0_10 = 10;
+export const SINCE_0_11 = 11;
+export const SINCE_0_12 = 12;
+export const SINCE_0_13 = 13;
+export const PROTOCOL_LEVEL = SINCE_0_13;
+
+const LEVEL_LABEL = `${ABILITY_LABEL_PREFIX}protocol`;
+/** What earlier releases announce and read instead of a level. Stored placement constraints use these names too. */
+const LEVEL_NAMES = Object.entries({
+  labels: SINCE_0_9,
+  'run-once': SINCE_0_10,
+  compose: SINCE_0_11,
+  folders: SINCE_0_12,
+});
+
 /** What tasks with hooks need. It has its own name because users see it in placement constraints. */
 export const HOOKS_ABILITY = 'hooks';
 /** What every agent announces that runs tasks on a Docker Engine. */
@@ -18,12 +30,23 @@ export const GPUS_ABILITY = 'gpus';
 export const PRIVILEGED_ABILITY = 'privileged';
 
 /** The engine labels that announce the abilities. */
-export function abilityLabels(abilities: readonly string[]): Record<string, string> {
-  return Object.fromEntries(abilities.map((ability) => [ABILITY_LABEL_PREFIX + ability, 'true']));
+export function abilityLabels(abilities: readonly Ability[]): Record<string, string> {
+  const level = Math.max(0, ...abilities.filter((one) => typeof one === 'number'));
+  const earlier = LEVEL_NAMES.filter(([, since]) => since <= level).map(([name]) => name);
+  const names = [...earlier, ...abilities.filter((one) => typeof one === 'string')];
+  const labels = Object.fromEntries(names.map((name) => [ABILITY_LABEL_PREFIX + name, 'true']));
+  return level < SINCE_0_13 ? labels : { ...labels, [LEVEL_LABEL]: String(level) };
 }
 
-export function hasAbility(node: Pick<Node, 'description'>, ability: string): boolean {
-  return node.description?.engine?.labels[ABILITY_LABEL_PREFIX + ability] === 'true';
+export function hasAbility(node: Pick<Node, 'description'>, ability: Ability): boolean {
+  const labels = node.description?.engine?.labels;
+  if (typeof ability === 'string') return labels?.[ABILITY_LABEL_PREFIX + ability] === 'true';
+  return Number(labels?.[LEVEL_LABEL] ?? LEVEL_NAMES.findLast(([name]) => hasAbility(node, name))?.[1]) >= ability;
+}
+
+/** The placement constraint for nodes that announce this name. A constraint cannot compare levels. */
+export function abilityConstraint(name: string): string {
+  return `engine.labels.${ABILITY_LABEL_PREFIX}${name}==true`;
 }
 
 export function deviceAbility(hostPath: string): string {

@@ -9,16 +9,16 @@ import {
   GPUS_ABILITY,
   hasAbility,
   HOOKS_ABILITY,
-  LABELS_ABILITY,
+  SINCE_0_9,
   PRIVILEGED_ABILITY,
+  type Ability,
 } from './abilities.js';
 import { networkModeOf } from './groups.js';
 import { FOLDERS_LABEL, isProxyTask } from './labels.js';
 
 /** An ability that a task needs of its node. */
 export interface Need {
-  /** The node announces it as the engine label `com.swarmkit.can.NAME=true`. */
-  readonly ability: string;
+  readonly ability: Ability;
   /** Follows the name of a node without it, such as `does not allow GPUs`. */
   readonly lack: string;
   /** What helps on a node that runs this release and containers. */
@@ -59,7 +59,7 @@ export function lackWords(needs: readonly Need[], node: Pick<Node, 'description'
   const unmet = needs.filter(({ ability }) => !hasAbility(node, ability));
   if (unmet.length === 0) return '';
   const lacks = unmet.map(({ lack }) => lack).join(' and ');
-  if (!hasAbility(node, LABELS_ABILITY)) return `${lacks}: it runs stock Docker or an older swarmd`;
+  if (!hasAbility(node, SINCE_0_9)) return `${lacks}: it runs stock Docker or an older swarmd`;
   if (!hasAbility(node, CONTAINERS_ABILITY)) return `${lacks}: it runs processes; start swarmd with --executor docker`;
   return unmet.map(({ lack, remedy }) => `${lack}: ${remedy}`).join('; ');
 }

@@ -1,5 +1,5 @@
 import { containerOfSpec } from '../../api/index.js';
-import { HOOKS_ABILITY } from '../../specs/abilities.js';
+import { SINCE_0_12 } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
 import { hooksOf, POST_START_LABEL } from './model/index.js';
 
@@ -10,7 +10,7 @@ export const hooks: Feature = {
       place: 'container',
       check: (_value, { task }) => hooksOf(containerOfSpec(task)),
       loss: 'tasks without a constraint for hooks may go to nodes that skip them',
-      ability: HOOKS_ABILITY,
+      ability: SINCE_0_12,
     },
   },
 };

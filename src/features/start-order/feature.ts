@@ -1,4 +1,4 @@
-import { SINCE_0_11, RUN_ONCE_ABILITY } from '../../specs/abilities.js';
+import { SINCE_0_11, SINCE_0_10 } from '../../specs/abilities.js';
 import { checkRestartLabel } from '../../specs/completion.js';
 import { RESTART_LABEL, WAITS_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
@@ -24,7 +24,7 @@ export const startOrder: Feature = {
       place: 'service',
       check: checkRestartLabel,
       loss: 'tasks that have completed are restarted',
-      ability: RUN_ONCE_ABILITY,
+      ability: SINCE_0_10,
     },
     [WAITS_LABEL]: { deploy: 'admin' },
   },

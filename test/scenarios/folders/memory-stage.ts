@@ -40,21 +40,14 @@ import { conflictsIn } from '../../../src/platform/project-folders/kept-versions
 import { OpenFolder } from '../../../src/platform/project-folders/open-folder.js';
 import { bindService, createClient, LocalChannel, type PeerIdentity } from '../../../src/rpc/index.js';
 import { SeededRandom } from '../../../src/sim/index.js';
-import {
-  abilityLabels,
-  SINCE_0_11,
-  CONTAINERS_ABILITY,
-  SINCE_0_12,
-  LABELS_ABILITY,
-  RUN_ONCE_ABILITY,
-} from '../../../src/specs/abilities.js';
+import { abilityLabels, SINCE_0_11, CONTAINERS_ABILITY, SINCE_0_12 } from '../../../src/specs/abilities.js';
 import { sameTaskSpec } from '../../../src/specs/task-dirty.js';
 import { by } from '../../../src/store/index.js';
 import { simulatedTools } from '../data/docker.js';
 import { DiskNode } from './disk-node.js';
 import { composeFile, writeCheckout, type Files, type Project, type Stage } from './stage.js';
 
-const ABILITIES = [LABELS_ABILITY, RUN_ONCE_ABILITY, SINCE_0_11, CONTAINERS_ABILITY];
+const ABILITIES = [SINCE_0_11, CONTAINERS_ABILITY];
 
 /**
  * The real swarmctl, the leader's deployments and the node's work on real directories. Git, Compose and the orchestrator
@@ -81,7 +74,7 @@ export class MemoryStage implements Stage, Disposable {
   }
 
   /** Without the ability for folders, swarmctl sends the archives of release 0.11.0. */
-  async announce(abilities: readonly string[]): Promise<void> {
+  async announce(abilities: readonly number[]): Promise<void> {
     for (const { id } of [this.#node, this.#other]) {
       const description = { hostname: id, engine: { labels: abilityLabels([...ABILITIES, ...abilities]) } };
       const status = { state: NodeStatus_State.READY };

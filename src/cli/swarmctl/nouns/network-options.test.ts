@@ -16,7 +16,7 @@ import {
 import { encryptionFindings } from '../../../features/encryption/model/findings.js';
 import { NETWORK_OPTIONS_LABEL } from '../../../features/encryption/model/index.js';
 import { bindService, createClient, LocalChannel } from '../../../rpc/index.js';
-import { abilityLabels, LABELS_ABILITY, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
+import { abilityLabels, SINCE_0_9, SINCE_0_10 } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
 import { TestWorld } from '../world.test-helper.js';
 
@@ -39,7 +39,7 @@ async function ok(command: string): Promise<string> {
   return out + err;
 }
 
-function putNode(id: string, engineVersion: string, abilities: readonly string[], role = NodeRole.WORKER) {
+function putNode(id: string, engineVersion: string, abilities: readonly number[], role = NodeRole.WORKER) {
   const description = { hostname: id, engine: { engineVersion, labels: abilityLabels(abilities) } };
   return world.put('node', create(NodeSchema, { id, role, description, status: { state: NodeStatus_State.READY } }));
 }
@@ -52,7 +52,7 @@ function putTask(state: TaskState): Promise<void> {
 beforeEach(async () => {
   world = new TestWorld();
   await world.putCluster();
-  await putNode('ours', '28.5.0', [LABELS_ABILITY, RUN_ONCE_ABILITY], NodeRole.MANAGER);
+  await putNode('ours', '28.5.0', [SINCE_0_10], NodeRole.MANAGER);
   const annotations = { name: 'mesh', labels: { team: 'a' } };
   const spec = { annotations, ingress: true, driverConfig: { options: { other: 'x' } }, ipam: { driver: {} } };
   await world.put('network', create(NetworkSchema, { id: 'first', spec, ipam: { configs: [SUBNET] } }));
@@ -140,7 +140,7 @@ describe('default options of networks', () => {
   });
 
   it('come with a warning about managers that would ignore them', async () => {
-    await putNode('old', '26.1.5', [LABELS_ABILITY], NodeRole.MANAGER);
+    await putNode('old', '26.1.5', [SINCE_0_9], NodeRole.MANAGER);
     expect(await ok(ENCRYPT)).toContain('Warning: manager old runs stock Docker or an older swarmd');
     expect(findings()).toMatchObject([{ code: 'encryption-ignored', severity: 'note' }]);
   });

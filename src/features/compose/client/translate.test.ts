@@ -8,7 +8,7 @@ import {
   NodeSchema,
   ServiceSchema,
 } from '../../../api/index.js';
-import { abilityLabels, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
+import { abilityLabels, SINCE_0_10 } from '../../../specs/abilities.js';
 import { localImagesOf } from '../model/builds.js';
 import { rivalsOf, VolumeHolders, volumesToClaim } from '../model/local-data.js';
 import { withNamedVolumes } from '../model/mounts.js';
@@ -119,10 +119,10 @@ it.each<[string, object, object | undefined]>([
 });
 
 it.each<[string, object, string[][], boolean]>([
-  ['no restart', {}, [[RUN_ONCE_ABILITY]], true],
-  ['no restart and an earlier manager', {}, [[RUN_ONCE_ABILITY], []], false],
-  ['restart', { restart: 'always' }, [[RUN_ONCE_ABILITY]], false],
-  ['a restart policy', { deploy: { restart_policy: { delay: '1s' } } }, [[RUN_ONCE_ABILITY]], false],
+  ['no restart', {}, [[SINCE_0_10]], true],
+  ['no restart and an earlier manager', {}, [[SINCE_0_10], []], false],
+  ['restart', { restart: 'always' }, [[SINCE_0_10]], false],
+  ['a restart policy', { deploy: { restart_policy: { delay: '1s' } } }, [[SINCE_0_10]], false],
 ])('decides by a label alone whether a service with %s may run once', (_what, service, managers, isLabelled) => {
   const nodes = managers.map((abilities) =>
     create(NodeSchema, { role: NodeRole.MANAGER, description: { engine: { labels: abilityLabels(abilities) } } }),

@@ -15,7 +15,7 @@ export function hasComposeDefaults(member: NamedService, site: DeployTarget): bo
 }
 
 /** Earlier managers would report a label that they do not know as a mistake, and refuse it from users with a role. */
-export function managersHave(ability: string, { nodes }: Pick<DeployTarget, 'nodes'>): boolean {
+export function managersHave(ability: number, { nodes }: Pick<DeployTarget, 'nodes'>): boolean {
   const managers = nodes.filter(({ role }) => role === NodeRole.MANAGER);
   return managers.length > 0 && managers.every((node) => hasAbility(node, ability));
 }

@@ -4,7 +4,7 @@ import { DATA_LABEL } from '../../data/model/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { AFTER_LABEL, AFTER_START_LABEL } from '../../start-order/model/index.js';
 import { CONTAINER_NAME_LABEL } from '../../tunnels/model/labels.js';
-import { RUN_ONCE_ABILITY, SINCE_0_13 } from '../../../specs/abilities.js';
+import { SINCE_0_10, SINCE_0_13 } from '../../../specs/abilities.js';
 import { hasComposeDefaults, managersHave } from './defaults.js';
 import { staysWithData, type DeployTarget } from './placement.js';
 import { awaitedBy, isGlobal, isJob, type NamedService, type Named, type ProjectService } from './project.js';
@@ -63,7 +63,7 @@ function nameWithoutAlias(member: NamedService, site: DeployTarget): string | un
 function mayRunOnce(member: NamedService, site: DeployTarget): boolean {
   const { restart, deploy } = member.service;
   if (restart !== undefined || deploy?.restart_policy !== undefined || isJob(member)) return false;
-  return managersHave(RUN_ONCE_ABILITY, site);
+  return managersHave(SINCE_0_10, site);
 }
 
 /** Without `restart` a service keeps the default of the swarm, or a lost node would end it permanently. */

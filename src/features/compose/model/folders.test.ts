@@ -29,7 +29,7 @@ afterAll(() => {
   rmSync(base, { recursive: true });
 });
 
-const manager = (abilities: readonly string[]) =>
+const manager = (abilities: readonly number[]) =>
   create(NodeSchema, {
     id: 'n1',
     role: NodeRole.MANAGER,

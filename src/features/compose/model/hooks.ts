@@ -1,11 +1,10 @@
-import { ABILITY_LABEL_PREFIX } from '../../../api/index.js';
-import { HOOKS_ABILITY } from '../../../specs/abilities.js';
+import { abilityConstraint, HOOKS_ABILITY } from '../../../specs/abilities.js';
 import { HOOK_KEYS, hookSettings, type Hook } from '../../hooks/model/index.js';
 import type { NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** An older leader knows no hooks, but follows this. */
-const KNOWS_HOOKS = `engine.labels.${ABILITY_LABEL_PREFIX}${HOOKS_ABILITY}==true`;
+const KNOWS_HOOKS = abilityConstraint(HOOKS_ABILITY);
 
 /** What `post_start` adds to a service. */
 export function postStartSettings(

@@ -1,12 +1,11 @@
-import { ABILITY_LABEL_PREFIX } from '../../../api/index.js';
-import { SINCE_0_11 } from '../../../specs/abilities.js';
+import { abilityConstraint } from '../../../specs/abilities.js';
 import { NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { isSpread } from './placement.js';
 import { isGlobal, isJob, type NamedService, type Named } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** An older leader knows no network modes, but follows this. */
-const KNOWS_MODES = `engine.labels.${ABILITY_LABEL_PREFIX}${SINCE_0_11}==true`;
+const KNOWS_MODES = abilityConstraint('compose');
 
 /** The engine refuses them for a container in the network of another, also under Compose. */
 const OWNERS_KEYS = ['ports', 'expose', 'hostname', 'dns', 'extra_hosts'] as const;

@@ -1,5 +1,4 @@
 import {
-  ABILITY_LABEL_PREFIX,
   containerOfSpec,
   engineArchitecture,
   IMAGE_LABEL,
@@ -15,7 +14,7 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { slotOfVolume, volumePattern } from '../../data/model/index.js';
-import { CONTAINERS_ABILITY } from '../../../specs/abilities.js';
+import { abilityConstraint, CONTAINERS_ABILITY } from '../../../specs/abilities.js';
 import { copiedArchitecturesOf, isBuiltForThisMachine, repositoryFor } from './builds.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';
@@ -66,7 +65,7 @@ export interface DeployTarget {
 const COMMON_PATHS = ['/etc/localtime', '/etc/timezone', '/etc/ssl/certs', '/usr/share/zoneinfo', '/lib/modules'];
 
 /** Stock and older nodes cannot get an image without a registry. */
-const TAKES_IMAGES = `engine.labels.${ABILITY_LABEL_PREFIX}${CONTAINERS_ABILITY}==true`;
+const TAKES_IMAGES = abilityConstraint(CONTAINERS_ABILITY);
 
 const PER_NODE_OR_TASK = /\{\{[^}]*\.(Node\.|Task\.(ID|Name))/;
 

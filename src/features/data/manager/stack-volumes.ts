@@ -10,7 +10,7 @@ import {
 } from '../../../api/index.js';
 import { errorText, invalid, refusal, within } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
-import { CONTAINERS_ABILITY, hasAbility, LABELS_ABILITY } from '../../../specs/abilities.js';
+import { CONTAINERS_ABILITY, hasAbility, SINCE_0_9 } from '../../../specs/abilities.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, removeResource, type ReadTransaction } from '../../../store/index.js';
 import {
@@ -126,7 +126,7 @@ export async function askNodes(nodeIds: readonly string[], deps: DataDeps, signa
       return volumes.map((volume) => ({ ...volume, nodeId }));
     } catch (error) {
       signal.throwIfAborted();
-      const runsProcesses = hasAbility(node, LABELS_ABILITY) && !hasAbility(node, CONTAINERS_ABILITY);
+      const runsProcesses = hasAbility(node, SINCE_0_9) && !hasAbility(node, CONTAINERS_ABILITY);
       if (!(runsProcesses && isNodeFailure(error, 'unsupported'))) failures.set(nodeId, errorText(error));
       return [];
     }

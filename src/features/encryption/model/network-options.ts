@@ -7,7 +7,7 @@ import {
   type NetworkOptionsChange,
   type Node,
 } from '../../../api/index.js';
-import { hasAbility, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
+import { hasAbility, SINCE_0_10 } from '../../../specs/abilities.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { NETWORK_OPTIONS_LABEL } from './labels.js';
 
@@ -94,7 +94,7 @@ export function managersWithoutNetworkOptions(nodes: readonly Node[]): readonly 
     nodes
       .filter(({ role, description }) => role === NodeRole.MANAGER && description?.engine !== undefined)
       // Default options came with the same release as this ability.
-      .filter((node) => !hasAbility(node, RUN_ONCE_ABILITY))
+      .filter((node) => !hasAbility(node, SINCE_0_10))
       .map(nodeName)
       .sort()
   );

@@ -1,5 +1,5 @@
 import { nodeName, NodeRole, unlessWrong, type Node, type ServiceSpec } from '../../../api/index.js';
-import { LABELS_ABILITY } from '../../../specs/abilities.js';
+import { SINCE_0_9 } from '../../../specs/abilities.js';
 import { usesLabel } from './label-rules.js';
 import { managersWithout, olderManagersWords } from '../../../specs/older-managers.js';
 import { LABELS } from './list.js';
@@ -7,18 +7,17 @@ import { LABELS } from './list.js';
 /** What would happen to a service while a manager without the ability leads. */
 interface Loss {
   readonly text: string;
-  readonly ability: string;
+  readonly ability: number;
 }
 
 const LOSING = [...LABELS].flatMap(
-  ([label, { loss, ability = LABELS_ABILITY, place = 'service', check = () => true, deploy }]) =>
+  ([label, { loss, ability = SINCE_0_9, place = 'service', check = () => true, deploy }]) =>
     loss === undefined ? [] : { text: `${loss} (${label})`, ability, rule: { label, place, check, deploy } },
 );
 
 /** The managers that would ignore any label as leader. */
 export function olderManagers(nodes: readonly Node[]): readonly Node[] {
-  const abilities = new Set(LOSING.map(({ ability }) => ability));
-  return [...new Set([...abilities].flatMap((ability) => managersWithout(nodes, ability)))];
+  return managersWithout(nodes, Math.max(...LOSING.map(({ ability }) => ability)));
 }
 
 /**
@@ -60,5 +59,5 @@ export async function askOlderManagerWarnings(
 
 function lossesOf(spec: ServiceSpec | undefined, more: readonly string[]): readonly Loss[] {
   const used = LOSING.filter(({ rule }) => unlessWrong(() => usesLabel(rule, spec)) === true);
-  return [...used, ...more.map((text) => ({ text, ability: LABELS_ABILITY }))];
+  return [...used, ...more.map((text) => ({ text, ability: SINCE_0_9 }))];
 }

@@ -10,7 +10,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { containBug, type Supervisor } from '../../../base/index.js';
-import { CONTAINERS_ABILITY, hasAbility, LABELS_ABILITY } from '../../../specs/abilities.js';
+import { CONTAINERS_ABILITY, hasAbility, SINCE_0_9 } from '../../../specs/abilities.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { scratchIn, withScratch } from '../../backups/model/pipe.js';
 import { registryAuthOf, type RegistryCredentials } from './registry-auth.js';
@@ -100,7 +100,7 @@ export class PullLogins {
 
 /** Stock and older nodes do not say so. */
 function runsProcesses(node: Node | undefined): boolean {
-  return node !== undefined && hasAbility(node, LABELS_ABILITY) && !hasAbility(node, CONTAINERS_ABILITY);
+  return node !== undefined && hasAbility(node, SINCE_0_9) && !hasAbility(node, CONTAINERS_ABILITY);
 }
 
 function mayPull(task: Task): boolean {
