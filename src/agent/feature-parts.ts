@@ -5,6 +5,7 @@ import {
   isTransient,
   supervised,
   type Clock,
+  type FeatureName,
   type Logger,
   type Random,
   type Supervisor,
@@ -30,6 +31,7 @@ import { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
 import { UsageReports } from '../features/usage/agent/usage-reports.js';
 import type { Executor } from './exec/index.js';
 import { answerRequests } from './manager-requests.js';
+import type { RequestTaker } from './request-taker.js';
 import type { ManagerConnection, SessionHandlers } from './session.js';
 import type { TaskSteps, Worker, WorkerTask } from './worker.js';
 
@@ -52,7 +54,7 @@ export interface FeatureDeps {
 /** Builds the features' parts on a node. The worker needs some of them, and the others need the worker. */
 export function createFeatures(options: FeatureOptions, deps: FeatureDeps, workerWith: (steps: TaskSteps) => Worker) {
   const { executor, clock, log, supervisor } = deps;
-  const logOf = (feature: string): Logger => featureLog(supervisor, feature, log);
+  const logOf = (feature: FeatureName) => featureLog(supervisor, feature, log);
   const images = new SwarmImages({ executor, clock });
   const inspector = executor.localVolumes && new VolumeInspector(executor.localVolumes.stamps, deps);
   const gate = new VolumeGate({ inspector, files: executor.localVolumes?.files, clock });
@@ -76,6 +78,10 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
   const disk = new DiskWatch(deps, labelDelayMs);
   const failure = new FailureLabel(deps);
   const containers = executor.localVolumes?.containers;
+  const taker = (feature: FeatureName, build: () => RequestTaker | undefined) => {
+    const built = contained(supervisor, feature, build);
+    return built && ([feature, built] as const);
+  };
   return {
     worker,
     cleaner,
@@ -97,29 +103,24 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
     /** The parts that run as long as one session. */
     inSession: (connection: ManagerConnection): SessionHandlers['beside'] => {
       const { channel } = connection;
-      tunnels = contained(
-        supervisor,
-        'tunnels',
-        () => new AgentTunnels({ connection, handlers, clock, log: logOf('tunnels') }),
-      );
       const takers = [
-        contained(supervisor, 'usage', () => executor.usage && new UsageReports({ ...deps, log: logOf('usage') })),
-        contained(supervisor, 'images', () => executor.images && imageTaker(channel, { ...deps, cleaner })),
-        contained(supervisor, 'inventory', () => inventoryTaker(channel, deps)),
-        contained(supervisor, 'paths', () => probeTaker(channel, deps)),
-        contained(supervisor, 'proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
-        contained(supervisor, 'adoption', () => projects?.taker(channel)),
-        tunnels,
-        cleaner,
-      ].filter((taker) => taker !== undefined);
-      const parts = Object.entries({ disks: prunes, images, data: gate, proxy: routes }).map(([name, part]) =>
-        supervised(supervisor, name, (signal) => part.run(channel, signal), isTransient),
-      );
+        taker('usage', () => executor.usage && new UsageReports({ ...deps, log: logOf('usage') })),
+        taker('images', () => executor.images && imageTaker(channel, { ...deps, cleaner })),
+        taker('inventory', () => inventoryTaker(channel, deps)),
+        taker('paths', () => probeTaker(channel, deps)),
+        taker('proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
+        taker('adoption', () => projects?.taker(channel)),
+        taker('tunnels', () => (tunnels = new AgentTunnels({ connection, handlers, clock, log: logOf('tunnels') }))),
+        taker('disks', () => cleaner),
+      ].filter((one) => one !== undefined);
+      const loop = (feature: FeatureName, part: { run(to: typeof channel, signal: AbortSignal): Promise<void> }) =>
+        supervised(supervisor, feature, (signal) => part.run(channel, signal), isTransient);
+      const parts = [loop('disks', prunes), loop('images', images), loop('data', gate), loop('proxy', routes)];
       if (containers !== undefined) {
         const watched = { containers, tasks, clock, log: logOf('data') };
         parts.push(supervised(supervisor, 'data', (signal) => watchPlainServers(channel, watched, signal)));
       }
-      if (reports) parts.push(supervised(supervisor, 'data', (signal) => reports.run(channel, signal), isTransient));
+      if (reports) parts.push(loop('data', reports));
       parts.push((signal) => answerRequests(channel, takers, signal, supervisor));
       return parts.map((run) => (_sessionId, signal) => run(signal));
     },

@@ -11,11 +11,11 @@ it("reports a bug at the end of one feature's session, and ends those of the oth
   const fail = (): never => {
     throw new TypeError('a bug');
   };
-  const takers = [fail, endOther].map((endSession) => ({ abilities: [], takes: {}, endSession }));
+  const takers = [fail, endOther].map((endSession) => ['usage', { abilities: [], takes: {}, endSession }] as const);
   const answering = answerRequests(new LocalChannel([], () => undefined), takers, life.signal, supervisor);
   await clock.advance(1);
   life.abort();
   await answering;
   expect(endOther).toHaveBeenCalledOnce();
-  expect([...supervisor.failures.keys()]).toEqual(['node-requests']);
+  expect([...supervisor.failures.keys()]).toEqual(['usage']);
 });

@@ -7,12 +7,13 @@ import {
   runTogether,
   untilAborted,
   supervised,
+  type FeatureName,
   type Supervisor,
 } from '../base/index.js';
 import { createClient, type RpcChannel } from '../rpc/index.js';
 import type { RequestTaker, Take } from './request-taker.js';
 
-const FEATURE = 'node-requests';
+type Takers = readonly (readonly [FeatureName, RequestTaker])[];
 
 /**
  * Does what the leader asks for beyond SwarmKit's protocol. Runs until the signal aborts or the stream of requests
@@ -20,14 +21,14 @@ const FEATURE = 'node-requests';
  */
 export async function answerRequests(
   channel: RpcChannel,
-  takers: readonly RequestTaker[],
+  takers: Takers,
   signal: AbortSignal,
   supervisor?: Supervisor,
 ): Promise<void> {
   try {
     await runTogether(signal, [
-      ...takers.map((taker) =>
-        supervised(supervisor, FEATURE, (inner) => taker.run?.(channel, inner) ?? aborted(inner), isSwarmError),
+      ...takers.map(([feature, taker]) =>
+        supervised(supervisor, feature, (inner) => taker.run?.(channel, inner) ?? aborted(inner), isSwarmError),
       ),
       (inner) => listen(channel, takers, inner, supervisor),
     ]);
@@ -39,27 +40,29 @@ export async function answerRequests(
 
 async function listen(
   channel: RpcChannel,
-  takers: readonly RequestTaker[],
+  takers: Takers,
   signal: AbortSignal,
   supervisor?: Supervisor,
 ): Promise<void> {
   const running = new Set<Promise<void>>();
   try {
-    const able = Object.fromEntries(takers.flatMap(({ abilities }) => abilities.map((name) => [name, true])));
+    const able = Object.fromEntries(takers.flatMap(([, { abilities }]) => abilities.map((name) => [name, true])));
     const requests = createClient(AgentRequests, channel).listen(able, { signal });
     for await (const { request } of untilAborted(requests, signal)) {
       if (request.case === undefined) continue;
-      const take = takers.map(({ takes }) => takes[request.case]).find(Boolean) as Take<unknown> | undefined;
-      const tracked: Promise<void> = (async () => take?.(request.value, signal))()
+      const [feature, taker] = takers.find(([, { takes }]) => takes[request.case]) ?? [];
+      if (feature === undefined) continue;
+      const take = taker?.takes[request.case] as Take<unknown>;
+      const tracked: Promise<void> = (async () => take(request.value, signal))()
         .catch((error: unknown) => {
           if (supervisor === undefined) throw error;
-          if (!signal.aborted) supervisor.report(FEATURE, error);
+          if (!signal.aborted) supervisor.report(feature, error);
         })
         .finally(() => running.delete(tracked));
       running.add(tracked);
     }
   } finally {
-    for (const taker of takers) contained(supervisor, FEATURE, () => taker.endSession?.());
+    for (const [feature, taker] of takers) contained(supervisor, feature, () => taker.endSession?.());
     await Promise.all(running);
   }
 }

@@ -9,11 +9,19 @@ export interface Logger {
   error(fields: LogFields, message: string): void;
   /** A logger that adds these fields to every line. */
   child(fields: LogFields): Logger;
-  /** Logs an unexpected error and raises a finding. Only the logger of a supervised feature has it. */
-  readonly reportFailure?: (error: unknown) => void;
 }
 
-export const SILENT_LOGGER: Logger = {
+/** The logger of a feature, which `featureLog` makes. */
+export interface FeatureLog extends Logger {
+  child(fields: LogFields): FeatureLog;
+  /** Logs the error with its stack. Under a supervisor, it also raises a finding. */
+  reportFailure(error: unknown): void;
+  readonly hasSupervisor: boolean;
+}
+
+export const SILENT_LOGGER: FeatureLog = {
+  hasSupervisor: false,
+  reportFailure: () => undefined,
   debug: () => undefined,
   info: () => undefined,
   warn: () => undefined,

@@ -44,10 +44,12 @@ export function isTransient(error: unknown): boolean {
   return isSwarmError(error, Code.UNAVAILABLE) || isSwarmError(error, Code.RESOURCE_EXHAUSTED);
 }
 
-/** Whether JavaScript itself has raised the error. Those of Node.js have a code, and may be due to input. */
+/** An expected error has a code or a class of its own. `SyntaxError` is one, because parsers throw it for bad input. */
 export function isBug(error: unknown): boolean {
   if (isSwarmError(error, Code.UNKNOWN)) return isBug(error.cause);
-  return [TypeError, RangeError, ReferenceError].some((type) => error instanceof type && !('code' in error));
+  if (!(error instanceof Error)) return false;
+  if ('code' in error) return error.code === 'ERR_ASSERTION';
+  return [Error, TypeError, RangeError, ReferenceError].some((type) => error.constructor === type);
 }
 
 /** For `catch`: undefined if the object was not found. Throws any other error again. */

@@ -6,7 +6,16 @@ import {
   type Node,
   type StoreSnapshot,
 } from '../api/index.js';
-import { argv, Code, isSwarmError, remedy, type Clock, type Component, type Logger } from '../base/index.js';
+import {
+  argv,
+  Code,
+  featureLog,
+  isSwarmError,
+  remedy,
+  type Clock,
+  type Component,
+  type Logger,
+} from '../base/index.js';
 import { examinationRule, FindingsWatch } from '../features/findings/manager/index.js';
 import { diagnose, type Diagnosis } from '../features/operator/manager/index.js';
 import { isErrorOfKind, type CallOptions } from '../rpc/index.js';
@@ -46,7 +55,7 @@ export class StandIn implements Component {
     this.#watch = new FindingsWatch({
       store: this.#store,
       clock,
-      log,
+      log: featureLog(undefined, 'findings', log),
       rules: () => [examinationRule((signal) => this.#examine(signal))],
       standing: () => String(this.#isLeaderless),
     });

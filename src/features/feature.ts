@@ -24,7 +24,7 @@ export interface Label {
   readonly check?: (value: string, spec: ServiceSpec) => unknown;
   /** What happens to the service while a stock or older manager leads. Absent if nothing does. */
   readonly loss?: string;
-  /** The ability by which a manager shows that it knows the label, if the label is newer than abilities are. */
+  /** The protocol level from which managers know the label, unless that is the first. */
   readonly ability?: number;
 }
 

@@ -1,5 +1,5 @@
 import { hasOwnLabels, withLabels, type Service, type ServiceSpec } from '../api/index.js';
-import type { Component } from '../base/index.js';
+import type { Component, Logger } from '../base/index.js';
 import { Acts, type AutomationDeps } from '../features/automation/manager/acts.js';
 import { backupHooks } from '../features/backups/manager/cron-hooks.js';
 import { isBackgroundJob, removeBackgroundJobs } from '../features/backups/model/background-jobs.js';
@@ -58,12 +58,13 @@ export class Automation {
     return asksForRollback ? withLabels(prepared, { [STACK_ROLLBACK_LABEL]: undefined }) : prepared;
   }
 
-  get components(): readonly Component[] {
-    return [
-      new CronJobs(this.#deps, this.acts),
-      new LeftOneOffs(this.#deps),
-      new PayloadRollout(this.#deps, this.acts),
-    ];
+  jobs(log: Logger): readonly Component[] {
+    const deps = { ...this.#deps, log: log.child({ module: 'automation' }) };
+    return [new CronJobs(deps, this.acts), new LeftOneOffs(deps)];
+  }
+
+  rollout(log: Logger): Component {
+    return new PayloadRollout({ ...this.#deps, log: log.child({ module: 'automation' }) }, this.acts);
   }
 
   prepared(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {

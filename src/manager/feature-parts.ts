@@ -1,10 +1,13 @@
 import { Logs, Operator, type SecretDrivers, type TaskSpec } from '../api/index.js';
 import {
   featureLog,
+  relayUnchanged,
   reportBug,
   supervised,
   type Clock,
   type Component,
+  type FeatureLog,
+  type FeatureName,
   type Logger,
   type Random,
   type Supervisor,
@@ -58,7 +61,7 @@ import { createPlanning } from './planning.js';
 import { rehearse } from './rehearsal.js';
 import { StackChanges } from './stack-changes.js';
 
-export type FeatureDeps = Parameters<typeof managerAlerts>[0] &
+export type FeatureDeps = Omit<Parameters<typeof managerAlerts>[0], 'log'> &
   Parameters<typeof registryServices>[0] &
   Omit<ManagerUsersDeps, 'connect' | 'offered'> & {
     readonly store: MemoryStore;
@@ -84,7 +87,7 @@ interface Core extends Pick<ExplainDeps, 'networkProblemsOf'> {
 
 /** What a feature adds to a manager. */
 interface FeaturePart {
-  readonly name: string;
+  readonly name: FeatureName;
   readonly services: readonly BoundService[];
   readonly onLeader?: readonly Component[];
   readonly onEveryManager?: Component;
@@ -95,19 +98,10 @@ interface FeaturePart {
 /** Builds the features' parts on a manager. Those that SwarmKit's parts call are also returned by name. */
 export function createFeatures(deps: FeatureDeps, { agents, local, networkProblemsOf }: Core) {
   const { store, clock, random, log, group, security, checkTemplate, secretDrivers } = deps;
-  const baseOf = (feature: string) => ({ store, clock, random, log: featureLog(deps.supervisor, feature, log) });
+  const baseOf = (feature: FeatureName) => ({ store, clock, random, log: featureLog(deps.supervisor, feature, log) });
   const logins = new LoginKeeper({ ...deps, ...baseOf('logins') });
   const automation = new Automation(baseOf('automation'), judgeEntry);
-  const planning = createPlanning({
-    store,
-    clock,
-    random,
-    log,
-    supervisor: deps.supervisor,
-    checkTemplate,
-    automation,
-    networkProblemsOf,
-  });
+  const planning = createPlanning({ ...deps, automation, networkProblemsOf });
   const deployments = createDeployments({
     ...baseOf('deployments'),
     ...(secretDrivers && { secretDrivers }),
@@ -131,7 +125,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     beforeMove: (signal) => restores.tester.giveWay('a move', signal),
   });
   const folders = { ...baseOf('folders'), tunnels: tunnels.opener };
-  const images = new ImageServer({ ...baseOf('tunnels'), agents, tunnels: tunnels.opener, companionOf: scratchIn });
+  const images = new ImageServer({ ...baseOf('images'), agents, tunnels: tunnels.opener, companionOf: scratchIn });
   const usage = new UsageServer({ ...baseOf('usage'), agents, leader: deps.leader });
   const paths = new PathChecks({ ...baseOf('paths'), agents });
   const cleanup = new CleanupServer({ ...baseOf('disks'), agents, remembered: rememberedServices });
@@ -156,7 +150,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     usageOf: (nodeId) => usage.look().get(nodeId)?.usage,
     connectLogs: () => createClient(Logs, connect()),
   });
-  const users = new ManagerUsers({ ...deps, connect, offered: local });
+  const users = new ManagerUsers({ ...deps, ...baseOf('users'), connect, offered: local });
   const swarmBackups = new SwarmBackupServer({
     ...baseOf('backups'),
     ...security.peer,
@@ -166,8 +160,10 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   });
   const [scheduler, rebalancer] = planning.components;
   const parts: readonly FeaturePart[] = [
-    { name: 'rebalance', services: [planning.explain.service()], onLeader: [rebalancer] },
-    { name: 'automation', services: [], onLeader: automation.components },
+    { name: 'explain', services: [planning.explain.service()] },
+    { name: 'rebalance', services: [], onLeader: [rebalancer] },
+    { name: 'jobs', services: [], onLeader: automation.jobs(baseOf('jobs').log) },
+    { name: 'secret-versions', services: [], onLeader: [automation.rollout(baseOf('secret-versions').log)] },
     { name: 'adoption', services: [takeovers.service(), handbackService(data.shared)], onLeader: [takeovers] },
     { name: 'variables', services: [variablesService(deps)] },
     { name: 'stops', services: [], onLeader: [new StopOrder(baseOf('stops'))] },
@@ -178,7 +174,8 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'restores', services: [restores.service()], onLeader: [restores] },
     { name: 'backups', services: [swarmBackups.service()], onLeader: [swarmBackups] },
     { name: 'logins', services: registryServices(deps), onLeader: [logins] },
-    { name: 'tunnels', services: [tunnels.service(), images.service(), containerNamesService(store)] },
+    { name: 'tunnels', services: [tunnels.service(), containerNamesService(store)] },
+    { name: 'images', services: [images.service()] },
     {
       name: 'usage',
       services: [usage.service()],
@@ -244,18 +241,20 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
 export type Features = ReturnType<typeof createFeatures>;
 
 /** The caller gets the error as well, but a node only tries again. */
-function reportingBugs(service: BoundService, log: Logger): BoundService {
-  if (log.reportFailure === undefined) return service;
+export function reportingBugs(service: BoundService, log: FeatureLog): BoundService {
+  if (!log.hasSupervisor) return service;
+  const report = (error: unknown): never => {
+    reportBug(log, error);
+    throw error;
+  };
   return mapHandlers(service, (handler, { methodKind }) => {
-    if (methodKind !== 'unary') return handler;
-    return async (request, context) => {
-      try {
-        return await handler(request, context);
-      } catch (error) {
-        reportBug(log, error);
-        throw error;
-      }
-    };
+    if (methodKind === 'unary' || methodKind === 'client_streaming')
+      return (request, context) => (async () => handler(request, context))().catch(report);
+    return (request, context) =>
+      relayUnchanged({
+        open: () => handler(request, context) as AsyncIterable<unknown>,
+        ended: (end) => typeof end === 'object' && report(end.error),
+      });
   });
 }
 
@@ -268,7 +267,7 @@ export function createDeployments(deps: Omit<DeploymentDeps, 'rehearse' | 'permi
 }
 
 export function createTunnels(
-  { store, clock, random, log }: Pick<FeatureDeps, 'store' | 'clock' | 'random' | 'log'>,
+  { store, clock, random, log }: Pick<FeatureDeps, 'store' | 'clock' | 'random'> & { readonly log: FeatureLog },
   agents: AgentRequests,
 ): TunnelServer {
   return new TunnelServer({

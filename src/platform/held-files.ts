@@ -1,6 +1,8 @@
 import { fstatSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 
+import { refusal } from '../base/index.js';
+
 /** A directory that has the files until it is disposed of. */
 export interface LentFiles extends AsyncDisposable {
   readonly directory: string;
@@ -23,7 +25,7 @@ export class HeldFiles {
 
   read(name: string): Buffer {
     const file = this.#opened.get(name);
-    if (file === undefined) throw new Error(`${this.directory} had no file ${name}: install the program again`);
+    if (file === undefined) throw refusal(`${this.directory} had no file ${name}: install the program again`);
     const content = Buffer.alloc(fstatSync(file).size);
     return content.subarray(0, readSync(file, content, { position: 0 }));
   }

@@ -1,6 +1,8 @@
 import { request as requestPlain, type IncomingMessage } from 'node:http';
 import { request as requestTls, type RequestOptions } from 'node:https';
 
+import { refusal } from '../base/index.js';
+
 /** Sends one request on a connection of its own, and follows no redirect. Resolves with the head of the answer. */
 export function sendRequest(url: URL, options: RequestOptions, body?: string | Uint8Array): Promise<IncomingMessage> {
   const request = url.protocol === 'https:' ? requestTls : requestPlain;
@@ -17,7 +19,7 @@ export async function readAnswer(response: IncomingMessage, bytesMax: number): P
   let length = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     length += chunk.length;
-    if (length > bytesMax) throw new Error(`the answer is larger than ${bytesMax} bytes`);
+    if (length > bytesMax) throw refusal(`the answer is larger than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

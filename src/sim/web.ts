@@ -1,4 +1,4 @@
-import { aborted } from '../base/index.js';
+import { aborted, refusal } from '../base/index.js';
 import type { HttpPost, HttpPoster } from '../features/alerts/manager/index.js';
 import type { CredentialHelpers } from '../features/logins/model/index.js';
 import { SimInternet } from './internet.js';
@@ -10,7 +10,7 @@ export class SimWeb {
   readonly internet = new SimInternet();
   answer: (request: HttpPost) => number | 'hang' = () => 200;
   /** The credential helpers of a machine. By default it has none. */
-  helpers: (machine: string) => CredentialHelpers['get'] = () => () => Promise.reject(new Error('is not installed'));
+  helpers: (machine: string) => CredentialHelpers['get'] = () => () => Promise.reject(refusal('is not installed'));
 
   helpersOf(machine: string): CredentialHelpers {
     return { get: (...args) => this.helpers(machine)(...args) };

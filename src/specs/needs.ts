@@ -17,8 +17,8 @@ import { networkModeOf } from './groups.js';
 import { FOLDERS_LABEL, isProxyTask } from './labels.js';
 
 /** An ability that a task needs of its node. */
-export interface Need {
-  readonly ability: Ability;
+export interface Need<Kind extends Ability = Ability> {
+  readonly ability: Kind;
   /** Follows the name of a node without it, such as `does not allow GPUs`. */
   readonly lack: string;
   /** What helps on a node that runs this release and containers. */
@@ -65,9 +65,9 @@ export function lackWords(needs: readonly Need[], node: Pick<Node, 'description'
 }
 
 /** The needs that the flags of a node decide about. */
-export function rightsNeeds(spec: TaskSpec | undefined): readonly Need[] {
+export function rightsNeeds(spec: TaskSpec | undefined): readonly Need<string>[] {
   const { devices, gpus, privileged } = rightsOf(spec);
-  const need = (ability: string, what: string, flag: string): Need => ({
+  const need = (ability: string, what: string, flag: string): Need<string> => ({
     ability,
     lack: `does not allow ${what}`,
     remedy: `start swarmd with ${flag}`,

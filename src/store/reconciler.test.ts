@@ -117,7 +117,7 @@ async function failingLoop(where: 'object' | 'pass' | 'filter', error: Error | u
       return undefined;
     },
   };
-  const log = { ...SILENT_LOGGER, reportFailure: () => seen.reports++ };
+  const log = { ...SILENT_LOGGER, hasSupervisor: true, reportFailure: () => seen.reports++ };
   const running = runReconciler(() => reconciler, { store, clock, log }, stop.signal);
   onTestFinished(() => (stop.abort(), running));
   for (const id of ['bad', 'good']) await store.update((tx) => tx.create('node', create(NodeSchema, { id })));

@@ -2,6 +2,7 @@ import {
   canceled,
   Code,
   Isolation,
+  isSupervised,
   isSwarmError,
   LinkedController,
   noteFailure,
@@ -66,7 +67,6 @@ export async function runReconciler(
   const acted = (): void => {
     refusal = undefined;
   };
-  const isSupervised = deps.log.reportFailure !== undefined;
   while (!signal.aborted) {
     const startMs = deps.clock.monotonicMs();
     try {
@@ -74,15 +74,14 @@ export async function runReconciler(
       deps.log.warn({}, 'store events were missed: reading the whole state again');
     } catch (error) {
       if (signal.aborted) return;
-      if (!isSupervised && (!isSwarmError(error) || LASTING.has(error.code))) throw error;
+      if (!isSupervised(deps.log) && (!isSwarmError(error) || LASTING.has(error.code))) throw error;
       if (isSwarmError(error) && error.code !== refusal) {
         deps.log.warn({ error: error.message }, 'the store refused changes, will retry');
         refusal = error.code;
       }
       failures = deps.clock.monotonicMs() - startMs > STABLE_MS ? 1 : failures + 1;
-      await sleep(deps.clock, isSupervised ? noteFailure(deps.log, error, failures) : RETRY_MS, signal).catch(
-        () => undefined,
-      );
+      const waitMs = isSupervised(deps.log) ? noteFailure(deps.log, error, failures) : RETRY_MS;
+      await sleep(deps.clock, waitMs, signal).catch(() => undefined);
     }
   }
 }

@@ -67,6 +67,7 @@ export class NodeVolumes {
     this.#deps = deps;
     this.#queue = new RetryByKey(CSI_RETRIES, {
       clock: deps.clock,
+      log: undefined,
       laneOf: (volumeId) => this.#entries.get(volumeId)?.assignment.driver?.name ?? '',
       work: (volumeId, signal) => this.#handle(volumeId, signal),
       onFailure: (volumeId, attempts, error) =>

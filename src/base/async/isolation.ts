@@ -1,7 +1,7 @@
 import type { Clock } from '../clock.js';
 import type { Logger } from '../logger.js';
 import { errorText, isTransient } from '../swarm-error.js';
-import { noteFailure } from './supervisor.js';
+import { isSupervised, noteFailure } from './supervisor.js';
 
 /**
  * Keeps one bad object from holding up the others in a loop that passes over them again and again. An object whose work
@@ -24,7 +24,7 @@ export class Isolation {
   run<T>(key: string, work: () => T): T | undefined;
   run(key: string, work: () => unknown): unknown {
     const { clock, log } = this.deps;
-    if (log.reportFailure === undefined) return work();
+    if (!isSupervised(log)) return work();
     const { count = 0, dueMs = -Infinity } = this.#failed.get(key) ?? {};
     if (dueMs > clock.monotonicMs()) return undefined;
     this.#failed.delete(key);

@@ -11,6 +11,7 @@ function world(work: (key: string, atMs: number) => Promise<void>) {
     { firstDelayMs: 100, maxDelayMs: 1000, perLaneMax: 2 },
     {
       clock,
+      log: undefined,
       laneOf: (key) => key.slice(0, 1),
       work: (key) => work(key, clock.monotonicMs()),
       onFailure: (key, attempts) => failures.push(`${key} ${attempts}`),

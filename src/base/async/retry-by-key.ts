@@ -1,5 +1,5 @@
 import type { Clock } from '../clock.js';
-import type { Logger } from '../logger.js';
+import type { FeatureLog } from '../logger.js';
 import { backOffMs } from './back-off.js';
 import { reportBug } from './supervisor.js';
 import { WakeUp } from './wake-up.js';
@@ -15,7 +15,8 @@ export interface RetryByKeyOptions {
 
 export interface RetryByKeyDeps {
   readonly clock: Clock;
-  readonly log?: Logger;
+  /** Undefined outside features. */
+  readonly log: FeatureLog | undefined;
   /** The lane of a key, looked up before each attempt. */
   readonly laneOf: (key: string) => string;
   /** Processes a key. A rejection schedules a retry. */
@@ -111,7 +112,7 @@ export class RetryByKey {
       await this.#deps.work(key, signal);
     } catch (error) {
       failed = true;
-      reportBug(this.#deps.log, error);
+      if (this.#deps.log !== undefined) reportBug(this.#deps.log, error);
       if (!signal.aborted && !entry.isPushed) this.#deps.onFailure(key, entry.attempts + 1, error);
     }
     const inLane = (this.#working.get(lane) ?? 1) - 1;

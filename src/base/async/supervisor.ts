@@ -1,6 +1,6 @@
 import { sleep, type Clock } from '../clock.js';
 import { errorText, isBug, isSwarmError, isTransient } from '../swarm-error.js';
-import type { Logger } from '../logger.js';
+import type { FeatureLog, Logger } from '../logger.js';
 import { backOffMs } from './back-off.js';
 import { canceled, LinkedController } from './cancellation.js';
 
@@ -17,6 +17,14 @@ const CRASH_MS = 7 * 24 * 3_600_000;
 
 /** Stands for the whole process among the names of features. */
 export const WHOLE_PROCESS = 'swarmd';
+
+/** What a finding calls the failed code: a folder of `src/features`, or a part of one that users know by its own name. */
+// biome-ignore format: a list of words
+export type FeatureName =
+  | 'adoption' | 'alerts' | 'automation' | 'backups' | 'certificates' | 'data' | 'deployments' | 'disks' | 'explain'
+  | 'findings' | 'folders' | 'images' | 'inventory' | 'jobs' | 'logins' | 'logs' | 'paths' | 'placement' | 'proxy'
+  | 'rebalance' | 'restores' | 'secret-versions' | 'sites' | 'start-order' | 'stops' | 'timeline' | 'tunnels' | 'usage'
+  | 'users' | 'variables';
 
 type Part = (signal: AbortSignal) => Promise<void>;
 
@@ -48,25 +56,27 @@ export class Supervisor {
   }
 
   /** Returns how many errors the feature has had since it last recovered. */
-  report(feature: string, error: unknown): number {
+  report(feature: FeatureName, error: unknown): number {
     const { clock, log } = this.deps;
     const [nowMs, last] = [clock.nowMs(), this.#failures.get(feature)];
     const { sinceMs = nowMs, count = 0 } = last !== undefined && last.untilMs > nowMs ? last : {};
     this.#failures.set(feature, { sinceMs, untilMs: nowMs + RECOVERY_MS, count: count + 1 });
-    log.error(
-      { feature, error: errorText(error), stack: error instanceof Error ? error.stack : undefined },
-      'a feature has failed',
-    );
+    logFailure(log, feature, error);
     return count + 1;
   }
 
-  async run(feature: string, part: Part, isExpected: (error: unknown) => boolean, signal: AbortSignal): Promise<void> {
+  async run(
+    feature: FeatureName,
+    part: Part,
+    isExpected: (error: unknown) => boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
     for (;;) {
       using attempt = new LinkedController(signal);
       try {
         return await part(attempt.signal);
       } catch (error) {
-        if (signal.aborted || isExpected(error)) throw error;
+        if (signal.aborted || (isExpected(error) && !isBug(error))) throw error;
         attempt.abort(canceled(`the failed run of ${feature}`));
         await sleep(this.deps.clock, backOffMs(this.report(feature, error), BACK_OFF), signal);
       }
@@ -80,7 +90,7 @@ export class Supervisor {
  */
 export function supervised(
   supervisor: Supervisor | undefined,
-  feature: string,
+  feature: FeatureName,
   part: Part,
   isExpected: (error: unknown) => boolean = () => false,
 ): Part {
@@ -91,13 +101,13 @@ export function supervised(
  * For a `catch` around a feature's code that SwarmKit's components call. Rethrows expected errors, such as those of
  * the store, and every error if there is no supervisor.
  */
-export function containBug(supervisor: Supervisor | undefined, feature: string, error: unknown): void {
-  if (supervisor === undefined || isSwarmError(error)) throw error;
+export function containBug(supervisor: Supervisor | undefined, feature: FeatureName, error: unknown): void {
+  if (supervisor === undefined || (isSwarmError(error) && !isBug(error))) throw error;
   supervisor.report(feature, error);
 }
 
 /** Returns undefined if {@link containBug} has reported an error of the work. */
-export function contained<T>(supervisor: Supervisor | undefined, feature: string, work: () => T): T | undefined {
+export function contained<T>(supervisor: Supervisor | undefined, feature: FeatureName, work: () => T): T | undefined {
   try {
     return work();
   } catch (error) {
@@ -107,25 +117,35 @@ export function contained<T>(supervisor: Supervisor | undefined, feature: string
 }
 
 /** The logger of a feature, through which its loops report the errors that they survive. */
-export function featureLog(supervisor: Supervisor | undefined, feature: string, log: Logger): Logger {
-  if (supervisor === undefined) return log;
+export function featureLog(supervisor: Supervisor | undefined, feature: FeatureName, log: Logger): FeatureLog {
   return {
+    hasSupervisor: supervisor !== undefined,
     debug: (fields, message) => log.debug(fields, message),
     info: (fields, message) => log.info(fields, message),
     warn: (fields, message) => log.warn(fields, message),
     error: (fields, message) => log.error(fields, message),
     child: (fields) => featureLog(supervisor, feature, log.child(fields)),
-    reportFailure: (error) => supervisor.report(feature, error),
+    reportFailure: (error) => (supervisor ? supervisor.report(feature, error) : logFailure(log, feature, error)),
   };
 }
 
-/** For a `catch` that expects errors of the outside world, so that it does not hide a bug. */
-export function reportBug(log: Logger | undefined, error: unknown): undefined {
-  if (isBug(error)) log?.reportFailure?.(error);
+/** For loops that features share with SwarmKit's components, whose errors end the node. */
+export function isSupervised(log: Logger): log is FeatureLog {
+  return 'hasSupervisor' in log && log.hasSupervisor === true;
 }
 
-/** Reports an error that is unexpected or keeps coming. Returns the wait before the next attempt, in milliseconds. */
-export function noteFailure(log: Logger, error: unknown, failures: number): number {
-  if (!isSwarmError(error) || (failures >= REFUSALS_MAX && !isTransient(error))) log.reportFailure?.(error);
+/** For a `catch` that expects errors of the outside world, so that it does not hide a bug. */
+export function reportBug(log: FeatureLog, error: unknown): undefined {
+  if (isBug(error)) log.reportFailure(error);
+}
+
+/** Reports a bug, or an error that keeps coming. Returns the wait before the next attempt, in milliseconds. */
+export function noteFailure(log: FeatureLog, error: unknown, failures: number): number {
+  if (isBug(error) || (failures >= REFUSALS_MAX && !isTransient(error))) log.reportFailure(error);
   return backOffMs(failures, BACK_OFF);
+}
+
+function logFailure(log: Logger, feature: FeatureName, error: unknown): void {
+  const stack = error instanceof Error ? error.stack : undefined;
+  log.error({ feature, error: errorText(error), stack }, 'a feature has failed');
 }

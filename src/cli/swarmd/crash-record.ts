@@ -18,9 +18,9 @@ export function recordCrash(stateDir: string, error: unknown, log: Logger): void
   }
 }
 
-/** Errors of the system, and of the user's input, have a code. So has a failed assertion. */
+/** Errors of the system, and of the user's input, have a code. */
 export function isCrash(error: unknown): boolean {
-  return !(error instanceof Error && 'code' in error) || error.code === 'ERR_ASSERTION' || isBug(error);
+  return !(error instanceof Error && 'code' in error) || isBug(error);
 }
 
 export function lastCrashMs(stateDir: string): number | undefined {

@@ -74,7 +74,7 @@ describe('an agent', () => {
     let hasEnded = false;
     const run = answerRequests(
       channel('n1', [service]),
-      [new UsageReports({ executor, clock, random: new SeededRandom(1), log: SILENT_LOGGER })],
+      [['usage', new UsageReports({ executor, clock, random: new SeededRandom(1), log: SILENT_LOGGER })]],
       life.signal,
     );
     const end = run.finally(() => {

@@ -63,6 +63,7 @@ export class CsiManager implements Component {
   async run(signal: AbortSignal): Promise<void> {
     const queue = new RetryByKey(CSI_RETRIES, {
       clock: this.#clock,
+      log: undefined,
       laneOf: (volumeId) => this.#volume(volumeId)?.spec?.driver?.name ?? '',
       work: (volumeId, inner) => this.#handle(volumeId, inner),
       onFailure: (volumeId, attempts, error) =>

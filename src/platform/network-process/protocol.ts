@@ -20,7 +20,7 @@ export interface ProcessCalls extends NetworkService {
   ping(): void;
 }
 
-export type LogLine = [level: Exclude<keyof Logger, 'child' | 'reportFailure'>, fields: LogFields, message: string];
+export type LogLine = [level: Exclude<keyof Logger, 'child'>, fields: LogFields, message: string];
 
 /** The calls of swarmd. */
 export interface OwnerCalls {

@@ -57,6 +57,7 @@ export class Watchdog implements Component {
       { firstDelayMs: FIRST_DELAY_MS, maxDelayMs: MAX_DELAY_MS, perLaneMax: AT_ONCE },
       {
         clock: deps.clock,
+        log: undefined,
         laneOf: (key) => key.split(' ', 2).join(' '),
         work: (key, signal) => this.#work(key, signal),
         onFailure: (key, attempts, error) => {

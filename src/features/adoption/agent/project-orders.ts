@@ -10,7 +10,7 @@ import {
   refusal,
   reportBug,
   type Clock,
-  type Logger,
+  type FeatureLog,
 } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
@@ -29,7 +29,7 @@ export class ProjectOrders {
 
   constructor(
     private readonly projects: ComposeProjects,
-    private readonly deps: { readonly clock: Clock; readonly log: Logger },
+    private readonly deps: { readonly clock: Clock; readonly log: FeatureLog },
   ) {}
 
   taker(channel: RpcChannel): RequestTaker {

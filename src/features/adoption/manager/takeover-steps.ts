@@ -10,7 +10,7 @@ import {
   type Takeover,
   type Task,
 } from '../../../api/index.js';
-import { errorText, isSwarmError, pollUntil, refusal, within, type Logger } from '../../../base/index.js';
+import { errorText, isSwarmError, pollUntil, refusal, within, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { nodeTrouble } from '../../data/model/index.js';
@@ -35,7 +35,7 @@ const LINE_LENGTH_MAX = 1_000;
 const TASKS_END_MS = 60_000;
 
 export interface StepDeps extends ProjectNodeDeps {
-  readonly log: Logger;
+  readonly log: FeatureLog;
   /** To the services of this manager. */
   readonly connect: () => RpcChannel;
 }

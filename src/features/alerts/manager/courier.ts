@@ -1,5 +1,5 @@
 import { AlertEntrySchema, create, timestampFromMs, type AlertEntry } from '../../../api/index.js';
-import { backOffMs, type BackOffPolicy, type Logger } from '../../../base/index.js';
+import { backOffMs, type BackOffPolicy, type FeatureLog } from '../../../base/index.js';
 import type { Store } from '../../../store/index.js';
 import { decide, timesOf, type FindingsSnapshot, type Times } from './decide.js';
 import type { LedgerKeeper } from './ledger-keeper.js';
@@ -13,7 +13,7 @@ const RETRY: BackOffPolicy = { factorMs: 5_000, maxMs: 60_000 };
 
 export interface CourierDeps extends PostDeps {
   readonly store: Store;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 export interface Tries {

@@ -1,5 +1,5 @@
 import { AlertLedgerSchema, create, type AlertLedger, type Control, type Resource } from '../../../api/index.js';
-import { errorText, sameBytes, within, type Clock, type Logger } from '../../../base/index.js';
+import { errorText, sameBytes, within, type Clock, type FeatureLog } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { by, type Store } from '../../../store/index.js';
 import {
@@ -26,7 +26,7 @@ export interface KeeperDeps {
   /** Reaches the leader, which may be a stock manager. */
   readonly control: () => RpcClient<typeof Control>;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 /** For what a manager says while nothing can be stored. */

@@ -21,7 +21,7 @@ import {
   orAborted,
   reportBug,
   sleep,
-  type Logger,
+  type FeatureLog,
 } from '../../../base/index.js';
 import { localVolumesOf } from '../../data/model/index.js';
 import { PARTIAL_SUFFIX } from '../model/backup-failures.js';
@@ -43,7 +43,7 @@ export interface PipeDeps extends ScratchDeps {
   /** All of this node. */
   readonly tasks: () => readonly LocalTask[];
   readonly changes: VolumeChanges | undefined;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 /** The controller of a task. If the task asks for it, it serves restic with a pause and a database while the task runs. */

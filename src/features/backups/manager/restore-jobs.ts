@@ -1,5 +1,5 @@
 import { isComplete, LogStream, type Logs, type Task, type TaskSpec } from '../../../api/index.js';
-import { Code, errorText, oneLine, SwarmError, type Logger } from '../../../base/index.js';
+import { Code, errorText, oneLine, SwarmError, type FeatureLog } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import type { Replacer } from '../../data/manager/index.js';
 import { parseSnapshots, type Snapshot } from '../model/index.js';
@@ -11,7 +11,7 @@ import { withLeaderJob } from './leader-job.js';
 import type { SessionDeps } from './repository-session.js';
 
 export interface RestoreDeps extends SessionDeps {
-  readonly log: Logger;
+  readonly log: FeatureLog;
   readonly replacer: Replacer;
   readonly judgeEntry: JudgeEntry;
   readonly connectLogs: () => RpcClient<typeof Logs>;

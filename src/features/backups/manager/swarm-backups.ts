@@ -27,7 +27,7 @@ import {
   SwarmError,
   within,
   type Component,
-  type Logger,
+  type FeatureLog,
 } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import {
@@ -71,7 +71,7 @@ const REPOSITORY_KEYS = secretKind(SWARM_KEYS_PREFIX, ({ id }) => id);
 const POLL_MS = 20_000;
 
 export interface SwarmBackupDeps extends SessionDeps, StoreStateDeps {
-  readonly log: Logger;
+  readonly log: FeatureLog;
   readonly backupCrypto?: BackupCrypto | undefined;
 }
 

@@ -118,7 +118,7 @@ it.each<[string, object, object | undefined]>([
   expect(translated({ web: service }).services['web']?.['deploy']).toEqual(wanted);
 });
 
-it.each<[string, object, string[][], boolean]>([
+it.each<[string, object, number[][], boolean]>([
   ['no restart', {}, [[SINCE_0_10]], true],
   ['no restart and an earlier manager', {}, [[SINCE_0_10], []], false],
   ['restart', { restart: 'always' }, [[SINCE_0_10]], false],

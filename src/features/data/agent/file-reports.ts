@@ -17,7 +17,7 @@ import {
   reportBug,
   sleep,
   type Clock,
-  type Logger,
+  type FeatureLog,
 } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { collectsFiles, measured, unmeasured, type Growth } from '../model/growth.js';
@@ -33,7 +33,7 @@ interface FileReportsDeps {
   readonly files: ContainerFiles;
   readonly tasks: () => readonly Task[];
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 /** Tells the leader where containers have files that their specs do not show: in an image's volumes, or outside any. */

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { NodeContainers } from '../../../agent/exec/index.js';
 import { hasEnded, VolumeChecks, type PlainServer, type Task } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, reportBug, sleep, type Clock, type Logger } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, reportBug, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { taskAsWriter } from '../model/index.js';
 import { PlainServerSearch } from './plain-servers.js';
@@ -15,7 +15,7 @@ interface WatchDeps {
   readonly containers: NodeContainers;
   readonly tasks: () => readonly Task[];
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 /** Tells the leader of second servers that were started at the engine itself. Runs as long as a session. */

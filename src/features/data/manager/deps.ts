@@ -1,5 +1,5 @@
 import type { NodeVolume, Task } from '../../../api/index.js';
-import type { Clock, Logger, Random } from '../../../base/index.js';
+import type { Clock, FeatureLog, Random } from '../../../base/index.js';
 import type { TunnelOpener } from '../../../rpc/index.js';
 import type { ReadTransaction, Store, WriteTransaction } from '../../../store/index.js';
 import type { BackupOf } from '../model/last-backup.js';
@@ -22,7 +22,7 @@ export interface DataDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly log: FeatureLog;
   readonly tunnels: TunnelOpener;
   /** Why the node would refuse the task even if it had its volumes. */
   readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;

@@ -1,6 +1,6 @@
 import type { EngineStorage, NamedImage } from '../../../agent/exec/index.js';
 import { isSwarmImage, type Task } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, type Clock, type Disk, type Logger } from '../../../base/index.js';
+import { Code, errorText, invalid, isSwarmError, type Clock, type Disk, type FeatureLog } from '../../../base/index.js';
 import { ImageNames } from '../model/index.js';
 
 /** An image that swarmd brought to this node, with the names that swarmd gave it. */
@@ -15,7 +15,7 @@ export interface LedgerDeps {
   readonly storage: EngineStorage;
   readonly file: { readonly disk: Pick<Disk, 'readFile' | 'writeFileAtomic'>; readonly path: string };
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 /** Knows which images are swarmd's. In doubt an image is not, and so stays. */
@@ -44,7 +44,7 @@ export class Ledger {
       this.#written = new TextDecoder().decode(await file.disk.readFile(file.path));
       const { sinceMs, images } = JSON.parse(this.#written) as Record<string, unknown>;
       if (typeof sinceMs !== 'number' || !Array.isArray(images) || !images.every(isRecord))
-        throw new Error('it has another format');
+        throw invalid('it has another format');
       this.#sinceMs = sinceMs;
       for (const record of images) this.#records.set(record.id, record);
     } catch (error) {

@@ -8,6 +8,7 @@ import {
   runTogether,
   sleep,
   type Component,
+  type FeatureLog,
 } from '../../../base/index.js';
 import { by, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
 import { lastBackups } from '../../backups/model/index.js';
@@ -59,7 +60,8 @@ interface Scan {
   readonly found: readonly Finding[];
 }
 
-export interface FindingsDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'log'> {
+export interface FindingsDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
+  readonly log: FeatureLog;
   /** Those that need more than the store. */
   readonly rules?: () => readonly FindingRule[];
   /** Changes when the last examination is outdated, as after an election. */

@@ -1,5 +1,5 @@
 import { jobRunOf, TaskState, type Finding, type Service } from '../../../api/index.js';
-import type { Component, Pace } from '../../../base/index.js';
+import { isSupervised, type Component, type Pace } from '../../../base/index.js';
 import { jobIteration } from '../../../manager/orchestrator/index.js';
 import { isCronJob, oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { replicasOf } from '../../../specs/replicas.js';
@@ -58,7 +58,7 @@ export class ServiceFindings implements Component {
         try {
           if (service !== undefined) findings.set(id, this.#of(tx, service, shortages));
         } catch (error) {
-          if (log.reportFailure === undefined) throw error;
+          if (!isSupervised(log)) throw error;
           log.reportFailure(error);
           findings.set(id, this.#last.get(id) ?? []);
         }

@@ -59,7 +59,7 @@ function world() {
     const life = new AbortController();
     answerRequests(
       channel(nodeId),
-      [imageTaker(channel(nodeId), { executor: { images }, clock, log: SILENT_LOGGER })],
+      [['images', imageTaker(channel(nodeId), { executor: { images }, clock, log: SILENT_LOGGER })]],
       life.signal,
     ).catch(() => undefined);
     onTestFinished(() => life.abort(canceled('the agent')));

@@ -1,3 +1,5 @@
+import { invalid } from '../../../base/index.js';
+
 /** Recurring times, as in the first five columns of a crontab. */
 export interface Schedule {
   readonly minutes: ReadonlySet<number>;
@@ -45,10 +47,10 @@ export function parseSchedule(text: string): Schedule {
   const columns = (SHORTHANDS[trimmed] ?? trimmed).split(/\s+/);
   const [minute = '', hour = '', day = '', month = '', weekday = ''] = columns;
   if (trimmed.startsWith('@') && SHORTHANDS[trimmed] === undefined) {
-    throw new Error(`known words are ${Object.keys(SHORTHANDS).join(', ')}`);
+    throw invalid(`known words are ${Object.keys(SHORTHANDS).join(', ')}`);
   }
   if (columns.length !== 5) {
-    throw new Error('must have five fields: minute, hour, day of the month, month, day of the week');
+    throw invalid('must have five fields: minute, hour, day of the month, month, day of the week');
   }
   const weekdays = valuesOf(weekday, WEEKDAY);
   return {
@@ -74,9 +76,9 @@ function valuesOf(column: string, field: Field): ReadonlySet<number> {
   for (const part of column.split(',')) {
     const [range = '', step, ...rest] = part.split('/');
     const every = step === undefined ? 1 : numberOf(step, { name: 'step', least: 1, most: field.most });
-    if (rest.length > 0) throw new Error(`${field.name}: ${part} has two steps`);
+    if (rest.length > 0) throw invalid(`${field.name}: ${part} has two steps`);
     const [from, to] = rangeOf(range, field, step !== undefined);
-    if (to < from) throw new Error(`${field.name}: ${range} ends before it begins`);
+    if (to < from) throw invalid(`${field.name}: ${range} ends before it begins`);
     for (let value = from; value <= to; value += every) values.add(value);
   }
   return values;
@@ -85,7 +87,7 @@ function valuesOf(column: string, field: Field): ReadonlySet<number> {
 function rangeOf(range: string, field: Field, hasStep: boolean): readonly [from: number, to: number] {
   if (range === '*') return [field.least, field === WEEKDAY ? 6 : field.most];
   const [first = '', last, ...rest] = range.split('-');
-  if (rest.length > 0) throw new Error(`${field.name}: ${range} is not a range such as 1-5`);
+  if (rest.length > 0) throw invalid(`${field.name}: ${range} is not a range such as 1-5`);
   const from = numberOf(first, field);
   if (last === undefined) return [from, hasStep ? field.most : from];
   const to = numberOf(last, field);
@@ -98,5 +100,5 @@ function numberOf(text: string, { name, least, most, names }: Field): number {
   const value = named >= 0 ? named : /^\d{1,2}$/.test(text) ? Number(text) : NaN;
   if (value >= least && value <= most) return value;
   const words = names === undefined ? '' : `, or ${names.filter((each) => each !== '').join(', ')}`;
-  throw new Error(`${name}: ${JSON.stringify(text)} is not a number from ${least} to ${most}${words}`);
+  throw invalid(`${name}: ${JSON.stringify(text)} is not a number from ${least} to ${most}${words}`);
 }

@@ -9,6 +9,7 @@ import {
   WakeUp,
   within,
   type Component,
+  type FeatureLog,
   type Isolation,
   type Random,
 } from '../../../base/index.js';
@@ -32,7 +33,7 @@ const WAIT_MS_MAX = 2 * HELPER_TIMEOUT_MS;
 /** Polling interval for paused updates, while there are logins. */
 const POLL_MS = 5_000;
 
-type KeeperDeps = ReconcilerDeps & HelperDeps & { readonly random: Random };
+type KeeperDeps = ReconcilerDeps & HelperDeps & { readonly random: Random; readonly log: FeatureLog };
 
 interface Token {
   /** The last error and the last credentials; undefined until the helper has ended once. */

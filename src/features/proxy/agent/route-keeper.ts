@@ -14,7 +14,7 @@ import {
   untilAborted,
   WakeUp,
   type Clock,
-  type Logger,
+  type FeatureLog,
 } from '../../../base/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../../../rpc/index.js';
 import { isProxyTask } from '../../../specs/labels.js';
@@ -38,7 +38,7 @@ export class RouteKeeper {
   readonly #meters = new WeakMap<Controller, TrafficMeter>();
   readonly #wakeUps = { follow: new WakeUp(), write: new WakeUp(), report: new WakeUp() };
 
-  constructor(private readonly deps: { readonly worker: Pick<Worker, 'tasks'>; clock: Clock; log: Logger }) {}
+  constructor(private readonly deps: { readonly worker: Pick<Worker, 'tasks'>; clock: Clock; log: FeatureLog }) {}
 
   /** Call it when the node's tasks have changed. */
   reconcile(): void {

@@ -1,4 +1,14 @@
-import { errorText, isBug, isObject, oneLine, readJson, sleep, within, type Clock } from '../../../base/index.js';
+import {
+  errorText,
+  isBug,
+  isObject,
+  oneLine,
+  readJson,
+  refusal,
+  sleep,
+  within,
+  type Clock,
+} from '../../../base/index.js';
 import { createCsrFor, parsePrivateKey, signingAlgorithm, type PrivateKey, type WebCrypto } from '../../../ca/index.js';
 import type { OutsideWeb, WebAnswer, WebRequest } from './outside-web.js';
 
@@ -157,7 +167,7 @@ export class AcmeClient {
   async #register(signal: AbortSignal) {
     const { directory: url, email, keyPem } = this.#options;
     const { json: directory, status } = await this.#send({ url, method: 'GET' }, signal);
-    if (directory['newAccount'] === undefined) throw new Error(`the answer (HTTP ${status}) is not an ACME directory`);
+    if (directory['newAccount'] === undefined) throw refusal(`the answer (HTTP ${status}) is not an ACME directory`);
     const key = await parsePrivateKey(this.#deps.crypto, keyPem, "the account's key");
     const contact = email === '' ? [] : [`mailto:${email}`];
     const signer = { directory, key, jwk: await jwkOf(this.#deps.crypto, key) };

@@ -13,10 +13,12 @@ import {
   LinkedController,
   noteFailure,
   orAborted,
+  refusal,
   reportBug,
   sleep,
   WakeUp,
   type Component,
+  type FeatureLog,
   type Isolation,
   type Random,
 } from '../../../base/index.js';
@@ -60,6 +62,7 @@ const REST_MS = 10_000;
 
 export type KeeperDeps = ReconcilerDeps &
   AcmeDeps & {
+    readonly log: FeatureLog;
     readonly random: Random;
     /** Whether all running proxies answer the CA's challenges for a name. */
     readonly answersChallenges: (name: string) => boolean;
@@ -332,7 +335,7 @@ function concernsCertificates(event: ObjectEvent): boolean {
 function issuedFor(name: string, read: () => ReturnType<typeof issuedCertificateIn>) {
   try {
     const issued = read();
-    if (!issued.certificate.names.includes(name)) throw new Error('it is for another name');
+    if (!issued.certificate.names.includes(name)) throw refusal('it is for another name');
     return issued;
   } catch (error) {
     throw new AcmeError(`the CA's certificate cannot be used: ${errorText(error)}`, 'refused');

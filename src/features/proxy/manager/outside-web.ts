@@ -1,3 +1,5 @@
+import { refusal } from '../../../base/index.js';
+
 export interface WebRequest {
   readonly url: string;
   readonly method: 'GET' | 'HEAD' | 'POST';
@@ -24,6 +26,6 @@ export interface OutsideWeb {
   addressesOf(name: string, signal: AbortSignal): Promise<readonly string[]>;
 }
 
-const refuse = (): Promise<never> => Promise.reject(new Error('this manager has no HTTP client'));
+const refuse = (): Promise<never> => Promise.reject(refusal('this manager has no HTTP client'));
 
 export const NO_WEB: OutsideWeb = { request: refuse, addressesOf: refuse };

@@ -11,7 +11,7 @@ import {
   reportBug,
   SwarmError,
   type Clock,
-  type Logger,
+  type FeatureLog,
 } from '../../../base/index.js';
 import {
   createClient,
@@ -49,7 +49,7 @@ export interface AgentTunnelsDeps {
   readonly connection: Pick<ManagerConnection, 'channel' | 'dialAgain'>;
   readonly handlers: TunnelHandlers;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 /** The tunnels of one session. */

@@ -21,7 +21,7 @@ import {
   SwarmError,
   untilAborted,
   type Clock,
-  type Logger,
+  type FeatureLog,
   type Random,
 } from '../../../base/index.js';
 import {
@@ -51,7 +51,7 @@ const POLL_PERIOD_MS = 500;
 export interface TunnelServerDeps {
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly log: FeatureLog;
   readonly node: (id: string) => Node | undefined;
   readonly task: (id: string) => Task | undefined;
   /** Sends an offer to an agent. Returns false if none listens that takes tunnels. */

@@ -12,7 +12,7 @@ import {
   type ReportUsageRequest,
   type UsageDemand,
 } from '../../../api/index.js';
-import { errorText, reportBug, WakeUp, within, type Clock, type Logger, type Random } from '../../../base/index.js';
+import { errorText, reportBug, WakeUp, within, type Clock, type FeatureLog, type Random } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
 /** Time between the first two measurements, in milliseconds. CPU usage is the difference between two measurements. */
@@ -31,7 +31,7 @@ export interface UsageReportDeps {
   readonly executor: Pick<Executor, 'usage' | 'storage'>;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 interface Measurement {

@@ -1,5 +1,5 @@
 import { durationFromMs, Usage } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, reportBug, sleep, type Clock, type Logger } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, reportBug, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { MINUTE_MS } from './hour.js';
 import type { UsageHistory } from './usage-history.js';
@@ -16,7 +16,7 @@ const COPIES_MAX = 60;
 
 export interface KeepingDeps {
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly log: FeatureLog;
   readonly leader: {
     find(
       signal: AbortSignal,

@@ -42,7 +42,7 @@ export async function measuredSwarm() {
       return { machine: { ...sample, ...MACHINE }, tasks: new Map([[`on-${nodeId}`, sample]]) };
     };
     return running((signal) =>
-      answerRequests(channel(nodeId), [new UsageReports({ ...deps, executor: { usage } })], signal),
+      answerRequests(channel(nodeId), [['usage', new UsageReports({ ...deps, executor: { usage } })]], signal),
     );
   };
   /** The processors of each minute. */
