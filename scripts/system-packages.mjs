@@ -31,6 +31,8 @@ const END_TO_END_PACKAGES = [
   ['curl', '/usr/bin/curl'],
   ['openssl', '/usr/bin/openssl'],
   ['e2fsprogs', '/sbin/mkfs.ext4'],
+  ['xfsprogs', '/sbin/mkfs.xfs'],
+  ['btrfs-progs', '/sbin/mkfs.btrfs'],
   ['pebble', '/usr/bin/pebble'],
   ['golang-cfssl', '/usr/bin/cfssl'],
   ['docker-registry', '/usr/bin/docker-registry'],

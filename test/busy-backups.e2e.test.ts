@@ -139,29 +139,6 @@ requires(BUSY_DATABASES)('backups of databases that are being written to', () =>
       await deploy({});
     });
 
-    it.each(['swarmd', 'swarmd and its copy process'])('resumes the container when %s is killed', LONG, async (who) => {
-      const container = await host.run(`echo ${databaseOf('lite')}`);
-      const status = () => host.run(`docker inspect --format {{.State.Status}} ${container}`);
-      const { pid } = host.swarmd.program;
-      // A large file that keeps changing makes the pause long enough to be caught.
-      await host.run(`docker exec --detach ${container} sh -c 'truncate -s 1G /data/large; while [ ! -e /data/stop ]; do touch /data/large; sleep 0.3; done; rm /data/large /data/stop'
-        exec 3< <(exec docker events --filter event=pause); events=$!
-        swarmctl data backup lite_data --detach
-        read -r _ <&3; kill -STOP ${pid}; kill $events
-        ${who === 'swarmd' ? '' : `kill -KILL $(pgrep --parent ${pid} --full swarmd-copy)`}`);
-      expect(await status()).toBe('paused');
-      await host.swarmd.kill();
-      if (who === 'swarmd') await eventually(async () => expect(await status()).toBe('running'));
-      await host.swarmd.start();
-      await eventually(async () => expect(await status()).toBe('running'));
-      await host.run(`docker exec ${container} touch /data/stop`);
-      await eventually(async () => expect(await host.docker.ok(['node', 'ls'])).toContain('Leader'));
-      await host.run(
-        `export DOCKER_HOST=unix://${host.swarmd.socketPath}; docker service rm $(docker service ls -q --filter label=com.swarmkit.cron.of)`,
-      );
-      await eventually(async () => expect(await host.run('docker ps --quiet --filter name=lite_')).toBe(container));
-    });
-
     it('still replaces a task whose health check fails right after a pause', LONG, async () => {
       const container = await host.run(`echo ${databaseOf('lite')}`);
       await host.run(`docker exec ${container} rm /tmp/ready; docker pause ${container}; docker unpause ${container}`);

@@ -120,7 +120,7 @@ export class SimVolumes implements LocalVolumes {
       freeBytes,
       remapsUsers,
       canCopyLive,
-      sizes: { sizeBytes: bytes, usedBytes: bytes, copyBytes: bytes, inodes },
+      sizes: { sizeBytes: bytes, usedBytes: bytes, copyBytes: bytes, holeBytes: 0, inodes },
     };
   }
 

@@ -68,7 +68,7 @@ export interface Measurement {
   readonly canCopyLive: boolean;
 }
 
-export type VolumeSizes = Readonly<Record<'sizeBytes' | 'usedBytes' | 'copyBytes' | 'inodes', number>>;
+export type VolumeSizes = Readonly<Record<'sizeBytes' | 'usedBytes' | 'copyBytes' | 'holeBytes' | 'inodes', number>>;
 
 export interface OpenVolume extends AsyncDisposable {
   /**

@@ -32,8 +32,11 @@ export interface WatchedVolume extends Disposable {
   readonly rootInode: string;
   /** Brings the copies up to date while the containers run. */
   copy(signal: AbortSignal): Promise<CopiedChanges>;
-  /** The same while the containers that may write are paused, whose pause is the duration. They always resume. */
-  copyPaused(signal: AbortSignal): Promise<CopiedChanges>;
+  /**
+   * The same while the containers that may write are paused, whose pause is the duration. They always resume.
+   * @param neededMs their health checks may shorten the longest pause, but not below this.
+   */
+  copyPaused(neededMs: number, signal: AbortSignal): Promise<CopiedChanges>;
   /** Writes the paths of all other entries into a file of this name in the scratch space. */
   listUnchanged(name: string, signal: AbortSignal): Promise<void>;
 }

@@ -2,8 +2,12 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 
 import { errorText, NEVER, OneAtATime, refusal } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import { freeze, isFrozen, thaw } from '../../platform/freezer.js';
 import { unlessMissing } from '../../platform/project-folders/open-folder.js';
 import { containerPath, type Engine } from './engine.js';
+import type { PausePlan } from './pause-plan.js';
+
+type Action = 'pause' | 'unpause';
 
 /** Pauses containers for a moment. A file names them meanwhile, so that they resume after a crash too. */
 export class ContainerPauses {
@@ -20,18 +24,23 @@ export class ContainerPauses {
   }
 
   /** Call it in a turn. It throws unless the containers were paused during all of `work`. */
-  async during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
+  async during<T>(plan: PausePlan, work: () => Promise<T>): Promise<T> {
     await this.#resumeListed(NEVER);
     await mkdir(this.stateDir, { recursive: true, mode: 0o700 });
-    await writeFile(this.#path, ids.join('\n'));
+    await writeFile(this.#path, [...plan.freezers, ...plan.ids].join('\n'));
     try {
-      await this.#ask(ids, 'pause');
+      await settle('pause', [
+        ...plan.freezers.map((one) => freeze(one, plan.limitMs)),
+        ...plan.ids.map((id) => this.#ask(id, 'pause')),
+      ]);
       const result = await work();
-      await this.#ask(ids, 'unpause');
+      const states = await Promise.all(plan.freezers.map(isFrozen));
+      if (states.includes(false)) throw refusal('a container was resumed before its files were copied');
+      await this.#resume(plan);
       await rm(this.#path);
       return result;
     } catch (error) {
-      await this.#ask(ids, 'unpause').catch(() => undefined);
+      await this.#resume(plan).catch(() => undefined);
       this.#mayHaveLeftovers = true;
       throw error;
     }
@@ -44,20 +53,26 @@ export class ContainerPauses {
 
   async #resumeListed(signal: AbortSignal): Promise<void> {
     const listed = await readFile(this.#path, 'utf8').catch(unlessMissing);
-    for (const id of listed?.match(/\w+/g) ?? []) {
+    await settle('unpause', listed?.match(/^\/.*/gm)?.map(thaw) ?? []);
+    for (const id of listed?.match(/^\w+/gm) ?? []) {
       const container = await this.engine.find<ContainerInspect>(`${containerPath(id)}/json`, signal);
-      if (container?.State.Status === 'paused') await this.#ask([id], 'unpause');
+      if (container?.State.Status === 'paused') await this.#ask(id, 'unpause');
     }
     await rm(this.#path, { force: true });
     this.#mayHaveLeftovers = false;
   }
 
-  /** Runs to its end, because the engine would carry out an aborted request behind the back of the next one. */
-  async #ask(ids: readonly string[], action: 'pause' | 'unpause'): Promise<void> {
-    const results = await Promise.allSettled(
-      ids.map((id) => this.engine.call({ method: 'POST', path: `${containerPath(id)}/${action}` }, NEVER)),
-    );
-    const failed = results.find((result) => result.status === 'rejected');
-    if (failed !== undefined) throw refusal(`cannot ${action} a container: ${errorText(failed.reason)}`);
+  #resume({ ids, freezers }: PausePlan): Promise<void> {
+    return settle('unpause', [...freezers.map(thaw), ...ids.map((id) => this.#ask(id, 'unpause'))]);
   }
+
+  /** Runs to its end, because the engine would carry out an aborted request behind the back of the next one. */
+  #ask(id: string, action: Action): Promise<void> {
+    return this.engine.call({ method: 'POST', path: `${containerPath(id)}/${action}` }, NEVER);
+  }
+}
+
+async function settle(action: Action, steps: readonly Promise<void>[]): Promise<void> {
+  const failed = (await Promise.allSettled(steps)).find((result) => result.status === 'rejected');
+  if (failed !== undefined) throw refusal(`cannot ${action} a container: ${errorText(failed.reason)}`);
 }

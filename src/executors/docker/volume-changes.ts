@@ -15,6 +15,7 @@ import type { ContainerPauses } from './container-pauses.js';
 import { containerPath, type Engine } from './engine.js';
 import type { EngineVolume } from './local-volumes.js';
 import type { EngineFiles } from './mounted-files.js';
+import { planPause } from './pause-plan.js';
 import { clearFiles } from './transfer-files.js';
 
 /** The times of files lag behind the clock by up to one tick of the kernel. */
@@ -42,7 +43,8 @@ export class EngineVolumeChanges implements VolumeChanges {
       return {
         rootInode: await copier.call('start', { ...request, source, scratch }, signal),
         copy: (inner) => copier.call('update', undefined, inner),
-        copyPaused: (inner) => this.pauses.turns.run(() => this.#copyPaused(copier, request, inner)),
+        copyPaused: (neededMs, inner) =>
+          this.pauses.turns.run(() => this.#copyPaused(copier, request, neededMs, inner)),
         listUnchanged: (name, inner) => copier.call('listUnchanged', name, inner),
         [Symbol.dispose]: () => copier[Symbol.dispose](),
       };
@@ -60,16 +62,18 @@ export class EngineVolumeChanges implements VolumeChanges {
 
   async #copyPaused(
     copier: CopyProcess,
-    { volume, limitMs }: WatchRequest,
+    request: WatchRequest,
+    neededMs: number,
     signal: AbortSignal,
   ): Promise<CopiedChanges> {
     const { clock, client } = this.engine;
-    const ids = await this.#writersOf(volume, signal);
-    const guard = { engineAddr: client.text, ids, limitMs };
+    const ids = await this.#writersOf(request.volume, signal);
+    const plan = await planPause(this.engine, ids, { neededMs, limitMs: request.limitMs }, signal);
+    const [{ limitMs }, guard] = [plan, { ...plan, engineAddr: client.text }];
     await copier.call('guard', guard, signal);
     const startMs = clock.monotonicMs();
     try {
-      const copied = await this.pauses.during(ids, () => {
+      const copied = await this.pauses.during(plan, () => {
         // Resuming takes about as long as pausing did.
         const leftMs = Math.max(0, limitMs - 2 * (clock.monotonicMs() - startMs));
         const sinceMs = Math.floor(clock.nowMs()) + 1;
@@ -82,7 +86,7 @@ export class EngineVolumeChanges implements VolumeChanges {
     } catch (error) {
       throw isSwarmError(error, Code.DEADLINE_EXCEEDED) ? tooSlow(limitMs) : error;
     } finally {
-      void copier.call('guard', { ...guard, ids: [] }, signal).catch(() => undefined);
+      void copier.call('guard', { ...guard, ids: [], freezers: [] }, signal).catch(() => undefined);
     }
   }
 

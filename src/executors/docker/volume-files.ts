@@ -4,6 +4,7 @@ import { getSystemErrorMessage } from 'node:util';
 
 import type { Measurement } from '../../agent/exec/index.js';
 import { Code, errorText, isSwarmError, SwarmError } from '../../base/index.js';
+import { dataBytesOf, isOnReliableFileSystem, SECTOR_BYTES } from '../../platform/changed-files/holes.js';
 import { shownPath } from '../../platform/changed-files/paths.js';
 
 /** Files that are looked at together. More would keep other users of the thread pool waiting. */
@@ -12,9 +13,8 @@ const BATCH_FILES = 32;
 /** Names of a directory that are sorted at once. A larger directory is read once more for each such part. */
 const NAMES_MAX = 100_000;
 
-/** The unit in which the usual file systems give out space, and the unit of `Stats.blocks`. */
+/** The unit in which the usual file systems give out space. */
 const BLOCK_BYTES = 4_096;
-const SECTOR_BYTES = 512;
 
 /** Names need not be UTF-8, so paths in this file have one character for each byte. Those also sort as bytes do. */
 const RAW = 'latin1';
@@ -71,13 +71,14 @@ export async function measureFiles(
   root: string,
   signal: AbortSignal,
 ): Promise<Pick<Measurement, 'sizes' | 'unreadable'>> {
-  let [size, used, copy, inodes] = [0, 0, 0, 0];
+  let [size, used, copy, holes, inodes] = [0, 0, 0, 0, 0];
   try {
     for await (const { stats } of walkFiles(root, { isInUse: true }, signal)) {
       // Each name of a file counts for its share, so that no list of inodes grows.
       const share = stats.isDirectory() ? 1 : 1 / Math.max(1, stats.nlink);
       const usedBytes = stats.blocks * SECTOR_BYTES;
       if (stats.isFile()) size += share * stats.size;
+      if (stats.isFile()) holes += share * (stats.size - dataBytesOf(stats));
       used += share * usedBytes;
       copy += share * (stats.isFile() ? Math.ceil(stats.size / BLOCK_BYTES) * BLOCK_BYTES : usedBytes);
       inodes += share;
@@ -88,7 +89,11 @@ export async function measureFiles(
   }
   // Sparse files can claim more bytes than the numbers of a report hold.
   const whole = (sum: number): number => Math.min(Math.round(sum), Number.MAX_SAFE_INTEGER);
-  return { sizes: { sizeBytes: whole(size), usedBytes: whole(used), copyBytes: whole(copy), inodes: whole(inodes) } };
+  // On other file systems, a file may take less than its size because it is compressed.
+  const holeBytes = holes > 0 && isOnReliableFileSystem(root) ? whole(holes) : 0;
+  return {
+    sizes: { sizeBytes: whole(size), usedBytes: whole(used), copyBytes: whole(copy), holeBytes, inodes: whole(inodes) },
+  };
 }
 
 function decoded(path: string): string {

@@ -18,9 +18,11 @@ import { counted, humanSize, refusal } from '../../base/index.js';
 import { Descriptor, hasVanished, RAW } from './descriptors.js';
 import { copyContent, copyMetadata, reflink } from './file-copy.js';
 import { isSameVersion, scanFiles, typeOf, versionOf, type FileVersion } from './file-scan.js';
+import { dataBytesOf, SECTOR_BYTES } from './holes.js';
 import { nameOf, parentOf, shownRawPath } from './paths.js';
 import { tooSlow, type ChangedFilesOptions, type CopyResult, type Pause } from './protocol.js';
 import { ScratchSpace } from './scratch-space.js';
+import { isMostlyHoles, SparsePieces } from './sparse-pieces.js';
 
 /** A later write is sure to change a file's time only after this, because some file systems count whole seconds. */
 const SETTLED_MS = 1_100;
@@ -30,8 +32,6 @@ const RATES_MAX = { files: 500_000, bytes: 5 * 2 ** 30 };
 
 /** A file that was written so recently will probably be written again. */
 const BUSY_MS = 60_000;
-
-const SECTOR_BYTES = 512;
 
 interface Copy extends FileVersion {
   readonly usedBytes: number;
@@ -47,11 +47,13 @@ export class ChangedFiles implements Disposable {
   readonly #source: Descriptor;
   readonly #scratch: Descriptor;
   readonly #space: ScratchSpace;
+  readonly #pieces: SparsePieces | undefined;
   readonly #canReflink: boolean;
   readonly #first = new Map<string, FileVersion>();
   /** A directory comes before its entries. */
   readonly #copies = new Map<string, Copy>();
   #unchanged: string[] = [];
+  #sparse: string[] = [];
   #pause: Pause | undefined;
   #flushingMs = 0;
 
@@ -60,15 +62,19 @@ export class ChangedFiles implements Disposable {
     this.#source = Descriptor.directoryAt(options.source);
     this.#scratch = Descriptor.directoryAt(options.scratch);
     this.#space = new ScratchSpace(options.scratch);
+    this.#pieces = SparsePieces.ifRequested(this.#source, this.#scratch, this.#space);
     this.#canReflink = this.#tryReflink();
     const [seconds, busySinceMs] = [options.limitMs / 1_000, Date.now() - BUSY_MS];
     const filesMax = Math.ceil(seconds * RATES_MAX.files);
     let busyBytes = 0;
     scanFiles(this.#source, options.skippedSuffix, (path, stats) => {
-      if (stats.ctimeMs > busySinceMs) busyBytes += stats.size;
-      if (this.#first.set(path, versionOf(stats)).size <= filesMax) return;
+      if (stats.ctimeMs > busySinceMs) busyBytes += dataBytesOf(stats);
+      if (this.#pieces !== undefined && isMostlyHoles(stats)) this.#sparse.push(path);
+      else this.#first.set(path, versionOf(stats));
+      if (this.#first.size <= filesMax) return;
       throw refusal(`a pause of ${seconds} s is too short to check over ${counted(filesMax, 'file')}`);
     });
+    this.#pieces?.announce(this.#sparse);
     if (this.#canReflink || busyBytes <= seconds * RATES_MAX.bytes) return;
     throw refusal(`a pause of ${seconds} s is too short to copy ${humanSize(BigInt(busyBytes))} of changing files`);
   }
@@ -95,12 +101,17 @@ export class ChangedFiles implements Disposable {
       this.#unlessVanished(parent, () => this.#copyEntries(parent, entries, firstNames));
     }
     if (pause !== undefined) this.#finishDirectories(changed);
-    const bytes = files.reduce((sum, [, { size }]) => sum + size, 0);
+    this.#sparse = files.filter(([, stats]) => isMostlyHoles(stats)).map(([path]) => path);
+    const bytes = files.reduce((sum, [, stats]) => sum + dataBytesOf(stats), 0);
     return { files: files.length, bytes, durationMs: performance.now() - startMs - this.#flushingMs };
   }
 
-  /** Writes the paths of the entries that need no copy into a file of the scratch space, one in each line. */
+  /**
+   * Writes the paths of the entries that need no copy into a file of the scratch space, one in each line. No update may
+   * follow, because it also cuts up the copies of sparse files.
+   */
   listUnchanged(name: string): void {
+    this.#pieces?.cutUp(this.#sparse);
     const { atime, mtime } = fstatSync(this.#scratch.fd);
     using list = this.#scratch.createFile(name, 0o644);
     writeFileSync(list.fd, `${this.#unchanged.join('\n')}\n`, RAW);
@@ -183,7 +194,7 @@ export class ChangedFiles implements Disposable {
     const isReusable = this.#copies.has(path) && lstatSync(to.entry(name)).nlink === 1;
     using copy = isReusable ? to.openFile(name, 'r+') : this.#replace(to, path, stats, () => to.createFile(name));
     if (!this.#canReflink || !reflink(source, copy)) {
-      copyContent(source, copy, stats.size, (bytes) => {
+      copyContent(source, copy, stats, (bytes) => {
         this.#checkTime();
         this.#space.use(bytes);
       });

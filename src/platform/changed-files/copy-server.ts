@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { errorText } from '../../base/index.js';
 import { DockerClient } from '../docker-client/index.js';
+import { thaw } from '../freezer.js';
 import { ChangedFiles } from './changed-files.js';
 import type { CopyCalls, CopyRequest, CopyResponse } from './protocol.js';
 
@@ -24,9 +25,10 @@ export function serveCopies(): void {
     if (guarded === undefined) return;
     const client = new DockerClient(guarded.engineAddr);
     const signal = AbortSignal.timeout(ENGINE_TIMEOUT_MS);
-    await Promise.allSettled(
-      guarded.ids.map((id) => client.json({ method: 'POST', path: `/containers/${id}/unpause` }, signal)),
-    );
+    await Promise.allSettled([
+      ...guarded.freezers.map(thaw),
+      ...guarded.ids.map((id) => client.json({ method: 'POST', path: `/containers/${id}/unpause` }, signal)),
+    ]);
     client.close();
   };
   const calls: CopyCalls = {
@@ -35,7 +37,7 @@ export function serveCopies(): void {
     listUnchanged: (name) => files.listUnchanged(name),
     guard: (paused) => {
       clearTimeout(timer);
-      guarded = paused.ids.length === 0 ? undefined : paused;
+      guarded = paused.ids.length + paused.freezers.length === 0 ? undefined : paused;
       timer = guarded && setTimeout(() => void resume(), paused.limitMs);
       trySetPriority(guarded === undefined ? usualNice : URGENT_NICE);
     },

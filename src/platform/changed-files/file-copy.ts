@@ -6,10 +6,11 @@ import {
   fstatSync,
   ftruncateSync,
   futimesSync,
-  readSync,
+  type Stats,
 } from 'node:fs';
 
-import { writeFully, type Descriptor } from './descriptors.js';
+import { readFully, writeFully, type Descriptor } from './descriptors.js';
+import { dataRanges, mergeRanges, splitRanges, type Range } from './holes.js';
 import { SystemCalls } from './system-calls.js';
 
 /** Two such buffers stay in the processor's cache. */
@@ -31,20 +32,25 @@ export function reflink(source: Descriptor, copy: Descriptor): boolean {
 }
 
 /**
- * Writes only the blocks that differ. So holes stay holes, and renewing a large copy does not wait for the disk.
+ * Reads no holes, and writes only the blocks that differ. So renewing a large copy does not wait for the disk.
  * @param beforeWrite gets the number of bytes, or 0 after each read, and may throw.
  */
 export function copyContent(
   source: Descriptor,
   copy: Descriptor,
-  size: number,
+  stats: Stats,
   beforeWrite: (bytes: number) => void,
 ): void {
   const copiedBytes = fstatSync(copy.fd).size;
-  ftruncateSync(copy.fd, size);
-  for (let position = 0, length = 1; position < size && length > 0; position += length) {
-    length = readSync(source.fd, wanted, 0, Math.min(READ_BYTES, size - position), position);
-    found.fill(0, position < copiedBytes ? readSync(copy.fd, found, 0, length, position) : 0, length);
+  ftruncateSync(copy.fd, stats.size);
+  // The source may have a new hole where the copy has data.
+  const ranges = mergeRanges([
+    ...dataRanges(system, source, stats),
+    ...(copiedBytes > 0 ? dataRanges(system, copy) : []),
+  ]);
+  for (const [position, limit] of splitRanges(ranges, READ_BYTES)) {
+    const length = readFully(source.fd, wanted.subarray(0, limit - position), position);
+    found.fill(0, position < copiedBytes ? readFully(copy.fd, found.subarray(0, length), position) : 0, length);
     beforeWrite(0);
     for (const [start, end] of differences(length)) {
       beforeWrite(end - start);
@@ -53,7 +59,7 @@ export function copyContent(
   }
 }
 
-function differences(length: number): readonly (readonly [number, number])[] {
+function differences(length: number): readonly Range[] {
   const ranges: [number, number][] = [];
   if (wanted.compare(found, 0, length, 0, length) === 0) return ranges;
   for (let start = 0; start < length; start += BLOCK_BYTES) {

@@ -31,7 +31,12 @@ export interface CopyCalls {
   update(pause: Pause | undefined): CopyResult;
   listUnchanged(name: string): void;
   /** The process resumes these containers if swarmd ends or exceeds the limit, unless a later call names none. */
-  guard(paused: { readonly engineAddr: string; readonly ids: readonly string[]; readonly limitMs: number }): void;
+  guard(paused: {
+    readonly engineAddr: string;
+    readonly ids: readonly string[];
+    readonly freezers: readonly string[];
+    readonly limitMs: number;
+  }): void;
 }
 
 export interface CopyRequest {

@@ -11,8 +11,11 @@ const ATTRIBUTE_BYTES_MAX = 65_536;
 const SYS_MKNODAT = process.arch === 'arm64' ? 33 : 259;
 const AT_FDCWD = -100;
 const UTIME_OMIT = 2n ** 30n - 2n;
-const SEEK_DATA = 3;
+const SEEK = { data: 3, hole: 4 };
 const SYNC_FILE_RANGE = { write: 2, writeAndWait: 7 };
+
+/** The SELinux label belongs to the location. XFS shows each ACL a second time, in a format of its own. */
+const SKIPPED_ATTRIBUTE = /^(security\.selinux$|trusted\.SGI_ACL_)/;
 
 export const SECOND_NS = 1_000_000_000n;
 
@@ -31,7 +34,7 @@ export class SystemCalls {
     return koffi && new SystemCalls(koffi);
   }
 
-  /** The extended attributes, which hold ACLs too. The SELinux label is left out, because it belongs to the location. */
+  /** The extended attributes, which hold ACLs too. */
   attributesOf({ path }: Descriptor): [name: string, value: string][] {
     const buffer = this.#buffer;
     const read = (declaration: string, ...args: NativeArgument[]): string | undefined => {
@@ -40,7 +43,7 @@ export class SystemCalls {
     };
     return (read('long listxattr(void *, void *, size_t)') ?? '')
       .split('\0')
-      .filter((name) => name !== '' && name !== 'security.selinux')
+      .filter((name) => name !== '' && !SKIPPED_ATTRIBUTE.test(name))
       .flatMap((name): [string, string][] => {
         const value = read('long getxattr(void *, void *, void *, size_t)', text(name));
         return value === undefined ? [] : [[name, value]];
@@ -51,9 +54,11 @@ export class SystemCalls {
   replaceAttributes(file: Descriptor, attributes: readonly (readonly [string, string])[]): readonly string[] {
     const [path, refusals] = [text(file.path), ['ENOTSUP', 'EPERM', 'EACCES'] as const];
     for (const [name] of this.attributesOf(file)) {
-      this.#call('int removexattr(void *, void *)', [path, text(name)], refusals);
+      this.#call('int removexattr(void *, void *)', [path, text(name)], [...refusals, 'ENODATA']);
     }
     return attributes.flatMap(([name, value]) => {
+      // Earlier releases send them.
+      if (SKIPPED_ATTRIBUTE.test(name)) return name;
       const args = [path, text(name), text(value), value.length, 0];
       return this.#call('int setxattr(void *, void *, void *, size_t, int)', args, refusals) < 0 ? name : [];
     });
@@ -75,8 +80,14 @@ export class SystemCalls {
    * so the seek waits for its lock. A write through `mmap` sets it only if the page is clean, so all pages are flushed.
    */
   finishWrites(file: Descriptor): void {
-    this.#call('long lseek(int, long, int)', [file.fd, 0, SEEK_DATA], ['ENXIO']);
+    this.seek(file, 'data', 0);
     this.#flushRange(file, SYNC_FILE_RANGE.writeAndWait);
+  }
+
+  /** Where the next data or the next hole begin. Infinity if the file ends first. */
+  seek({ fd }: Descriptor, what: keyof typeof SEEK, from: number): number {
+    const position = this.#call('long lseek(int, long, int)', [fd, from, SEEK[what]], ['ENXIO']);
+    return position < 0 ? Infinity : position;
   }
 
   startFlush(file: Descriptor): void {

@@ -70,7 +70,7 @@ export interface ContainerInspect {
       readonly Status: 'none' | 'starting' | 'healthy' | 'unhealthy';
       readonly FailingStreak?: number;
       /** The last probes, oldest first. The code is -1 for one that could not start, or took too long. */
-      readonly Log?: readonly { readonly ExitCode: number; readonly Output: string }[] | null;
+      readonly Log?: readonly { readonly ExitCode: number; readonly Output: string; readonly End?: string }[] | null;
     };
   };
   readonly Config: {
@@ -85,6 +85,7 @@ export interface ContainerInspect {
     readonly NetworkMode?: string;
     readonly PortBindings?: PortMap | null;
     readonly RestartPolicy?: { readonly Name?: string };
+    readonly Runtime?: string;
   };
   readonly NetworkSettings?: {
     readonly SandboxKey?: string;

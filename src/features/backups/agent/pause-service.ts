@@ -97,7 +97,8 @@ export async function copyAtOneInstant(
       );
     }
     try {
-      return await volume.copyPaused(signal);
+      const neededMs = pauses === PAUSES_MAX ? limitMs : Math.min(limitMs, 2 * (expectedMs + SHORT_PAUSE_MS));
+      return await volume.copyPaused(neededMs, signal);
     } catch (error) {
       if (pauses === PAUSES_MAX) throw error;
     }

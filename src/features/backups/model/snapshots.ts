@@ -15,6 +15,8 @@ export const TAGS = {
   /** The files that changed during the backup are in the run's snapshot with the tag `changes`. */
   split: 'split',
   changes: 'changes',
+  /** In place of `changes`, if sparse files are cut up in it. */
+  pieces: 'pieces',
   run: 'run:',
   fingerprint: 'fingerprint:',
   volume: 'volume:',
@@ -103,7 +105,9 @@ export function parseSnapshots(log: string): readonly Snapshot[] {
     throw new SwarmError(Code.DATA_LOSS, 'the list of snapshots is incomplete: try again', { cause });
   }
   const changes = new Map(
-    printed.filter(({ tags }) => tags?.includes(TAGS.changes)).map((one) => [tagValue(one, TAGS.run), one]),
+    printed
+      .filter(({ tags }) => tags?.some((tag) => tag === TAGS.changes || tag === TAGS.pieces))
+      .map((one) => [tagValue(one, TAGS.run), one]),
   );
   return printed
     .flatMap((one) => snapshotIn(one, changes.get(tagValue(one, TAGS.run))) ?? [])

@@ -9,6 +9,7 @@ keep=$BACKUP_KEEP changing=$BACKUP_CHANGING turn=$BACKUP_TURN kind=$BACKUP_KIND
 . ./parts/secret.sh
 . ./parts/repository.sh
 . ./parts/changes.sh
+. ./parts/sparse.sh
 . ./parts/files.sh
 . ./parts/dump.sh
 . ./parts/expiry.sh

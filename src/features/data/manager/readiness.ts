@@ -97,10 +97,7 @@ export function checkFreeSpace(
     const sum = ways.reduce((before, way) => before + need(way), 0n);
     return sum + sum / MARGIN_DIVISOR + margin;
   };
-  const bytes = needed(
-    ({ source, target }) => peak(source.copyBytes, target.copyBytes, target.usedBytes),
-    MARGIN.bytes,
-  );
+  const bytes = needed((way) => peak(arrivingBytes(way), way.target.copyBytes, way.target.usedBytes), MARGIN.bytes);
   const inodes = needed(({ source, target }) => peak(source.inodes, target.inodes, target.inodes), MARGIN.inodes);
   const copy = `the copy of ${ways.map(({ from }) => from.volume).join(' and ')}`;
   const beside = ways.some(({ target }) => target.exists) ? ', because the old files stay until it is complete' : '';
@@ -113,6 +110,11 @@ export function checkFreeSpace(
   if (freeInodes !== undefined && freeInodes < inodes) {
     throw refusal(`${to.nodeName} has ${freeInodes} inodes free, and ${copy} needs ${inodes}${beside}: ${remedy}`);
   }
+}
+
+/** The archives of engines have no holes. */
+function arrivingBytes(way: Way): bigint {
+  return (way.source.copyBytes ?? 0n) - (canCopyLive(way) ? way.source.holeBytes : 0n);
 }
 
 /** The target copies the old volume aside, removes it, and then takes the new one. */

@@ -1,7 +1,8 @@
-import { constants, fstatSync, readlinkSync, statfsSync, statSync, type Stats } from 'node:fs';
+import { constants, fstatSync, readlinkSync, statSync, type Stats } from 'node:fs';
 
 import { Descriptor, hasVanished, LastDirectory, RAW } from '../descriptors.js';
 import { isSameVersion, scanFiles, typeOf, versionOf, type FileVersion } from '../file-scan.js';
+import { dataBytesOf, isOnReliableFileSystem } from '../holes.js';
 import { errorAt, nameOf, parentOf, shownRawPath } from '../paths.js';
 import type { SystemCalls } from '../system-calls.js';
 import { checksumOf, digestOf, type Change } from './changes.js';
@@ -9,9 +10,6 @@ import { BlockComparer, NO_BLOCKS, type SentBlocks } from './sent-blocks.js';
 
 /** A younger version is not reliable: file systems may count whole seconds, and direct I/O ends after it sets the time. */
 const SETTLED_MS = 5_000;
-
-/** ext4, XFS and Btrfs, which change a file's time at the first write to a clean page. Source: statfs(2). */
-const RELIABLE_FILE_SYSTEMS = new Set([0xef53, 0x58465342, 0x9123683e]);
 
 /** The identity of all directories, which are known only by their paths. */
 const DIRECTORY = '';
@@ -38,7 +36,7 @@ interface SentFile {
 /** Sends a directory that is in use, and then what has changed in it. All calls block. README.md has the rules. */
 export class ChangeSender implements Disposable {
   readonly #root: Descriptor;
-  readonly #comparer = new BlockComparer();
+  readonly #comparer: BlockComparer;
   /** By path. A directory comes before its entries. */
   readonly #entries = new Map<string, { readonly file: SentFile; seenInPass: number }>();
   readonly #byIdentity = new Map<string, SentFile>();
@@ -52,6 +50,7 @@ export class ChangeSender implements Disposable {
     private readonly deps: ChangeSenderDeps,
   ) {
     this.#root = Descriptor.directoryAt(directory);
+    this.#comparer = new BlockComparer(deps.system);
     this.#add('', DIRECTORY, 0);
   }
 
@@ -94,7 +93,7 @@ export class ChangeSender implements Disposable {
       this.deps.progress(0, 0);
       if (entry !== undefined) entry.seenInPass = this.#pass.number;
       if (isSameVersion(entry?.file.version, stats)) return;
-      if (!inodes.has(stats.ino)) this.#pass.totalBytes += size;
+      if (stats.isFile() && !inodes.has(stats.ino)) this.#pass.totalBytes += dataBytesOf(stats);
       changed.push(path);
       inodes.add(stats.ino);
     });
@@ -141,7 +140,7 @@ export class ChangeSender implements Disposable {
     const settledMs = nowMs() - SETTLED_MS;
     const stats = fstatSync(found.fd);
     // A directory above it was renamed.
-    if (isSameVersion(file.version, stats)) return this.#count(file.blocks.size);
+    if (isSameVersion(file.version, stats)) return this.#count(stats.isFile() ? dataBytesOf(stats) : 0);
     const isReliable = !this.#pass.isFinal && stats.ctimeMs < settledMs && this.#hasReliableTimes(found, stats);
     const [attributes, { mtimeNs }] = [system.attributesOf(found), fstatSync(found.fd, { bigint: true })];
     if (stats.isFile()) {
@@ -202,13 +201,14 @@ export class ChangeSender implements Disposable {
   }
 
   #hasReliableTimes({ path }: Descriptor, { dev }: Stats): boolean {
-    const isReliable = this.#reliableDevices.get(dev) ?? RELIABLE_FILE_SYSTEMS.has(statfsSync(path).type);
+    const isReliable = this.#reliableDevices.get(dev) ?? isOnReliableFileSystem(path);
     this.#reliableDevices.set(dev, isReliable);
     return isReliable;
   }
 
   #count(bytes: number): void {
-    this.deps.progress((this.#pass.bytes += bytes), this.#pass.totalBytes);
+    this.#pass.bytes += bytes;
+    this.deps.progress(this.#pass.bytes, Math.max(this.#pass.bytes, this.#pass.totalBytes));
   }
 
   /** An entry has changed since the scan. The next pass will find it, if there is one. */

@@ -8,12 +8,14 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 
 import { SeededRandom } from '../../../sim/random.js';
 import { Descriptor } from '../descriptors.js';
+import { isOnReliableFileSystem } from '../holes.js';
 import { SystemCalls } from '../system-calls.js';
 import { ChangeReceiver } from './change-receiver.js';
 import { ChangeSender } from './change-sender.js';
 import type { Change } from './changes.js';
 
 const PYTHON = '/usr/bin/python3';
+const PARENT = process.env['COPY_TEST_DIR'] ?? '/var/tmp';
 const MIB = 2 ** 20;
 
 const loaded = SystemCalls.load();
@@ -32,7 +34,7 @@ class Copy {
   #last = { sentBytes: 0, readBytes: 0, digest: '' };
   #nowMs = 0;
 
-  constructor(parent = '/var/tmp') {
+  constructor(parent = PARENT) {
     this.root = fs.mkdtempSync(`${parent}/changes-`);
     [this.source, this.target] = [`${this.root}/source`, `${this.root}/target`];
     for (const name of ['source', 'target', 'outside']) fs.mkdirSync(`${this.root}/${name}`);
@@ -135,18 +137,15 @@ describe.runIf(loaded !== undefined)('the copy of a directory in use', () => {
     expect(copy.finish().sentBytes).toBe(32_768);
   });
 
-  it.runIf(fs.statfsSync('/var/tmp').type === 0xef53)(
-    'reads a file again until its version is old enough',
-    async () => {
-      const copy = new Copy();
-      copy.shell('echo row >table');
-      await copy.pass(0);
-      expect(await copy.pass()).toMatchObject({ readBytes: 4, sentBytes: 0 });
-      expect(copy.finish().readBytes).toBe(0);
-    },
-  );
+  it.runIf(isOnReliableFileSystem(PARENT))('reads a file again until its version is old enough', async () => {
+    const copy = new Copy();
+    copy.shell('echo row >table');
+    await copy.pass(0);
+    expect(await copy.pass()).toMatchObject({ readBytes: 4, sentBytes: 0 });
+    expect(copy.finish().readBytes).toBe(0);
+  });
 
-  it.runIf(fs.existsSync(PYTHON)).each(['/var/tmp', '/dev/shm'])('has writes through mmap in %s', async (parent) => {
+  it.runIf(fs.existsSync(PYTHON)).each([PARENT, '/dev/shm'])('has writes through mmap in %s', async (parent) => {
     const copy = new Copy(parent);
     fs.writeFileSync(`${copy.source}/table`, randomBytes(4_096));
     const script = `import mmap\nf=open('table','r+b');m=mmap.mmap(f.fileno(),0);m[0]=1;print(flush=True);input();m[0]=2`;

@@ -2,19 +2,23 @@ import { createSecretKey, randomBytes } from 'node:crypto';
 import type { Stats } from 'node:fs';
 
 import { RAW, readFully, type Descriptor } from '../descriptors.js';
+import { dataBytesOf, dataRanges, mergeRanges, splitRanges, type Range } from '../holes.js';
+import type { SystemCalls } from '../system-calls.js';
 import { checksumOf, DATA_BYTES_MAX } from './changes.js';
 
 /** With smaller blocks, starting a checksum would cost more than computing it. */
 const BLOCK_BYTES = 32 * 1024;
 const CHECKSUM_BYTES = 8;
-const SECTOR_BYTES = 512;
+
+/** In place of the checksum of a block in which the receiver has only zeros. */
+const HOLE = '\0'.repeat(CHECKSUM_BYTES);
 
 const ZEROS = Buffer.alloc(BLOCK_BYTES);
 
 /** What the receiver has of a file. */
 export interface SentBlocks {
   readonly size: number;
-  /** Each string has those of the blocks in `DATA_BYTES_MAX`. Strings take the least memory. */
+  /** Each string has those of the blocks in `DATA_BYTES_MAX`, and holes have none. Strings take the least memory. */
   readonly checksums: readonly string[];
 }
 
@@ -31,42 +35,51 @@ export class BlockComparer {
   readonly #buffer = Buffer.alloc(DATA_BYTES_MAX);
   readonly #checksums = Buffer.alloc((DATA_BYTES_MAX / BLOCK_BYTES) * CHECKSUM_BYTES);
 
+  constructor(private readonly system: SystemCalls) {}
+
   /** Returns what the receiver has after these writes, once it has set the size. */
-  sendChanged({ fd }: Descriptor, stats: Stats, sent: SentBlocks, output: BlockOutput): SentBlocks {
+  sendChanged(file: Descriptor, stats: Stats, sent: SentBlocks, output: BlockOutput): SentBlocks {
+    const { size } = stats;
     const checksums: string[] = [];
     // Zeros that a database has allocated on purpose must not become holes.
-    const holesFrom = stats.blocks * SECTOR_BYTES < stats.size ? sent.size : Infinity;
-    let size = 0;
-    for (let length = DATA_BYTES_MAX; length === DATA_BYTES_MAX && size < stats.size; size += length) {
-      length = readFully(fd, this.#buffer.subarray(0, Math.min(DATA_BYTES_MAX, stats.size - size)), size);
-      const known = sent.checksums[checksums.length] ?? '';
-      checksums.push(this.#sendPart(this.#buffer.subarray(0, length), size, { known, holesFrom }, output));
-      output.onRead(length);
+    const isSparse = dataBytesOf(stats) < size;
+    const parts = groupRanges(dataRanges(this.system, file, stats), DATA_BYTES_MAX);
+    // What was sent may have become a hole since.
+    for (const index of new Set([...parts.keys(), ...Object.keys(sent.checksums).map(Number)])) {
+      const position = index * DATA_BYTES_MAX;
+      if (position >= size) continue;
+      const ranges = (parts.get(index) ?? []).map(([start, end]): Range => [start - position, end - position]);
+      const data = this.#buffer.subarray(0, Math.min(DATA_BYTES_MAX, size - position)).fill(0);
+      let readBytes = 0;
+      for (const [start, end] of ranges) readBytes += readFully(file.fd, data.subarray(start, end), position + start);
+      const { current, changed } = this.#compare(data, ranges, sent.checksums[index] ?? '', isSparse);
+      for (const [start, end] of changed) output.write(position + start, data.subarray(start, end));
+      checksums[index] = current;
+      output.onRead(readBytes);
     }
     // An array that has grown keeps spare capacity.
-    return { size, checksums: checksums.slice() };
+    return { size, checksums: isSparse ? checksums : checksums.slice() };
   }
 
-  #sendPart(
-    data: Buffer,
-    position: number,
-    { known, holesFrom }: { readonly known: string; readonly holesFrom: number },
-    output: BlockOutput,
-  ): string {
-    let [unsent, at] = [0, 0];
-    const sendUpTo = (end: number): void => {
-      if (end > unsent) output.write(position + unsent, data.subarray(unsent, end));
-    };
+  /** @param ranges where `data` has no holes. */
+  #compare(data: Buffer, ranges: readonly Range[], known: string, isSparse: boolean) {
+    const [blocks, changed] = [groupRanges(ranges, BLOCK_BYTES), new Array<Range>()];
+    let at = 0;
     for (let start = 0; start < data.length; start += BLOCK_BYTES, at += CHECKSUM_BYTES) {
-      const block = data.subarray(start, start + BLOCK_BYTES);
-      const checksum = checksumOf(block, this.#key).toString(RAW, 0, CHECKSUM_BYTES);
+      const [block, filled] = [data.subarray(start, start + BLOCK_BYTES), blocks.get(start / BLOCK_BYTES) ?? []];
+      const isHole = filled.length === 0 || (isSparse && block.compare(ZEROS, 0, block.length) === 0);
+      const checksum = isHole ? HOLE : checksumOf(block, this.#key).toString(RAW, 0, CHECKSUM_BYTES);
+      const before = known.slice(at, at + CHECKSUM_BYTES) || HOLE;
       this.#checksums.write(checksum, at, RAW);
-      const isHole = position + start >= holesFrom && block.compare(ZEROS, 0, block.length) === 0;
-      if (!isHole && !known.startsWith(checksum, at)) continue;
-      sendUpTo(start);
-      unsent = start + block.length;
+      if (checksum === before) continue;
+      if (before === HOLE) changed.push(...filled);
+      else changed.push([start, start + block.length]);
     }
-    sendUpTo(data.length);
-    return this.#checksums.toString(RAW, 0, at);
+    return { current: this.#checksums.toString(RAW, 0, at), changed: mergeRanges(changed) };
   }
+}
+
+/** By the number of the section of `bytes` in which they lie. */
+function groupRanges(ranges: readonly Range[], bytes: number): ReadonlyMap<number, readonly Range[]> {
+  return Map.groupBy(splitRanges(ranges, bytes), ([start]) => Math.floor(start / bytes));
 }

@@ -26,6 +26,7 @@ ask_node() {
 }
 
 watch_files() {
+  [ -n "$no_pause" ] || request_pieces
   [ -z "$no_pause" ] && ask_node watch || return
   [ "$answer" = "$(stat -c %i "$path")" ] || no_pause="swarmd cannot reach the volume's directory"
 }
@@ -41,7 +42,7 @@ store_changes() {
   awk "$outdated" "$changes$path/unchanged.swarmkit-partial" "$work/stored" >"$work/outdated" || return
   # With a relative path, the files lie at the same place in both snapshots.
   cd "$changes" || fail notStored
-  locked backup --force --host "$host" --tag "changes,$run_tag" --exclude '*.swarmkit-partial' ".$path"
+  locked backup --force --host "$host" --tag "$(finish_pieces),$run_tag" --exclude unchanged.swarmkit-partial ".$path"
   case $? in 0) cd "$OLDPWD" || exit ;; 3) fail unreadable ;; *) fail notStored ;; esac
   [ ! -s "$work/outdated" ] || locked rewrite --quiet --forget --tag "$pass" --exclude-file "$work/outdated" || fail notStored
   echo "note: $answer"

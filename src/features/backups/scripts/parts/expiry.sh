@@ -4,7 +4,7 @@ leftovers='
 function value(start) { return match($0, start "[^\"]*") ? substr($0, RSTART + length(start), RLENGTH - length(start)) : "" }
 !index($0, "\"paths\":[\"" ENVIRON["BACKUP_PATH"] "\"]") && !index($0, "/.swarmkit-changes" ENVIRON["BACKUP_PATH"] "\"]") { next }
 /"tags":[^]]*"(complete|instant)"/ { kept[value("\"run:")]; next }
-/"tags":[^]]*"(beside-dump|changes)"/ { parts[value("\"id\":\"")] = value("\"run:"); next }
+/"tags":[^]]*"(beside-dump|changes|pieces)"/ { parts[value("\"id\":\"")] = value("\"run:"); next }
 /"tags":[^]]*"unfinished"/ { print value("\"id\":\"") }
 END { for (id in parts) if (!(parts[id] in kept)) print id }'
 

@@ -93,7 +93,8 @@ leave_out_additions() {
 # Sets `state` if it has stored the volume as it was at one instant.
 first_pass() {
   passes=1
-  if one_pass "$@"; then leave_out_additions; state=complete
+  if find_sparse_files; then one_pass --exclude-file "$work/sparse" "$@"; ! store_changes || state=instant
+  elif one_pass "$@"; then leave_out_additions; state=complete
   elif store_changes; then state=instant
   fi
   end_watch

@@ -26,6 +26,7 @@ restore() {
     run restic "$lock" restore "$id" --target "$root/restore" --sparse --verify --exclude-xattr security.selinux ||
       fail notRestored
   done
+  join_pieces "$target" || fail notRestored
   sync -f "$target" && rm "$target/.swarmkit-restoring" && sync -f "$target" || fail notRestored
   [ -z "$BACKUP_SERVED" ] || try_server
 }
