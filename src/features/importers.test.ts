@@ -27,6 +27,7 @@ const IMPORTERS = [
   'src/manager/control-api/service-references.ts',
   'src/manager/control-api/service-update.ts',
   'src/manager/control-api/service.ts',
+  'src/manager/orchestrator/successors.ts',
   'src/manager/orchestrator/task.ts',
   'src/manager/scheduler/affinities.ts',
   'src/manager/scheduler/node-info.ts',

@@ -32,19 +32,29 @@ export async function listeningSockets(ports: readonly NodePort[], signal: Abort
 async function socketsOn(ports: readonly NodePort[]): Promise<ReadonlyMap<string, NodePort>> {
   const isAsked = overlapsAny(ports);
   const sockets = new Map<string, NodePort>();
-  for (const [protocol, state] of Object.entries(WAITING)) {
+  for (const protocol of ['tcp', 'udp'] as const) {
     if (!ports.some((port) => port.protocol === protocol)) continue;
-    const path = `/proc/self/net/${protocol}`;
-    const table = (await readFile(path, 'latin1')) + (await readFile(`${path}6`, 'latin1').catch(() => ''));
-    const withIpv4 = new Set<number>();
-    const row = new RegExp(`^ *\\d+: (\\w+):(\\w+) \\S+ ${state}(?: +\\S+){5} +(\\d+)`, 'gm');
-    for (const [, address = '', number = '', inode] of table.matchAll(row)) {
-      const port = { port: Number.parseInt(number, 16), protocol, address: addressOf(address) };
-      if (address.length === 8) withIpv4.add(port.port);
-      // The kernel lets a socket on `::` share its port with one for IPv4 only if it takes no IPv4.
-      if (port.address === '' && withIpv4.has(port.port)) port.address = '::';
-      if (isAsked(port)) sockets.set(`socket:[${inode}]`, port);
-    }
+    for (const [link, port] of await socketsOf('self', protocol)) if (isAsked(port)) sockets.set(link, port);
+  }
+  return sockets;
+}
+
+/** All sockets that wait for clients in the network of a process, by the target of their links. */
+export async function socketsOf(
+  pid: number | 'self',
+  protocol: keyof typeof WAITING,
+): Promise<ReadonlyMap<string, NodePort>> {
+  const sockets = new Map<string, NodePort>();
+  const path = `/proc/${pid}/net/${protocol}`;
+  const table = (await readFile(path, 'latin1')) + (await readFile(`${path}6`, 'latin1').catch(() => ''));
+  const withIpv4 = new Set<number>();
+  const row = new RegExp(`^ *\\d+: (\\w+):(\\w+) \\S+ ${WAITING[protocol]}(?: +\\S+){5} +(\\d+)`, 'gm');
+  for (const [, address = '', number = '', inode] of table.matchAll(row)) {
+    const port = { port: Number.parseInt(number, 16), protocol, address: addressOf(address) };
+    if (address.length === 8) withIpv4.add(port.port);
+    // The kernel lets a socket on `::` share its port with one for IPv4 only if it takes no IPv4.
+    if (port.address === '' && withIpv4.has(port.port)) port.address = '::';
+    sockets.set(`socket:[${inode}]`, port);
   }
   return sockets;
 }

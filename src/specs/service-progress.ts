@@ -24,7 +24,7 @@ import { meetsNeeds, needsOf } from './needs.js';
 import { hasEndedItself, isLive, replicasOf } from './replicas.js';
 import { isHalted, isStopped, stopText, stopWarnings } from './stops.js';
 import { DirtyCheck } from './task-dirty.js';
-import { failedWait, isOverdue, taskWait, updateWait, waitOf } from './waits.js';
+import { failedWait, hasClosedPort, isOverdue, taskWait, updateWait, waitOf } from './waits.js';
 
 /** The objects that determine the progress of a service. */
 export interface ServiceView {
@@ -202,6 +202,7 @@ function reasonsOf(slots: readonly Slot[]): readonly string[] {
     const [waiting] = current;
     const error = waiting?.status?.err ?? '';
     if (waiting !== undefined && isOverdue(waiting)) add(counts, `started, but not healthy yet: ${error}`);
+    else if (waiting !== undefined && hasClosedPort(waiting)) add(counts, `started, but ${error}`);
     else if (waiting !== undefined && error !== '' && error !== taskWait(waiting)?.text)
       add(counts, `pending: ${error}`);
     else if (failed !== undefined) add(counts, `failed: ${errorOf(failed)}`);

@@ -37,3 +37,8 @@ export function asksToStartFirst({ spec, updateStatus }: Service): boolean {
   const isRollback = updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
   return (isRollback ? spec?.rollback : spec?.update)?.order === UpdateConfig_UpdateOrder.START_FIRST;
 }
+
+/** Whether it has replicas to keep apart. The successor of a single one prefers another node, as in SwarmKit. */
+export function isSpread({ spec }: Pick<Service, 'spec'>): boolean {
+  return spec?.mode.case === 'replicated' && spec.mode.value.replicas > 1n;
+}

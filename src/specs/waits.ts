@@ -144,6 +144,14 @@ export function isOverdue(task: Task): boolean {
   return healthWaitOf(task) === HealthWait.OVERDUE;
 }
 
+/** It does not listen on a routed port, although its time to start is over. */
+export function hasClosedPort(task: Task): boolean {
+  return healthWaitOf(task) === HealthWait.PORT_CLOSED;
+}
+
+/** A closed port fails no change that is younger than this, because the node may not know the corrected label yet. */
+export const PORT_CORRECTION_MS = 15_000;
+
 function healthWaitOf(task: Task): HealthWait {
   return (isRunnable(task) && taskState(task) === TaskState.STARTING && task.status?.healthWait) || HealthWait.NONE;
 }

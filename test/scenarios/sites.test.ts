@@ -4,6 +4,7 @@ import {
   containerOfSpec,
   create,
   Deployments,
+  isRunnable,
   Mount_Type,
   NAMESPACE_LABEL,
   ServiceSpecSchema,
@@ -140,6 +141,25 @@ it('reports no outage of a stopped site, nor after its start', async () => {
   site.status = () => 200;
   for (let step = 0; step < 30; step++) expect(await serve(4, { 200: 1 })).toEqual([]);
   expect(await revisions()).toEqual(['good']);
+});
+
+it('has a new task wait only for ports that have worked, and only while other tasks serve', async () => {
+  const { cluster, site, run, stored } = await begin();
+  const awaitedAfter = async (command: string) => {
+    expect((await run(`service ${command}`)).code).toBe(0);
+    await cluster.step(20_000);
+    const tasks = cluster.view((tx) => tx.find('task', by.service(stored('web')?.id ?? '')));
+    return tasks.filter(isRunnable).flatMap(({ portWait }) => portWait?.ports ?? []);
+  };
+  site.status = () => 502;
+  expect(await awaitedAfter(`create --name web --image a --replicas 2 --label ${HOST}=shop.test`)).toEqual([]);
+  expect(await awaitedAfter('update web --force')).toEqual([]);
+  site.status = () => 200;
+  await awaitedAfter('scale web=1');
+  expect(await awaitedAfter('update web --force')).toEqual([]);
+  expect(await awaitedAfter('scale web=2')).toEqual([80]);
+  expect(await awaitedAfter(`update web --force --label-add ${HOST}=shop.test:81`)).toEqual([81, 81]);
+  expect(await awaitedAfter(`update web --force --label-add ${HOST}.check=false`)).toEqual([]);
 });
 
 describe('a deployment', () => {

@@ -4,6 +4,7 @@ import { EXPOSE_LABEL, parseExposedPorts } from '../../features/groups/model/lab
 import { hooksOf, isHookVariable } from '../../features/hooks/model/index.js';
 import { keepsAddress, listensOnHostname, privatePortsOf } from '../../features/ports/model/index.js';
 import { hasHostLabel } from '../../features/proxy/model/labels.js';
+import { closedPortText } from '../../features/proxy/model/port-wait.js';
 import { UNPOOL_MS } from '../../features/proxy/model/traefik.js';
 import { isPatient } from '../../features/start-order/model/index.js';
 
@@ -20,6 +21,7 @@ export function containerOptions({ spec, serviceAnnotations }: Task) {
     listensOnHostname: listensOnHostname(spec),
     isReachableBeforeHealthy: keepsAddress(spec),
     waitsForFirstHealth: isPatient(spec),
+    closedPortText,
     /** Throws for a wrong label. */
     postStartHooks: () => hooksOf(container),
     stopDelayMs: hasHostLabel({ annotations: serviceAnnotations }) ? UNPOOL_MS : 0,

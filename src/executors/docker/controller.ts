@@ -42,6 +42,7 @@ import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { oneOffOf } from '../../specs/job-kinds.js';
+import { portCheck, type PortCheck } from './awaited-ports.js';
 import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.js';
 import { ContainerAccess, errorOutput } from './container-access.js';
 import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';
@@ -76,6 +77,7 @@ const EXIT_LAG_MS = 1_000;
 const REMOVED = 'its container was removed before it started, and is created again';
 
 const HEALTH_POLL_MS = 2_000;
+const PORT_POLL_MS = 500;
 
 type State = ContainerInspect['State']['Status'];
 
@@ -117,7 +119,7 @@ export class DockerController implements Controller {
     if (oneOffOf(task.serviceAnnotations) !== undefined) this.#client = new OneOffClient(container.tty, engine.clock);
   }
 
-  /** A container cannot be changed. Only the grace period for its end takes effect. */
+  /** A container cannot be changed. Only the grace period for its end and the awaited ports take effect. */
   async update(task: Task): Promise<void> {
     this.#task = task;
   }
@@ -129,7 +131,7 @@ export class DockerController implements Controller {
   async start(signal: AbortSignal, report?: ReportHealthWait): Promise<'ended' | void> {
     const { waitsForFirstHealth } = containerOptions(this.#task);
     using firstStart = waitsForFirstHealth ? new FirstStart(this.#task, this.#engine, report) : undefined;
-    const result = await this.#step(this.#run(signal, firstStart), signal);
+    const result = await this.#step(this.#run(signal, firstStart, report), signal);
     this.#client?.endWait();
     return result;
   }
@@ -301,7 +303,11 @@ export class DockerController implements Controller {
     }
   }
 
-  async #run(signal: AbortSignal, firstStart: FirstStart | undefined): Promise<'ended' | void> {
+  async #run(
+    signal: AbortSignal,
+    firstStart: FirstStart | undefined,
+    report?: ReportHealthWait,
+  ): Promise<'ended' | void> {
     this.#networks.keep();
     await this.#checkRights(signal);
     const container = await this.#joined(await this.#prepared(signal), signal);
@@ -324,6 +330,8 @@ export class DockerController implements Controller {
       await this.#announce(signal, 'early');
     if (this.#hooks.length > 0) await this.#runHooks(container, signal);
     if (isChecked && (await this.#watch('health', signal, firstStart)) === 'ended') return 'ended';
+    if (this.#task.portWait && (await this.#watch(portCheck(this.#engine.clock, report), signal)) === 'ended')
+      return 'ended';
     if (this.#networks.reachOthers) await this.#announce(signal);
   }
 
@@ -542,10 +550,14 @@ export class DockerController implements Controller {
   }
 
   /**
-   * Checks the container after each of its events, until it has ended, or is healthy. Stops one that is unhealthy or has
-   * lost a network or its terminal, and throws.
+   * Checks the container after each of its events, until it has ended, is healthy, or listens. Stops one that is
+   * unhealthy or has lost a network or its terminal, and throws.
    */
-  async #watch(until: 'end' | 'health', signal: AbortSignal, firstStart?: FirstStart): Promise<'ended' | 'healthy'> {
+  async #watch(
+    until: 'end' | 'health' | PortCheck,
+    signal: AbortSignal,
+    firstStart?: FirstStart,
+  ): Promise<'ended' | 'healthy'> {
     const wakeUp = new WakeUp();
     using _events = this.#engine.events.listen(this.#name, wakeUp);
     using _losses = this.#networks.watch(wakeUp);
@@ -577,8 +589,11 @@ export class DockerController implements Controller {
       }
       this.#networks.report(container, until === 'end');
       if (until === 'health' && health === 'healthy') return 'healthy';
+      const awaitsPorts = typeof until === 'function';
+      if (awaitsPorts && (await until(this.#task, container))) return 'healthy';
+      const pollMs = awaitsPorts ? PORT_POLL_MS : HEALTH_POLL_MS;
       const timer =
-        health === 'unknown' ? this.#engine.clock.setTimer(HEALTH_POLL_MS, () => wakeUp.notify()) : undefined;
+        awaitsPorts || health === 'unknown' ? this.#engine.clock.setTimer(pollMs, () => wakeUp.notify()) : undefined;
       await wakeUp.wait(signal).finally(() => timer?.cancel());
     }
   }

@@ -31,6 +31,7 @@ import { isPerNode, jobIteration } from './mode.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory } from './restart-history.js';
 import { incumbentFor, isUnprepared, standbyFor, standingBy, standingByAgain } from './standby.js';
+import { addTask } from './successors.js';
 import {
   asCopyOf,
   createdAtMs,
@@ -175,10 +176,10 @@ export class RestartSupervisor {
     monotonicMs: number,
   ): void {
     if (hold.delayMs <= 0 && hold.waitsFor.length === 0) {
-      tx.create('task', awaitsOthers(task) ? task : { ...task, desiredState: startedState(task) });
+      addTask(tx, awaitsOthers(task) ? task : { ...task, desiredState: startedState(task) });
       return;
     }
-    tx.create('task', { ...task, desiredState: TaskState.READY });
+    addTask(tx, { ...task, desiredState: TaskState.READY });
     this.delays.hold(task.id, hold, monotonicMs);
   }
 

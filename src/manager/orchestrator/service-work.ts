@@ -18,6 +18,7 @@ import { Handovers } from './handovers.js';
 import { RestartSupervisor, stoppingOf, tasksIn, type RestartContext } from './restart-supervisor.js';
 import { tasksToHalt, type Slot } from './slot.js';
 import { standingBy } from './standby.js';
+import { addTask, correctPortWaits } from './successors.js';
 import { initializeTasks, type InitialTask, type TaskFix } from './task-init.js';
 import { placeOf, TaskFactory, type TaskPlace } from './task.js';
 import { UpdateSupervisor } from './update-supervisor.js';
@@ -117,6 +118,7 @@ export class ServiceWork implements Reconciler {
 
   /** Makes the slots match the service, unless that waits for others. */
   update(batch: Batch, service: Service, slots: readonly Slot[], context: RestartContext, pace: Pace): Promise<void> {
+    correctPortWaits(batch, slots);
     if (!batch.update((tx) => this.gate?.holds(tx, service)))
       return this.updates.start(batch, service, slots, context, pace);
     this.updates.suspend(service, slots);
@@ -148,7 +150,7 @@ export class ServiceWork implements Reconciler {
   createStandby(batch: Batch, factory: TaskFactory, service: Service, incumbent: Task): void {
     batch.update((tx) => {
       if (tx.get('service', service.id) === undefined) return;
-      tx.create('task', standingBy(factory.makeStarted(placeOf(service, incumbent)), incumbent));
+      addTask(tx, standingBy(factory.makeStarted(placeOf(service, incumbent)), incumbent));
     });
   }
 

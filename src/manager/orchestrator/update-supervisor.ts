@@ -25,6 +25,7 @@ import { stoppingOf, tasksIn, type RestartContext, type RestartSupervisor } from
 import { replacesServer } from './servers.js';
 import type { Slot } from './slot.js';
 import { incumbentIn, isUnprepared, standingBy } from './standby.js';
+import { addTask } from './successors.js';
 import {
   byLastChange,
   createdAtMs,
@@ -286,7 +287,7 @@ export class UpdateSupervisor {
         tx,
         runnable.filter((task) => task !== incumbent && task !== standby),
       );
-      if (waiting === undefined) tx.create('task', standby);
+      if (waiting === undefined) addTask(tx, standby);
       if (replacesServer(run.service, tasks, standby.id)) run.mustRun(standby.id);
       return { kind: 'replaced', taskId: standby.id, startsFirst: false };
     }

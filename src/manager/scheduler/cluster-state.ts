@@ -51,6 +51,8 @@ export class ClusterState {
   readonly #inFlight = new Set<string>();
   /** The task that stands by, by the id of the old one. */
   readonly #standbys = new Map<string, string>();
+  /** The tasks that start first, by the id of the old one. */
+  readonly #successors = new SetMap<string, string>();
   /** Tasks on unknown nodes, by node id. */
   readonly #homeless = new SetMap<string, string>();
   /** Nodes that serve ports published in ingress mode. */
@@ -197,7 +199,7 @@ export class ClusterState {
     if (task === undefined) return;
     this.#tasks.delete(taskId);
     this.affinities.groups.forgetTask(task);
-    this.#noteStandby(task, undefined);
+    this.#noteReplacement(task, undefined);
     this.#homeless.delete(task.nodeId, task.id);
     this.volumes.release(task);
     if (this.#removeFromNode(task)) this.#capacityGrew = true;
@@ -263,7 +265,7 @@ export class ClusterState {
     if (old !== undefined && !sameChances) this.removeTask(task.id);
     if (task.nodeId !== '') this.#preassigned.add(task.id);
     this.#tasks.set(task.id, task);
-    this.#noteStandby(old, task);
+    this.#noteReplacement(old, task);
     if (this.#refused.has(task.id)) this.#refused.update(task);
     else this.#queue.set(task.id, task);
   }
@@ -282,7 +284,16 @@ export class ClusterState {
       this.#noteYielding(task.id);
       if (!isRunnable(task)) this.#capacityGrew = true;
     }
-    this.#noteStandby(old, task);
+    this.#noteReplacement(old, task);
+  }
+
+  #noteReplacement(before: Task | undefined, now: Task | undefined): void {
+    this.#noteStandby(before, now);
+    const task = now ?? before;
+    if (task?.predecessorId === undefined) return;
+    if (now !== undefined && isRunnable(now)) this.#successors.add(task.predecessorId, task.id);
+    else this.#successors.delete(task.predecessorId, task.id);
+    this.#noteYielding(task.predecessorId);
   }
 
   #noteStandby(before: Task | undefined, now: Task | undefined): void {
@@ -299,7 +310,8 @@ export class ClusterState {
     const task = this.#tasks.get(taskId);
     const info = task && this.#nodes.get(task.nodeId);
     if (task === undefined || info === undefined) return;
-    info.setYielding(task, this.#standbys.has(taskId) && isRunnable(task) && info.has(taskId));
+    const isReplaced = this.#standbys.has(taskId) || this.#successors.get(taskId).size > 0;
+    info.setYielding(task, isReplaced && isRunnable(task) && info.has(taskId));
     this.byLoad.update(info);
   }
 

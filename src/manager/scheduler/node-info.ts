@@ -21,7 +21,7 @@ export const FAILURES_MAX = 5;
 export class NodeInfo {
   readonly #tasks = new Map<string, Task>();
   readonly #activeByService = new Map<string, number>();
-  /** Tasks that should run, but for which a replacement stands by, on whichever node. By service. */
+  /** Tasks that should run, but have a replacement, on whichever node. By service. */
   readonly #yielding = new SetMap<string, string>();
   /** By the id of a task that stands by, or did: the id of the old one. */
   readonly #standbys = new Map<string, string>();
@@ -80,7 +80,7 @@ export class NodeInfo {
     return (this.#activeByService.get(serviceId) ?? 0) - pairs.length;
   }
 
-  /** Records whether a replacement stands by for this task of the node. */
+  /** Records whether this task of the node has a replacement. */
   setYielding({ id, serviceId }: Task, isYielding: boolean): void {
     if (this.#yielding.get(serviceId).has(id) === isYielding) return;
     if (isYielding) this.#yielding.add(serviceId, id);

@@ -496,3 +496,13 @@ function checkNodes(capacities: readonly (readonly [bigint, bigint])[], placed: 
     expect(new Set(ports).size).toBe(ports.length);
   }
 }
+
+it('spreads a task that starts first as if its predecessor were gone, until it is given up', () => {
+  const others = [runningTask('old', 'busy'), runningTask('mate', 'idle'), ...running(4, 'busy', { serviceId: 'x' })];
+  const stateWith = (init: TaskInit) => stateOf([node('busy'), node('idle')], [...others, task('new', init)]);
+  expect(short(decisions(stateWith({})))).toEqual(['new>idle']);
+  const state = stateWith({ predecessorId: 'old' });
+  expect(short(decisions(state))).toEqual(['new>busy']);
+  state.removeTask('new');
+  expect(state.node('busy')?.activeTasksOf('s')).toBe(1);
+});

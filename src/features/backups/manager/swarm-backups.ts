@@ -30,6 +30,7 @@ import {
   type FeatureLog,
 } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
+import { imageSetting } from '../../../specs/default-image.js';
 import {
   by,
   removeResource,
@@ -48,7 +49,7 @@ import {
   onlyKeys,
   putSwarmRepository,
   RECOVERY_FILE_BYTES_MAX,
-  RESTIC_IMAGE,
+  RESTIC_DEFAULTS,
   SESSION_NAME,
   settingsOf,
   SWARM_KEYS_PREFIX,
@@ -209,10 +210,10 @@ function wantedSettings(
   const schedule = request.schedule || old?.schedule || SCHEDULE_DEFAULT;
   const problem = scheduleProblem(schedule);
   if (problem !== undefined) throw invalid(`schedule: ${problem}: write a schedule such as '${SCHEDULE_DEFAULT}'`);
-  const image = request.image || old?.image || RESTIC_IMAGE;
+  const { image, defaultImage } = imageSetting(old, RESTIC_DEFAULTS, request.image || undefined);
   parseImageReference(image);
   const secretName = keys === '' ? (old?.secretName ?? '') : SWARM_KEYS_PREFIX + suffix;
-  return create(SwarmRepositorySchema, { secretId: old?.secretId ?? '', secretName, image, schedule });
+  return create(SwarmRepositorySchema, { secretId: old?.secretId ?? '', secretName, image, defaultImage, schedule });
 }
 
 function removeRepository(tx: WriteTransaction): Record<string, never> {

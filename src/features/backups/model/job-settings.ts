@@ -2,12 +2,14 @@ import { unescape } from 'node:querystring';
 
 import { containerOfSpec, type ContainerSpec, type Service, type ServiceSpec } from '../../../api/index.js';
 import { readDurationMs } from '../../../base/index.js';
+import type { ImageDefaults } from '../../../specs/default-image.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { CRON_DEADLINE_LABEL } from '../../jobs/model/labels.js';
 import { BACKUP_OF_LABEL } from './labels.js';
 import type { Series } from './series.js';
 
 export const RESTIC_IMAGE = 'restic/restic:0.18.1';
+export const RESTIC_DEFAULTS: ImageDefaults = { current: RESTIC_IMAGE, unmarked: 'restic/restic:0.18.1' };
 
 /** The name of the secret's file in a task. */
 export const SECRET_FILE = 'restic.env';

@@ -11,10 +11,11 @@ import {
   type SwarmRepository,
   type TaskSpec,
 } from '../../../api/index.js';
+import { imageSetting } from '../../../specs/default-image.js';
 import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { resourceKind, type ReadTransaction } from '../../../store/index.js';
 import { backedUpBy, ownSeries } from './backup-job.js';
-import { SECRET_FILE } from './job-settings.js';
+import { RESTIC_DEFAULTS, SECRET_FILE } from './job-settings.js';
 
 export const SWARM_REPOSITORY_KIND = { name: 'com.swarmkit.backup.repository', description: "The swarm's repository" };
 
@@ -40,7 +41,8 @@ export function swarmRepository(tx: ReadTransaction): TaskSpec | undefined {
   return settings && taskWithKeys(settings);
 }
 
-export function taskWithKeys({ secretId, secretName, image }: SwarmRepository): TaskSpec {
+export function taskWithKeys({ secretId, secretName, ...stored }: SwarmRepository): TaskSpec {
+  const { image } = imageSetting(stored, RESTIC_DEFAULTS);
   const target = { case: 'file', value: { name: SECRET_FILE, uid: '0', gid: '0', mode: 0o400 } } as const;
   return create(TaskSpecSchema, {
     runtime: { case: 'container', value: { image, secrets: [{ secretId, secretName, target }] } },

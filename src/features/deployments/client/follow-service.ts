@@ -2,6 +2,8 @@ import { isJob, UpdateStatus_UpdateState, type Service } from '../../../api/inde
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import { THRESHOLDS } from '../../../specs/replicas.js';
 import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
+import { hasClosedPort, PORT_CORRECTION_MS } from '../../../specs/waits.js';
 import { pollBy, withRetries, readService, type Connection, type Report } from '../../connection.js';
 
 /** Minimum poll interval. */
@@ -46,7 +48,10 @@ export async function awaitService(
     if (since.state !== state || reasons.length > 0) since = { state, reasons };
     if (state !== 'working' && nowMs - sinceMs >= THRESHOLDS.command.steadyMs)
       return conclude(seen, { ...progress, ...since }, cause);
-    if (nowMs >= deadlineMs) throw timedOut(progress);
+    const isUnreachable = seen.tasks.some(
+      (task) => hasClosedPort(task) && sameProgram(seen.service.spec?.task, task.spec),
+    );
+    if (nowMs >= deadlineMs || (isUnreachable && nowMs - startMs >= PORT_CORRECTION_MS)) throw timedOut(progress);
     await sleep(clock, Math.max(POLL_PERIOD_MS, (nowMs - polledMs) * PAUSE_PER_POLL), signal);
   }
 }

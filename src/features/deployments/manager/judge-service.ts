@@ -26,7 +26,7 @@ import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica 
 import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
 import { isStopped } from '../../../specs/stops.js';
 import { DirtyCheck, isOfPresentVersion } from '../../../specs/task-dirty.js';
-import { isOverdue, waitOf } from '../../../specs/waits.js';
+import { hasClosedPort, isOverdue, PORT_CORRECTION_MS, waitOf } from '../../../specs/waits.js';
 import { digestOf } from './history/stack-deployments.js';
 
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
@@ -60,6 +60,8 @@ interface Tasks {
   readonly ended: readonly Task[];
   /** A task that has never been healthy, and for which the deployment waits no longer. */
   readonly hopeless: Task | undefined;
+  /** The same for a task that does not listen on a routed port. */
+  readonly unreachable: Task | undefined;
   readonly hasStopping: boolean;
   readonly hasUnheard: boolean;
   readonly isSteady: (task: Task) => boolean;
@@ -156,6 +158,7 @@ function sortTasks(
     current: deployed.filter(isLive),
     ended: deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task))),
     hopeless: deployed.find((task) => isOverdue(task) && Math.abs(nowMs - statusMs(task)) >= graceMs),
+    unreachable: Math.abs(nowMs - startedMs) < PORT_CORRECTION_MS ? undefined : deployed.find(hasClosedPort),
     hasStopping: all.some((task) => isStopping(task, nodes.get(task.nodeId))),
     hasUnheard: all.some((task) => isUnheard(task, { nodes, nowMs })),
     isSteady: (task) =>
@@ -201,7 +204,7 @@ function summaryOf({ state, headline }: Progress, { isJob, change }: DeployedSer
 function verdictOf(
   { endedTaskIds }: DeployedService,
   service: Service,
-  { all, current, ended, hopeless, hasStopping, hasUnheard, isSteady }: Tasks,
+  { all, current, ended, hopeless, unreachable, hasStopping, hasUnheard, isSteady }: Tasks,
   progress: Progress,
 ): Pick<DeployedService, 'state' | 'reason'> {
   const wait = waitOf(service, all);
@@ -221,6 +224,7 @@ function verdictOf(
   }
   if (hopeless !== undefined)
     return { state: FAILED, reason: `it runs, but has never been healthy (${hopeless.status?.err})` };
+  if (unreachable !== undefined) return { state: FAILED, reason: `its new task runs, but ${unreachable.status?.err}` };
   const isStuck = (task: Task): boolean =>
     isOverdue(task) || (taskState(task) <= TaskState.READY && Boolean(task.status?.err));
   return { state: current.some(isStuck) && !hasStopping ? STALLED : WORKING, reason: details };

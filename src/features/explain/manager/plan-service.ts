@@ -12,6 +12,7 @@ import {
 import type { Pace } from '../../../base/index.js';
 import { standingBy } from '../../../manager/orchestrator/standby.js';
 import { isUp } from '../../../manager/orchestrator/task.js';
+import { isSpread } from '../../../specs/update-order.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { unplacedVolumes, type UnplacedVolume } from '../../data/model/index.js';
 import type { Verdict } from './explain-task.js';
@@ -118,7 +119,7 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
     const first = startFirst && (wave[0]?.wave ?? 0) > 0;
     const starting = wave.filter((step) => step.starts);
     const tasks = new Map(starting.map((step, at) => [step, draft.taskFor(step, slots.length + at)]));
-    const starts = await placeWave(trial, { wave, tasks, first, unplaced: draft.unplaced }, pace);
+    const starts = await placeWave(trial, { service: draft.service, wave, tasks, first, unplaced: draft.unplaced }, pace);
     for (const step of wave) {
       const start = starts.get(step);
       slots.push({ step, start: start && { nodeId: start.nodeId ?? '', error: start.error, first } });
@@ -133,6 +134,7 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
 interface Wave {
   readonly wave: readonly PlanStep[];
   readonly tasks: ReadonlyMap<PlanStep, Task>;
+  readonly service: Service;
   readonly first: boolean;
   readonly unplaced: readonly UnplacedVolume[];
 }
@@ -140,7 +142,7 @@ interface Wave {
 /**
  * As in a real update, a replacement gets its node while the old task runs, so no waiting task can take that capacity.
  */
-async function placeWave(trial: Trial, { wave, tasks, first, unplaced }: Wave, pace: Pace) {
+async function placeWave(trial: Trial, { wave, tasks, service, first, unplaced }: Wave, pace: Pace) {
   const starts = new Map<PlanStep, Awaited<ReturnType<Trial['place']>>[number] | undefined>();
   const place = async (some: readonly (readonly [PlanStep, Task])[]): Promise<void> => {
     if (some.length === 0) return;
@@ -162,7 +164,13 @@ async function placeWave(trial: Trial, { wave, tasks, first, unplaced }: Wave, p
     );
     stop(trial, wave);
   }
-  await place([...tasks].filter(([step]) => starts.get(step)?.nodeId === undefined));
+  const rest = [...tasks].filter(([step]) => starts.get(step)?.nodeId === undefined);
+  await place(
+    rest.map(([step, task]) => [
+      step,
+      first && isSpread(service) ? { ...task, predecessorId: step.stops.find(isUp)?.id } : task,
+    ]),
+  );
   if (first) stop(trial, wave);
   return starts;
 }

@@ -25,7 +25,15 @@ import { isPerNode } from '../../../manager/orchestrator/index.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';
 import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
-import { failedWait, isOverdue, taskWait, updateWait, waitInVain, waitOf } from '../../../specs/waits.js';
+import {
+  failedWait,
+  hasClosedPort,
+  isOverdue,
+  taskWait,
+  updateWait,
+  waitInVain,
+  waitOf,
+} from '../../../specs/waits.js';
 import { by } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { lastBackups } from '../../backups/model/index.js';
@@ -117,7 +125,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
 }
 
 function neverHealthy(facts: ServiceFacts, shortage: Shortage | undefined): Trouble | undefined {
-  const task = facts.tasks.find((one) => isOverdue(one) && isPresent(one, facts));
+  const task = facts.tasks.find((one) => (isOverdue(one) || hasClosedPort(one)) && isPresent(one, facts));
   if (task === undefined) return undefined;
   const name = nameOf(facts.service);
   return {
@@ -128,7 +136,7 @@ function neverHealthy(facts: ServiceFacts, shortage: Shortage | undefined): Trou
     ...remedy(
       'see',
       argv`swarmctl service logs ${name}`,
-      'then wait if it is still starting, or correct its health check',
+      `then wait if it is still starting, or correct its ${hasClosedPort(task) ? 'port' : 'health check'}`,
     ),
     sinceMs: statusMs(task),
     taskId: task.id,

@@ -1,5 +1,5 @@
 import { UrlCheck_State, type RequestCounts, type ServiceSpec } from '../../../api/index.js';
-import { checkTimeoutMsOf } from '../model/check-labels.js';
+import { checkTimeoutMsOf, START_TIMEOUT_MS } from '../model/check-labels.js';
 import { isServerError, NO_ANSWER } from '../model/url-checks.js';
 import { MINUTE_MS, WINDOW_MS } from './traffic.js';
 
@@ -7,7 +7,7 @@ import { MINUTE_MS, WINDOW_MS } from './traffic.js';
 const STARTING_STATUSES = [502, 503, 504, NO_ANSWER];
 
 /** How long a URL may answer 5xx after a deployment or a restore, unless a label says otherwise. */
-const TIMEOUT_MS = { neverWorked: 30_000, error: 60_000, starting: 180_000 };
+const TIMEOUT_MS = { neverWorked: 30_000, error: 60_000, starting: START_TIMEOUT_MS };
 
 /** How long a deployment waits for a proxy that can send the request. */
 const UNCHECKED_MS = 30_000;

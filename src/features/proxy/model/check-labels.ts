@@ -5,6 +5,9 @@ import { CHECK_LABEL, CHECK_TIMEOUT_LABEL } from './labels.js';
 const PATH_LENGTH_MAX = 200;
 const TIMEOUT_MS = { min: 5_000, max: 3_600_000 };
 
+/** How long an application may take to start, unless the label says otherwise. */
+export const START_TIMEOUT_MS = 180_000;
+
 /** The path to request, or whether to request the route's own. */
 export function parseCheck(value = ''): string | boolean {
   const text = value.trim();

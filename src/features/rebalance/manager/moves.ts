@@ -19,6 +19,7 @@ import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { taskWait, updateWait } from '../../../specs/waits.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { dataOfTask } from '../../data/model/index.js';
+import { withPortWait } from '../../proxy/model/port-wait.js';
 import {
   replacementOf,
   immovableReason,
@@ -146,7 +147,7 @@ export class Moves {
       return false;
     if (this.ofService(service.id).length >= moveLimit(service, budget)) return false;
     const replacement = replacementOf(task, service, { id: newId(this.#random), reason, nowMs: now.nowMs });
-    tx.create('task', replacement);
+    tx.create('task', withPortWait(tx, replacement));
     this.#budgets.set(service.id, budget);
     this.#add(replacement, now);
     this.#log.debug({ 'task.id': task.id, 'node.id': task.nodeId, reason }, 'a task is being moved');
