@@ -40,6 +40,7 @@ import { IS_ROOT, STOCK_NEEDS, stockVersion } from './stock.js';
 import * as store from './store.bench.js';
 import { PROTOCOL } from './surroundings.js';
 import { renderTable } from './table.js';
+import * as storedLogs from './stored-logs.bench.js';
 import * as traffic from './traffic.bench.js';
 import * as tunnels from './tunnels.bench.js';
 import * as update from './update.bench.js';
@@ -75,6 +76,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   hosts,
   tunnels,
   moves,
+  'stored-logs': storedLogs,
   dumps,
   pauses,
 };

@@ -27,6 +27,7 @@ rmSync(directory, { recursive: true, force: true });
 mkdirSync(directory);
 writeFileSync(`${directory}/simulation.js`, await inOneFile('dist/simulation.js', 'esm'));
 writeFileSync(`${directory}/client.js`, await inOneFile('dist/client/index.js', 'esm'));
+writeFileSync(`${directory}/swarmd-logs.cjs`, await inOneFile('dist/cli/swarmd-logs.js', 'cjs'));
 const launcher = await inOneFile('dist/cli/compiled-code.js', 'cjs');
 for (const [name, module] of Object.entries(PROGRAMS)) {
   const [first, ...parts] = await writeParts(name, `dist/cli/${module}.js`);

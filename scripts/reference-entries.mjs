@@ -176,6 +176,10 @@ export const LABELS = {
     '`swarmctl cluster update`',
     'how long nodes [keep unneeded images](disks.md): `168h`, or `forever`',
   ],
+  logs: ['container', USER, '`off`: nodes [store no logs](logs.md#what-is-stored) of its tasks'],
+  'keep-logs': ['cluster', '`swarmctl cluster update`', 'how long nodes [store logs](logs.md#limits): `14d`'],
+  'keep-logs-size': ['cluster', '`swarmctl cluster update`', 'the bytes that stored logs may take on each node'],
+  'damaged-logs': ['engine', 'nodes', 'the path of a damaged file of stored logs, which the node has set aside'],
   'network-options': [
     'cluster',
     '`swarmctl cluster update`',

@@ -207,13 +207,14 @@ export class Agent implements Component {
         (inner) => this.#watchDescription(inner),
         (inner) => this.#takeNews(inner),
         (inner) => this.#leftovers.run(inner),
+        this.features.keepLogs,
         this.features.watchLabels(() => this.checkDescription()),
       ]);
     } catch (error) {
       this.#rejectReady(error);
       if (!signal.aborted) throw error;
     } finally {
-      await this.#worker.close();
+      await Promise.all([this.features.logs?.close(), this.#worker.close()]);
       await this.features.cleaner?.close();
     }
     this.#rejectReady(canceled('the agent'));

@@ -1,4 +1,5 @@
 import {
+  aborted,
   containBug,
   contained,
   featureLog,
@@ -13,6 +14,7 @@ import {
 import { ProjectOrders } from '../features/adoption/agent/project-orders.js';
 import { withBackupPipe } from '../features/backups/agent/piped-controller.js';
 import { owningTaskId } from '../features/backups/agent/scratch-server.js';
+import { usesSwarmKeys } from '../features/backups/model/index.js';
 import { FileReports } from '../features/data/agent/file-reports.js';
 import { watchPlainServers } from '../features/data/agent/plain-server-watch.js';
 import { volumeAccess } from '../features/data/agent/volume-access.js';
@@ -23,6 +25,8 @@ import { FailureLabel } from '../features/findings/agent/failure-label.js';
 import { imageTaker } from '../features/images/agent/image-offers.js';
 import { SwarmImages } from '../features/images/agent/swarm-images.js';
 import { inventoryTaker } from '../features/inventory/agent/inventory-orders.js';
+import { LogKeeper } from '../features/logs/agent/log-keeper.js';
+import type { LogStore } from '../features/logs/model/log-store.js';
 import { probeTaker } from '../features/paths/agent/probe-orders.js';
 import { RouteKeeper } from '../features/proxy/agent/route-keeper.js';
 import { urlTaker } from '../features/proxy/agent/url-orders.js';
@@ -44,6 +48,8 @@ export interface FeatureDeps {
   readonly executor: Executor;
   /** Where to note the images that this node fetches. Absent: it removes none. */
   readonly imageFile?: CleanerDeps['file'];
+  /** Absent: logs end with their containers. */
+  readonly logStore?: LogStore | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -61,7 +67,11 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
   const tasks = () => [...worker.tasks()].map(({ task }) => task);
   const files = executor.containerFiles;
   const reports = files && new FileReports({ files, tasks, clock, log: logOf('data') });
-  const worker: Worker = workerWith(taskSteps({ ...deps, reports }, images, gate, () => [...worker.tasks()]));
+  const present = () => [...worker.tasks()];
+  const store = deps.logStore;
+  const logs =
+    store && new LogKeeper({ store, tasks: present, isRestricted: usesSwarmKeys, clock, log: logOf('logs') });
+  const worker: Worker = workerWith(taskSteps({ ...deps, reports, logs }, images, gate, present));
   const routes = new RouteKeeper({ worker, clock, log: logOf('proxy') });
   const [storage, file] = [executor.storage, deps.imageFile];
   const cleaner = storage && file && new Cleaner({ executor, storage, file, worker, clock, log: logOf('disks') });
@@ -86,6 +96,8 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
     worker,
     cleaner,
     prunes,
+    logs,
+    keepLogs: supervised(supervisor, 'logs', (signal) => logs?.run(signal) ?? aborted(signal)),
     view: () => ({ tasks: tasks(), channel: gate.channel }),
     /** Engine labels for the node's description. */
     labels: async (signal: AbortSignal) => ({
@@ -94,6 +106,7 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
         return {};
       })),
       ...contained(supervisor, 'findings', () => failure.labels(labelDelayMs())),
+      ...logs?.labels(labelDelayMs() === 0),
     }),
     watchLabels: (onChange: () => void) => supervised(supervisor, 'disks', (signal) => disk.run(onChange, signal)),
     onAssignments: () => {
@@ -111,6 +124,7 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
         taker('proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
         taker('adoption', () => projects?.taker(channel)),
         taker('tunnels', () => (tunnels = new AgentTunnels({ connection, handlers, clock, log: logOf('tunnels') }))),
+        taker('logs', () => logs?.taker(channel)),
         taker('disks', () => cleaner),
       ].filter((one) => one !== undefined);
       const loop = (feature: FeatureName, part: { run(to: typeof channel, signal: AbortSignal): Promise<void> }) =>
@@ -128,7 +142,7 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
 }
 
 function taskSteps(
-  deps: FeatureDeps & { readonly reports: FileReports | undefined },
+  deps: FeatureDeps & { readonly reports: FileReports | undefined; readonly logs: LogKeeper | undefined },
   images: SwarmImages,
   gate: VolumeGate,
   tasks: () => WorkerTask[],
@@ -155,6 +169,11 @@ function taskSteps(
         tasks,
         changes: deps.executor.volumeChanges,
       }),
+    observe: (task, controller) => contained(deps.supervisor, 'logs', () => deps.logs?.observe(task, controller)),
+    beforeRemoval: (task, controller, signal) =>
+      deps.logs
+        ?.beforeRemoval(task, controller, signal)
+        .catch((error: unknown) => containBug(deps.supervisor, 'logs', error)),
     ownerOf: (id) => contained(deps.supervisor, 'backups', () => owningTaskId(id)),
     release: (taskId) => contained(deps.supervisor, 'data', () => gate.release(taskId)),
   };

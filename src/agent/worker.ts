@@ -67,6 +67,10 @@ export interface TaskSteps {
   before(task: Task, expanded: Task, mountVolumes: Step | undefined): Record<'prepare' | 'start', Steps>;
   /** Wraps the executor's controller, and may create helper tasks. */
   controller(task: Task, create: (task: Task, more: Partial<Dependencies>) => Controller): Controller;
+  /** Called when the worker takes the task, and with each new status. */
+  observe?(task: Task, controller: Controller): void;
+  /** The container is removed when this has resolved. */
+  beforeRemoval?(task: Task, controller: Controller, signal: AbortSignal): Promise<void> | undefined;
   /** The id of the task that a helper task belongs to; otherwise the same id. Undefined if that is unknown. */
   ownerOf(taskId: string): string | undefined;
   /** Called when the task has ended or was removed. */
@@ -339,6 +343,7 @@ export class Worker {
     const waits = isRestored && taskState(resolved) <= TaskState.STARTING && !this.#dependencies.complete(task);
     if (waits) this.#held.add(manager);
     else if (!this.#unstored.has(task.id)) manager.start();
+    this.#deps.steps?.observe?.(resolved, manager.controller);
     for (const listener of this.#listeners) listener({ task: resolved, controller: manager.controller });
   }
 
@@ -381,6 +386,8 @@ export class Worker {
   readonly #onStatus = (task: Task): void => {
     if (this.#life.signal.aborted || !this.#tasks.has(task.id)) return;
     this.#deps.journal.putStatus(task.id, statusOf(task));
+    const controller = this.#tasks.get(task.id)?.manager?.controller;
+    if (controller !== undefined) this.#deps.steps?.observe?.(task, controller);
     if (!hasEnded(task)) return;
     this.#letGoOfVolumes(task);
     this.#deps.onTaskEnded(task);
@@ -431,6 +438,7 @@ export class Worker {
     let removed = true;
     if (manager !== undefined) {
       await manager.close();
+      await this.#deps.steps?.beforeRemoval?.(removal.task, manager.controller, this.#life.signal);
       removed = await this.#removeTraces(removal, manager.controller);
       await this.#closeController(manager.controller, taskId);
     }

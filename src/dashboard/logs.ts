@@ -55,7 +55,7 @@ export async function* logEvents({ logs }: Manager, query: LogQuery, signal: Abo
   }
 }
 
-function lineOf({ context, timestamp, stream, data }: LogMessage): LogLine {
+export function lineOf({ context, timestamp, stream, data }: LogMessage): LogLine {
   const text = new TextDecoder().decode(data.subarray(0, LINE_LENGTH_MAX)).replace(/\r?\n$/, '');
   return {
     task: context?.taskId ?? '',

@@ -7,6 +7,7 @@ import {
   Operator,
   Paths,
   Restores,
+  StoredLogs,
   SwarmProxy,
   Tunnels,
   Usage,
@@ -43,6 +44,7 @@ export interface Manager {
   readonly paths: RpcClient<typeof Paths>;
   readonly proxy: Pick<RpcClient<typeof SwarmProxy>, 'readProxy'>;
   readonly logs: RpcClient<typeof Logs>;
+  readonly storedLogs: Pick<RpcClient<typeof StoredLogs>, 'searchLogs'>;
   readonly tunnels: TunnelOpener;
   readonly usage: RpcClient<typeof Usage>;
   /** The manager's store, if it is in the same process; it can be read without a leader. */
@@ -63,6 +65,7 @@ export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'wat
     paths: createClient(Paths, channel),
     proxy: { readProxy: createClient(SwarmProxy, channel).readProxy },
     logs: createClient(Logs, channel),
+    storedLogs: { searchLogs: createClient(StoredLogs, channel).searchLogs },
     tunnels: createClient(Tunnels, channel),
     usage: createClient(Usage, channel),
     ...(store === undefined ? {} : { store: storedObjects(store) }),

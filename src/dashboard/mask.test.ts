@@ -55,6 +55,7 @@ const VISITS: Readonly<Record<string, readonly Visit[]>> = {
     { query: 'node=node1', shows: '"minutes"' },
   ],
   'GET /logs': [{ query: 'service=web', shows: 'printed password=as-it-is' }],
+  'GET /logs/search': [{ query: 'service=web&grep=as-it', shows: 'printed password=as-it-is' }],
   'POST /plan': [{ body: { kind: 'rollback', service: 'web' }, shows: 'image: shop:new → shop:old' }],
   'POST /do': [{ body: { action: { kind: 'rollback', service: 'web' }, version: '1' } }],
   'POST /dismiss': [{ body: { id: 'cron:backup' } }],

@@ -85,6 +85,7 @@ function maskedManager(manager: Manager): MaskedManager {
     paths: wrapped(paths, maskedCall),
     proxy: wrapped(proxy, maskedCall),
     logs: wrapped(logs, maskedCall),
+    storedLogs: wrapped(manager.storedLogs, maskedCall),
     // Whoever gets a shell in a task can read all that it has.
     tunnels,
     // Only ids and numbers, and many of them.
@@ -108,6 +109,7 @@ function maskedManager(manager: Manager): MaskedManager {
         paths,
         proxy,
         logs,
+        storedLogs: manager.storedLogs,
         tunnels,
         usage,
       };

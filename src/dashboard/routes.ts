@@ -10,6 +10,7 @@ import { stackDetail } from './deployments.js';
 import type { Feed } from './feed.js';
 import { bodyOf, events, json, packedJson } from './http.js';
 import { linkFaults, type AskLink } from './links.js';
+import { searchLogs } from './log-search.js';
 import { logEvents, parseLogQuery } from './logs.js';
 import { CALL_TIMEOUT_MS, callOf } from './manager.js';
 import type { MaskedManager } from './mask.js';
@@ -63,6 +64,7 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['GET /usage', { role: 'view', answer: uses }],
   ['GET /usage/history', { role: 'view', answer: lastHour }],
   ['GET /logs', { role: 'view', answer: logs }],
+  ['GET /logs/search', { role: 'view', answer: foundLogs }],
   ['POST /logout', { role: 'view', answer: logout }],
   ['POST /plan', { role: 'deploy', answer: plan }],
   ['POST /do', { role: 'deploy', answer: act }],
@@ -136,6 +138,10 @@ async function lastHour({ request: { query, signal }, usage }: Asked): Promise<H
 
 function logs({ request: { query, signal }, manager }: Asked): HttpResponse {
   return events(logEvents(manager(), parseLogQuery(query), signal));
+}
+
+async function foundLogs({ request: { query, signal }, manager, clock }: Asked): Promise<HttpResponse> {
+  return json(await searchLogs(manager(), query, clock, signal));
 }
 
 function logout({ session }: Asked): HttpResponse {

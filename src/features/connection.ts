@@ -21,6 +21,7 @@ import {
   Restores,
   Settings,
   SiteCertificates,
+  StoredLogs,
   SwarmBackups,
   SwarmProxy,
   Tunnels,
@@ -72,6 +73,7 @@ export class ManagerSilent extends SwarmError {
 export class Connection {
   readonly control: RpcClient<typeof Control>;
   readonly logs: RpcClient<typeof Logs>;
+  readonly storedLogs: RpcClient<typeof StoredLogs>;
   readonly health: RpcClient<typeof Health>;
   readonly ca: RpcClient<typeof CA>;
   readonly data: RpcClient<typeof Data>;
@@ -114,6 +116,7 @@ export class Connection {
   ) {
     this.control = createClient(Control, channel);
     this.logs = createClient(Logs, channel);
+    this.storedLogs = createClient(StoredLogs, channel);
     this.health = createClient(Health, channel);
     this.ca = createClient(CA, channel);
     this.data = createClient(Data, channel);

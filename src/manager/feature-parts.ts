@@ -19,7 +19,7 @@ import { adoptedVolumes } from '../features/adoption/manager/adopted-volumes.js'
 import { handbackService } from '../features/adoption/manager/handback-service.js';
 import { alertReadings, managerAlerts } from '../features/alerts/manager/index.js';
 import { RestoreServer, SwarmBackupServer } from '../features/backups/manager/index.js';
-import { lastBackups } from '../features/backups/model/index.js';
+import { lastBackups, usesSwarmKeys } from '../features/backups/model/index.js';
 import { scratchIn } from '../features/backups/model/pipe.js';
 import { rememberedServices } from '../features/stacks/model/index.js';
 import { DataServer } from '../features/data/manager/index.js';
@@ -31,6 +31,7 @@ import { FolderKeeper, folderServices } from '../features/folders/manager/index.
 import { ImageServer } from '../features/images/manager/index.js';
 import { InventoryServer, PortWatch } from '../features/inventory/manager/index.js';
 import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
+import { LogServer } from '../features/logs/manager/log-server.js';
 import type { BackupCrypto } from '../features/operator/manager/index.js';
 import { PathChecks } from '../features/paths/manager/index.js';
 import {
@@ -127,6 +128,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const folders = { ...baseOf('folders'), tunnels: tunnels.opener };
   const images = new ImageServer({ ...baseOf('images'), agents, tunnels: tunnels.opener, companionOf: scratchIn });
   const usage = new UsageServer({ ...baseOf('usage'), agents, leader: deps.leader });
+  const logs = new LogServer({ ...baseOf('logs'), agents, isRestricted: usesSwarmKeys });
   const paths = new PathChecks({ ...baseOf('paths'), agents });
   const cleanup = new CleanupServer({ ...baseOf('disks'), agents, remembered: rememberedServices });
   const proxy = new ProxyServer({
@@ -174,6 +176,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'restores', services: [restores.service()], onLeader: [restores] },
     { name: 'backups', services: [swarmBackups.service()], onLeader: [swarmBackups] },
     { name: 'logins', services: registryServices(deps), onLeader: [logins] },
+    { name: 'logs', services: [logs.service()], onLeader: [logs] },
     { name: 'tunnels', services: [tunnels.service(), containerNamesService(store)] },
     { name: 'images', services: [images.service()] },
     {

@@ -3,6 +3,7 @@ import {
   checkTaskTemplates,
   Remotes,
   type AgentDatabase,
+  type AgentDeps,
   type Executor,
   type ManagerConnection,
   type ContainerAttachments,
@@ -45,6 +46,7 @@ import {
   type SecurityConfig,
   type WebCrypto,
 } from '../ca/index.js';
+import type { LogStore } from '../features/logs/model/log-store.js';
 import type { CredentialHelpers } from '../features/logins/model/index.js';
 import type { BackupCrypto, DashboardLink } from '../features/operator/manager/index.js';
 import { LOG_FAULT_LABEL, type LogFault } from '../features/operator/model/labels.js';
@@ -94,6 +96,8 @@ export interface NodeDeps {
   readonly executor: Executor;
   /** Opens the agent's database at this path. */
   readonly openDatabase: (path: string) => AgentDatabase;
+  /** Opens the stored logs at this path. Without them, logs end with their containers. */
+  readonly openLogs?: (path: string) => LogStore;
   /** For external CAs; undefined if they cannot be used. */
   readonly https?: HttpsClient;
   /** Sends alerts. If undefined, no receiver can be reached. */
@@ -310,18 +314,24 @@ export class Node implements SwarmNode {
     const workerDir = `${this.#options.stateDir}/worker`;
     await makeDurableDirectory(this.#deps.disk, workerDir, DIRECTORY_MODE);
     const database = this.#deps.openDatabase(`${workerDir}/tasks.db`);
+    const logStore = this.#deps.openLogs?.(`${workerDir}/logs.db`);
     try {
-      const life = this.#createLife(identity.security, database, connector);
+      const life = this.#createLife(identity.security, { database, logStore }, connector);
       this.#life = life;
       this.#changed();
       await this.#runLife(life, identity, signal);
     } finally {
       await this.#trustedRoot.idle();
       await database.close();
+      await logStore?.close();
     }
   }
 
-  #createLife(security: SecurityConfig, database: AgentDatabase, connector: CaConnector): Life {
+  #createLife(
+    security: SecurityConfig,
+    stores: Pick<AgentDeps, 'database' | 'logStore'>,
+    connector: CaConnector,
+  ): Life {
     const { clock, random, log, executor, csiPlugins } = this.#deps;
     const client = new CertificateClient({ fips: false }, { ...this.#deps, keyFiles: this.#keyFiles, connector });
     const renewer = new TlsRenewer({
@@ -342,7 +352,7 @@ export class Node implements SwarmNode {
         connect: (signal) => this.#connect(security, signal),
         executor,
         ...(csiPlugins === undefined ? {} : { csiPlugins }),
-        database,
+        ...stores,
         copyFile: { disk: this.#deps.disk, path: `${this.#options.stateDir}/worker/copy-of-a-node` },
         supervisor: this.#deps.supervisor,
         onCopy: (text) => this.#refuse(life, text),

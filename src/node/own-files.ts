@@ -6,7 +6,7 @@ const OWN =
 
 /** The node's files in subdirectories whose names a user may have chosen too. */
 const OWN_BELOW = {
-  worker: /^(tasks\.db(-\w+)?|(images\.json|copy-of-a-node)(\.tmp)?)$/,
+  worker: /^((tasks|logs)\.db(-\w+)?|logs\.db\.damaged|(images\.json|copy-of-a-node)(\.tmp)?)$/,
   certificates: /^\.?swarm-(node|root-ca)\.(crt|key)(\.tmp)?$/,
 } as const;
 

@@ -23,6 +23,7 @@ import {
   WEB_CRYPTO,
   type EngineTls,
 } from '../../platform/index.js';
+import { logThread } from '../../platform/log-store/log-thread.js';
 import { PRODUCT_VERSION, SWARMD_PATH } from '../../platform/product.js';
 import { lastCrashMs } from './crash-record.js';
 import { flagRefusal, overlayRefusal } from './create-node.js';
@@ -115,6 +116,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
       executor,
       secretDrivers: new PluginSecretDrivers({}, managed === undefined ? {} : { managed }),
       openDatabase: (path) => new SqliteAgentDatabase(path, clock),
+      openLogs: logThread,
       hostAddress,
       loopDelay: new EventLoopDelay(LOOP_RESOLUTION_MS),
       productVersion: PRODUCT_VERSION,

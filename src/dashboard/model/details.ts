@@ -66,10 +66,18 @@ export interface Plan {
 
 export interface LogLine {
   readonly task: string;
+  /** Such as `shop_web.1`, if a node has stored the line. */
+  readonly name?: string;
   readonly node: string;
   readonly atMs: number;
   readonly isError?: boolean;
   readonly text: string;
+}
+
+export interface FoundLogs {
+  readonly lines: readonly LogLine[];
+  readonly hasEarlier: boolean;
+  readonly gaps: readonly string[];
 }
 
 export interface Refusal {

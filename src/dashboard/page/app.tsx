@@ -112,7 +112,7 @@ function Content({
     case 'history':
       return <History {...props} filter={filter} />;
     case 'logs':
-      return <Logs {...props} service={query.get('service') ?? ''} filter={filter} />;
+      return <Logs {...props} query={query} filter={filter} />;
   }
 }
 

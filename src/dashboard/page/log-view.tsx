@@ -38,12 +38,11 @@ export function LogView(props: {
   } = props;
   const selector = [...services.map((id) => `service=${id}`), ...tasks.map((id) => `task=${id}`)].join('&');
   const { lines, dropped, end } = useLines(`${selector}&tail=${tail}&follow=1`, isPaused);
-  const wanted = filter.toLowerCase();
-  const shown = wanted === '' ? lines : lines.filter(({ text }) => text.toLowerCase().includes(wanted));
+  const shown = containing(lines, filter);
   // The views render several times a second, but these lines only when there are new ones.
   const rows = useMemo(
     () => shown.map((line) => <Row key={line.key} line={line} name={nameOf?.(line)} />),
-    [lines, wanted],
+    [lines, filter],
   );
   return (
     <div class="log-frame">
@@ -80,10 +79,21 @@ function NoLines({ selector }: { readonly selector: string }): JSX.Element {
   return <p class="quiet">{hasLines || end === undefined ? 'Loading the log' : `No lines yet. ${end}`}</p>;
 }
 
-function Row({ line, name }: { readonly line: LogLine; readonly name: string | undefined }): JSX.Element {
+export function containing<T extends LogLine>(lines: readonly T[], filter: string): readonly T[] {
+  const wanted = filter.toLowerCase();
+  return wanted === '' ? lines : lines.filter(({ text }) => text.toLowerCase().includes(wanted));
+}
+
+export function Row(props: {
+  readonly line: LogLine;
+  readonly name: string | undefined;
+  readonly hasDay?: boolean;
+}): JSX.Element {
+  const { line, name, hasDay = false } = props;
+  const day = hasDay ? new Date(line.atMs).toDateString().slice(4, 11) : '';
   return (
     <div class={line.isError === true ? 'line stderr' : 'line'}>
-      <time title={dateText(line.atMs)}>{timeOf(line.atMs)}</time>
+      <time title={dateText(line.atMs)}>{day + timeOf(line.atMs)}</time>
       {name !== undefined && <b class={`hue${hueOf(line.task)}`}>{name}</b>}
       <span>{plainLine(line.text)}</span>
     </div>

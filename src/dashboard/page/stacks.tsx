@@ -187,6 +187,9 @@ function StackLog({ swarm, name, services }: ObjectProps & Standing): JSX.Elemen
   return (
     <section aria-label="Log of the stack">
       <h2>Log</h2>
+      <p>
+        <a href={`#/logs?stack=${encodeURIComponent(name)}&grep=`}>Search earlier lines</a>
+      </p>
       {isShown ? (
         <LogView services={[...new Set(ids)].sort()} tail={LOG_LINES} nameOf={nameOf} isShort />
       ) : (

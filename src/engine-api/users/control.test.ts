@@ -116,7 +116,7 @@ describe('the control connection', () => {
       'Check ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
         `ListConfigs ListData ${role === 'deploy' ? 'ListInventory ' : ''}` +
         'ListNetworks ListNodes ListResources ListSecrets ListServiceStatuses ListServices ' +
-        'ListTasks ListVolumes ReadProxy ReadUsage ReadUsageHistory SubscribeLogs',
+        'ListTasks ListVolumes ReadProxy ReadUsage ReadUsageHistory SearchLogs SubscribeLogs',
     );
     // Only the labels of services, which proxies need.
     const markers = textOf([...answers.values()]).match(/MARKER[\w-]*/g);

@@ -16,6 +16,7 @@ import {
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { withKeepImages } from '../../features/disks/model/index.js';
+import { withLogLimits } from '../../features/logs/model/limits.js';
 import { changeIngress, withNetworkOptions } from '../../features/encryption/model/cluster-options.js';
 import { unexpired } from './blacklist.js';
 import { redactedCluster } from './cluster-view.js';
@@ -81,7 +82,7 @@ function updatedCluster(
   return {
     ...old,
     meta: seenAt(old, version),
-    spec: withKeepImages(spec, old.spec),
+    spec: withLogLimits(withKeepImages(spec, old.spec), old.spec),
     unlockKeys: unlockKeys(control, old.unlockKeys, spec, rotation),
     blacklistedCertificates: unexpired(old.blacklistedCertificates, nowMs),
   };

@@ -24,6 +24,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
   'stack logs': {
     'Follow the logs of the service web': 'shop web --follow --tail 20',
     'Show the last hour of all services': 'shop --since 1h',
+    'Search last night, also in removed containers': 'shop --since 12h --until 8h --grep timeout',
   },
   'stack run': { 'Run a command in a new container of the service web': 'shop web rake db:seed' },
   'stack exec': {

@@ -23,6 +23,8 @@ import {
 import { Code, isSwarmError, SwarmError, refusal } from '../../../base/index.js';
 import { formatUnlockKey } from '../../../ca/unlock-key.js';
 import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../../features/disks/model/index.js';
+import { KEEP_LOGS_LABEL, KEEP_LOGS_SIZE_LABEL } from '../../../features/logs/model/labels.js';
+import { KEEP_LOGS_ALLOWED, LOG_BYTES_MIN, parseKeepLogs } from '../../../features/logs/model/limits.js';
 import { clusterPage } from '../pages/cluster.js';
 import { listOption, repeatedOption, switchOptions, type BackupFiles, type Noun, type Program } from '../program.js';
 import { ago } from '../render/human.js';
@@ -31,7 +33,7 @@ import { renderPage } from '../render/page.js';
 import { logDriverOf } from '../service/log-driver.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
-import { parseCount } from '../values/amounts.js';
+import { parseCount, parseSize } from '../values/amounts.js';
 import { parseChoice } from '../values/choice.js';
 import { parseDuration } from '../values/duration.js';
 import { parseExternalCa } from '../values/external-ca.js';
@@ -52,6 +54,8 @@ const ROLES = { worker: 'worker', manager: 'manager' } as const;
 interface UpdateFlags extends NetworkOptionFlags {
   readonly taskhistory?: string;
   readonly keepImages?: string;
+  readonly keepLogs?: string;
+  readonly keepLogsSize?: string;
   readonly certexpiry?: string;
   readonly externalCa?: readonly string[];
   readonly heartbeatperiod?: string;
@@ -79,6 +83,8 @@ export function addClusterCommands(program: Program, files: BackupFiles): void {
       options: [
         new Option('--taskhistory <count>', 'task history retention limit per slot or node'),
         new Option('--keep-images <duration>', 'how long nodes keep unused images: 168h, 7d or forever'),
+        new Option('--keep-logs <duration>', 'how long nodes store logs (14d unless changed)'),
+        new Option('--keep-logs-size <size>', 'disk space for stored logs on each node (1GiB unless changed)'),
         new Option('--certexpiry <duration>', 'validity of node certificates (stock default 2160h)'),
         repeatedOption('--external-ca <ca>', 'signing service: protocol=cfssl,url=https://…; may be repeated'),
         new Option('--heartbeatperiod <duration>', 'agent heartbeat interval'),
@@ -205,6 +211,8 @@ const FLAG_NAMES: Readonly<Record<keyof UpdateFlags, string>> = {
   rotateUnlockKey: '--rotate-unlock-key',
   autolock: '--autolock',
   keepImages: '--keep-images',
+  keepLogs: '--keep-logs',
+  keepLogsSize: '--keep-logs-size',
   networkOpt: '--network-opt',
   networkOptRm: '--network-opt-rm',
 };
@@ -230,7 +238,7 @@ function withSettings(
     ...(externalCa === undefined ? {} : { externalCas }),
   };
   return {
-    ...withKeepImages(spec, flags.keepImages),
+    ...withKeepLogs(withKeepImages(spec, flags.keepImages), flags),
     caConfig,
     ...(taskhistory === undefined
       ? {}
@@ -249,6 +257,16 @@ function withKeepImages(spec: ClusterSpec, given: string | undefined): ClusterSp
   if (given === undefined) return spec;
   if (parseKeepImages(given) === undefined) throw badValue('--keep-images', given, KEEP_IMAGES_ALLOWED);
   return withLabels(spec, { [KEEP_IMAGES_LABEL]: given.trim().toLowerCase() });
+}
+
+function withKeepLogs(spec: ClusterSpec, { keepLogs, keepLogsSize }: UpdateFlags): ClusterSpec {
+  if (keepLogs !== undefined && parseKeepLogs(keepLogs) === undefined)
+    throw badValue('--keep-logs', keepLogs, KEEP_LOGS_ALLOWED);
+  const timed = keepLogs === undefined ? spec : withLabels(spec, { [KEEP_LOGS_LABEL]: keepLogs });
+  if (keepLogsSize === undefined) return timed;
+  const bytes = parseSize('--keep-logs-size', keepLogsSize);
+  if (bytes < LOG_BYTES_MIN) throw badValue('--keep-logs-size', keepLogsSize, 'write at least 1MiB, such as 5GiB');
+  return withLabels(timed, { [KEEP_LOGS_SIZE_LABEL]: String(bytes) });
 }
 
 async function joinToken(

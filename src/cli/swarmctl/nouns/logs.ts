@@ -1,15 +1,18 @@
 import { Option } from 'commander';
 
-import { hasEnded, LogStream, type LogMessage } from '../../../api/index.js';
-import { errorText, oneLine } from '../../../base/index.js';
-import { readLogs, type LogEvent, type LogSelection } from '../../../features/logs/client/read-logs.js';
+import { LogStream, msFromTimestamp, type LogMessage } from '../../../api/index.js';
+import { oneLine } from '../../../base/index.js';
+import type { LogEvent, LogQuery, LogTarget } from '../../../features/logs/client/query.js';
+import { readLogs } from '../../../features/logs/client/read-logs.js';
 import { LogSources, type LogSource } from '../../../features/logs/client/sources.js';
-import type { Lines } from '../../../features/logs/client/time-order.js';
+import { isNarrowed } from '../../../features/logs/model/search.js';
+import type { Lines } from '../../../features/logs/model/time-order.js';
 import { nodeNames } from '../names.js';
 import type { Noun } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
 import { timestampText } from '../render/json.js';
 import type { Session } from '../session.js';
+import { badValue } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
 import { parseSince } from '../values/duration.js';
 
@@ -22,7 +25,7 @@ const LINE_END = Buffer.from('\n');
 const SHORT_ID_LENGTH = 6;
 
 const TEXTS: EventTexts<LogEvent> = {
-  gap: ({ error }) => `swarmctl: ${oneLine(errorText(error))}`,
+  gap: ({ text }) => `swarmctl: ${oneLine(text)}`,
   unordered: ({ tasksMax }) =>
     `swarmctl: the logs of more than ${tasksMax} tasks are too large to put all lines in order: ask for less with --since or --tail`,
 };
@@ -31,6 +34,8 @@ interface LogFlags {
   readonly follow?: boolean;
   readonly tail?: string;
   readonly since?: string;
+  readonly until?: string;
+  readonly grep?: string;
   readonly timestamps?: boolean;
 }
 
@@ -39,7 +44,9 @@ export function addLogsCommand(
   command: {
     readonly usage: string;
     readonly description: string;
-    readonly selectorOf: (session: Session, operands: readonly string[]) => Promise<LogSelection>;
+    readonly targetOf: (session: Session, operands: readonly string[], isSearch: boolean) => Promise<LogTarget>;
+    /** Prints both streams to standard output, as Compose does. */
+    readonly joinsStreams?: boolean;
   },
 ): void {
   noun.command<LogFlags>(
@@ -51,35 +58,50 @@ export function addLogsCommand(
         new Option('-f, --follow', 'keep printing new lines'),
         new Option('--tail <lines>', 'only the last lines of each replica; also -n LINES (default all)'),
         new Option('--since <time>', 'only lines after this time: 10m, 2026-01-31T12:00:00Z'),
+        new Option('--until <time>', 'only lines before this time').conflicts('follow'),
+        new Option('--grep <text>', 'only lines that contain exactly this text'),
         new Option('-t, --timestamps', 'show when each line was printed'),
       ],
     },
     async (session, operands, flags) => {
-      const query = {
-        follow: flags.follow === true,
-        tail: flags.tail === undefined || flags.tail === 'all' ? undefined : parseCount('--tail', flags.tail),
-        since: flags.since === undefined ? undefined : parseSince('--since', flags.since, session.clock.nowMs()),
-        selector: await command.selectorOf(session, operands),
-      };
+      const asked = queryOf(flags, session.clock.nowMs());
+      const query = { ...asked, ...(await command.targetOf(session, operands, isNarrowed(asked))) };
       const sources = new LogSources(session);
-      const prefixes = new WeakMap<LogSource, string>();
-      const prefixOf = async (line: LogMessage): Promise<string> => {
-        const source = await sources.of(line);
-        if (!prefixes.has(source)) prefixes.set(source, await prefixText(session, source));
-        return prefixes.get(source) ?? '';
-      };
+      const prefixOf = prefixes(session, sources);
+      const style = { timestamps: flags.timestamps === true, joinsStreams: command.joinsStreams === true };
       for await (const lines of readLogs(session, sources, query, (event) => session.note(eventText(TEXTS, event)))) {
-        await show(session, prefixOf, lines, flags.timestamps === true);
+        await show(session, prefixOf, lines, style);
       }
     },
   );
+}
+
+function queryOf(flags: LogFlags, nowMs: number): Omit<LogQuery, keyof LogTarget> {
+  const [sinceMs, untilMs] = (['since', 'until'] as const).map((name) =>
+    flags[name] === undefined ? undefined : msFromTimestamp(parseSince(`--${name}`, flags[name], nowMs)),
+  );
+  if (flags.grep === '') throw badValue('--grep', '', 'write the text to search for');
+  const tail = flags.tail === undefined || flags.tail === 'all' ? undefined : parseCount('--tail', flags.tail);
+  return { follow: flags.follow === true, tail, sinceMs, untilMs, text: flags.grep ?? '' };
+}
+
+function prefixes(session: Session, sources: LogSources): (line: LogMessage) => Promise<string> {
+  const [known, nodes] = [new WeakMap<LogSource, string>(), new Map<string, string>()];
+  return async (line) => {
+    const source = await sources.of(line);
+    const { taskId, nodeId } = source;
+    if (!session.flags.resolve) return `${taskId}@${nodeId}❯ `;
+    if (!nodes.has(nodeId)) nodes.set(nodeId, (await nodeNames(session, [nodeId])).get(nodeId) ?? nodeId);
+    if (!known.has(source)) known.set(source, prefixText(source, nodes.get(nodeId) ?? nodeId));
+    return known.get(source) ?? '';
+  };
 }
 
 async function show(
   session: Session,
   prefixOf: (line: LogMessage) => Promise<string>,
   lines: Lines,
-  timestamps: boolean,
+  { timestamps, joinsStreams }: { readonly timestamps: boolean; readonly joinsStreams: boolean },
 ): Promise<void> {
   const { terminal, signal } = session;
   let parts: Uint8Array[] = [];
@@ -90,19 +112,16 @@ async function show(
     if (lines[at + 1]?.stream === line.stream && (at + 1) % WRITTEN_LINES_MAX !== 0) continue;
     signal.throwIfAborted();
     const data = Buffer.concat(parts);
-    await (line.stream === LogStream.STDERR ? terminal.writeError(data) : terminal.write(data));
+    await (line.stream === LogStream.STDERR && !joinsStreams ? terminal.writeError(data) : terminal.write(data));
     parts = [];
   }
 }
 
-/** `web.1@node❯ `, or `web.1@node (ended x8fy6j)❯ `; only ids if the user asked for them. */
-async function prefixText(session: Session, { taskId, nodeId, task }: LogSource): Promise<string> {
-  if (!session.flags.resolve) return `${taskId}@${nodeId}❯ `;
-  const node = (await nodeNames(session, [nodeId])).get(nodeId) ?? nodeId;
-  const name = task?.serviceAnnotations?.name ?? '';
-  const place = name === '' ? taskId : `${name}.${task?.slot || taskId}`;
+/** `web.1@node❯ `, or `web.1@node (ended x8fy6j)❯ `. */
+function prefixText({ taskId, name, slot, hasEnded }: LogSource, node: string): string {
+  const place = name === '' ? taskId : `${name}.${slot || taskId}`;
   const shortId = place.endsWith(taskId) ? '' : ` ${taskId.slice(0, SHORT_ID_LENGTH)}`;
-  const mark = task === undefined || hasEnded(task) ? ` (ended${shortId})` : '';
+  const mark = hasEnded ? ` (ended${shortId})` : '';
   return `${oneLine(`${place}@${node}`)}${mark}❯ `;
 }
 

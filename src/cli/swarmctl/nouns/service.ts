@@ -21,7 +21,7 @@ import { rollbackWarnings } from '../../../features/deployments/manager/index.js
 import { surroundingsOf, tasksWithRuns } from '../../../features/jobs/manager/index.js';
 import { checkLeaderKnowsAuth } from '../../../features/proxy/client/auth-leader.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
-import { isCronJob, runOf } from '../../../specs/job-kinds.js';
+import { isCronJob, isDeclared, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { updateWait } from '../../../specs/waits.js';
 import { confirm } from '../confirm.js';
@@ -79,9 +79,12 @@ export function addServiceCommands(program: Program): void {
   addLogsCommand(noun, {
     usage: 'logs <services...>',
     description: 'Show the logs of services',
-    selectorOf: async (session, services) => ({
-      serviceIds: (await Promise.all(services.map((given) => resolveService(session, given)))).map(({ id }) => id),
-    }),
+    targetOf: async (session, names, isSearch) => {
+      const services = await Promise.all(names.map((given) => resolveService(session, given)));
+      const selector = { serviceIds: services.map(({ id }) => id) };
+      const stored = { stack: '', services: services.map(nameOf) };
+      return isSearch && services.every(isDeclared) ? { selector, stored } : { selector };
+    },
   });
 }
 

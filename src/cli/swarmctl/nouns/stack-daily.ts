@@ -7,6 +7,7 @@ import { swarmName } from '../../../features/compose/model/swarm-names.js';
 import { isOfStack } from '../../../features/deployments/client/index.js';
 import { runCommand, type CommandEvent } from '../../../features/jobs/client/run-command.js';
 import { cronRun } from '../../../features/jobs/manager/index.js';
+import type { LogTarget } from '../../../features/logs/client/query.js';
 import { runOf } from '../../../specs/job-kinds.js';
 import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
 import { forEach } from '../each.js';
@@ -56,12 +57,9 @@ export function addDailyCommands(noun: Noun, world: World): void {
   );
   addLogsCommand(noun, {
     usage: 'logs <stack> [services...]',
-    description: 'Show the logs of all services of a stack, or of some, in order of time',
-    selectorOf: async (session, [stack = '', ...names]) => {
-      const { services } = await readServices(session, stack);
-      const chosen = names.length === 0 ? services : names.map((name) => serviceIn(services, stack, name));
-      return { serviceIds: [...new Set(chosen.map(({ id }) => id))] };
-    },
+    description: 'Show or search the logs of a stack, or of some of its services, also of removed containers',
+    targetOf: (session, [stack = '', ...names]) => logTarget(session, stack, names),
+    joinsStreams: true,
   });
   addRunCommand(noun, world);
   noun.command<WaitFlags & { readonly volumes?: boolean; readonly toCompose?: boolean; readonly yes?: boolean }>(
@@ -72,7 +70,7 @@ export function addDailyCommands(noun: Noun, world: World): void {
       options: [
         new Option(
           '--volumes',
-          "also delete the stacks' own volumes on all nodes; lists them, and prompts for confirmation",
+          "also delete the stacks' own volumes and stored logs on all nodes; lists them, and prompts for confirmation",
         ),
         new Option(
           '--to-compose',
@@ -142,6 +140,27 @@ function addRunCommand(noun: Noun, world: World): void {
   );
 }
 
+/** A stack or a service that was removed is known for as long as it has stored logs. */
+async function logTarget(session: Session, stack: string, names: readonly string[]): Promise<LogTarget> {
+  checkName(stack);
+  const { services: all } = await session.control.listServices({}, session.call);
+  const services = all.filter(({ spec }) => stackOf(spec) === stack);
+  const present = services.map(nameOf);
+  const meanings = (given: string): string[] => {
+    const both = [`${stack}_${swarmName(given)}`, given];
+    const found = both.find((name) => present.includes(name));
+    return found === undefined ? both.filter((name) => name.startsWith(`${stack}_`)) : [found];
+  };
+  const check = (found: readonly string[]): void => {
+    if (services.length + found.length === 0) throw stackNotFound(session.command, stack);
+    for (const given of names)
+      if (!meanings(given).some((name) => found.includes(name))) serviceIn(services, stack, given);
+  };
+  const scope = names.length === 0 ? { stack, services: present } : { stack: '', services: names.flatMap(meanings) };
+  const serviceIds = services.filter((one) => scope.services.includes(nameOf(one))).map(({ id }) => id);
+  return { selector: { serviceIds }, stored: { ...scope, check } };
+}
+
 async function listTasks(session: Session, stack: string, flags: ListFlags): Promise<void> {
   const { all } = await readServices(session, stack);
   const services = all.filter(({ spec }) => isOfStack(stack, spec?.annotations, all));
@@ -181,8 +200,12 @@ export async function readServices(
   checkName(stack);
   const { services: all } = await control.listServices({}, call);
   const services = all.filter(({ spec }) => stackOf(spec) === stack);
-  if (services.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} not found: see ${command} stack ls`);
+  if (services.length === 0) throw stackNotFound(command, stack);
   return { services, all };
+}
+
+function stackNotFound(command: string, stack: string): SwarmError {
+  return new SwarmError(Code.NOT_FOUND, `stack ${stack} not found: see ${command} stack ls`);
 }
 
 /** Finds a service by its name in the stack's file, or by its whole name. */
@@ -191,7 +214,7 @@ export function serviceIn(services: readonly Service[], stack: string, given: st
   const found = services[names.indexOf(`${stack}_${swarmName(given)}`)] ?? services[names.indexOf(given)];
   if (found !== undefined) return found;
   const known = names.map((name) => (name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name)).sort();
-  throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no service ${given}: it has ${known.join(', ')}`);
+  throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no service ${given}: it has ${known.join(', ') || 'none'}`);
 }
 
 /** In a filter, an empty name matches every stack. */

@@ -56,8 +56,8 @@ export function addTaskCommands(program: Program): void {
   addLogsCommand(noun, {
     usage: 'logs <tasks...>',
     description: 'Show the logs of tasks',
-    selectorOf: async (session, tasks) => ({
-      taskIds: (await Promise.all(tasks.map((given) => resolveTask(session, given)))).map(({ id }) => id),
+    targetOf: async (session, tasks) => ({
+      selector: { taskIds: (await Promise.all(tasks.map((given) => resolveTask(session, given)))).map(({ id }) => id) },
     }),
   });
 }

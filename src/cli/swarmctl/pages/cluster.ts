@@ -1,7 +1,9 @@
 import { ExternalCA_CAProtocol, type Cluster, type Node } from '../../../api/index.js';
+import { humanSize } from '../../../base/index.js';
 import { HOLD_LABEL } from '../../../features/automation/model/index.js';
 import { KEEP_IMAGES_LABEL, keepImagesMs } from '../../../features/disks/model/index.js';
 import { defaultNetworkOptions, optionTexts } from '../../../features/encryption/model/index.js';
+import { keepLogsText, logLimits } from '../../../features/logs/model/limits.js';
 import { ago, humanDuration } from '../render/human.js';
 import { entry, section, type PageLine } from '../render/page.js';
 import { driverLines } from './driver.js';
@@ -31,6 +33,7 @@ export function clusterPage(
     ...section(0, 'Orchestration settings', [
       ...entry(1, 'Task history entries', spec?.orchestration?.taskHistoryRetentionLimit),
       ...entry(1, 'Keep images', keepImagesMs(cluster) > 0 ? spec?.annotations?.labels[KEEP_IMAGES_LABEL] : 'forever'),
+      ...entry(1, 'Keep logs', `${keepLogsText(spec)}, up to ${humanSize(BigInt(logLimits(spec).bytesMax))}`),
     ]),
     ...section(0, 'Dispatcher settings', [
       ...entry(1, 'Heartbeat period', humanDuration(spec?.dispatcher?.heartbeatPeriod)),

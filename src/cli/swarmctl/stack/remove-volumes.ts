@@ -1,5 +1,6 @@
 import { explainOlderLeader, type StackVolume } from '../../../api/index.js';
 import { argv, Code, commandLine, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
+import { unlessUnknown } from '../../../features/leader-abilities.js';
 import { askForVariables } from '../../../features/variables/client/stored-variables.js';
 import { confirm } from '../confirm.js';
 import { nodeNames } from '../names.js';
@@ -48,8 +49,9 @@ export async function removeWithVolumes(
   const keepsData = chosen.length < volumes.length;
   if (variables.length > 0) await session.note(`${keepsData ? 'keep' : 'delete'} the stored variables of ${stack}`);
   const count = chosen.length === 1 ? '1 volume' : `${chosen.length} volumes`;
-  if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete ${count}?`);
+  if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete its logs and ${count}?`);
   await removeAndTell(session, stack, timeoutMs, { flag: '--volumes', volumes: volumes.map(nameOf) });
+  await removeLogs(session, stack);
   let hasFailed = false;
   for (const one of chosen) {
     try {
@@ -70,6 +72,15 @@ export async function removeWithVolumes(
     `swarmctl: to remove the rest, fix the cause, and run ${commandLine(argv`swarmctl stack rm --volumes ${stack}`)}`,
   );
   throw new ReportedFailure();
+}
+
+/** Only warns, because a node that does not answer may never have had a task of the stack. */
+async function removeLogs(session: Session, stack: string): Promise<void> {
+  const reply = await session.storedLogs.removeLogs({ stack }, session.call).catch(unlessUnknown);
+  const warnings = (reply?.failures ?? []).map((failure) =>
+    oneLine(`${failure}, and keeps any logs of ${stack} until they expire or you repeat this command`),
+  );
+  await session.notes(warnings, 'Warning: ');
 }
 
 function nameOf({ volume }: StackVolume): string {

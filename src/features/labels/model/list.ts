@@ -14,6 +14,7 @@ import { images } from '../../images/feature.js';
 import { inventory } from '../../inventory/feature.js';
 import { jobs } from '../../jobs/feature.js';
 import { logins } from '../../logins/feature.js';
+import { logs } from '../../logs/feature.js';
 import { machines } from '../../machines/feature.js';
 import { operator } from '../../operator/feature.js';
 import { ports } from '../../ports/feature.js';
@@ -47,6 +48,7 @@ export const LOWER_FEATURES: readonly Feature[] = [
   images,
   inventory,
   logins,
+  logs,
   machines,
   operator,
   proxy,

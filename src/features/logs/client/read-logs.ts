@@ -1,161 +1,44 @@
-import type { Timestamp } from '@bufbuild/protobuf/wkt';
-
-import { msFromTimestamp, taskState, TaskState, timestampFromMs, type LogMessage } from '../../../api/index.js';
-import { canceled, Code, isSwarmError, LinkedController } from '../../../base/index.js';
-import type { Connection, Report } from '../../connection.js';
-import { tasksWithRuns } from '../../jobs/manager/index.js';
+import { msFromTimestamp, timestampFromMs } from '../../../api/index.js';
+import type { Report } from '../../connection.js';
+import { checkSearch, matchesEnd } from '../model/search.js';
+import { LogMarks, type Lines } from '../model/time-order.js';
+import { lastLines, LiveHistory } from './live-history.js';
+import { isEmpty, type LogAccess, type LogEvent, type LogQuery } from './query.js';
+import { SearchedHistory } from './searched-history.js';
 import type { LogSources } from './sources.js';
-import { inTimeOrder, LogMarks, merged, taskIdOf, type Lines } from './time-order.js';
-
-/** A history up to this size is sorted in memory. A line costs its length and the objects around it. */
-const SORTED_BYTES_MAX = 32 * 2 ** 20;
-const BYTES_PER_LINE = 600;
-
-/** Streams at a time for a larger history. Each may fill some megabytes of buffers on its way. */
-const STREAMS_MAX = 64;
 
 /** How far new lines overlap the history, as the clocks of nodes differ, and as tasks print while it is read. */
 const OVERLAP_MS = 60_000;
 const OVERLAP_LINES = 10_000n;
 
-export type LogSelection = { readonly serviceIds: string[] } | { readonly taskIds: string[] };
-
-export interface LogQuery {
-  readonly selector: LogSelection;
-  readonly follow: boolean;
-  /** Lines of each replica, or of each task if tasks are selected; undefined for all. */
-  readonly tail: bigint | undefined;
-  readonly since: Timestamp | undefined;
-}
-
-/** `gap`: lines of the history are missing, and new ones follow. `unordered`: too many tasks have printed too much. */
-export type LogEvent =
-  | { readonly kind: 'gap'; readonly error: Error }
-  | { readonly kind: 'unordered'; readonly tasksMax: number };
-
 /** The history in order of time; with `follow`, then new lines as they come. Throws at the end if lines are missing. */
 export async function* readLogs(
-  connection: Connection,
+  connection: LogAccess,
   sources: LogSources,
   query: LogQuery,
   report: Report<LogEvent>,
 ): AsyncGenerator<Lines, void, undefined> {
+  checkSearch(query);
   const startMs = connection.clock.nowMs();
   const marks = new LogMarks();
-  const history = new History(connection, sources, query, report);
+  const isPlain = query.stored === undefined && matchesEnd(query);
+  const search = isPlain ? undefined : new SearchedHistory(connection, sources, query, report);
+  const history = search ?? new LiveHistory(connection, sources, query, report);
   yield* history.read(marks);
-  if (!query.follow) {
+  if (!query.follow || isEmpty(query.selector)) {
     if (history.gap !== undefined) throw history.gap;
     return;
   }
-  if (history.gap !== undefined) await report({ kind: 'gap', error: history.gap });
+  if (history.gap !== undefined) await report({ kind: 'gap', text: history.gap.message });
   // The clock of this machine may be ahead of all nodes.
   const newest = marks.newest?.timestamp;
   const overlapMs = newest === undefined ? 0 : Math.min(startMs, msFromTimestamp(newest)) - OVERLAP_MS;
-  const since = overlapMs > msFromTimestamp(query.since) ? timestampFromMs(overlapMs) : query.since;
+  const sinceMs = Math.max(overlapMs, query.sinceMs ?? 0);
+  const since = sinceMs > 0 ? timestampFromMs(sinceMs) : undefined;
   // With a tail, engines read only the end of a large file.
   const tail = query.tail === undefined ? 0n : lastLines(OVERLAP_LINES);
   const request = { selector: query.selector, options: { follow: true, tail, ...(since && { since }) } };
-  for await (const { messages } of connection.logs.subscribeLogs(request, connection.stream)) {
-    yield messages.filter((line) => marks.isNew(line));
+  for await (const { messages } of connection.logs.subscribeLogs(request, { signal: connection.signal })) {
+    yield ((await search?.select(messages)) ?? messages).filter((line) => marks.isNew(line));
   }
-}
-
-/** What the tasks have printed so far. Nodes send it in no order, except that of each task. */
-class History {
-  /** Why some lines are missing, such as a node that is down. */
-  gap: Error | undefined;
-  /** By task: one of its lines, and their number. */
-  readonly #counts = new Map<string, { readonly context: LogMessage['context']; count: number }>();
-
-  constructor(
-    private readonly connection: Connection,
-    private readonly sources: LogSources,
-    private readonly query: LogQuery,
-    private readonly report: Report<LogEvent>,
-  ) {}
-
-  async *read(marks: LogMarks): AsyncGenerator<Lines, void, undefined> {
-    using life = new LinkedController(this.connection.signal);
-    try {
-      const all = await this.#collect(life.signal);
-      const isShown = await this.#tailFilter();
-      for await (const lines of all === undefined ? await this.#byTask(life.signal) : [inTimeOrder(all)]) {
-        for (const line of lines) marks.note(line);
-        yield lines.filter(isShown);
-      }
-    } finally {
-      life.abort(canceled('the history'));
-    }
-  }
-
-  /** All lines; undefined if they are too many. For a tail it counts them anyway. */
-  async #collect(signal: AbortSignal): Promise<Lines | undefined> {
-    const all: LogMessage[] = [];
-    let bytes = 0;
-    for await (const lines of this.#stream(this.query.selector, signal)) {
-      for (const line of lines) {
-        const counted = this.#counts.get(taskIdOf(line)) ?? { context: line.context, count: 0 };
-        if (counted.count++ === 0) this.#counts.set(taskIdOf(line), counted);
-        bytes += line.data.length + BYTES_PER_LINE;
-        if (bytes <= SORTED_BYTES_MAX) all.push(line);
-      }
-      if (bytes > SORTED_BYTES_MAX && this.query.tail === undefined) break;
-    }
-    return bytes <= SORTED_BYTES_MAX ? all : undefined;
-  }
-
-  /** Nodes cut the log of each task. This drops the first lines of a replica that has had several. */
-  async #tailFilter(): Promise<(line: LogMessage) => boolean> {
-    const { selector, tail } = this.query;
-    const counted = await Promise.all(
-      [...this.#counts].map(async ([taskId, { context, count }]) => {
-        const { replica } = await this.sources.of({ context });
-        return { taskId, count, group: 'taskIds' in selector ? taskId : replica };
-      }),
-    );
-    if (tail === undefined) return () => true;
-    const surplus = new Map<string, { lines: number }>();
-    for (const tasks of Map.groupBy(counted, ({ group }) => group).values()) {
-      const shared = { lines: tasks.reduce((sum, { count }) => sum + count, -Number(tail)) };
-      for (const { taskId } of tasks) surplus.set(taskId, shared);
-    }
-    return (line) => (surplus.get(taskIdOf(line)) ?? { lines: 0 }).lines-- <= 0;
-  }
-
-  /** Reads the history again, with a stream for each task. */
-  async #byTask(signal: AbortSignal): Promise<AsyncIterable<Lines>> {
-    const taskIds = await this.#taskIds();
-    if (taskIds.length > STREAMS_MAX) await this.report({ kind: 'unordered', tasksMax: STREAMS_MAX });
-    const groups = Map.groupBy(taskIds, (_, at) => at % STREAMS_MAX);
-    return merged([...groups.values()].map((ids) => this.#stream({ taskIds: ids }, signal)));
-  }
-
-  async #taskIds(): Promise<readonly string[]> {
-    const { selector } = this.query;
-    if ('taskIds' in selector) return [...new Set(selector.taskIds)];
-    const { control, call } = this.connection;
-    const { services } = await control.listServices({ filters: { idPrefixes: selector.serviceIds } }, call);
-    const tasks = await tasksWithRuns(this.connection, services);
-    return tasks.flatMap((task) => (task.nodeId !== '' && taskState(task) >= TaskState.STARTING ? task.id : []));
-  }
-
-  async *#stream(selector: LogSelection, signal: AbortSignal): AsyncGenerator<Lines, void, undefined> {
-    const { tail, since } = this.query;
-    // Even if no line is shown, the last one tells where the new ones begin.
-    const options = { follow: false, tail: tail === undefined ? 0n : lastLines(tail || 1n), ...(since && { since }) };
-    try {
-      for await (const { messages } of this.connection.logs.subscribeLogs({ selector, options }, { signal })) {
-        yield messages;
-      }
-    } catch (error) {
-      if (!isSwarmError(error, Code.UNKNOWN)) throw error;
-      this.gap ??= error;
-    }
-  }
-}
-
-/** SwarmKit uses 0 for all lines and -(n + 1) for the last n. */
-function lastLines(count: bigint): bigint {
-  return -(count + 1n);
 }

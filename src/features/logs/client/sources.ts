@@ -1,7 +1,8 @@
-import type { LogMessage, Task } from '../../../api/index.js';
+import { hasEnded, type LoggedTask, type LogMessage, type LogPage } from '../../../api/index.js';
 import { ignoreMissing } from '../../../base/index.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
-import type { Connection } from '../../connection.js';
+import { taskIdOf } from '../model/time-order.js';
+import type { LogAccess } from './query.js';
 
 /** Size limit of the cache. The cache is cleared when it is full. */
 const REMEMBERED_MAX = 10_000;
@@ -10,8 +11,10 @@ const REMEMBERED_MAX = 10_000;
 export interface LogSource {
   readonly taskId: string;
   readonly nodeId: string;
-  /** Undefined if it no longer exists: its log may outlive it. */
-  readonly task: Task | undefined;
+  /** Of its service. Empty if the task is unknown. */
+  readonly name: string;
+  readonly slot: number;
+  readonly hasEnded: boolean;
   /** The same for all tasks that have followed each other, also across the runs of a cron job. */
   readonly replica: string;
 }
@@ -19,13 +22,25 @@ export interface LogSource {
 /** Looks up the tasks of log lines, and caches them. */
 export class LogSources {
   readonly #known = new Map<string, Promise<LogSource>>();
+  /** By the context of a line, so that it is known for as long as the line is kept. */
+  readonly #learned = new WeakMap<object, Promise<LogSource>>();
 
-  constructor(private readonly connection: Connection) {}
+  constructor(private readonly connection: LogAccess) {}
+
+  /** Takes what the nodes know of the page's tasks, which may be long gone. */
+  learn({ lines, tasks }: LogPage): void {
+    const byTask = Map.groupBy(lines, taskIdOf);
+    for (const task of tasks) {
+      const own = byTask.get(task.id) ?? [];
+      const source = Promise.resolve(sourceOf(task, own[0]?.context?.nodeId ?? ''));
+      for (const { context } of own) if (context !== undefined) this.#learned.set(context, source);
+    }
+  }
 
   of({ context }: Pick<LogMessage, 'context'>): Promise<LogSource> {
     const { taskId = '', nodeId = '' } = context ?? {};
     const key = `${taskId}@${nodeId}`;
-    const known = this.#known.get(key);
+    const known = (context && this.#learned.get(context)) ?? this.#known.get(key);
     if (known !== undefined) return known;
     if (this.#known.size >= REMEMBERED_MAX) this.#known.clear();
     const asked = this.#ask(taskId, nodeId);
@@ -36,7 +51,14 @@ export class LogSources {
   async #ask(taskId: string, nodeId: string): Promise<LogSource> {
     const { control, call } = this.connection;
     const task = taskId === '' ? undefined : (await control.getTask({ taskId }, call).catch(ignoreMissing))?.task;
-    const service = task?.serviceAnnotations?.labels[CRON_OF_LABEL] ?? task?.serviceId;
-    return { taskId, nodeId, task, replica: task === undefined ? taskId : `${service} ${task.slot || nodeId}` };
+    if (task === undefined) return sourceOf({ id: taskId, service: taskId, name: '', slot: 0, hasEnded: true }, nodeId);
+    const { name = '', labels = {} } = task.serviceAnnotations ?? {};
+    const service = labels[CRON_OF_LABEL] ?? (name || task.serviceId);
+    return sourceOf({ id: taskId, service, name, slot: Number(task.slot), hasEnded: hasEnded(task) }, nodeId);
   }
+}
+
+function sourceOf(task: Omit<LoggedTask, '$typeName'>, nodeId: string): LogSource {
+  const { id: taskId, service, name, slot } = task;
+  return { taskId, nodeId, name, slot, hasEnded: task.hasEnded, replica: `${service} ${slot || nodeId}` };
 }

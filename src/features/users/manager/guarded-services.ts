@@ -10,6 +10,7 @@ import {
   Images,
   Inventory,
   Logs,
+  StoredLogs,
   SwarmProxy,
   SwarmBackups,
   Tunnels,
@@ -55,6 +56,8 @@ export function guardedServices(
   const allowed = new Map([
     entry(Control, () => withHiddenLogins(guardedControl(guard), guard)),
     entry(Logs, (all) => guardedLogs(all, guard)),
+    // Searches leave out all that `guardedLogs` hides from anybody.
+    entry(StoredLogs, ({ searchLogs }) => ({ searchLogs })),
     entry(Tunnels, (all) => guardedTunnels(all, guard)),
     entry(Explain, (all) => guardedExplain(all, guard)),
     entry(Deployments, (all) => guardedDeployments(all, guard, planRefused)),

@@ -1,6 +1,6 @@
 import type { LogMessage } from '../../../api/index.js';
 
-export type Lines = readonly LogMessage[];
+export type Lines<Line = LogMessage> = readonly Line[];
 
 const NO_DATA = new Uint8Array();
 
@@ -24,19 +24,21 @@ export function inTimeOrder(lines: Lines): Lines {
   return placed.sort((a, b) => compareTimes(a.at, b.at)).map(({ line }) => line);
 }
 
-interface Lane {
-  readonly rest: AsyncIterator<Lines>;
-  lines: Lines;
+interface Lane<Line = LogMessage> {
+  readonly rest: AsyncIterator<Lines<Line>>;
+  lines: Lines<Line>;
   at: number;
 }
 
 /** Merges streams that are each in order of time. It holds one batch of each, and the others wait meanwhile. */
-export async function* merged(streams: readonly AsyncIterable<Lines>[]): AsyncGenerator<Lines, void, undefined> {
-  const all = streams.map((stream): Lane => ({ rest: stream[Symbol.asyncIterator](), lines: [], at: 0 }));
-  const head = ({ lines, at }: Lane): LogMessage => lines[at] as LogMessage;
+export async function* merged<Line extends LogMessage>(
+  streams: readonly AsyncIterable<Lines<Line>>[],
+): AsyncGenerator<Lines<Line>, void, undefined> {
+  const all = streams.map((stream): Lane<Line> => ({ rest: stream[Symbol.asyncIterator](), lines: [], at: 0 }));
+  const head = ({ lines, at }: Lane<Line>): Line => lines[at] as Line;
   const hasLines = await Promise.all(all.map(refill));
   const lanes = all.filter((_, at) => hasLines[at]);
-  let batch: LogMessage[] = [];
+  let batch: Line[] = [];
   while (lanes.length > 0) {
     const first = lanes.reduce((a, b) => (compareTimes(head(b), head(a)) < 0 ? b : a));
     batch.push(head(first));

@@ -1,0 +1,85 @@
+import type { Controller, ControllerLogMessage } from '../../../agent/exec/index.js';
+import { create, LogSubscriptionOptionsSchema, msFromTimestamp, timestampFromMs } from '../../../api/index.js';
+import { endOf, newAfter, type Cursor } from '../model/cursor.js';
+import type { Gap } from '../model/log-store.js';
+
+/** To find a time, an engine reads its whole log. So the cursor is first looked for among so many last lines. */
+const RECENT_LINES = 200;
+
+/** How much earlier than its predecessor a line of the other stream may be stamped. */
+const OVERLAP_MS = 1_000;
+
+const ROTATED = "the container's log was rotated before the node had read it";
+
+/** An engine stores this much with each line. */
+export const LINE_OVERHEAD_BYTES = 70;
+
+/** Less than a log file of a usual size. */
+const WINDOW_BYTES = 2 ** 20;
+
+/** A follower is behind if a line takes this long, or is older than the arrival of the one before it. */
+const LATE_MS = 200;
+
+interface Reading {
+  readonly follow?: boolean;
+  readonly sinceMs?: number;
+  /** 0 for all lines. */
+  readonly tail?: number;
+}
+
+export type EngineLines = AsyncIterable<ControllerLogMessage> | readonly ControllerLogMessage[];
+
+export function engineLines(controller: Controller, reading: Reading, signal: AbortSignal): EngineLines {
+  const { follow = false, sinceMs = 0, tail = 0 } = reading;
+  const since = sinceMs > 0 ? timestampFromMs(Math.floor(sinceMs)) : undefined;
+  const options = create(LogSubscriptionOptionsSchema, { follow, since, tail: tail === 0 ? 0n : BigInt(-tail - 1) });
+  return controller.logs?.(options, signal) ?? [];
+}
+
+/** The lines after the cursor. Reports a gap if the log no longer reaches back to it. */
+export async function* linesAfter(
+  controller: Controller,
+  { cursor, follow, onGap }: { cursor: Cursor; follow: boolean; onGap: (gap: Gap) => unknown },
+  signal: AbortSignal,
+): AsyncGenerator<ControllerLogMessage, void, undefined> {
+  const fromMs = endOf(cursor);
+  const sinceMs = fromMs - OVERLAP_MS;
+  for (const reading of [{ tail: RECENT_LINES }, { sinceMs }]) {
+    const isNew = newAfter(cursor);
+    let isJoined = false;
+    for await (const line of engineLines(controller, { ...reading, follow }, signal)) {
+      const atMs = msFromTimestamp(line.timestamp);
+      if (!isJoined && reading.tail !== undefined && atMs >= sinceMs) break;
+      if (!isJoined && atMs > fromMs) await onGap({ fromMs, toMs: atMs, reason: ROTATED });
+      isJoined = true;
+      if (isNew(line.stream, atMs)) yield line;
+    }
+    if (isJoined) return;
+  }
+}
+
+/**
+ * An engine silently skips whole files for a follower that is behind. That looks like a pause in which the task could
+ * have filled a file. Only a new reading tells whether it was one.
+ */
+export class SkipDetector {
+  #lastMs = 0;
+  #receivedMs = 0;
+  #windowStartMs = 0;
+  #windowBytes = 0;
+  /** How long the task has taken to print the last window. */
+  #windowMs = Infinity;
+
+  /** The engine skips none of the files that it had at the start of the reading. */
+  constructor(private readonly openedMs: number) {}
+
+  mayFollowSkip(atMs: number, bytes: number, nowMs: number): boolean {
+    const isBehind = atMs > this.openedMs && atMs <= Math.max(this.#receivedMs, nowMs - LATE_MS);
+    if (isBehind && atMs - this.#lastMs > this.#windowMs) return true;
+    [this.#lastMs, this.#receivedMs] = [atMs, nowMs];
+    if (this.#windowBytes === 0) this.#windowStartMs = atMs;
+    this.#windowBytes += bytes;
+    if (this.#windowBytes >= WINDOW_BYTES) [this.#windowMs, this.#windowBytes] = [atMs - this.#windowStartMs, 0];
+    return false;
+  }
+}

@@ -1,0 +1,103 @@
+import { msFromTimestamp, type LogPage } from '../../../api/index.js';
+import { canceled, Code, isSwarmError, LinkedController } from '../../../base/index.js';
+import type { Report } from '../../connection.js';
+import { unlessUnknown } from '../../leader-abilities.js';
+import { matches } from '../model/block.js';
+import { filterOf, isNarrowed, matchesEnd, type Criteria } from '../model/search.js';
+import { LogMarks, merged, taskIdOf, type Lines } from '../model/time-order.js';
+import { LiveHistory } from './live-history.js';
+import { isEmpty, type LogAccess, type LogEvent, type LogQuery, type LogSelection } from './query.js';
+import type { LogSources } from './sources.js';
+import { Tail } from './tail.js';
+
+/** The largest tail that a request can hold. */
+const TAIL_MAX = 2 ** 32 - 1;
+
+const OLDER_MANAGER =
+  'the logs of removed containers are missing, because a manager runs stock Docker or an older swarmd';
+
+/** The matching lines that nodes have stored, merged with those that only containers have. */
+export class SearchedHistory {
+  gap: Error | undefined;
+  /** 0 for all. Even if no line is shown, the last one tells where the new ones begin. */
+  readonly #count: number;
+  readonly #tail: Tail | undefined;
+
+  constructor(
+    private readonly connection: LogAccess,
+    private readonly sources: LogSources,
+    private readonly query: LogQuery,
+    private readonly report: Report<LogEvent>,
+  ) {
+    const { tail, selector } = query;
+    this.#count = tail === undefined ? 0 : Math.min(Number(tail) || 1, TAIL_MAX);
+    if (tail === undefined) return;
+    this.#tail = new Tail(this.#count, async (line) =>
+      'taskIds' in selector ? taskIdOf(line) : (await sources.of(line)).replica,
+    );
+  }
+
+  async *read(marks: LogMarks): AsyncGenerator<Lines, void, undefined> {
+    using life = new LinkedController(this.connection.signal);
+    try {
+      for await (const lines of merged(await this.#open(life.signal))) {
+        for (const line of lines) marks.note(line);
+        if (this.#tail === undefined) yield lines;
+        else await this.#tail.add(lines);
+      }
+      if (this.#tail !== undefined && this.query.tail !== 0n) yield this.#tail.lines;
+    } finally {
+      life.abort(canceled('the search'));
+    }
+  }
+
+  /** Applies the query to the lines that a follower gets, which overlap the history. */
+  async select(lines: Lines): Promise<Lines> {
+    const found = matching(this.query, lines);
+    return this.#tail?.withoutEarlier(found) ?? found;
+  }
+
+  async #open(signal: AbortSignal): Promise<AsyncIterable<Lines>[]> {
+    const { stored, selector, sinceMs, untilMs, text } = this.query;
+    if (stored === undefined) return [this.#live(selector)];
+    const request = { stack: stored.stack, services: stored.services, sinceMs, untilMs, text, tail: this.#count };
+    const pages = this.#noted(this.connection.storedLogs.searchLogs(request, { signal }));
+    const first = (await pages.next().catch(unlessUnknown))?.value;
+    stored.check?.(first?.services ?? []);
+    if (first !== undefined) return [this.#linesOf(pages), this.#live({ taskIds: first.liveTaskIds })];
+    if (isNarrowed(this.query)) await this.report({ kind: 'gap', text: OLDER_MANAGER });
+    return [this.#live(selector)];
+  }
+
+  async *#noted(pages: AsyncIterable<LogPage>): AsyncGenerator<LogPage, undefined, undefined> {
+    for await (const page of pages) {
+      for (const text of page.gaps) await this.report({ kind: 'gap', text });
+      yield page;
+    }
+  }
+
+  async *#linesOf(pages: AsyncIterable<LogPage>): AsyncIterable<Lines> {
+    try {
+      for await (const page of pages) {
+        this.sources.learn(page);
+        yield page.lines;
+      }
+    } catch (error) {
+      if (!isSwarmError(error, Code.UNKNOWN)) throw error;
+      this.gap ??= error;
+    }
+  }
+
+  async *#live(selector: LogSelection): AsyncIterable<Lines> {
+    if (isEmpty(selector)) return;
+    const tail = this.#count > 0 && matchesEnd(this.query) ? BigInt(this.#count) : undefined;
+    const history = new LiveHistory(this.connection, this.sources, { ...this.query, selector, tail }, this.report);
+    for await (const lines of history.read(new LogMarks())) yield matching(this.query, lines);
+    this.gap ??= history.gap;
+  }
+}
+
+function matching(criteria: Criteria, lines: Lines): Lines {
+  const filter = filterOf(criteria);
+  return lines.filter(({ timestamp, data }) => matches(filter, msFromTimestamp(timestamp), data));
+}

@@ -1,0 +1,13 @@
+import { parseSwitch, StoredLogs } from '../../api/index.js';
+import type { Feature } from '../feature.js';
+import { DAMAGED_LOGS_LABEL, KEEP_LOGS_LABEL, KEEP_LOGS_SIZE_LABEL, LOGS_LABEL } from './model/labels.js';
+
+export const logs: Feature = {
+  labels: {
+    [LOGS_LABEL]: { deploy: 'free', place: 'container', check: (value) => parseSwitch(LOGS_LABEL, value) },
+    [KEEP_LOGS_LABEL]: { deploy: 'admin' },
+    [KEEP_LOGS_SIZE_LABEL]: { deploy: 'admin' },
+    [DAMAGED_LOGS_LABEL]: { deploy: 'admin' },
+  },
+  services: () => [{ service: StoredLogs, repeatable: [StoredLogs.method.removeLogs] }],
+};

@@ -1,0 +1,32 @@
+import { create, LogPageSchema, type LoggedTask, type LogMessage, type LogPage } from '../../../api/index.js';
+import { merged, type Lines } from './time-order.js';
+
+/** Pages share a connection with heartbeats, and the leader holds one of each node. */
+const PAGE_BYTES = 128 * 1024;
+const BYTES_PER_LINE = 100;
+
+export interface TaskLine extends LogMessage {
+  readonly task: LoggedTask;
+}
+
+/** Merges the streams in order of time. Each page takes the gaps that have been added since the last one. */
+export async function* pagesOf(
+  streams: readonly AsyncIterable<Lines<TaskLine>>[],
+  gaps: string[],
+): AsyncGenerator<LogPage, void, undefined> {
+  const lines: TaskLine[] = [];
+  let bytes = 0;
+  const take = (): LogPage => {
+    const tasks = [...new Map(lines.map(({ task }) => [task.id, task])).values()];
+    bytes = 0;
+    return { ...create(LogPageSchema), tasks, lines: lines.splice(0), gaps: gaps.splice(0) };
+  };
+  for await (const batch of merged(streams)) {
+    for (const line of batch) {
+      lines.push(line);
+      bytes += line.data.length + BYTES_PER_LINE;
+      if (bytes >= PAGE_BYTES) yield take();
+    }
+  }
+  if (lines.length + gaps.length > 0) yield take();
+}
