@@ -26,6 +26,7 @@ import * as pauses from './pauses.bench.js';
 import * as projects from './projects.bench.js';
 import { IS_QUICK } from './quick.js';
 import * as hostNames from './host-names.bench.js';
+import * as proxyReplicas from './proxy-replicas.bench.js';
 import * as proxy from './proxy.bench.js';
 import * as raft from './raft.bench.js';
 import * as reads from './reads.bench.js';
@@ -72,6 +73,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   classic,
   traffic,
   proxy,
+  'proxy-replicas': proxyReplicas,
   'host-names': hostNames,
   hosts,
   tunnels,

@@ -47,6 +47,7 @@ export const LABELS = {
     USER,
     '`true`, or ports: the proxy connects with [HTTP/2](proxy.md#grpc-and-http2), as gRPC needs',
   ],
+  'host.sticky': ['service', USER, '`true`: a cookie [keeps each client with one task](proxy.md#sticky-sessions)'],
   'host.redirect': [
     'service',
     USER,

@@ -6,7 +6,7 @@ import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
 import { curl, startPebble, type Pebble } from './support/pebble.js';
 import { eventually } from './support/probes.js';
-import { keepPosting, seenBy, type Door } from './support/proxy-clients.js';
+import { keepPosting, seenBy, sharesOfTasks, type Door } from './support/proxy-clients.js';
 import { PROXY_LAB, ProxyLab, SITE_IMAGE } from './support/proxy-lab.js';
 import { startReceiver } from './support/receiver.js';
 import { requires } from './support/requirements.js';
@@ -73,10 +73,11 @@ requires(PROXY_LAB)('a site with a domain', () => {
     ca = await readFile(pebble.issuingRoot, 'utf8');
   }, STEP_TIMEOUT_MS);
 
-  step('gets HTTPS on every node from one label', async () => {
+  step('gets HTTPS on every node from one label, and requests for every replica', async () => {
     await swarm.enable(`--acme-directory ${pebble.directory} --acme-root ${pebble.serverRoot}`);
     await deploy('first');
     await serves('first');
+    await eventually(async () => expect(await sharesOfTasks(doors()[0] as Door, SHOP, 6)).toHaveLength(3));
     for (const { address } of doors()) {
       const page = await curl(`--location --cacert ${pebble.issuingRoot} --connect-to ::${address}: http://shop.test`);
       expect(JSON.parse(page)).toMatchObject({ site: 'first', scheme: 'https' });

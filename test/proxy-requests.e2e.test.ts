@@ -9,13 +9,23 @@ import { connect } from 'node:tls';
 
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 
-import { containerOfSpec, create, ProxySettingsSchema, SecretSchema, ServiceSchema } from '../src/api/index.js';
+import {
+  containerOfSpec,
+  create,
+  ProxySettingsSchema,
+  SecretSchema,
+  ServiceSchema,
+  type RequestCounts,
+} from '../src/api/index.js';
+import { TrafficMeter } from '../src/features/proxy/agent/traffic-meter.js';
 import { DAY_MS, MINUTE_MS } from '../src/features/proxy/manager/certificate-rules.js';
 import { CertificateWorld, NODES } from '../src/features/proxy/manager/certificate-world.test-helper.js';
 import { PROBE_PREFIX } from '../src/features/proxy/manager/host-probe.js';
 import { proxyServiceSpec } from '../src/features/proxy/manager/proxy-service.js';
 import { tableOf } from '../src/features/proxy/manager/table.js';
 import { AUTH_LABEL, HOST_LABEL, HTTP2_LABEL, HTTPS_LABEL, REDIRECT_LABEL } from '../src/features/proxy/model/index.js';
+import { sumOf } from '../src/features/proxy/model/request-counts.js';
+import { METRICS_URL } from '../src/features/proxy/model/traefik-monitoring.js';
 import {
   PLUGIN_FILES,
   PLUGIN_FOLDER,
@@ -217,7 +227,7 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
     expect(await get('http://shop.test/api', '--user', 'ann:tea')).toBe('200 api /api');
   });
 
-  it("carries gRPC to etcd, and HTTP/1.1 to the service's other port", async () => {
+  it("carries gRPC to etcd and HTTP/1.1 to the service's other port, and counts failed calls", async () => {
     start(ETCD, ['--data-dir', lab.makeDirectory()]);
     await eventually(async () => void (await curl('http://127.0.0.1:2379/health')), HEAVY);
     const call = async (method: string, message: string) => {
@@ -239,9 +249,24 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
     await route('web', 'kv.test:2379 shop.test:9000');
     expect(await call('Put', key + value)).toMatchObject({ status: undefined });
     await route('web', 'kv.test:2379 shop.test:9000', { [HTTP2_LABEL]: '2379' });
+    const meter = new TrafficMeter();
+    const counted: RequestCounts[] = [];
+    const expectCounts = (wanted: Partial<RequestCounts>) =>
+      eventually(async () => {
+        counted.push(...Object.values(meter.read((await curl(METRICS_URL)).split('\n'), 0)));
+        expect(sumOf(counted)).toMatchObject(wanted);
+      });
+    await expectCounts({ successes: 0 });
     expect(await call('Put', key + value)).toMatchObject({ status: '0' });
     expect(await call('Range', key)).toEqual({ status: '0', body: expect.stringContaining('tea') });
     expect(await get('https://shop.test')).toBe('200 web /');
+    await call('Range', '');
+    await expectCounts({ successes: 3, unverified: 2, clientErrors: 1, serverErrors: 0 });
+    await route('web', 'kv.test:2378 shop.test:9000', { [HTTP2_LABEL]: '2378' });
+    await call('Range', key);
+    const check = words('--header Content-Type:application/grpc --header X-Swarm-Check:127.0.0.1:9000');
+    expect(await get('https://kv.test', ...check)).toBe('502 ');
+    await expectCounts({ successes: 3, serverErrors: 2 });
   });
 
   it("takes the client's address from a TCP load balancer, and from nobody else", async () => {

@@ -11,7 +11,7 @@ import { useLab } from './support/lab.js';
 import { IN_FULL_RUN } from './support/long-tests.js';
 import { curl, startPebble, type Pebble } from './support/pebble.js';
 import { eventually } from './support/probes.js';
-import { ask, Echo, keepPosting, open, seenBy, type Door, type Post } from './support/proxy-clients.js';
+import { ask, Echo, failedPosts, open, seenBy, type Door } from './support/proxy-clients.js';
 import { PROXY_LAB, ProxyLab, SITE_IMAGE } from './support/proxy-lab.js';
 import { requires } from './support/requirements.js';
 import { converged, nodeIs } from './support/swarm.js';
@@ -63,23 +63,8 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     return `--file ${directory}/compose.yaml`;
   }
 
-  /** Posts through these doors during the work, and returns the failures. */
-  async function failuresDuring(
-    what: string,
-    work: () => Promise<unknown>,
-    through = doors(),
-  ): Promise<readonly Post[]> {
-    const stop = keepPosting(through, SHOP);
-    const failure = await work().then(
-      () => undefined,
-      (error: unknown) => ({ error }),
-    );
-    const posts = await stop();
-    if (failure !== undefined) throw failure.error;
-    const failed = posts.filter(({ error }) => error !== undefined);
-    process.stderr.write(`${what}: ${failed.length} of ${posts.length} POSTs failed\n`);
-    return failed;
-  }
+  const failuresDuring = (what: string, work: () => Promise<unknown>, through = doors()) =>
+    failedPosts(what, through, SHOP, work);
 
   beforeAll(async () => {
     [swarm, directory] = [await ProxyLab.start(lab, ['manager', 'manager', 'manager']), lab.makeDirectory()];

@@ -1,9 +1,10 @@
-/** Asks both proxies in turns over HTTPS, and sends the rows to its parent. */
+/** Asks both proxies in turns over HTTPS, or measures the replicas of three hosts, and sends the rows to its parent. */
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 
+import { MONITORING_FLAGS } from '../../src/features/proxy/model/traefik-monitoring.js';
 import { words } from '../../test/support/docker-cli.js';
 import { Lab } from '../../test/support/lab.js';
 import { eventually } from '../../test/support/probes.js';
@@ -13,6 +14,7 @@ import { containersOf, converged } from '../../test/support/swarm.js';
 import { setting } from '../quick.js';
 import type { Row } from '../row.js';
 import { measureDeployments } from './deployments.js';
+import { measureReplicas } from './replicas.js';
 
 const NAME = 'shop.test';
 const CONNECTIONS = 32;
@@ -28,7 +30,9 @@ if (lacking.length > 0) {
 for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.on(event, () => process.exit(130));
 const lab = new Lab();
 try {
-  const rows = await measure(await ProxyLab.start(lab, ['manager']));
+  const rows = process.argv.includes('replicas')
+    ? await measureReplicas(lab)
+    : await measure(await ProxyLab.start(lab, ['manager']));
   await new Promise((resolve) => process.send?.(rows, resolve));
 } finally {
   await lab.dispose();
@@ -75,7 +79,7 @@ interface Side {
   usedMs: number;
 }
 
-/** With Traefik's defaults, which keep 200 connections to the service. */
+/** With the same counters, and otherwise Traefik's defaults, which keep 200 connections to the service. */
 async function startByHand(swarm: ProxyLab): Promise<void> {
   const file = `${lab.makeDirectory()}/routes.yml`;
   const routers = { web: { rule: `Host(\`${NAME}\`)`, service: 'web', tls: {} } };
@@ -85,7 +89,8 @@ async function startByHand(swarm: ProxyLab): Promise<void> {
   const flags = '--network own --publish 8443:443 --config routes.yml --container-label com.swarmkit.client-ip=keep';
   const settings =
     '--global.checknewversion=false --entrypoints.https.address=:443 --providers.file.filename=/routes.yml';
-  const create = `service create --detach --no-resolve-image --name by-hand ${flags} ${TRAEFIK_IMAGE} traefik ${settings}`;
+  const counters = MONITORING_FLAGS.filter((flag) => flag.includes('metrics')).join(' ');
+  const create = `service create --detach --no-resolve-image --name by-hand ${flags} ${TRAEFIK_IMAGE} traefik ${settings} ${counters}`;
   await swarm.manager.docker.ok(words(create));
   await converged(swarm.manager.docker, 'by-hand', 1);
 }

@@ -79,7 +79,7 @@ export class NetworkDaemon implements NetworkService {
       },
       applied: async (networkId, inner) => {
         await reconciler.conditions.until(() => !gossip.isGathering(networkId), inner);
-        await this.#applied(this.#placesOf(networkId), inner);
+        await this.#applied(this.#sendersIn(networkId), inner);
       },
     });
     const reconciler: Reconciler = new Reconciler(saved?.spec ?? EMPTY_SPEC, { ...deps, gossip, endpoints }, signal);
@@ -171,7 +171,7 @@ export class NetworkDaemon implements NetworkService {
     await this.#atMost(SPREAD_MAX_MS, async (signal) => {
       const [, ...confirmed] = await Promise.all([
         this.#applied(
-          ids.flatMap((id) => this.#placesOf(id)),
+          ids.flatMap((id) => this.#sendersIn(id)),
           signal,
         ),
         ...ids.map((id) => this.#gossip.confirm(id, signal)),
@@ -273,6 +273,14 @@ export class NetworkDaemon implements NetworkService {
     const plan = this.#reconciler.spec.networks[networkId]?.plan;
     if (plan === undefined) return [];
     return [networkPlace(plan), ...(plan.isEncrypted ? [ENCRYPTION] : []), ...(plan.isIngress ? [HOST] : [])];
+  }
+
+  /** The places that choose among the tasks of a network. */
+  #sendersIn(networkId: string): readonly Place[] {
+    const proxies = Object.values(this.#reconciler.spec.tasks).flatMap(({ container, upstreams }): Place[] =>
+      container && upstreams?.some((one) => one.networkId === networkId) ? [{ kind: 'container', container }] : [],
+    );
+    return [...this.#placesOf(networkId), ...proxies];
   }
 
   /** Resolves when these places follow all that is known now. `onWait` may end the wait by throwing. */

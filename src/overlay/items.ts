@@ -85,8 +85,21 @@ type ContainerItem =
       'return-routes',
       { address: string; subnets: readonly string[]; udpPorts: readonly number[]; entries: readonly EntryNode[] }
     >
-  /** Leads the container's look-ups from this address of its own to the name server at the gateway. */
-  | Named<'names', { address: string; gateway: string }>;
+  /**
+   * Leads the container's look-ups from this address of its own to the name server at the gateway. The proxy's
+   * diversions share these rules, so that the network process of an older release removes them.
+   */
+  | Named<'names', { address: string; gateway: string; diversions?: readonly Diversion[] }>;
+
+/** Keeps a container's new TCP connections away from an address and port. */
+export interface Diversion {
+  readonly address: string;
+  readonly port: number;
+  /** `ADDRESS:PORT`. If it is absent, they are refused. */
+  readonly to?: string;
+  /** Its open connections are reset too. */
+  readonly isGone: boolean;
+}
 
 /** The bridge of a node in the ingress network. */
 export interface EntryNode {

@@ -1,3 +1,4 @@
+import type { Upstream } from '../agent/exec/index.js';
 import type { Ipv6Relay } from '../features/ports/model/index.js';
 import type { OverlayPlan } from './plan.js';
 
@@ -78,6 +79,8 @@ export interface LocalTask {
   readonly privatePorts?: readonly IngressPort[];
   /** With private ports: the container's addresses outside the overlay networks. */
   readonly localAddresses?: readonly string[];
+  /** Only for a task of the swarm's proxy. */
+  readonly upstreams?: readonly Upstream[];
   /** Absent unless it runs. */
   readonly container?: Container;
 }

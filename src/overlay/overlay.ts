@@ -1,6 +1,6 @@
-import type { JoinedNetwork, NetworkProblems, Probe, ProbeAnswer } from '../agent/exec/index.js';
+import type { JoinedNetwork, NetworkProblems, Probe, ProbeAnswer, Upstream } from '../agent/exec/index.js';
 import type { EncryptionKey, Network, Node, Task } from '../api/index.js';
-import { splitHostPort, type Timer } from '../base/index.js';
+import { refusal, splitHostPort, type Timer } from '../base/index.js';
 import { atMost } from './at-most.js';
 import { Link, type LinkDeps } from './link.js';
 import { localTask, overlaysOf, type SeenContainer } from './local-task.js';
@@ -8,6 +8,7 @@ import type { LocalTask, NodeSpec, GatewayBridge, TaskAttachment } from './node-
 import { planOf } from './plan.js';
 import { SPREAD_MAX_MS, unpluggedId, type NetworkService } from './service.js';
 import { ingressOf, nodeChange, withKeys, withOnlyTasks, withTask, type GivenAddresses } from './spec-changes.js';
+import { withUpstreams } from './upstreams.js';
 
 /** This long after the first word of the managers, the agent has named all tasks that it has restored. */
 const RESTORED_AFTER_MS = 30_000;
@@ -71,7 +72,27 @@ export class OverlayNetworks {
   /** Tells what the task's container is now. `isReady`: it takes connections, unless it was disabled. */
   report(task: Task, seen: SeenContainer, isReady: boolean): void {
     const stateAfter = (known: LocalTask['state'] = 'starting') => (isReady && known !== 'stopping' ? 'ready' : known);
-    this.#put(task, (known) => localTask(task, stateAfter(known?.state), seen));
+    this.#put(task, (known) => ({
+      ...localTask(task, stateAfter(known?.state), seen),
+      ...(known?.upstreams && { upstreams: known.upstreams }),
+    }));
+  }
+
+  /** See `Controller.guardUpstreams`. */
+  async guardUpstreams(
+    taskId: string,
+    wanted: readonly Upstream[],
+    mode: 'add' | 'replace',
+    signal: AbortSignal,
+  ): Promise<readonly Upstream[]> {
+    // The network process has the upstreams of an earlier run.
+    await this.untilServed(signal);
+    const task = this.#link.spec.tasks[taskId];
+    if (task === undefined) throw refusal('the networks of the task are not set up');
+    const upstreams = mode === 'add' ? withUpstreams(task.upstreams ?? [], wanted) : wanted;
+    this.#link.change((spec) => withTask(spec, taskId, { ...task, upstreams }));
+    await this.untilConnected(taskId, signal);
+    return upstreams;
   }
 
   /** Lets a task take connections before it is healthy. */

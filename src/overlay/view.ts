@@ -19,6 +19,8 @@ export interface Heard {
 export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'endpoints'> {
   readonly isSynced: boolean;
   readonly names: NetworkNames;
+  /** The id of the service behind each address that takes connections, virtual ones included. */
+  readonly serviceIds: ReadonlyMap<string, string>;
   /** The other nodes. */
   readonly hosts: readonly string[];
   /** Our nodes, this one included. Only in the ingress network. */
@@ -40,6 +42,12 @@ export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): Networ
     services: plan.isIngress ? [] : balancedServices(records),
     ports: plan.isIngress ? publishedPorts(records) : [],
     endpoints: [...endpoints].sort(),
+    serviceIds: new Map([
+      ...records
+        .map(({ virtualIp, serviceId }) => [virtualIp, serviceId] as const)
+        .filter(([ip]) => !endpoints.has(ip)),
+      ...records.map(({ endpointIp, serviceId }) => [endpointIp, serviceId] as const),
+    ]),
     hosts: [...new Set(remote.map(({ host }) => host))],
     entries: plan.isIngress ? entryNodes(peers) : [],
     routes: remote.flatMap((peer) => routesTo(plan, peer)),

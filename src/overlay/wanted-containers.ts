@@ -1,7 +1,8 @@
 import type { Facts, LocalEndpoint, WantedPlace } from './facts.js';
-import type { Item } from './items.js';
+import type { Diversion, Item } from './items.js';
 import type { Container, GatewayBridge, LocalTask, TaskAttachment } from './node-spec.js';
 import { subnetWith, type OverlayPlan } from './plan.js';
+import { diversionsOf } from './upstreams.js';
 import { returnRoutesOf } from './wanted-clients.js';
 
 /** A container as its name server sees it. */
@@ -62,11 +63,12 @@ export function wantedContainers(
     if (!own.some(({ isPresent }) => isPresent)) continue;
     // A running container that joins a further network cannot reach that one's name server yet.
     const asked = named.find((one) => one.container.process !== undefined) ?? named[0];
-    const items = [
+    const diversions = diversionsIn(named, views);
+    const items = diversions && [
       ...own.flatMap(shieldOf),
       ...deliveryOf(task, own, wayOut),
       ...own.flatMap((one) => returnRoutesOf(one, one.plan, views.get(one.networkId))),
-      ...(asker.asksGateway || asked === undefined ? [] : [redirectOf(asked)]),
+      ...(asker.asksGateway || asked === undefined ? [] : [redirectOf(asked, diversions)]),
     ];
     places.push({ place: { kind: 'container', container }, items });
   }
@@ -95,8 +97,22 @@ function deliveryOf(
   return ports && address && from.length > 0 ? [{ kind: 'delivery', name: '', address, from, ports }] : [];
 }
 
-function redirectOf({ plan, address }: Plugged): Item {
-  return { kind: 'names', name: '', address, gateway: subnetWith(plan, address).gateway };
+function redirectOf({ plan, address }: Plugged, diversions: readonly Diversion[]): Item {
+  const { gateway } = subnetWith(plan, address);
+  return { kind: 'names', name: '', address, gateway, ...(diversions.length > 0 && { diversions }) };
+}
+
+/** Undefined until the other nodes have been heard. The rules of an earlier run serve meanwhile. */
+function diversionsIn(own: readonly Plugged[], views: Facts['views']): readonly Diversion[] | undefined {
+  const diversions: Diversion[] = [];
+  for (const { networkId, owner } of own) {
+    const upstreams = owner?.task.upstreams?.filter((one) => one.networkId === networkId) ?? [];
+    if (upstreams.length === 0) continue;
+    const view = views.get(networkId);
+    if (view?.isSynced !== true) return undefined;
+    diversions.push(...diversionsOf(upstreams, view));
+  }
+  return diversions;
 }
 
 function taskNames(plugged: readonly Plugged[]): Omit<LocalNames, 'askers'> {

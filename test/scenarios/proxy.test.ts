@@ -1,5 +1,6 @@
 import { afterEach, assert, describe, expect, it, vi } from 'vitest';
 
+import type { Upstream } from '../../src/agent/exec/index.js';
 import { nameOf, serviceNetworks, SwarmProxy, type Service } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
@@ -11,7 +12,7 @@ import { CONTROL_SOCKET } from '../../src/sim/machine.js';
 import { abilityLabels, CONTAINERS_ABILITY } from '../../src/specs/abilities.js';
 import { by } from '../../src/store/index.js';
 import { earlierProgram } from './earlier-program.js';
-import { operated } from './operated-swarm.js';
+import { imageOf, operated } from './operated-swarm.js';
 
 const ENABLE = 'proxy enable --acme-directory none';
 const HOST = 'com.swarmkit.host';
@@ -20,6 +21,7 @@ interface TraefikFile {
   readonly http: {
     readonly routers: Record<string, { rule: string; service: string; entryPoints: string[]; middlewares?: string[] }>;
     readonly services?: Record<string, { loadBalancer: { servers: { url: string }[]; serversTransport: string } }>;
+    readonly serversTransports?: Record<string, { maxIdleConnsPerHost: number }>;
     readonly middlewares: { status: { plugin: { answers: { version: string; backends: string } } } };
   };
 }
@@ -34,6 +36,7 @@ async function begin(managers = 1) {
       writeRoutes: async (text: string) => {
         if (!traefik.isDeaf || !traefik.files.has(task.id)) traefik.files.set(task.id, JSON.parse(text) as TraefikFile);
       },
+      guardUpstreams: async (upstreams: readonly Upstream[]) => upstreams,
       access: async function* () {
         const { version = '', backends = '' } =
           traefik.files.get(task.id)?.http.middlewares.status.plugin.answers ?? {};
@@ -42,7 +45,10 @@ async function begin(managers = 1) {
       },
     });
   });
-  const cluster = new SimCluster({ seed: 1, script: () => ({ startMs: 500 }) });
+  const cluster = new SimCluster({
+    seed: 1,
+    script: ({ spec }) => ({ startMs: imageOf(spec).startsWith('stuck') ? 3_600_000 : 500 }),
+  });
   for (let at = 0; at < managers; at++) {
     const machine = at === 0 ? cluster.addManager() : cluster.addPeerManager();
     Object.assign(machine.executor.description.engine ?? {}, { labels: abilityLabels([CONTAINERS_ABILITY]) });
@@ -127,6 +133,7 @@ it('refuses a wrong label with the remedy', async () => {
     ['shop.test', 'a job has no virtual address', '--mode replicated-job'],
     ['shop.test', 'in the network host', '--network host'],
     ['shop.test', 'true or false', `--label ${HOST}.https=never`],
+    ['shop.test', 'true or false', `--label ${HOST}.sticky=cookie`],
     ['shop.test', 'names to redirect from', `--label ${HOST}.redirect=https://www.shop.test`],
     ['shop.test', 'is also in', `--label ${HOST}.redirect=shop.test`],
     ['*.shop.test', 'cannot be the target', `--label ${HOST}.redirect=shop.test`],
@@ -149,7 +156,7 @@ describe('a name', () => {
     await create('old_web', 'shop.test', '--label com.swarmkit.stack.revisions=5');
     // A revision is recorded once the stack has been quiet.
     await cluster.step(60_000);
-    await run(`service update old_web --add-label ${HOST}=old.test`);
+    await run(`service update old_web --add-label ${HOST}=old.example`);
     await cluster.step(60_000);
     await create('shop_web', 'shop.test');
     const taken = 'shop.test belongs to stack shop (service shop_web)';
@@ -280,24 +287,46 @@ describe('basic auth', () => {
   });
 });
 
-it('keeps connections to a service, except while its tasks change', async () => {
+it('keeps connections to each task, except during an update and for sticky sessions', async () => {
   const { cluster, run, create, service, file } = await begin();
-  const pool = () => Object.values(file()?.services ?? {})[0]?.loadBalancer.serversTransport;
+  const state = () => {
+    const { servers, serversTransport = '' } = Object.values(file()?.services ?? {})[0]?.loadBalancer ?? {};
+    return [servers?.length, file()?.serversTransports?.[serversTransport]?.maxIdleConnsPerHost];
+  };
   await run(ENABLE);
   await create('shop_web', 'shop.test:8080', '--replicas 2');
-  const first = pool();
+  expect(state()).toEqual([2, 200]);
   await service('update shop_web --image b');
   await cluster.step(300);
-  expect([first, pool()]).toEqual([expect.stringMatching(/^pool-/), 'unpooled']);
+  expect(state()).toEqual([1, -1]);
   await cluster.step(60_000);
-  expect(pool()).toMatch(/^pool-/);
-  expect(pool()).not.toBe(first);
+  expect(state()).toEqual([2, 200]);
+  await run(`service update shop_web --label-add ${HOST}.sticky=true`);
+  expect(state()).toEqual([2, -1]);
+});
+
+it('reaches old tasks on their corrected port and their protocol, through several failed releases', async () => {
+  const { run, create, service, file, codes } = await begin();
+  const servers = () =>
+    Object.values(file()?.services ?? {})
+      .flatMap(({ loadBalancer }) => loadBalancer.servers)
+      .map(({ url }) => url.replace(/\/\/10\..*:/, ''));
+  await run(ENABLE);
+  await create('shop_web', 'shop.test:80', '--update-order start-first');
+  await run(`service update shop_web --label-add ${HOST}=shop.test:8080`);
+  for (const image of ['stuck1', 'stuck2']) {
+    await service(`update shop_web --image ${image} --label-add ${HOST}=shop.test:9000 --label-add ${HOST}.http2=true`);
+    expect([await codes(40), servers().at(-1)]).toEqual([[], 'http:8080']);
+  }
+  await run('service update shop_web --image b');
+  expect(servers().at(-1)).toBe('h2c:9000');
 });
 
 it('reports a wrong port and a proxy that is behind, across leaders, until they are corrected', async () => {
   const { cluster, run, create, traefik, codes } = await begin(3);
   await run(ENABLE);
-  await create('shop_web', 'shop.test');
+  // A single task could be lost with the leader, and its replacement gets a new grace period.
+  await create('shop_web', 'shop.test', '--replicas 3');
   expect((await run('proxy status')).out).toContain('the service refuses connections to port 80');
   expect(await codes(40)).toEqual(['host-refused']);
   cluster.crash(cluster.manager, 'machine');

@@ -32,7 +32,7 @@ afterEach(() => void vi.restoreAllMocks());
 
 /** Proxies whose checks get `status`, and which have all counted the same requests. */
 function simulateTraefik() {
-  const site = { status: (): number => 200, checked: [] as string[], counts: new Map<string, number>() };
+  const site = { status: (_backend = ''): number => 200, checked: [] as string[], counts: new Map<string, number>() };
   vi.spyOn(SimExecutor.prototype, 'controller').mockImplementation(function (this: SimExecutor, task, dependencies) {
     const controller = new SimController(task, dependencies, this);
     if (!imageOf(task.spec).startsWith('traefik')) return controller;
@@ -40,7 +40,8 @@ function simulateTraefik() {
     const linesAt = (url: string): readonly string[] => {
       const checked = new URL(url).searchParams.getAll('url');
       site.checked.push(...checked);
-      if (checked.length > 0) return checked.map((_url, at) => `${at} ${site.status()}`);
+      if (checked.length > 0)
+        return new URL(url).searchParams.getAll('backend').map((backend, at) => `${at} ${site.status(backend)}`);
       if (url !== METRICS_URL) return [version];
       const series = (code: string) =>
         `traefik_router_request_duration_seconds_count{code="${code}",router="${ROUTER}"}`;
@@ -113,7 +114,7 @@ async function begin(managers = 1) {
     return cluster.view((tx) => revisionsOf(tx, 'shop')).map(({ state }) => state);
   };
   const findings = async (at = cluster.manager) =>
-    (await operated(cluster).findings(at)).filter(({ code }) => /^(site|deployment|stack)-/.test(code));
+    (await operated(cluster).findings(at)).filter(({ code }) => /^(site|replica|deployment|stack)-/.test(code));
   /** Each proxy answers these numbers of requests in every second. */
   const serve = async (seconds: number, rates: Readonly<Record<number, number>> = {}) => {
     for (let second = 0; second < seconds; second++) {
@@ -291,6 +292,32 @@ describe('a running site', () => {
     expect(await serve(60)).toMatchObject([{ ...DOWN, sinceMs: finding?.sinceMs }]);
     site.status = () => 200;
     expect(await serve(20)).toEqual([]);
+  });
+
+  it('names a failing replica across leaders, but only while another works', async () => {
+    const { site, cluster, stored, deploy, run, serve } = await begin(3);
+    await deploy();
+    await run('service scale shop_web=3');
+    const tasks = cluster.view((tx) => tx.find('task', by.service(stored('shop_web')?.id ?? '')));
+    const taskId = tasks[0]?.id ?? assert.fail();
+    const failing = [{ code: 'replica-failing', taskId, what: expect.stringMatching(/^task shop_web.* answers 500$/) }];
+    const breakOne = () => (site.status = (backend) => (backend?.endsWith(taskId) ? 500 : 200));
+    await serve(20, { 200: 3 });
+    breakOne();
+    expect(await serve(30, { 200: 2, 500: 1 })).toMatchObject(failing);
+    const leader = cluster.manager;
+    await cluster.stop(leader);
+    cluster.start(leader);
+    for (const seconds of [5, 60]) expect(await serve(seconds, { 200: 3 })).toMatchObject(failing);
+    site.status = () => 500;
+    expect(await serve(70, { 500: 3 })).toMatchObject([DOWN]);
+    breakOne();
+    expect(await serve(50, { 200: 3 })).toMatchObject(failing);
+    site.status = () => 200;
+    expect(await serve(30, { 200: 3 })).toEqual([]);
+    site.checked.length = 0;
+    await serve(30, { 200: 3 });
+    expect(site.checked).toEqual([]);
   });
 
   it('is not down for one broken page, a scanner or a short failure', async () => {

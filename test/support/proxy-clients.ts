@@ -1,5 +1,10 @@
 import { once } from 'node:events';
-import { request as plainRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
+import {
+  Agent as PlainAgent,
+  request as plainRequest,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+} from 'node:http';
 import { Agent, request, type RequestOptions } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
@@ -50,7 +55,7 @@ export interface Post {
 /** Sends POSTs through each door at a steady rate, on new and on kept connections, until the result is called. */
 export function keepPosting(doors: readonly Door[], url: string): () => Promise<readonly Post[]> {
   const posts: Promise<Post>[] = [];
-  const agent = new Agent({ keepAlive: true });
+  const agent = keepingAgent(url);
   const post = async (door: Door, isKept: boolean): Promise<Post> => {
     const sent = { address: door.address, isKept, sentMs: Date.now() };
     return seenBy(door, url, { method: 'POST', agent: isKept && agent }).then(
@@ -68,6 +73,45 @@ export function keepPosting(doors: readonly Door[], url: string): () => Promise<
     clearInterval(timer);
     return Promise.all(posts).finally(() => agent.destroy());
   };
+}
+
+/** Posts through these doors during the work, and returns the failures. */
+export async function failedPosts(
+  what: string,
+  doors: readonly Door[],
+  url: string,
+  work: () => Promise<unknown>,
+): Promise<readonly Post[]> {
+  const stop = keepPosting(doors, url);
+  const failure = await work().then(
+    () => undefined,
+    (error: unknown) => ({ error }),
+  );
+  const posts = await stop();
+  if (failure !== undefined) throw failure.error;
+  const failed = posts.filter(({ error }) => error !== undefined);
+  process.stderr.write(`${what}: ${failed.length} of ${posts.length} POSTs failed\n`);
+  return failed;
+}
+
+/** Sends one request after the other over one connection, and so to one proxy. Returns the share of each task. */
+export async function sharesOfTasks(
+  door: Door,
+  url: string,
+  requests: number,
+  pauseMs = 0,
+): Promise<readonly number[]> {
+  const [agent, tasks] = [keepingAgent(url), [] as unknown[]];
+  try {
+    for (; tasks.length < requests; await sleep(pauseMs)) tasks.push((await seenBy(door, url, { agent }))['task']);
+  } finally {
+    agent.destroy();
+  }
+  return [...Map.groupBy(tasks, (task) => task).values()].map(({ length }) => length / requests);
+}
+
+function keepingAgent(url: string): PlainAgent {
+  return new (url.startsWith('https:') ? Agent : PlainAgent)({ keepAlive: true });
 }
 
 /** An open WebSocket to site.mjs. */

@@ -54,10 +54,11 @@ export class ProxyLab {
     lab: Lab,
     roles: readonly ('manager' | 'worker')[],
     flags: readonly string[] = [],
+    program = SWARMD,
   ): Promise<ProxyLab> {
     const [lan, directory] = [await lab.network(), lab.makeDirectory()];
     const image = await makeTraefik(directory);
-    const swarmd = await swarmdAsking(lan.address, directory);
+    const swarmd = await swarmdAsking(lan.address, directory, program);
     const started = roles.map(async (_role, at) => {
       const host = await Host.start(lab, `n${at + 1}`, await lan.namespace(), swarmd, [
         '--listen-users',
@@ -106,13 +107,13 @@ export class ProxyLab {
     return this.swarmctl(`proxy enable --image ${TRAEFIK_IMAGE} --timeout 90s ${ca}`);
   }
 
-  /** Starts site.mjs, which listens on port 8080. */
-  async createSite(name: string, flags: string, replicas = 1): Promise<void> {
-    const health = ['--health-cmd', 'wget -q -O /dev/null http://127.0.0.1:8080/', '--health-interval', '1h'];
+  /** Starts site.mjs or chat.mjs, which listen on port 8080. */
+  async createSite(name: string, flags: string, replicas = 1, script: 'site' | 'chat' = 'site'): Promise<void> {
+    const health = ['--health-cmd', 'wget -q -O /dev/null http://127.0.0.1:${PORT:-8080}/', '--health-interval', '1h'];
     const common = `--detach --no-resolve-image --replicas ${replicas} --env SITE=${name} --update-monitor 200ms`;
     const start = '--health-start-period 1m --health-start-interval 300ms --update-order start-first';
     const create = words(`service create --name ${name} ${common} ${start} ${flags}`);
-    await this.manager.docker.ok([...create, ...health, ...this.application.container('site', SITE_IMAGE)]);
+    await this.manager.docker.ok([...create, ...health, ...this.application.container(script, SITE_IMAGE)]);
     await converged(this.manager.docker, name, replicas, HEAVY);
   }
 }
@@ -124,14 +125,14 @@ export async function processorMs(pid: number): Promise<number> {
 }
 
 /** Writes a swarmd that knows only this name server, since the leader looks up the routed names. */
-export async function swarmdAsking(nameServer: string, directory: string): Promise<string> {
+export async function swarmdAsking(nameServer: string, directory: string, program = SWARMD): Promise<string> {
   await writeFile(`${directory}/resolv.conf`, `nameserver ${nameServer}\n`);
   // Other mounts stay shared, so that the test sees the network namespaces that swarmd makes.
   const script = `#!/bin/sh
 exec unshare --mount --propagation unchanged sh -ec '
   mount --make-slave "$(findmnt --noheadings --first-only --output TARGET --target /etc/resolv.conf)"
   mount --bind ${directory}/resolv.conf /etc/resolv.conf
-  exec "$0" "$@"' ${SWARMD} "$@"
+  exec "$0" "$@"' ${program} "$@"
 `;
   await writeFile(`${directory}/swarmd`, script, { mode: 0o755 });
   return `${directory}/swarmd`;

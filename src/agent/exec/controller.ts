@@ -10,6 +10,7 @@ import type {
 } from '../../api/index.js';
 import { Code, humanSize, SwarmError } from '../../base/index.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
+import type { Upstream } from './joined-network.js';
 
 /** 128 plus the number of SIGKILL. */
 const KILLED_EXIT_CODE = 137;
@@ -56,6 +57,13 @@ export interface Controller {
   logs?(options: LogSubscriptionOptions, signal: AbortSignal): AsyncIterable<ControllerLogMessage>;
   /** Replaces the file with the routes of a started task of the swarm's proxy, beside the other operations. */
   writeRoutes?(text: string): Promise<void>;
+  /**
+   * Has the node divert the proxy's connections from each upstream while that is no live task of its service. With `add`,
+   * earlier upstreams stay, and keep their addresses from other services. Returns all that are guarded.
+   */
+  readonly guardUpstreams?:
+    | ((upstreams: readonly Upstream[], mode: 'add' | 'replace', signal: AbortSignal) => Promise<readonly Upstream[]>)
+    | undefined;
   /** Serves exec, attach and cp, beside the other operations. Yields `ready` first: only then does input come. */
   access?(action: AccessAction, input: AsyncIterable<TunnelPart>, signal: AbortSignal): AsyncIterable<SentPart>;
 }

@@ -41,3 +41,16 @@ export interface JoinedTask {
   /** Address of its node; undefined until that is known. */
   readonly host: string | undefined;
 }
+
+/** An address and port in the routes of the swarm's proxy: that of a task, or the virtual one. Plain JSON. */
+export interface Upstream {
+  readonly networkId: string;
+  readonly serviceId: string;
+  readonly virtualAddress: string;
+  readonly address: string;
+  readonly port: number;
+  /** Upstreams of one balancer serve the same requests. */
+  readonly balancer: string;
+  /** Whether it may get the connections of others. */
+  readonly isSubstitute: boolean;
+}

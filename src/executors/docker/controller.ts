@@ -219,6 +219,10 @@ export class DockerController implements Controller {
     return container === undefined ? undefined : portStatusOf(container);
   }
 
+  get guardUpstreams(): Controller['guardUpstreams'] {
+    return this.#networks.guardUpstreams;
+  }
+
   writeRoutes(text: string): Promise<void> {
     return writeRoutes(this.#task.id, this.#engine, text);
   }

@@ -1,4 +1,4 @@
-import { TemporaryError } from '../../agent/exec/index.js';
+import { TemporaryError, type Controller } from '../../agent/exec/index.js';
 import { isIngressNetwork, type Task } from '../../api/index.js';
 import { errorText, type WakeUp } from '../../base/index.js';
 import type { OverlayNetworks } from '../../overlay/index.js';
@@ -29,6 +29,11 @@ export class TaskNetworks {
     this.#uses = networkUses(task, networks.overlay !== undefined);
     const needsRules = this.#uses.some(({ isOverlay }) => isOverlay) || containerOptions(task).privatePorts.length > 0;
     this.#overlay = needsRules ? networks.overlay : undefined;
+  }
+
+  /** Undefined if the engine itself connects the nodes. */
+  get guardUpstreams(): Controller['guardUpstreams'] {
+    return this.#overlay?.guardUpstreams.bind(this.#overlay, this.task.id);
   }
 
   /** After {@link make}, their endpoints are as the engine takes them. */

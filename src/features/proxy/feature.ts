@@ -1,5 +1,5 @@
 import { parseSwitch, SiteCertificates, SwarmProxy } from '../../api/index.js';
-import { SINCE_0_11, SINCE_0_12 } from '../../specs/abilities.js';
+import { SINCE_0_11, SINCE_0_12, SINCE_0_13 } from '../../specs/abilities.js';
 import { PROXY_LABEL } from '../../specs/labels.js';
 import type { Feature, Label } from '../feature.js';
 import { parseCheck, parseCheckTimeoutMs } from './model/check-labels.js';
@@ -12,7 +12,9 @@ import {
   HOST_LABEL,
   HTTP2_LABEL,
   HTTPS_LABEL,
+  parseSticky,
   REDIRECT_LABEL,
+  STICKY_LABEL,
 } from './model/labels.js';
 
 export const proxy: Feature = {
@@ -28,6 +30,13 @@ export const proxy: Feature = {
     ...addition(REDIRECT_LABEL, 'checked', 'its redirects may answer 404'),
     ...addition(AUTH_LABEL, 'free', 'a new label may leave the site without a password'),
     ...addition(HTTP2_LABEL, 'free', 'the proxy may connect to it with HTTP/1.1'),
+    [STICKY_LABEL]: {
+      deploy: 'free',
+      place: 'service',
+      check: (value, spec) => parseSticky(value) && checkAddition(STICKY_LABEL, value, spec),
+      loss: "a client's requests may reach different tasks",
+      ability: SINCE_0_13,
+    },
     [PROXY_LABEL]: { deploy: 'admin', place: 'container' },
     [CHECK_LABEL]: { deploy: 'free', place: 'service', check: (value) => parseCheck(value) !== true },
     [CHECK_TIMEOUT_LABEL]: {

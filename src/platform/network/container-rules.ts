@@ -1,5 +1,5 @@
 import { parseIp } from '../../base/index.js';
-import { namesOf, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
+import { namesOf, type Changes, type Diversion, type FoundItem, type ItemOf } from '../../overlay/index.js';
 import { EngineResolver, RESOLVER } from './engine-resolver.js';
 import { DNS_PORT } from './name-clients.js';
 import { excessPort } from './name-sockets.js';
@@ -95,7 +95,7 @@ function deliveryRules({ address, from, ports }: ItemOf<'delivery'>): Rules {
 }
 
 /** Only the name server may reach the engine's resolver from outside, and nothing else on the loopback device. */
-function nameRules({ address, gateway }: ItemOf<'names'>): Rules {
+function nameRules({ address, gateway, diversions }: ItemOf<'names'>): Rules {
   const dns = 'meta l4proto { udp, tcp } th dport 53';
   // In a zone of their own, resolvers that keep their port start over, and do not stay with the server before.
   const zone = 1 + (Number(parseIp(address)?.value ?? 0n) % ZONES);
@@ -119,6 +119,22 @@ function nameRules({ address, gateway }: ItemOf<'names'>): Rules {
     chain('resolver', 'nat hook prerouting priority dstnat', [
       `ip saddr ${gateway} ip daddr ${address} udp sport != 53 dnat to ${RESOLVER}`,
     ]),
+    ...(diversions === undefined ? [] : diversionChains(diversions)),
   ];
   return { chains };
+}
+
+/** They use no set, which a packet could find empty while the table is replaced. */
+function diversionChains(diversions: readonly Diversion[]): Rules['chains'] {
+  const [diverted, refused]: [string[], string[]] = [[], []];
+  for (const { address, port, to, isGone } of diversions) {
+    const match = `ip daddr ${address} tcp dport ${port}`;
+    if (to === undefined) refused.push(`${match} ct state new reject with icmp type host-unreachable`);
+    else diverted.push(`${match} dnat to ${to}`);
+    if (isGone) refused.push(`${match} reject with tcp reset`);
+  }
+  return [
+    chain('diverted', 'nat hook output priority -109', diverted),
+    chain('refused', 'filter hook output priority filter', refused),
+  ];
 }

@@ -23,7 +23,7 @@ export class Application {
   }
 
   /** The last arguments of `docker run` or `docker service create`. */
-  container(script: 'server' | 'counter' | 'mirror' | 'site', image = 'busybox'): readonly string[] {
+  container(script: 'server' | 'counter' | 'mirror' | 'site' | 'chat', image = 'busybox'): readonly string[] {
     const mount = `type=bind,source=${this.directory},target=/app,readonly`;
     return ['--mount', mount, image, ...NODE, `/app/${script}.mjs`];
   }

@@ -1,4 +1,5 @@
-// site.mjs: a web application at port 8080. It tells what it has received, streams at /stream, and echoes WebSockets.
+// site.mjs: a web application at $PORT or 8080. It tells what it has received, streams at /stream, and echoes WebSockets.
+// SIGUSR2 breaks it, and repairs it again.
 import { createHash } from 'node:crypto';
 import { createServer } from 'node:http';
 import { hostname } from 'node:os';
@@ -6,7 +7,11 @@ import { hostname } from 'node:os';
 /** Source: RFC 6455. */
 const WEBSOCKET_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 
+let isBroken = false;
+process.on('SIGUSR2', () => (isBroken = !isBroken));
+
 const server = createServer({ requestTimeout: 0 }, (request, response) => {
+  if (isBroken) response.statusCode = 500;
   if (request.url === '/stream') {
     response.write('first\n');
     setTimeout(() => response.end('last\n'), 2_000);
@@ -29,7 +34,7 @@ server.on('upgrade', ({ headers }, socket) => {
   socket.on('error', () => undefined).pipe(socket);
 });
 
-server.listen(8080, '0.0.0.0');
+server.listen(Number(process.env.PORT ?? 8080), '0.0.0.0');
 
 // As many applications do, it ends without draining the connections that a proxy has kept.
 process.on('SIGTERM', () => process.exit(0));

@@ -21,6 +21,7 @@ import { isProxyTask } from '../../../specs/labels.js';
 import { METRICS_URL } from '../model/traefik-monitoring.js';
 import { STATUS_COMMAND } from '../model/traefik.js';
 import { askProxy, runningProxy } from './proxy-task.js';
+import { RoutesFile, type Routes } from './routes-file.js';
 import { TrafficMeter } from './traffic-meter.js';
 
 /** Between two questions to a proxy that serves the current routes. Each also tries the ports of the services. */
@@ -33,8 +34,8 @@ type Leader = RpcClient<typeof SwarmProxy>;
 
 /** Gives the proxy's tasks on this node the leader's routes, and reports what they serve. Idle without such a task. */
 export class RouteKeeper {
-  #routes: { readonly text: string; readonly version: string } | undefined;
-  readonly #written = new WeakMap<Controller, string>();
+  #routes: Routes | undefined;
+  readonly #files = new WeakMap<Controller, RoutesFile>();
   readonly #meters = new WeakMap<Controller, TrafficMeter>();
   readonly #wakeUps = { follow: new WakeUp(), write: new WakeUp(), report: new WakeUp() };
 
@@ -60,6 +61,12 @@ export class RouteKeeper {
     return [...this.deps.worker.tasks()].filter(({ task }) => isProxyTask(task.spec) && !hasEnded(task));
   }
 
+  #fileOf(proxy: Controller): RoutesFile {
+    const file = this.#files.get(proxy) ?? new RoutesFile(proxy, this.deps.clock);
+    this.#files.set(proxy, file);
+    return file;
+  }
+
   async #follow(leader: Leader, signal: AbortSignal): Promise<void> {
     for (;;) {
       this.#routes = undefined;
@@ -69,7 +76,7 @@ export class RouteKeeper {
         for await (const part of untilAborted(leader.followRoutes({}, { signal }), signal)) {
           text += part.text;
           if (part.version === '') continue;
-          [this.#routes, text] = [{ text, version: part.version }, ''];
+          [this.#routes, text] = [{ ...part, text }, ''];
           this.#wakeUps.write.notify();
         }
       } catch (error) {
@@ -91,14 +98,21 @@ export class RouteKeeper {
       for (const { task, controller } of proxies) {
         if (!routes || !controller || taskState(task) < TaskState.STARTING) continue;
         try {
-          if (this.#written.get(controller) !== routes.text) await controller.writeRoutes?.(routes.text);
-          this.#written.set(controller, routes.text);
+          await this.#fileOf(controller).update(routes, signal);
         } catch (error) {
+          signal.throwIfAborted();
           if (errorText(error) !== failure) log.warn({ error: errorText(error) }, "cannot write the proxy's routes");
           [failure, waitMs] = [errorText(error), RETRY_MS];
         }
       }
-      const standing = [routes?.version, ...proxies.map(({ task }) => task.id + taskState(task))].join();
+      const standing = [
+        routes?.version,
+        ...proxies.map(({ task, controller }) => [
+          task.id,
+          taskState(task),
+          controller && this.#fileOf(controller).isIncomplete,
+        ]),
+      ].join();
       if (standing !== known) this.#wakeUps.report.notify();
       known = standing;
       await this.#wakeUps.write.waitUntil(
@@ -143,7 +157,9 @@ export class RouteKeeper {
     const command = isDue ? [...STATUS_COMMAND, METRICS_URL] : STATUS_COMMAND;
     const lines = await askProxy(proxy, command, this.deps.clock, signal);
     const end = lines.findIndex((line) => line.startsWith('#'));
-    const [version = '', ...refused] = end < 0 ? lines : lines.slice(0, end);
+    const [stamp = '', ...refused] = end < 0 ? lines : lines.slice(0, end);
+    const version = this.#fileOf(proxy).noteLoaded(stamp);
+    this.#wakeUps.write.notify();
     if (end < 0) return { version, refused, ...(this.#meters.has(proxy) && { traffic: {} }) };
     const meter = this.#meters.get(proxy) ?? new TrafficMeter();
     this.#meters.set(proxy, meter);

@@ -1,4 +1,5 @@
 import type { RequestCounts } from '../../../api/index.js';
+import { Code } from '../../../base/index.js';
 import { DURATION_BOUNDS, noRequests } from '../model/request-counts.js';
 import { isServerError } from '../model/url-checks.js';
 
@@ -12,6 +13,12 @@ const GAP_MS_MAX = 120_000;
 
 /** Traefik's status for a request whose client has left. */
 const CANCELED = 499;
+
+/** Traefik's code for a call whose status came in a trailer, as that of a successful one does, or never came. */
+const GRPC_UNSEEN: number = Code.UNKNOWN;
+
+/** The HTTP statuses of gRPC's codes, by their number. Source: google/rpc/code.proto, but for Unknown and Unimplemented. */
+const GRPC_STATUSES = [200, CANCELED, 200, 400, 504, 404, 409, 403, 429, 400, 409, 400, 404, 500, 503, 500, 401];
 
 /** Turns the growing counters of one Traefik into the counts since the last reading. */
 export class TrafficMeter {
@@ -34,7 +41,7 @@ export class TrafficMeter {
       if (!Number.isFinite(value)) continue;
       this.#values.set(series, value);
       const earlier = before === undefined ? value : (before.get(series) ?? 0);
-      const router = value === earlier ? undefined : /\brouter="(https?-\w+)@/.exec(series)?.[1];
+      const router = value === earlier ? undefined : /\brouter="(https?-\w+)(-grpc)?@/.exec(series)?.[1];
       // Traefik starts again at 0 for a route that was removed and has come back.
       if (router !== undefined)
         add((routers[router] ??= noRequests()), series, value < earlier ? value : value - earlier);
@@ -45,7 +52,9 @@ export class TrafficMeter {
 
 function add(counts: RequestCounts, series: string, amount: number): void {
   if (series.startsWith('count')) {
-    addStatus(counts, Number(/\bcode="(\d+)"/.exec(series)?.[1]), amount);
+    const [code, isGrpc] = [Number(/\bcode="(\d+)"/.exec(series)?.[1]), /\bprotocol="grpc/.test(series)];
+    addStatus(counts, isGrpc ? (GRPC_STATUSES[code] ?? code) : code, amount);
+    if (isGrpc && code === GRPC_UNSEEN) counts.unverified += amount;
     return;
   }
   if (/\bprotocol="(websocket|sse)"/.test(series)) return;

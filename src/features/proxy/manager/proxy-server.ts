@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from 'node:util';
+
 import { equals } from '@bufbuild/protobuf';
 
 import {
@@ -13,6 +15,7 @@ import {
   type ProxyState,
   type ReportRoutesRequest,
   type Secret,
+  type Task,
 } from '../../../api/index.js';
 import { Code, SwarmError, WakeUp, type Component } from '../../../base/index.js';
 import type { ChangeContext } from '../../../manager/control-api/index.js';
@@ -29,6 +32,7 @@ import { authSecretName, basicAuthOf } from '../model/basic-auth.js';
 import { ACCOUNTS, HOST_RECORDS } from '../model/certificates.js';
 import {
   enabledProxy,
+  labelledServices,
   PROXY_KIND,
   proxyState,
   putSettings,
@@ -37,12 +41,15 @@ import {
   urlOf,
   type Route,
 } from '../model/index.js';
+import { SITES_KIND } from '../model/site-states.js';
+import { serviceKey } from '../model/traefik-balancers.js';
 import { siteProblem } from './certificate-findings.js';
 import { checkProxyPorts, disableProxy, enableProxy } from './enable.js';
 import { nextChangeMs, routedHostsOf } from './served-certificates.js';
 import { countersNote, outageProblem } from './site-findings.js';
 import { SiteWatch, type SiteDeps } from './site-watch.js';
 import { runningTasks, tableOf, type Table } from './table.js';
+import { relabelled } from './task-ports.js';
 
 /** How long a trouble lasts before it is stored. A refusal is then in two reports of each node. */
 const GRACE_MS = { behind: 60_000, refusing: 20_000 };
@@ -52,6 +59,9 @@ const EXPIRY_WAIT_MS_MAX = 60 * 60_000;
 
 /** Well below the limit of a message. */
 const PART_LENGTH = 2 ** 20;
+
+/** Well below the limit of a transaction. Their events bring the next ones. */
+const RELABELLED_MAX = 20;
 
 type Trouble = keyof typeof GRACE_MS;
 
@@ -125,7 +135,7 @@ export class ProxyServer implements Component {
   }
 
   #concerns({ table, object }: ObjectEvent): boolean {
-    if (table === 'resource') return object.kind === PROXY_KIND.name;
+    if (table === 'resource') return object.kind === PROXY_KIND.name || object.kind === SITES_KIND.name;
     return table === 'task' ? this.#serviceIds.has(object.serviceId) : this.#table !== undefined;
   }
 
@@ -138,6 +148,8 @@ export class ProxyServer implements Component {
     for (const follower of this.#followers) follower.notify();
     this.sites.setRoutes(table?.routes ?? []);
     if (table === undefined) return undefined;
+    if (store.view(relabelledTasks).length > 0)
+      await store.update((tx) => relabelledTasks(tx).forEach((task) => tx.update('task', task)));
     const state = store.view((tx) => this.#stateOf(tx, table));
     if (!equals(ProxyStateSchema, state, store.view(proxyState)))
       await store.update((tx) => putState(tx, random, state));
@@ -166,14 +178,18 @@ export class ProxyServer implements Component {
     });
   }
 
-  #stateOf(tx: ReadTransaction, { routes, sites, version }: Table): ProxyState {
+  #stateOf(tx: ReadTransaction, { routes, sites, version, balancers }: Table): ProxyState {
     const stored = proxyState(tx);
     const nodeIds = proxyNodeIds(tx);
     const reports = nodeIds.flatMap((id) => this.#reports.get(id) ?? []);
     const isRefused = (backend: string): boolean =>
       reports.length === 0 ? backend in stored.refusing : reports.every(({ refused }) => refused.includes(backend));
+    // Tasks of an earlier version rightly refuse a new port.
+    const hasOtherPort = ({ backend, port }: Route): boolean =>
+      balancers.some(({ name, tasks }) => name === serviceKey(backend) && tasks.some((task) => task.port !== port));
     const refusing = routes
       .filter(({ backend, service }) => isRefused(backend) && runningTasks(tx, service.id).length > 0)
+      .filter((route) => !hasOtherPort(route))
       .map(({ backend }) => backend);
     const behind = nodeIds.filter((id) => this.#reports.get(id)?.version !== version);
     const ordered = sites.flatMap(({ name, isOrdered }) => (isOrdered ? name : []));
@@ -229,14 +245,18 @@ export class ProxyServer implements Component {
     const wakeUp = new WakeUp();
     this.#followers.add(wakeUp);
     try {
-      for (let sent = ''; ; await wakeUp.wait(context.signal)) {
+      for (let sent: Table | undefined; ; await wakeUp.wait(context.signal)) {
         this.#proxyNode(context);
-        const { text = sent, version = '' } = this.#table ?? {};
-        if (text === sent) continue;
+        const table = this.#table;
+        if (!table || (table.text === sent?.text && isDeepStrictEqual(table.balancers, sent.balancers))) continue;
+        const { text, version, balancers } = table;
         for (let at = 0; at < text.length; at += PART_LENGTH) {
-          yield { text: text.slice(at, at + PART_LENGTH), version: at + PART_LENGTH < text.length ? '' : version };
+          yield {
+            text: text.slice(at, at + PART_LENGTH),
+            ...(at + PART_LENGTH >= text.length && { version, balancers }),
+          };
         }
-        sent = text;
+        sent = table;
       }
     } finally {
       this.#followers.delete(wakeUp);
@@ -250,6 +270,12 @@ export class ProxyServer implements Component {
     if (tasks.some((task) => task.nodeId === nodeId && !hasEnded(task))) return nodeId;
     throw new SwarmError(Code.PERMISSION_DENIED, `node ${nodeId} has no task of the proxy`);
   }
+}
+
+function relabelledTasks(tx: ReadTransaction): readonly Task[] {
+  return labelledServices(tx)
+    .flatMap((service) => runningTasks(tx, service.id).flatMap((task) => relabelled(task, service) ?? []))
+    .slice(0, RELABELLED_MAX);
 }
 
 function authProblem(tx: ReadTransaction, { service }: Route): string {

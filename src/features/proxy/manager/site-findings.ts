@@ -3,6 +3,8 @@ import {
   nameOf,
   nodeName,
   stackOf,
+  taskName,
+  type FailingReplica,
   type Finding,
   type Outage,
   type ReportRoutesRequest,
@@ -17,7 +19,13 @@ const BAD_GATEWAY = 502;
 
 export function siteFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   if (enabledProxy(tx) === undefined) return [];
-  return isMonitored(tx) ? siteStates(tx).outages.flatMap((outage) => siteDown(tx, outage) ?? []) : [outdated(nowMs)];
+  if (!isMonitored(tx)) return [outdated(nowMs)];
+  const { outages, failingReplicas } = siteStates(tx);
+  const byTask = new Map(failingReplicas.map((replica) => [replica.taskId, replica]));
+  return [
+    ...outages.flatMap((outage) => siteDown(tx, outage) ?? []),
+    ...[...byTask.values()].flatMap((replica) => replicaFailing(tx, replica) ?? []),
+  ];
 }
 
 /** For the route's row in `proxy status`. Empty unless it is down. */
@@ -72,6 +80,35 @@ function siteDown(tx: ReadTransaction, outage: Outage): Finding | undefined {
     serviceId,
     ...(stack && { stack }),
     ...(tx.get('task', taskId) && { taskId }),
+  };
+}
+
+function replicaFailing(
+  tx: ReadTransaction,
+  { taskId, routeId: id, status, since }: FailingReplica,
+): Finding | undefined {
+  const [task, settings] = [tx.get('task', taskId), enabledProxy(tx)];
+  const [service, node] = [tx.get('service', task?.serviceId ?? ''), tx.get('node', task?.nodeId ?? '')];
+  const host = hostsOf(service?.spec).find((one) => routeId(one) === id);
+  if (!task || !service || !node || !settings || !host) return undefined;
+  const [name, stack] = [nameOf(service), stackOf(service.spec)];
+  return {
+    id: `replica:${taskId}`,
+    severity: 'warning',
+    code: 'replica-failing',
+    subject: name,
+    what: `task ${taskName(task)} on ${nodeName(node)} ${statusText(status)}`,
+    why: `other tasks pass the check of ${urlOf(host, settings)}, so the proxy sends the requests to them until it recovers`,
+    ...remedy(
+      'read its log:',
+      argv`docker service logs ${taskId}`,
+      'if it does not recover, replace the tasks:',
+      argv`swarmctl service update ${name} --force`,
+    ),
+    sinceMs: msFromTimestamp(since),
+    serviceId: service.id,
+    taskId,
+    ...(stack && { stack }),
   };
 }
 

@@ -7,6 +7,7 @@ import {
   timestampFromMs,
   TrafficHistorySchema,
   type CheckUrlsRequest,
+  type FailingReplica,
   type RequestCounts,
   type SiteStates,
   type TrafficHistory,
@@ -21,7 +22,9 @@ import { enabledProxy, labelledServices, type Route } from '../model/index.js';
 import { noRequests, RECENT_MINUTES, sumOf } from '../model/request-counts.js';
 import { isMonitored, putSiteStates, routeId, siteStates } from '../model/site-states.js';
 import { isServerError } from '../model/url-checks.js';
+import { isStaying, taskBackend } from './balancers.js';
 import { outagesOf, type DownSite, type OutageDeps } from './outages.js';
+import { failingAmong } from './replica-rules.js';
 import { outageStatus } from './site-rules.js';
 import { watchedSites, type WatchedSite } from './watched-site.js';
 import { runningTasks } from './table.js';
@@ -44,6 +47,8 @@ export class SiteWatch implements Component {
   /** Undefined while the proxy is disabled. Both maps have the ids of routes as their keys. */
   #sites: ReadonlyMap<string, WatchedSite> | undefined;
   readonly #traffic = new Map<string, Traffic>();
+  /** By route: the checks of its single tasks, while one of them may be failing. */
+  #replicas = new Map<string, readonly WatchedSite[]>();
   #firstReportMs = Infinity;
 
   constructor(private readonly deps: SiteDeps & CheckerDeps) {
@@ -62,7 +67,7 @@ export class SiteWatch implements Component {
       if (!signal.aborted) throw error;
     } finally {
       [this.#sites, this.#firstReportMs] = [undefined, Infinity];
-      for (const kept of [this.#traffic, this.waits]) kept.clear();
+      for (const kept of [this.#traffic, this.#replicas, this.waits]) kept.clear();
     }
   }
 
@@ -122,13 +127,19 @@ export class SiteWatch implements Component {
     const { store, clock, random, changes } = this.deps;
     const sites = this.#sites;
     if (sites === undefined) return undefined;
-    this.checker.keepOnly(sites);
+    this.checker.keepOnly(new Set([...sites.keys(), ...[...this.#replicas.values()].flat().map(({ id }) => id)]));
     for (const id of this.#traffic.keys()) if (!sites.has(id)) this.#traffic.delete(id);
     if (store.view(isMonitored)) {
       store.view((tx) => changes.observe(tx));
       const stored = store.view(siteStates);
       const { down, ...results } = store.view((tx) => this.#examine(tx, [...sites.values()], stored));
-      const states = { ...stored, ...results, outages: await outagesOf(down, stored.outages, this.deps, signal) };
+      const failingReplicas = store.view((tx) => this.#examineReplicas(tx, [...sites.values()], stored));
+      const states = {
+        ...stored,
+        ...results,
+        failingReplicas,
+        outages: await outagesOf(down, stored.outages, this.deps, signal),
+      };
       if (!equals(SiteStatesSchema, states, stored)) await store.update((tx) => putSiteStates(tx, random, states));
     }
     return sites.size === 0 ? undefined : clock.monotonicMs() + POLL_MS;
@@ -148,7 +159,7 @@ export class SiteWatch implements Component {
       if (hasWorked) found.worked.push(id);
       if (isFailing) found.failing.push(id);
       const window = traffic?.window(monotonicMs) ?? none;
-      if (hasWorked && !isFailing && !outages.has(id) && window.serverErrors + window.canceled === 0) continue;
+      if (hasWorked && !isFailing && !outages.has(id) && !isSuspect(window)) continue;
       const tasks = runningTasks(tx, service.id);
       // A new leader knows nothing against a stored outage until it has an answer or counters.
       const isUnknown = failing.has(id) ? isFailing && !answer : monotonicMs - this.#firstReportMs < WINDOW_MS;
@@ -158,7 +169,8 @@ export class SiteWatch implements Component {
         outageStatus({
           spec: service.spec,
           answer,
-          window,
+          // A gRPC server may never answer a check, and then only its calls speak for it.
+          window: hasWorked && isFailing ? { ...window, successes: window.successes - window.unverified } : window,
           minutes: traffic?.minutes(RECENT_MINUTES + 1, monotonicMs).slice(0, -1) ?? [],
           uptimeMs: tasks.reduce((ms, task) => Math.max(ms, uptimeMs(task, nowMs)), 0),
           wasDown: outages.has(id) && (isFailing || !failing.has(id)),
@@ -168,4 +180,37 @@ export class SiteWatch implements Component {
     }
     return found;
   }
+
+  #examineReplicas(tx: ReadTransaction, sites: readonly WatchedSite[], states: SiteStates): FailingReplica[] {
+    const [{ clock }, before] = [this.deps, this.#replicas];
+    this.#replicas = new Map();
+    return sites.flatMap((site) => {
+      const { id, service, target } = site;
+      const stored = states.failingReplicas.filter((one) => one.routeId === id);
+      const window = this.#traffic.get(id)?.window(clock.monotonicMs());
+      const hasFailed = before.get(id)?.some((check) => isServerError(this.checker.answerOf(check)?.status ?? 0));
+      if (target === undefined || !(stored.length > 0 || hasFailed || (window && isSuspect(window)))) return [];
+      const tasks = runningTasks(tx, service.id).filter(isStaying);
+      if (tasks.length < 2) return [];
+      const replicas = tasks.map(({ id: taskId }) => {
+        const check = {
+          ...site,
+          id: `${id} ${taskId}`,
+          target: { ...target, backend: taskBackend(target.backend, taskId) },
+        };
+        this.checker.request(check);
+        const known = stored.find((one) => one.taskId === taskId);
+        return { taskId, routeId: id, check, answer: this.checker.answerOf(check), stored: known };
+      });
+      this.#replicas.set(
+        id,
+        replicas.map(({ check }) => check),
+      );
+      return failingAmong(replicas, clock.nowMs());
+    });
+  }
+}
+
+function isSuspect({ serverErrors, canceled, unverified }: RequestCounts): boolean {
+  return serverErrors + canceled + unverified > 0;
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 
 import { create, ServiceSchema } from '../../../api/index.js';
-import { AUTH_LABEL, HOST_LABEL, HTTPS_LABEL, REDIRECT_LABEL } from '../model/index.js';
+import { AUTH_LABEL, HOST_LABEL, HTTP2_LABEL, HTTPS_LABEL, REDIRECT_LABEL } from '../model/index.js';
 import { CertificateWorld } from './certificate-world.test-helper.js';
 import { tableOf } from './table.js';
 
@@ -23,6 +23,7 @@ const HOSTS = ['a.test', 'b.a.test', '*.a.test', 'c.test:81'].flatMap((name) => 
 const SITE = fc.record({
   hosts: fc.subarray(HOSTS, { minLength: 1, maxLength: 3 }),
   isHttps: fc.boolean(),
+  isHttp2: fc.boolean(),
   hasAuth: fc.boolean(),
   hasRedirect: fc.boolean(),
 });
@@ -32,10 +33,11 @@ it('gives every public router that reaches a service all its middlewares, after 
   await world.enable({ acmeDirectory: '' });
   const chains = new Set<string>();
   const property = fc.asyncProperty(fc.tuple(SITE, SITE, SITE), async (sites) => {
-    for (const [at, { hosts, isHttps, hasAuth, hasRedirect }] of sites.entries()) {
+    for (const [at, { hosts, isHttps, isHttp2, hasAuth, hasRedirect }] of sites.entries()) {
       const labels = {
         [HOST_LABEL]: hosts.join(),
         [HTTPS_LABEL]: `${isHttps}`,
+        [HTTP2_LABEL]: `${isHttp2}`,
         [AUTH_LABEL]: hasAuth ? 'users' : '',
         [REDIRECT_LABEL]: hasRedirect ? `old${at}.test` : '',
       };
@@ -53,10 +55,11 @@ it('gives every public router that reaches a service all its middlewares, after 
         ...(isHttps && entryPoints.includes('http') ? ['redirectScheme'] : []),
         ...(hasAuth ? ['basicAuth'] : []),
         ...(rule.includes('PathRegexp') ? ['replacePathRegex'] : []),
+        ...(rule.includes('grpc') ? ['errors'] : []),
       ]);
       chains.add(chain.join());
     }
   });
   await fc.assert(property, { numRuns: 300 });
-  expect(chains.size).toBe(8);
+  expect(chains.size).toBe(16);
 });

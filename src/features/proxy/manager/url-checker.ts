@@ -69,8 +69,8 @@ export class UrlChecker {
     for (const wakeUp of this.#wakeUps) wakeUp.notify();
   }
 
-  keepOnly(sites: ReadonlyMap<string, WatchedSite>): void {
-    for (const id of this.#entries.keys()) if (!sites.has(id)) this.#entries.delete(id);
+  keepOnly(ids: ReadonlySet<string>): void {
+    for (const id of this.#entries.keys()) if (!ids.has(id)) this.#entries.delete(id);
   }
 
   take(nodeId: string, { orderId, statuses }: ReportUrlsRequest): void {

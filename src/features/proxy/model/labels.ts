@@ -13,6 +13,7 @@ export const HTTPS_LABEL = 'com.swarmkit.host.https';
 export const REDIRECT_LABEL = 'com.swarmkit.host.redirect';
 export const AUTH_LABEL = 'com.swarmkit.host.auth';
 export const HTTP2_LABEL = 'com.swarmkit.host.http2';
+export const STICKY_LABEL = 'com.swarmkit.host.sticky';
 export const CHECK_LABEL = 'com.swarmkit.host.check';
 export const CHECK_TIMEOUT_LABEL = 'com.swarmkit.host.check-timeout';
 
@@ -75,6 +76,11 @@ export function checkAddition(label: string, value: string, spec: ServiceSpec): 
   if (value.trim() === '') return false;
   if (spec.annotations?.labels[HOST_LABEL] !== undefined) return hasHostLabel(spec);
   throw wrongLabel(label, value, `it applies only to the names in the label ${HOST_LABEL}: add that label`, '');
+}
+
+/** An empty value turns it off. */
+export function parseSticky(value = ''): boolean {
+  return value.trim() !== '' && parseSwitch(STICKY_LABEL, value);
 }
 
 export function labelOf({ redirectTo }: Host): string {

@@ -13,7 +13,15 @@ export function noRequests(): RequestCounts {
 export function sumOf(parts: readonly RequestCounts[]): RequestCounts {
   const sum = noRequests();
   for (const part of parts) {
-    for (const field of ['successes', 'redirects', 'clientErrors', 'serverErrors', 'canceled', 'seconds'] as const)
+    for (const field of [
+      'successes',
+      'redirects',
+      'clientErrors',
+      'serverErrors',
+      'canceled',
+      'unverified',
+      'seconds',
+    ] as const)
       sum[field] += part[field];
     sum.durations = sum.durations.map((count, at) => count + (part.durations[at] ?? 0));
     sum.errorStatus = part.errorStatus || sum.errorStatus;

@@ -6,8 +6,8 @@ import { hostsOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
 import { MONITORING_FLAGS } from './traefik-monitoring.js';
 
-const KIND = { name: 'com.swarmkit.sites', description: 'which sites behind the proxy work' };
-const STATES = resourceKind(KIND, SiteStatesSchema, () => 'states');
+export const SITES_KIND = { name: 'com.swarmkit.sites', description: 'which sites behind the proxy work' };
+const STATES = resourceKind(SITES_KIND, SiteStatesSchema, () => 'states');
 
 export const putSiteStates = STATES.put;
 

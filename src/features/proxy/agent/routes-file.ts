@@ -1,0 +1,110 @@
+import type { Controller, Upstream } from '../../../agent/exec/index.js';
+import type { Balancer, Balancer_Server, RoutesPart } from '../../../api/index.js';
+import { within, type Clock } from '../../../base/index.js';
+import { fileText, withBalancers, type HttpSection } from '../model/traefik-balancers.js';
+
+/** After that, the proxy gets virtual addresses, which need no guard. */
+const GUARD_TIMEOUT_MS = 5_000;
+/** How long the addresses of former tasks stay guarded, so that open connections to a lost node are reset. */
+const FORMER_MS = 300_000;
+
+export type Routes = Pick<RoutesPart, 'text' | 'version' | 'balancers'>;
+
+/**
+ * The file of one task of the proxy. An address enters it only when the node guards it for its service, and stays
+ * guarded until Traefik has loaded a file without it. So no request reaches another service that has got the address.
+ */
+export class RoutesFile {
+  #guarded: readonly Upstream[] = [];
+  #applied: Routes | undefined;
+  /** `stamp` is the version of the routes, with a suffix that is new for each file. */
+  #written = { text: '', stamp: '', atMs: 0, count: 0 };
+  #loadedStamp: string | undefined;
+
+  constructor(
+    private readonly proxy: Pick<Controller, 'writeRoutes' | 'guardUpstreams'>,
+    private readonly clock: Clock,
+  ) {}
+
+  /** Whether an address is left out, because it is still guarded for another service. */
+  get isIncomplete(): boolean {
+    return this.#applied !== undefined && !this.#guardsAll(this.#applied);
+  }
+
+  /** Takes the version that Traefik prints, and returns that of the routes which it serves in full. */
+  noteLoaded(stamp: string): string {
+    this.#loadedStamp = stamp;
+    return this.isIncomplete ? '' : stamp.replace(/_.*/, '');
+  }
+
+  /** Call it again after {@link noteLoaded}. */
+  async update(routes: Routes, signal: AbortSignal): Promise<void> {
+    const { guardUpstreams } = this.proxy;
+    if (guardUpstreams === undefined) return this.#write(routes.text, routes.version);
+    const [wanted, isNew] = [routes.balancers.flatMap(upstreamsOf), routes !== this.#applied];
+    if (!isNew && !this.#canRelease(wanted)) return;
+    try {
+      // A task that is about to stop must leave the file at once.
+      if (this.#guardsAll(routes)) await this.#write(this.#textOf(routes), routes.version);
+      this.#guarded = await within(this.clock, GUARD_TIMEOUT_MS, signal, (inner) =>
+        guardUpstreams(wanted, isNew ? 'add' : 'replace', inner),
+      );
+      await this.#write(this.#textOf(routes), routes.version);
+      this.#applied = routes;
+    } catch (error) {
+      [this.#guarded, this.#applied] = [[], undefined];
+      if (!signal.aborted) await this.#write(routes.text, routes.version);
+      throw error;
+    }
+  }
+
+  #canRelease(wanted: readonly Upstream[]): boolean {
+    if (this.#loadedStamp !== this.#written.stamp) return false;
+    // An older leader does not say which addresses its file has.
+    const isDue = wanted.length === 0 || this.clock.monotonicMs() - this.#written.atMs >= FORMER_MS;
+    return this.isIncomplete || (isDue && this.#guarded.length > wanted.length);
+  }
+
+  #guardsAll({ balancers }: Routes): boolean {
+    const keys = new Set(this.#guarded.map(keyOf));
+    return balancers.flatMap(upstreamsOf).every((one) => keys.has(keyOf(one)));
+  }
+
+  #textOf({ text, balancers }: Routes): string {
+    const keys = new Set(this.#guarded.map(keyOf));
+    const guarded = balancers.map((balancer) => {
+      const { serviceId, tasks, fallback } = balancer;
+      const isGuarded = (server: Balancer_Server): boolean => keys.has(keyOf({ ...server, serviceId }));
+      return {
+        ...balancer,
+        tasks: tasks.filter(isGuarded),
+        fallback: fallback && isGuarded(fallback) ? fallback : undefined,
+      };
+    });
+    const file = JSON.parse(text) as { readonly http: HttpSection };
+    return fileText({ ...file, http: withBalancers(file.http, guarded) });
+  }
+
+  async #write(text: string, version: string): Promise<void> {
+    if (text === this.#written.text) return;
+    const count = this.#written.count + 1;
+    const stamp = `${version}_${Math.round(this.clock.nowMs())}_${count}`;
+    await this.proxy.writeRoutes?.(text.replace(version, stamp));
+    this.#written = { text, stamp, count, atMs: this.clock.monotonicMs() };
+  }
+}
+
+function upstreamsOf({ name, serviceId, networkId, fallback, tasks }: Balancer): readonly Upstream[] {
+  if (fallback === undefined) return [];
+  const common = { balancer: name, serviceId, networkId, virtualAddress: fallback.address };
+  return [...tasks, { ...fallback, isExcluded: true }].map(({ address, port, isExcluded }) => ({
+    ...common,
+    address,
+    port,
+    isSubstitute: !isExcluded,
+  }));
+}
+
+function keyOf({ serviceId, address, port }: Pick<Upstream, 'serviceId' | 'address' | 'port'>): string {
+  return `${serviceId} ${address}:${port}`;
+}
