@@ -7,9 +7,10 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { runCommand, words, type CommandResult, type DockerCli } from '../support/docker-cli.js';
 import { useLab } from '../support/lab.js';
-import { MACHINES, startMachine } from '../support/machines.js';
+import { MACHINES, newestCli } from '../support/machines.js';
 import { REPOSITORY } from '../support/repository.js';
 import { requires } from '../support/requirements.js';
+import { HOST_NETWORK_ONLY } from '../support/test-swarm.js';
 
 const LONG = { timeoutMs: 3_000_000 };
 const TWO_COMMANDS = 'npm start -- --once >&2; npm test 2>&1';
@@ -18,6 +19,15 @@ const FEW_SCREENS = 100;
 /** The Node.js and npm with which the user has started this run. */
 const NODE = realpathSync(process.env['npm_node_execpath'] ?? process.execPath);
 const NPM = join(realpathSync(shell('command -v npm')), '../..');
+
+/** How this machine reaches the npm registry. */
+const FOR_REGISTRY: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => /^(NODE_EXTRA_CA_CERTS|\w+_PROXY)$/i.test(name)),
+  ),
+  npm_config_registry: shell('npm config get registry'),
+};
+const CERTIFICATES = FOR_REGISTRY['NODE_EXTRA_CA_CERTS'];
 
 /** Like the image node:slim: without Docker, micromamba, git, OpenSSL, Python, ps or ip. */
 const MAKE_IMAGE = `
@@ -42,7 +52,7 @@ function expectPassed({ code, stdout, stderr }: CommandResult): readonly string[
 }
 
 requires(MACHINES)('npm start and npm test pass in a path with a space, and without ../shared', () => {
-  const lab = useLab();
+  const lab = useLab(HOST_NETWORK_ONLY);
 
   it('as root, in a shallow clone', async () => {
     const script = `
@@ -50,9 +60,7 @@ requires(MACHINES)('npm start and npm test pass in a path with a space, and with
       git clone --quiet --depth 1 "file://$0" 'my work'
       cd 'my work'
       ${TWO_COMMANDS}`;
-    const forNpm = Object.entries(process.env).filter(([name]) => /^(HOME|NODE_EXTRA_CA_CERTS|\w+_PROXY)$/i.test(name));
-    const env = Object.fromEntries(forNpm.map(([name, value = '']) => [name, value]));
-    env['PATH'] = (process.env['PATH'] ?? '').replaceAll(/[^:]*node_modules[^:]*:/g, '');
+    const env = { ...FOR_REGISTRY, PATH: (process.env['PATH'] ?? '').replaceAll(/[^:]*node_modules[^:]*:/g, '') };
     const args = [...words('--mount sh -ec'), `mount --make-rshared /; ${script}`, REPOSITORY];
     const skipped = expectPassed(await runCommand('unshare', args, { ...LONG, env, cwd: lab.makeDirectory() }));
     expect(skipped).toEqual([expect.stringMatching(/git history.*: journey-stock \(all \d+\)$/)]);
@@ -65,7 +73,7 @@ requires(MACHINES)('npm start and npm test pass in a path with a space, and with
     beforeAll(async () => {
       files = lab.makeDirectory();
       shell(MAKE_IMAGE, files);
-      ({ docker } = await startMachine(lab, await lab.network(), 'laptop'));
+      docker = newestCli(lab, await lab.dockerd('laptop'));
       await docker.ok(['import', `${files}/image.tar`, 'slim'], LONG);
     });
 
@@ -73,18 +81,16 @@ requires(MACHINES)('npm start and npm test pass in a path with a space, and with
       ['root', '0:0'],
       ['an ordinary user', '1000:1000'],
     ])('as %s', async (_name, user) => {
-      // The container has no way to the registry, so npm installs from this machine's cache.
       const mounts = [
         `${NODE}:/usr/local/bin/node`,
         `${NPM}:/opt/npm`,
-        `${shell('npm config get cache')}/_cacache:/cache/_cacache`,
         `${files}/source.tar:/source.tar`,
+        ...(CERTIFICATES === undefined ? [] : [`${CERTIFICATES}:${CERTIFICATES}`]),
       ];
-      const settings = ['cache=/cache', 'offline=true', `registry=${shell('npm config get registry')}`];
       const args = [
-        ...words(`run --rm --user ${user} --env HOME=/cache`),
+        ...words(`run --rm --network host --user ${user} --env HOME=/cache`),
         ...mounts.map((mount) => `--volume=${mount}:ro`),
-        ...settings.map((setting) => `--env=npm_config_${setting}`),
+        ...Object.entries(FOR_REGISTRY).map(([name, value]) => `--env=${name}=${value}`),
         ...words('slim sh -ec'),
         `cd '/my work'; tar -xf /source.tar; ${TWO_COMMANDS}`,
       ];

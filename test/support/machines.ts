@@ -160,7 +160,7 @@ export function viewFrom(namespace: string): Viewpoint {
 
 let cliPath: string | undefined;
 
-function newestCli(lab: Lab, target: { readonly socketPath: string }): DockerCli {
+export function newestCli(lab: Lab, target: { readonly socketPath: string }): DockerCli {
   return lab.cli((cliPath ??= installedClis().at(-1)?.path ?? ''), target);
 }
 
