@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 
 import { expect, it } from 'vitest';
 
+import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { isSignedBy, parseCertificates, type Certificate } from './certificate.js';
 import { toX509, x509 } from './crypto.js';
 
@@ -22,7 +23,7 @@ it.each([
   ['a name with control characters', ['-subj', '/CN=a\nCN=b']],
   ['an end after 2050', ['-subj', '/CN=late', '-days', '20000']],
   ['no subject', ['-subj', '/']],
-])('reads %s as the library does', (_, options) => {
+])('reads %s as the library does', NEEDS_OPENSSL, (_, options) => {
   const certificate = read(selfSigned(...options));
   const parsed = toX509(certificate);
   const constraints = parsed.getExtension(x509.BasicConstraintsExtension);
@@ -40,7 +41,7 @@ it.each([
   expect(isSignedBy(certificate, certificate)).toBe(true);
 });
 
-it('refuses signatures with weak hashes', () => {
+it('refuses signatures with weak hashes', NEEDS_OPENSSL, () => {
   expect(() => read(selfSigned('-subj', '/CN=old', '-sha1'))).toThrow(
     'unsupported signature algorithm: RSASSA-PKCS1-v1_5 with SHA-1',
   );

@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process';
-import { hostname, userInfo } from 'node:os';
+import { hostname } from 'node:os';
 import { promisify } from 'node:util';
 
 import type { ClientFacts } from '../features/deployments/client/submit.js';
+import { ownAccount } from './own-account.js';
 
 /** As many as the tags of built images have. */
 const COMMIT_DIGITS = 12;
@@ -11,18 +12,9 @@ const GIT_TIMEOUT_MS = 5_000;
 
 export async function describeClient(directory: string | undefined, signal: AbortSignal): Promise<ClientFacts> {
   return {
-    account: `${process.env['SUDO_USER'] ?? accountName()}@${hostname()}`,
+    account: `${process.env['SUDO_USER'] ?? ownAccount().username}@${hostname()}`,
     commit: directory === undefined ? '' : await commitOf(directory, signal),
   };
-}
-
-/** The user of a container may have no name. */
-function accountName(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return String(process.getuid?.() ?? '');
-  }
 }
 
 /** Empty without git, and outside of a repository. */

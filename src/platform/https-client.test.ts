@@ -9,6 +9,7 @@ import { join } from 'node:path';
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 
+import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { Code, SILENT_LOGGER } from '../base/index.js';
 import { createCsr } from '../ca/csr.js';
 import { ExternalCa, isReachable, RootCa, type HttpsTarget } from '../ca/index.js';
@@ -171,7 +172,7 @@ afterEach(() => {
   }
 });
 
-describe('an external CA behind TLS', () => {
+describe('an external CA behind TLS', NEEDS_OPENSSL, () => {
   it('signs a node certificate that OpenSSL verifies against the root', async () => {
     const { url, seen } = await service();
     const bundle = new TextEncoder().encode(read('root.crt'));
@@ -244,7 +245,7 @@ describe('an external CA behind TLS', () => {
   });
 });
 
-describe('the HTTPS client', () => {
+describe('the HTTPS client', NEEDS_OPENSSL, () => {
   const post = (url: string, changes?: Partial<HttpsTarget>, bytesMax = 1000, signal = NEVER) =>
     new NodeHttpsClient().postJson(target(url, changes), '{"subject":1}', bytesMax, signal);
   const refused = (message: RegExp) => ({ code: Code.UNAVAILABLE, message: expect.stringMatching(message) });

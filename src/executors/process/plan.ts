@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { stat, writeFile } from 'node:fs/promises';
-import { userInfo } from 'node:os';
 
 import type { Dependencies } from '../../agent/exec/index.js';
 import { containerSpec, healthCheckOf, hostPorts, volumeMounts } from '../../agent/exec/index.js';
 import { stopGraceMs, type ContainerSpec, type PortConfig, type Task, type TaskExec } from '../../api/index.js';
 import { Code, readJson, SwarmError } from '../../base/index.js';
 import type { Account } from '../../platform/accounts.js';
+import { ownAccount } from '../../platform/own-account.js';
 import { capabilitySet, ownCapabilities } from './capabilities.js';
 import { checkBelowDirectory, dependencyFiles, writeDependencyFiles } from '../dependency-files.js';
 import { checkKept } from '../kept-in-memory.js';
@@ -73,7 +73,7 @@ export async function makePlan(
   const ports = await host.ports.assign(hostPorts(task));
   try {
     const environment = taskEnvironment(task, container, {
-      home: account?.home ?? userInfo().homedir,
+      home: account?.home ?? ownAccount().homedir,
       hostname: container.hostname || hostnameOf(host.options),
       ports,
       secretsDir: container.secrets.length > 0 ? join(paths.runtime, 'secrets') : undefined,
@@ -139,7 +139,7 @@ async function writeScripts(
 /** The account for the task. Undefined for the agent's own, which is the only choice without root. */
 async function accountOf({ user, groups }: ContainerSpec): Promise<Account | undefined> {
   if (user === '' && groups.length === 0) return undefined;
-  const self = userInfo();
+  const self = ownAccount();
   const account = await hostAccount(user === '' ? String(self.uid) : user, groups);
   if (self.uid === 0) return account;
   if (account.uid === self.uid && groups.length === 0) return undefined;

@@ -6,6 +6,7 @@ import { dirname, resolve } from 'node:path';
 
 import { afterAll, describe, expect, it } from 'vitest';
 
+import { needsProgram } from '../../../base/needs.test-helper.js';
 import { create, DataRecordSchema, Mount_Type, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
 import { processDocker } from '../../../platform/docker-command/process-docker.js';
 import { abilityLabels, SINCE_0_11 } from '../../../specs/abilities.js';
@@ -165,14 +166,18 @@ describe('through a context', () => {
   const files = { 'conf/a': '1', 'local/b': '1', 'db.sqlite': '\0', 'c.ini': '1', 'logs/.gitkeep': '' };
   const source = { mounts: { app: ['.:/app', './db.sqlite:/db', './c.ini:/c'] }, files, tracked: ['conf', 'logs'] };
 
-  it('takes what git tracks and text files that are mounted by name for settings, and the rest for data', async () => {
-    const result = tried(source);
-    expect(await sent(result, 'always')).toEqual(['c.ini', 'conf/a']);
-    expect(await sent(result, 'once')).toEqual(['db.sqlite', 'local/b']);
-    const settings = { './local': { send: 'always' }, 'c.ini': { send: 'once' }, './db.sqlite': { send: 'never' } };
-    expect(await sent(tried({ ...source, settings }), 'always')).toEqual(['conf/a', 'local/b']);
-    expect(await sent(tried({ ...source, settings }), 'once')).toEqual(['c.ini']);
-  });
+  it(
+    'takes what git tracks and text files that are mounted by name for settings, and the rest for data',
+    needsProgram('git'),
+    async () => {
+      const result = tried(source);
+      expect(await sent(result, 'always')).toEqual(['c.ini', 'conf/a']);
+      expect(await sent(result, 'once')).toEqual(['db.sqlite', 'local/b']);
+      const settings = { './local': { send: 'always' }, 'c.ini': { send: 'once' }, './db.sqlite': { send: 'never' } };
+      expect(await sent(tried({ ...source, settings }), 'always')).toEqual(['conf/a', 'local/b']);
+      expect(await sent(tried({ ...source, settings }), 'once')).toEqual(['c.ini']);
+    },
+  );
 
   it('sends data only once, and says so when they differ', () => {
     const first = tried(source);
