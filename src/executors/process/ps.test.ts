@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 
+import { needsProgram } from '../../base/needs.test-helper.js';
 import { ps, psTimeMs } from './ps.js';
 
 it.each([
@@ -9,7 +10,7 @@ it.each([
   ['2-00:00:01', 172_801_000],
 ])('reads the processor time %s', (text, ms) => expect(psTimeMs(text)).toBe(ms));
 
-it('lists the columns of a process, and nothing for one that does not exist', () => {
+it('lists the columns of a process, and nothing for one that does not exist', needsProgram('ps'), () => {
   expect(ps(['-p', `${process.pid}`], ['pid', 'ppid'])).toEqual([[`${process.pid}`, `${process.ppid}`]]);
   expect(ps(['-p', '99999999'], ['pid'])).toEqual([]);
 });

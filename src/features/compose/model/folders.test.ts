@@ -179,7 +179,7 @@ describe('through a context', () => {
     },
   );
 
-  it('sends data only once, and says so when they differ', () => {
+  it('sends data only once, and says so when they differ', needsProgram('git'), () => {
     const first = tried(source);
     const seeds = ({ project }: typeof first) =>
       Object.entries(project.secrets ?? {}).filter(([key]) => key.includes('once'));
@@ -191,7 +191,7 @@ describe('through a context', () => {
     expect(later.notes).toContain('./local/b: not sent, because they count as data');
   });
 
-  it('does not take a checkout without git for one without settings', () => {
+  it('does not take a checkout without git for one without settings', needsProgram('git'), () => {
     expect(tried({ mounts: source.mounts, files, site: after(tried(source)) }).obstacles).toContain('git installed');
   });
 
