@@ -35,6 +35,7 @@ import type { Benchmark, Row } from './row.js';
 import * as rpc from './rpc.bench.js';
 import * as scheduler from './scheduler.bench.js';
 import * as scale from './scale.bench.js';
+import * as sparse from './sparse.bench.js';
 import * as ssh from './ssh.bench.js';
 import * as start from './start.bench.js';
 import { IS_ROOT, STOCK_NEEDS, stockVersion } from './stock.js';
@@ -81,6 +82,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'stored-logs': storedLogs,
   dumps,
   pauses,
+  sparse,
 };
 
 const NAMES = [...Object.keys(CASES), ...Object.keys(BENCHMARKS)];

@@ -87,6 +87,29 @@ requires({ ...BUSY_DATABASES, https: true })("backups of a busy site behind its 
       ).toBe(before);
     });
 
+    it('give out one file, or a folder with quiet and busy files', LONG, async () => {
+      expect(await host.run('swarmctl data export shop_data index.html 2>/dev/null')).toBe('up');
+      const folder = `mkdir got; swarmctl data export shop_data '/my files/' 2>/dev/null | tar -x -C got; cat got/* | uniq`;
+      expect(await host.run(folder)).toBe('line\nquiet');
+      expect(await host.run('swarmctl data export shop_data maps/none', 1)).toContain('no file or folder /maps/none');
+      expect(await host.run('swarmctl data export shop_data maps', 1)).toContain('/maps/a [1] is a large sparse file');
+    });
+
+    it('precede a deployment, whose rollback names the snapshot', LONG, async () => {
+      const migrate = { image: 'sqlite:3', command: 'sh -c "echo new >/data/index.html"', volumes: ['data:/data'] };
+      const db = { depends_on: { migrate: { condition: 'service_completed_successfully' } } };
+      const deploy = `cd shop; echo '${JSON.stringify({ services: { migrate, db } })}' >next.yaml
+        DOCKER_HOST=unix://${host.swarmd.socketPath} swarmctl stack deploy shop --yes --backup -f compose.yaml -f compose.override.yaml -f next.yaml`;
+      await inSite('touch .swarmkit-restoring');
+      expect(await host.run(deploy, 1)).toContain('no service was changed');
+      expect(await inSite('rm .swarmkit-restoring; cat index.html; echo old >index.html')).toBe('up');
+      await host.run(deploy);
+      expect(await inSite('cat index.html')).toBe('new');
+      const said = await host.run('swarmctl stack rollback shop --prune');
+      await host.run(`${/swarmctl data restore shop_data --snapshot \w+/.exec(said)?.[0]} --yes`);
+      expect(await inSite('cat index.html')).toBe('old');
+    });
+
     it.each(['swarmd', 'swarmd and its copy process'])('thaw it when %s is killed', LONG, async (who) => {
       const container = await host.run(`echo ${databaseOf('shop')}`);
       const { pid } = host.swarmd.program;

@@ -20,7 +20,7 @@ export type FindingCode =
   | 'data-outdated' | 'data-node-rejoined' | 'data-node-removed' | 'data-stranded' | 'data-two-stacks' | 'data-left'
   | 'data-second-server' | 'data-two-writers' | 'data-unsettled' | 'backup-failed' | 'backup-overdue' | 'backup-missing'
   | 'swarm-backup-failed' | 'swarm-backup-overdue' | 'repository-check-failed' | 'database-without-backup'
-  | 'backup-test-failed' | 'repository-prune-failed' | 'uploads-without-backup'
+  | 'backup-test-failed' | 'repository-prune-failed' | 'uploads-without-backup' | 'backup-pending' | 'backup-test-overdue'
   | 'nodes-not-ready' | 'node-copied' | 'node-disk-full' | 'network-problem' | 'more-network-problems'
   | 'crashed' | 'feature-failed' | 'check-failed'
   | 'no-leader' | 'quorum-lost' | 'manager-unreachable' | 'no-margin' | 'even-number' | 'too-many-managers'

@@ -115,6 +115,17 @@ describe('the findings of backups', () => {
     expect(await after(1)).toEqual([]);
   });
 
+  it('report a backup by hand that stays pending, long before the next scheduled one', async () => {
+    const { run, after } = await swarm();
+    await run('data backup files --secret keys --schedule @yearly');
+    await run('node pause w2');
+    await run('data backup files --detach');
+    expect(await after(4)).toEqual([]);
+    expect(await after(2)).toMatchObject([{ code: 'backup-pending', why: expect.stringContaining('w2') }]);
+    await run('node activate w2');
+    expect(await after(1)).toEqual([]);
+  });
+
   it('report a backup that a hold prevents', async () => {
     const { run, after } = await swarm();
     await run(SCHEDULE);

@@ -157,6 +157,28 @@ describe('the swarm tests its backups', () => {
     expect(await listed()).not.toContain('postponed');
   });
 
+  it('and reports two periods without a test, until one passes or tests are off', async () => {
+    const { swarm, disk, after, findings } = await tested();
+    const { capacityBytes } = disk;
+    disk.capacityBytes = 3 * 2 ** 30;
+    await swarm.succeed(`data backup shop_uploads ${JOB} --test-schedule off`);
+    expect([await after(13 * 24), await findings()]).toEqual([[], []]);
+    await after(25);
+    expect(await findings()).toMatchObject([
+      { code: 'backup-test-overdue', subject: 'shop_pg', why: expect.stringContaining('free space') },
+    ]);
+    disk.capacityBytes = capacityBytes;
+    expect([await after(24), await findings()]).toEqual([['ab'], []]);
+  });
+
+  it('but not for ten minutes after a test by hand', async () => {
+    const { swarm, after } = await tested();
+    await after(0.4);
+    await swarm.succeed('data restore shop_uploads --test');
+    expect([await after(0), await after(0), await after(0), await after(0)].flat()).toEqual([]);
+    expect([await after(0), await after(0)].flat()).toContain('ab');
+  });
+
   it('only if the node has the memory for a second server', () => {
     const free = { diskBytes: 2 ** 40, inodes: Infinity, memoryBytes: 2 ** 31 };
     const lacks = ['files', 'postgres', 'redis'].map((kind) => {

@@ -2,7 +2,8 @@ import { mkdir, symlink, writeFile } from 'node:fs/promises';
 
 import { runCommand, words } from './docker-cli.js';
 import type { Lab } from './lab.js';
-import { addSwarmd, MACHINES, startMachine, type OurMachine } from './machines.js';
+import { addSwarmd, MACHINES, startMachine, type MachineOptions, type OurMachine } from './machines.js';
+import type { TestNetwork } from './network.js';
 import { importPostgres } from './postgres-image.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, RESTIC } from './requirements.js';
 import { importRestic } from './restic-image.js';
@@ -26,6 +27,7 @@ for name in $(bin/busybox --list | grep -vx busybox); do ln -s busybox "bin/$nam
 tar -c . | docker import - sqlite:3`;
 
 export interface BackupHost extends OurMachine {
+  readonly network: TestNetwork;
   /** Runs bash with swarmctl, restic and the engine's docker, and returns all that it has printed. */
   run(script: string, exitCode?: number): Promise<string>;
   /** Deploys a project with the service `db` and the volume `data`, in a folder with the stack's name. */
@@ -33,10 +35,10 @@ export interface BackupHost extends OurMachine {
 }
 
 /** A swarm of one node with PostgreSQL, SQLite and an S3 server. */
-export async function startBackupHost(lab: Lab): Promise<BackupHost> {
+export async function startBackupHost(lab: Lab, machine?: MachineOptions): Promise<BackupHost> {
   const network = await lab.network();
   const s3 = await startS3Server(lab, network.address);
-  const host = await addSwarmd(lab, await startMachine(lab, network, 'm1'));
+  const host = await addSwarmd(lab, await startMachine(lab, network, 'm1', machine));
   const { swarmd, dockerd, docker, engine, address } = host;
   const cwd = lab.makeDirectory();
   const links = { docker: NEWEST_CLI, 'cli-plugins': NEWEST_PLUGINS, swarmctl: SWARMCTL, restic: RESTIC };
@@ -70,7 +72,7 @@ export async function startBackupHost(lab: Lab): Promise<BackupHost> {
     run(IMPORT_SQLITE),
     docker.ok(words(`swarm init --advertise-addr ${address}`)),
   ]);
-  return { ...host, run, deploy };
+  return { ...host, network, run, deploy };
 }
 
 /** For bash: the running container of a stack's service `db`. */

@@ -58,9 +58,9 @@ export class Lab {
   }
 
   /** Starts a Docker engine with the busybox image. */
-  async dockerd(name: string, options: Omit<DockerdOptions, 'name' | 'directory'> = {}): Promise<Dockerd> {
+  async dockerd(name: string, options: Partial<Omit<DockerdOptions, 'name'>> = {}): Promise<Dockerd> {
     const args = [...this.#engineArgs, ...(options.args ?? [])];
-    const dockerd = new Dockerd({ ...options, args, name, directory: this.makeDirectory('e') });
+    const dockerd = new Dockerd({ ...options, args, name, directory: options.directory ?? this.makeDirectory('e') });
     // A clean stop would wait for every container.
     this.keepKilled(dockerd.program);
     await dockerd.startWithBusybox();

@@ -40,7 +40,9 @@ export interface OurMachine extends Machine {
   installAnotherBuild(): Promise<void>;
 }
 
-interface MachineOptions extends EngineChoice {
+export interface MachineOptions extends EngineChoice {
+  /** For the files of the engine. */
+  readonly directory?: string;
   readonly nameServers?: readonly string[];
   /** Which program takes iptables-legacy for `iptables`. */
   readonly legacyFor?: 'engine' | 'swarmd' | undefined;

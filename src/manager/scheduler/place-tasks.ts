@@ -150,7 +150,7 @@ function* placeGroup(
       yield* inChunks([task, ...rest], (each) => {
         const inPlace = assignInPlace(state, each, pipeline, CHOSEN);
         if (inPlace !== undefined) return [inPlace];
-        const home = fullHome(state, each, pipeline);
+        const home = fullHome(state, each, pipeline) ?? fullNodeForBackup(state, pipeline);
         if (home !== undefined) return [assign(state, each, home, pipeline.required, CHOSEN)];
         // One answer holds for the group, and the capacity that one old task leaves may be enough.
         const needsRoom = !hasAsked && mustFreeCapacity(state, each);
@@ -219,6 +219,10 @@ function mustFreeCapacity(state: ClusterState, task: Task): boolean {
 function fullHome(state: ClusterState, task: Task, pipeline: Pipeline): NodeInfo | undefined {
   const info = state.node(state.homes.of(task) ?? '');
   return info !== undefined && pipeline.lacksOnlyDisk(info) ? info : undefined;
+}
+
+function fullNodeForBackup({ nodes }: ClusterState, pipeline: Pipeline): NodeInfo | undefined {
+  return pipeline.required.suitsFullDisk ? nodes.find((info) => pipeline.lacksOnlyDisk(info)) : undefined;
 }
 
 function noSuitableNode(pipeline: Pipeline, nodes: readonly NodeInfo[]): string {

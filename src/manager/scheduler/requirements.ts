@@ -13,6 +13,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
+import { suitsFullDisk } from '../../features/backups/model/disk-use.js';
 import type { DataPlace } from '../../features/data/model/data-places.js';
 import { isPerSlot, localVolumeSources } from '../../features/data/model/index.js';
 import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
@@ -42,6 +43,7 @@ interface SpecRequirements {
   readonly clusterMounts: readonly Mount[];
   /** As `protocol/port`, whatever their address. */
   readonly privatePorts: readonly string[];
+  readonly suitsFullDisk: boolean;
 }
 
 /** What a task requires of a node. */
@@ -78,6 +80,7 @@ const NO_SPEC: SpecRequirements = {
   logDriver: undefined,
   clusterMounts: NOTHING,
   privatePorts: NOTHING,
+  suitsFullDisk: false,
 };
 
 const ofSpecs = new WeakMap<TaskSpec, SpecRequirements>();
@@ -165,6 +168,7 @@ function compile(spec: TaskSpec): SpecRequirements {
     logDriver: logDriverOf(spec),
     clusterMounts: mounts.filter((mount) => mount.type === Mount_Type.CLUSTER),
     privatePorts: [...new Set(fixedPorts(privatePortsOf(spec)))],
+    suitsFullDisk: suitsFullDisk(spec),
   };
 }
 

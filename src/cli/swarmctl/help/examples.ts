@@ -7,6 +7,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
     'Only show what would change': 'shop --plan',
     'Take over the project that runs under Compose, with its data': 'shop --adopt',
     'Deploy from CI, with a second file': 'shop --yes -f compose.yaml -f prod.yaml',
+    'Back up its volumes before the migrations run': 'shop --backup',
     'Build and change only the service web': 'shop web',
   },
   'stack env import': {
@@ -67,6 +68,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
     'Test that backup, and change nothing': 'shop_pg --test',
     'Restore the volumes that were on a lost node': '--stack shop',
   },
+  'data export': { 'Get one file from the newest backup; redirect the output': 'shop_uploads logos/shop.png' },
   'data move': { 'Move a volume, and the services that use it': 'shop_pg --to node2' },
   'cluster doctor': { 'Check a swarm on another machine': '--context prod' },
   'cluster backup': {

@@ -78,7 +78,7 @@ export function repositoryOptions(): readonly Option[] {
   ];
 }
 
-async function backUp(session: Session, [volume = '']: readonly string[], flags: BackupFlags): Promise<void> {
+export async function backUp(session: Session, [volume = '']: readonly string[], flags: BackupFlags): Promise<void> {
   const { stack = '' } = flags;
   if ((stack === '') === (volume === ''))
     throw new UsageError('name a volume, such as shop_pg, or else a stack with --stack');

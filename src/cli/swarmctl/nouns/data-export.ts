@@ -1,9 +1,11 @@
 import { Option } from 'commander';
 
-import { explainOlderLeader } from '../../../api/index.js';
-import { humanSize } from '../../../base/index.js';
+import { explainOlderLeader, nodeName } from '../../../api/index.js';
+import { humanSize, refusal } from '../../../base/index.js';
 import { shortId, type Snapshot } from '../../../features/backups/model/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
+import { SINCE_0_13 } from '../../../specs/abilities.js';
+import { managersWithout, olderManagersWords } from '../../../specs/older-managers.js';
 import type { Noun } from '../program.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
@@ -19,8 +21,8 @@ interface ExportFlags extends RepositoryFlags {
 export function addExportCommand(noun: Noun): void {
   noun.command<ExportFlags>(
     {
-      usage: 'export <volume>',
-      description: "Write the dump in a volume's backup to standard output",
+      usage: 'export <volume> [path]',
+      description: "Write a backup's dump to standard output, or one of its files, or a folder as a tar archive",
       options: [
         new Option('--snapshot <id>', 'the snapshot (default: the newest that is finished)'),
         new Option('--from <stack>', 'use the snapshot of another stack, or of STACK@SWARM in another swarm'),
@@ -28,23 +30,40 @@ export function addExportCommand(noun: Noun): void {
         ...repositoryOptions(),
       ],
     },
-    (session, [volume = ''], flags) => writeDump(session, volume, flags).catch(explainOlderLeader('export a dump')),
+    (session, [volume = '', path], flags) =>
+      writeExport(session, volume, path, flags).catch(explainOlderLeader('export a dump')),
   );
 }
 
-async function writeDump(session: Session, volume: string, flags: ExportFlags): Promise<void> {
+async function writeExport(
+  session: Session,
+  volume: string,
+  path: string | undefined,
+  flags: ExportFlags,
+): Promise<void> {
   const { snapshot, from, node } = flags;
   if (snapshot !== undefined && from !== undefined) throw new UsageError('--snapshot: cannot be used with --from');
   if (session.terminal.columns !== undefined)
     throw new UsageError('the output is a terminal: redirect it to a file, as with >dump.sql');
+  if (path !== undefined) await checkManagers(session);
   const nodeId = node === undefined ? '' : (await resolveReadyNode(session, node)).id;
-  const request = { volume, nodeId, snapshot, from, repository: await repositoryTaskIn(session, flags) };
+  const request = { volume, path, nodeId, snapshot, from, repository: await repositoryTaskIn(session, flags) };
   for await (const part of session.restores.exportDump(request, session.stream)) {
     const one = part.snapshot as Snapshot | undefined;
     if (one === undefined) await session.terminal.write(part.data);
+    else if (path !== undefined) await session.note(`exporting ${path} from snapshot ${shortId(one)} of ${one.time}`);
     else
       await session.note(
         `exporting snapshot ${shortId(one)} of ${one.time}: ${kindText(one.kind)}, ${humanSize(BigInt(one.bytes))}`,
       );
   }
+}
+
+/** An older leader would ignore the path, and send the dump. */
+async function checkManagers({ control, call }: Session): Promise<void> {
+  const older = managersWithout((await control.listNodes({}, call)).nodes, SINCE_0_13).map(nodeName);
+  if (older.length === 0) return;
+  throw refusal(
+    `${olderManagersWords(older)}, which cannot export a path: upgrade, or use swarmctl data restore with --as`,
+  );
 }

@@ -24,6 +24,7 @@ export function addDeployCommand(noun: Noun, world: World): void {
           '--adopt [project]',
           'take over the running Compose project with its data; start it again if the stack fails',
         ).conflicts(['print', 'composeFile']),
+        new Option('--backup', "first back up the stack's volumes, and stop if that fails").conflicts('adopt'),
         new Option('--pull', 'build with the newest base images'),
         new Option('--no-cache', 'build without the cache'),
         new Option('--prune', 'remove services that are no longer in the project'),

@@ -14,13 +14,14 @@ import { tellLeftDatabases } from '../left-databases.js';
 import { timeoutOf } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
+import { backUpFirst } from './back-up-first.js';
 import { composeDeps } from './compose-deps.js';
 import { followStack } from './follow-stack.js';
 import { awaitEarlierTakeover, continuesText, followAdoption } from './follow-takeover.js';
 import { showPlan } from './show-plan.js';
 import { submitAgreed, type SubmitFlags } from './submit.js';
 
-export type DeployFlags = ProjectOptions & SubmitFlags;
+export type DeployFlags = ProjectOptions & SubmitFlags & { readonly backup?: boolean };
 
 /** Builds a Compose project, shows the plan, asks, deploys and waits. */
 export async function deployProject(
@@ -53,7 +54,8 @@ export async function deployProject(
     const ready = await readyProject(toolchain, request).catch(stopped);
     if (ready === undefined) return undefined;
     const agree = (isFirst: boolean) => ready.agree(isFirst).catch(stopped);
-    const submitted = submitAgreed(session, { stack, order: ready.order, flags, agree });
+    const backUp = flags.backup === true ? () => backUpFirst(session, stack) : undefined;
+    const submitted = submitAgreed(session, { stack, order: ready.order, flags, agree, backUp });
     return await submitted.then(
       (following) => (ready.adopts() ? 'takeover' : following),
       (error: unknown) => (ready.adopts() ? unlessBegun(session, stack, ready.order.id, error) : Promise.reject(error)),

@@ -7,6 +7,7 @@ import {
   type Deployment,
 } from '../../../api/index.js';
 import { Code, commandLine, oneLine, shellWord, SwarmError } from '../../../base/index.js';
+import { earlierDataLines } from '../../../client/text/earlier-data.js';
 import { withRetries } from '../../../features/connection.js';
 import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
 import { standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
@@ -109,4 +110,5 @@ async function tellFailure(session: Session, deployment: Deployment): Promise<vo
   if (goesBack) {
     await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${shellWord(stack)}`);
   } else if (back !== undefined) await session.note(`to go back: ${commandLine(back, session.command)}`);
+  for (const line of earlierDataLines([deployment], deployment.wayBack, session.command)) await session.note(line);
 }

@@ -1,6 +1,7 @@
 import { stoppedExcept } from '../../../specs/stops.js';
 import { nameOf } from '../../../api/index.js';
 import { oneLine, printable, refusal } from '../../../base/index.js';
+import { earlierDataLines } from '../../../client/text/earlier-data.js';
 import { rollbackChangesText } from '../../../client/text/rollback-plan.js';
 import { submitNotes } from '../../../client/text/submit-notes.js';
 import {
@@ -62,6 +63,7 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
   for (const line of fileChangeLines(await rollbackChanges(session, stack, target.number)))
     await session.print(printable(line));
   for (const text of volumeSwitches) await session.note(oneLine(`warning: ${text}`));
+  for (const line of earlierDataLines(stack.deployments, target.number, session.command)) await session.note(line);
 }
 
 async function followServices(session: Session, changes: RollbackChanges, timeoutMs?: number): Promise<void> {

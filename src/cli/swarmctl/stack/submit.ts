@@ -16,7 +16,7 @@ export interface SubmitFlags extends WaitFlags {
 
 export async function submitAgreed(
   session: Session,
-  { flags, ...rest }: Pick<Submission, 'stack' | 'order' | 'agree'> & { readonly flags: SubmitFlags },
+  { flags, ...rest }: Pick<Submission, 'stack' | 'order' | 'agree' | 'backUp'> & { readonly flags: SubmitFlags },
 ): Promise<Following> {
   const how = { takeOver: flags.takeOver === true, asks: flags.yes !== true, timeoutMs: timeoutOf(flags) };
   try {

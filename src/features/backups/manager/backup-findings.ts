@@ -63,7 +63,10 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
     covered.add(volume);
     const { succeeded, failed } = backupsBy(tx, service);
     const job = { service, name: nameOf(service), volume, succeeded };
-    const problem = failed === undefined ? overdue(tx, job, nowMs) : failure(job, stateOf(tx, failed.run));
+    const problem =
+      failed === undefined
+        ? (overdue(tx, job, nowMs) ?? pending(tx, job, nowMs))
+        : failure(job, stateOf(tx, failed.run));
     if (problem !== undefined) report(service, job.name, problem);
   }
   for (const service of services) {
@@ -111,6 +114,22 @@ function overdue(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | 
     why: `${why}; ${lastSuccess(job)}`,
     ...fix,
     sinceMs: dueMs,
+  };
+}
+
+/** A run that was started by hand can wait for long before the schedule misses it. */
+function pending(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | undefined {
+  const run = runsOf(tx, job.name)
+    .map((one) => stateOf(tx, one))
+    .find(({ unplaced }) => unplaced !== undefined && nowMs >= createdMs(unplaced) + LATE_MS);
+  if (run === undefined) return undefined;
+  const { why, ...fix } = obstacle(tx, job, run);
+  return {
+    code: 'backup-pending',
+    what: `the backup of volume ${job.volume} does not start`,
+    why: `${why}; ${lastSuccess(job)}`,
+    ...fix,
+    sinceMs: run.createdMs,
   };
 }
 

@@ -1,9 +1,10 @@
 import { taskState, TaskState, type ExportDumpRequest, type Task } from '../../../api/index.js';
-import { Handoff, oneLine, refusal } from '../../../base/index.js';
+import { Handoff, newId, oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { chooseSnapshot, lineageOf, SECRET_FILE, type Snapshot } from '../model/index.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
+import { pathInVolume, readPath, untilMark, type ReadOutput } from './export-files.js';
 import { withLeaderJob } from './leader-job.js';
 import { ERROR_CHARACTERS_MAX, idleTask, sessionNode } from './repository-session.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
@@ -12,13 +13,14 @@ import { sourceOf } from './restore-sources.js';
 /** As long as a backup may take by default. The task then ends by itself, also if its leader was lost. */
 const EXPORT_MS = 12 * 3_600_000;
 
-/** Yields the chosen snapshot, and then its dump, no faster than the caller reads. */
+/** Yields the chosen snapshot, and then its dump or what it has at the path, no faster than the caller reads. */
 export async function* exportDump(
-  { volume, nodeId, repository: given, snapshot: id, from }: ExportDumpRequest,
+  { volume, nodeId, repository: given, snapshot: id, from, path: givenPath }: ExportDumpRequest,
   deps: RestoreDeps,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly snapshot: Snapshot } | { readonly data: Uint8Array }, void, undefined> {
-  const { store, tunnels } = deps;
+  const { store, tunnels, random } = deps;
+  const path = givenPath === undefined ? undefined : pathInVolume(givenPath);
   const { repository, settings: series } = store.view((tx) => sourceOf(tx, volume, given));
   const all = await listSnapshots(repository, nodeId, deps, signal);
   const { snapshot } = chooseSnapshot(all, {
@@ -27,14 +29,21 @@ export async function* exportDump(
     lineage: store.view(lineageOf),
     id,
     from,
-    method: 'dump',
+    method: path === undefined ? 'dump' : 'files',
   });
   yield { snapshot };
   const usual = repository.placement === undefined ? store.view((tx) => sessionNode(tx, deps.nodeId)) : undefined;
   const task = idleTask(repository, EXPORT_MS);
   const job = { name: 'swarmctl-export', task, nodeId: nodeId || (usual?.id ?? ''), usesRunning: true };
   const parts = new Handoff<Uint8Array>();
-  const reading = withLeaderJob(deps, job, (started) => read(tunnels, started, snapshot, parts, signal), signal);
+  const send = async (started: Task): Promise<void> => {
+    const mark = newId(random);
+    const read: ReadOutput = (args, droppedBytes = 0) =>
+      untilMark(outputOf(tunnels, started, ['offer', mark, ...args], signal), mark, droppedBytes);
+    const content = path === undefined ? read(['fetch', snapshot.id, snapshot.path]) : readPath(snapshot, path, read);
+    for await (const data of content) if (!(await parts.put(data))) return;
+  };
+  const reading = withLeaderJob(deps, job, send, signal);
   void reading.catch(() => undefined).then(() => parts.close());
   try {
     for await (const data of parts) yield { data };
@@ -43,29 +52,23 @@ export async function* exportDump(
   }
 }
 
-async function read(
+/** Throws at the end of the command, because one that succeeds keeps running. */
+async function* outputOf(
   tunnels: TunnelOpener,
   task: Task,
-  { id, path, bytes }: Snapshot,
-  parts: Handoff<Uint8Array>,
+  args: readonly string[],
   signal: AbortSignal,
-): Promise<void> {
+): AsyncGenerator<Uint8Array, never> {
   if (taskState(task) !== TaskState.RUNNING)
     throw refusal(`restic's task does not start: ${oneLine(whyNotComplete(task))}`);
-  const value = { command: [...swarmProgram(), 'offer', id, path], takesInput: true };
+  const value = { command: [...swarmProgram(), ...args], takesInput: true };
   using tunnel = await openTask(tunnels, task.id, { case: 'exec', value }, signal);
-  let [sentBytes, errors] = [0, ''];
+  let errors = '';
   let exitCode: number | undefined;
   for await (const part of tunnel.output) {
     if (part.case === 'errorData') errors = (errors + Buffer.from(part.value).toString()).slice(-ERROR_CHARACTERS_MAX);
     if (part.case === 'exitCode') exitCode = part.value;
-    if (part.case !== 'data') continue;
-    sentBytes += part.value.length;
-    if (sentBytes > bytes)
-      throw refusal(`the dump is longer than the ${bytes} bytes that its snapshot states: read it with restic dump`);
-    if (!(await parts.put(Buffer.from(part.value))) || sentBytes === bytes) return;
+    if (part.case === 'data') yield part.value;
   }
-  throw refusal(
-    `only ${sentBytes} of the dump's ${bytes} bytes were read: ${swarmFailure(exitCode, errors, SECRET_FILE)}`,
-  );
+  throw refusal(`the export is incomplete: ${swarmFailure(exitCode, errors, SECRET_FILE)}`);
 }

@@ -13,6 +13,7 @@ import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abili
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { SESSION_NAME } from '../model/index.js';
+import { IDLE_SCRIPT } from '../model/disk-use.js';
 import { withContainer } from '../model/restic-task.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
 import { withLeaderJob, type LeaderJobDeps } from './leader-job.js';
@@ -56,7 +57,7 @@ export function withSession<T>(
 /** A task that only waits, so that commands can run in it. */
 export function idleTask(repository: TaskSpec, lifeMs: number): TaskSpec {
   return withContainer(repository, {
-    command: ['sh', '-c', `trap exit TERM; sleep ${lifeMs / 1_000} & wait`],
+    command: ['sh', '-c', `${IDLE_SCRIPT} ${lifeMs / 1_000} & wait`],
     args: [],
   });
 }

@@ -106,6 +106,14 @@ function dueMs(job: Service, tests: BackupTests, leaderSinceMs: number): number 
   return Math.min(regularMs, Math.max(lastMs, msFromTimestamp(failure?.endedAt)) + delayMs);
 }
 
+/** When the second test in a row is due since a backup of the volume was last restored. */
+export function secondTestMs(job: Service, { restoredAt }: BackupTests): number {
+  const schedule = settingsOf(job)?.test;
+  if (schedule === TESTS_OFF) return Infinity;
+  const after = (ms: number): number => (ms === Infinity ? ms : (nextScheduled(job, schedule, ms) ?? ms + PERIOD_MS));
+  return after(after(Math.max(createdMs(job), msFromTimestamp(restoredAt))));
+}
+
 /** In the time zone of the job. Undefined without a valid schedule. */
 function nextScheduled({ spec }: Service, schedule: string | undefined, afterMs: number): number | undefined {
   if (schedule === undefined || (scheduleProblem(schedule) ?? cronProblem(spec)) !== undefined) return undefined;

@@ -4,16 +4,27 @@ import {
   msFromTimestamp,
   VolumeContent,
   type BackupAttempts,
+  type BackupTests,
   type DataRecord,
   type Finding,
 } from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { isHeld } from '../../automation/model/index.js';
 import { dataRecords, volumeUsers } from '../../data/model/index.js';
-import { allTests, backedUpBy, BACKUP_LABEL, lastFailure, swarmRepositorySettings } from '../model/index.js';
+import {
+  allTests,
+  backedUpBy,
+  BACKUP_LABEL,
+  BACKUP_TEST_LABEL,
+  lastFailure,
+  swarmRepositorySettings,
+  testsOf,
+} from '../model/index.js';
 import { attemptsOf, lastAttemptMs, STATE_SUBJECT } from './attempts.js';
 import { checkedRepositories, prunedRepositories } from './repository-checks.js';
 import { scheduledMs } from './state-plan.js';
+import { candidateFor, otherWork, secondTestMs, testableJobs } from './test-rules.js';
 
 /** Covers an election, the wait for a lock, and the images of a large deployment. */
 const LATE_MS = 30 * 60_000;
@@ -25,6 +36,7 @@ export function trustFindings(tx: ReadTransaction, nowMs: number): readonly Find
     ...checkFindings(tx),
     ...pruneFindings(tx),
     ...testFindings(tx),
+    ...missedTestFindings(tx, nowMs),
     ...unprotectedFindings(tx, nowMs),
   ];
 }
@@ -87,11 +99,10 @@ function pruneFindings(tx: ReadTransaction): readonly Finding[] {
 
 function testFindings(tx: ReadTransaction): readonly Finding[] {
   return allTests(tx).flatMap((tests): Finding | [] => {
-    const [{ volume, restoredAt }, failure] = [tests, lastFailure(tests)];
+    const [{ volume }, failure] = [tests, lastFailure(tests)];
     if (failure === undefined) return [];
     const method = failure.kind === BackupTestResult_Kind.NONE ? '' : BackupTestResult_Kind[failure.kind].toLowerCase();
     const flags = method === '' ? [] : ['--method', method];
-    const last = restoredAt && `a backup of it was last restored at ${minuteText(msFromTimestamp(restoredAt))}`;
     const sinceMs = msFromTimestamp(failure.endedAt);
     return {
       id: `backup-test:${volume}`,
@@ -99,7 +110,7 @@ function testFindings(tx: ReadTransaction): readonly Finding[] {
       code: 'backup-test-failed',
       subject: volume,
       what: `a test could not restore the ${method || 'backup'} of volume ${volume}`,
-      why: `${failure.error}; ${last ?? 'no backup of it has been restored yet'}`,
+      why: `${failure.error}; ${lastRestore(tests)}`,
       ...remedy('see the error:', argv`swarmctl data snapshots ${volume}`, 'after a fix, test again:', [
         ...argv`swarmctl data restore ${volume} --test`,
         ...flags,
@@ -108,6 +119,41 @@ function testFindings(tx: ReadTransaction): readonly Finding[] {
       event: `${sinceMs}`,
     };
   });
+}
+
+/** Judges by the clock alone, so that it holds whatever keeps the tests from running. */
+function missedTestFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  return [...testableJobs(tx)].flatMap(([volume, job]): Finding | [] => {
+    const tests = testsOf(tx, volume);
+    const sinceMs = secondTestMs(job, tests);
+    if (nowMs < sinceMs + LATE_MS || lastFailure(tests) !== undefined) return [];
+    const nodeId = candidateFor(tx, volume, job)?.nodeId;
+    if (nodeId === undefined) return [];
+    const off = `if you test it in another way, give the volume the label ${BACKUP_TEST_LABEL}: "off"`;
+    return {
+      id: `backup-test:${volume}`,
+      severity: 'warning',
+      code: 'backup-test-overdue',
+      subject: volume,
+      what: `the backup of volume ${volume} has missed two restore tests`,
+      why: `${whyUntested(tx, tests, nodeId)}; ${lastRestore(tests)}`,
+      ...remedy('test it now, with --to for another node:', argv`swarmctl data restore ${volume} --test`, off),
+      sinceMs,
+    };
+  });
+}
+
+function whyUntested(tx: ReadTransaction, { postponed }: BackupTests, nodeId: string): string {
+  if (isHeld(tx.find('cluster', by.all())[0])) return 'the swarm is on hold';
+  if (postponed !== '') return `the last one was postponed, because ${postponed}`;
+  const work = otherWork(tx, nodeId);
+  return work === undefined ? 'no test has ended' : `the test waits for ${work}`;
+}
+
+function lastRestore({ restoredAt }: BackupTests): string {
+  return restoredAt === undefined
+    ? 'no backup of it has been restored yet'
+    : `a backup of it was last restored at ${minuteText(msFromTimestamp(restoredAt))}`;
 }
 
 /** Only a note: the user may back it up in another way, and scripts rely on the doctor's exit code. */

@@ -139,7 +139,7 @@ export function chooseSnapshot(all: readonly Snapshot[], selector: SnapshotSelec
   const fact =
     snapshot.kind === 'files'
       ? `files, and no dump: restore them without --method, or ${copy}`
-      : 'a dump, and no files: leave out --method';
+      : 'a dump, and no files: leave out --method, or the path of an export';
   throw refusal(`snapshot ${shortId(snapshot)} holds ${fact}`);
 }
 

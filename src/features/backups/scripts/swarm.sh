@@ -1,5 +1,5 @@
 # Stores and fetches the swarm's state and images, in a container with restic and BusyBox.
-# Arguments: open | list | store FILE TAG | expire ARGUMENTS_OF_RESTIC... | fetch ID PATH | offer ID PATH
+# Arguments: open | list | store FILE TAG | expire ARGUMENTS_OF_RESTIC... | fetch ID PATH | offer MARK FUNCTION ARGUMENTS...
 
 . ./parts/basics.sh
 . ./parts/secret.sh
@@ -28,7 +28,20 @@ expire() {
 
 fetch() { run restic --no-lock dump "$1" "$2" || fail unreachable; }
 
-# Engines drop what a slow reader has not taken soon after a command's end, so this one stays until its input ends.
-offer() { fetch "$@"; read -r _; }
+# The first line of the list is the snapshot, and the second is the entry itself.
+type_of() {
+  run restic --no-lock ls --json "$1" "$2" >"$work/list" || fail unreachable
+  sed -n '2s/.*,"type":"\([a-z]*\)".*/\1/p' "$work/list"
+}
+
+# parts/sparse.sh explains the links.
+sparse_files() {
+  run restic --no-lock ls -l "$1" "$2/sparse.swarmkit-partial" >"$work/list" || fail unreachable
+  sed -n 's/^L[^>]*> \.\.//p' "$work/list"
+}
+
+# Engines drop what a slow reader has not taken soon after a command's end. So this one ends its output with the mark,
+# and stays until its input ends.
+offer() { mark=$1; shift; "$@" || exit; printf %s "$mark"; read -r _; }
 
 main "$@"

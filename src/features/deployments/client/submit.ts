@@ -46,6 +46,8 @@ export interface Submission {
   readonly takeOver: boolean;
   /** Makes a plan, and throws unless the user agrees to it. */
   readonly agree: (isFirst: boolean) => Promise<Agreed>;
+  /** Runs when it is the stack's turn, and throws if it fails. Its time does not count. */
+  readonly backUp?: (() => Promise<DeploymentOrder['snapshots']>) | undefined;
   /** For the wait for the stack's turn and for the deployment together. */
   readonly timeoutMs: number | undefined;
   /** Whether `agree` asks somebody. The time then starts over after each answer. */
@@ -100,7 +102,7 @@ export async function submitDeployment(
   submission: Submission,
   report: Report<SubmitEvent>,
 ): Promise<Following> {
-  const { stack, order, takeOver, agree, asks, timeoutMs = Infinity } = submission;
+  const { stack, order, takeOver, agree, backUp, asks, timeoutMs = Infinity } = submission;
   const { clock, signal } = connection;
   const assigned = new Map<string, string>();
   let deadlineMs = Infinity;
@@ -109,6 +111,9 @@ export async function submitDeployment(
     if (isFirst || asks) deadlineMs = clock.monotonicMs() + timeoutMs;
     for (let isClaimed = false; ; isClaimed = true) {
       if (!takeOver) await awaitTurn(connection, stack, deadlineMs, report);
+      const turnMs = clock.monotonicMs();
+      const snapshots = (await backUp?.()) ?? {};
+      deadlineMs += clock.monotonicMs() - turnMs;
       if (!isClaimed && claims.length > 0) {
         // Another deployment may have put these volumes to use on another node.
         if (await planned.isOutdated()) throw new PlanOutdated(stack);
@@ -117,7 +122,7 @@ export async function submitDeployment(
           for (const volume of volumes) assigned.set(volume, node);
         }
       }
-      const outcome = await reportingLoss(connection, planned.deploy(order, takeOver), report);
+      const outcome = await reportingLoss(connection, planned.deploy({ ...order, snapshots }, takeOver), report);
       if (outcome.case === 'accepted') return { deployment: outcome.value, reread: planned.reread, deadlineMs };
       if (outcome.case === 'outdated') throw new PlanOutdated(stack);
       await sleep(clock, POLL_PERIOD_MS, signal);

@@ -34,6 +34,7 @@ const STACK_BYTES_MAX = 64 * 2 ** 20;
 
 /** Of what a client says about itself. Every record keeps it. */
 const ORDER_TEXT_MAX = 200;
+const SNAPSHOTS_TEXT_MAX = 20_000;
 
 export interface DeploymentDeps extends Omit<WatchDeps, 'arriving'>, Pick<ControlContext, 'secretDrivers'> {
   readonly store: Store & { save(): StoreSnapshot };
@@ -184,6 +185,9 @@ async function gathered<T extends { readonly declared?: DeclaredStack | undefine
 function checkOrder(order: DeploymentOrder | undefined): void {
   if (!/^[a-z0-9]{1,64}$/.test(order?.id ?? '')) {
     throw invalid('order.id: must be 1 to 64 lowercase letters and digits');
+  }
+  if (JSON.stringify(order?.snapshots ?? {}).length > SNAPSHOTS_TEXT_MAX) {
+    throw invalid(`order.snapshots: must have at most ${SNAPSHOTS_TEXT_MAX} characters in all`);
   }
   for (const field of ['account', 'commit'] as const) {
     const text = order?.[field] ?? '';

@@ -15,5 +15,8 @@ forget() { locked forget --quiet --host "$host" --path "$path" --group-by '' "$@
 expire() {
   forget --tag complete --tag instant $keep && run restic --no-lock snapshots --json --host "$host" >"$work/all" || return
   ids=$(sed 's/},{"time"/\n/g' "$work/all" | awk "$leftovers")
+  # client/last-snapshot.ts reads this line. Only now is the id final, because each new tag changes it.
+  sed 's/},{"time"/\n/g' "$work/all" | grep -F "\"$run_tag\"" |
+    sed -nE 's/.*"tags":[^]]*"(complete|instant)".*"id":"([0-9a-f]{8}).*/this backup is snapshot \2/p'
   [ -z "$ids" ] || locked forget --quiet $ids
 }
