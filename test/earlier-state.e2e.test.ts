@@ -35,7 +35,7 @@ const NOT_STORED = /^(.*com\.swarmkit\.stack\.(state|unproven)|data \S+\.(isUnav
  * its date has come.
  */
 const OF_THE_MOMENT =
-  /^(proxy status\S*\.(isCurrent|problem|recent\S*|countersNote)|certificate ls\S+\.(nextOrderAt|lastError)):/;
+  /^(proxy status\S*\.(isCurrent|traefikVersion|problem|recent\S*|countersNote)|certificate ls\S+\.(nextOrderAt|lastError)):/;
 
 const SLOW = { timeoutMs: 90_000 };
 

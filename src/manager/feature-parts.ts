@@ -110,7 +110,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     automation,
     readBarrier: (signal) => group.readBarrier(signal),
     around: (request, deploy, signal) => takeovers.around(request, deploy, signal),
-    checkUrls: (tx, id, services) => proxy.sites.waits.check(tx, id, services),
+    checkUrls: (...wait) => proxy.sites.waits.check(...wait),
   });
   const inventory = new InventoryServer({ store, clock, agents });
   const ports = new PortWatch({ store, clock, agents, inventory });
@@ -137,6 +137,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     automation,
     agents,
     inventory,
+    loginFor,
     changes: new StackChanges(clock),
     connectLogs: () => createClient(Logs, connect()),
   });

@@ -117,6 +117,20 @@ it('runs nothing before it is enabled, and names what is wrong with its settings
   expect((await run('proxy status')).out).toMatch(/Ports: 81, 444\nImage: traefik:v3.7\nE-mail: ops@example.org\n\n/);
 });
 
+it('is neither started nor moved to another network by an upgrade', async () => {
+  const { cluster, run } = await begin();
+  expect(await run('proxy enable --upgrade')).toMatchObject({ code: 0, err: '' });
+  expect(cluster.store.view(storedSettings)).toBeUndefined();
+  await run(ENABLE);
+  const networkAfter = async (command: string) => {
+    expect(await run(command)).toMatchObject({ code: 0 });
+    return cluster.store.view(storedSettings)?.networkId;
+  };
+  const first = await networkAfter('cluster update --network-opt encrypted');
+  expect(await networkAfter('proxy enable --upgrade')).toBe(first);
+  expect(await networkAfter('proxy enable')).not.toBe(first);
+});
+
 it('refuses a wrong label with the remedy', async () => {
   const { run, create } = await begin();
   await run(ENABLE);
@@ -258,6 +272,14 @@ describe('basic auth', () => {
     expect((await run('service scale shop_web=2')).code).toBe(0);
     await run('secret update shop_users --file -', 'ann:milk');
     expect(await codes(60)).toEqual([]);
+  });
+
+  it('warns of a line from htpasswd -d', async () => {
+    const { run, create } = await withSecret();
+    await run('secret update shop_users --file -', 'bob:milkandhoneys\nann:rqXexS6ZhobKA');
+    expect((await create('shop_web', 'shop.test:8080', AUTH)).err).toContain(
+      'line 2 of the secret looks like a DES hash',
+    );
   });
 
   it('is refused while a manager would ignore it', async () => {

@@ -12,6 +12,7 @@ import {
 } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
+import { MAINTENANCE_STATUS } from '../../src/features/proxy/model/url-checks.js';
 import { revisionsOf } from '../../src/features/stacks/model/index.js';
 import { routeId } from '../../src/features/proxy/model/site-states.js';
 import { METRICS_URL, MONITORING_FLAGS } from '../../src/features/proxy/model/traefik-monitoring.js';
@@ -128,6 +129,7 @@ async function begin(managers = 1) {
 }
 
 const WRONG = { env: 'POSTGRES_PASSWORD=wrong' };
+const ROLLS_BACK = { 'com.swarmkit.stack.on-failure': 'rollback' };
 const DOWN = { code: 'site-down', what: 'https://shop.test answers 500' };
 const ended = (code: number, text: string | RegExp) => ({ code, err: expect.stringMatching(text) });
 
@@ -187,6 +189,43 @@ describe('a deployment', () => {
     expect(await revisions()).toEqual(['good', 'failed', 'good']);
     expect(site.status()).toBe(200);
     expect(await findings()).toMatchObject([{ code: 'stack-went-back', why: expect.stringContaining('answers 500') }]);
+  });
+
+  it('is not blamed for a URL that was failing before', async () => {
+    const { site, deploy, plan, revisions, serve } = await begin();
+    const fix = { image: 'web:2', labels: ROLLS_BACK };
+    await deploy({ labels: ROLLS_BACK });
+    await revisions();
+    site.status = () => 500;
+    await serve(25, { 500: 1 });
+    for (const shop of [fix, { labels: ROLLS_BACK }])
+      expect(JSON.stringify((await plan(shop)).steps.map((step) => step.plan?.warnings))).toMatch(
+        /shop.test has failed since .* UTC/,
+      );
+    expect(await deploy(fix)).toMatchObject(ended(0, 'Warning: .* answers 500, and has failed since .* UTC, before'));
+    expect(await revisions()).toEqual(['good', 'new']);
+  });
+
+  it('only warns of a maintenance page, and goes back to it from a broken release', async () => {
+    const { site, deploy, revisions, stored } = await begin();
+    const image = () => imageOf(stored('shop_web')?.spec?.task);
+    site.status = () => ({ closed: MAINTENANCE_STATUS, broken: 500 })[image()] ?? 200;
+    await deploy({ labels: ROLLS_BACK });
+    await revisions();
+    expect(await deploy({ image: 'closed', labels: ROLLS_BACK })).toMatchObject(
+      ended(0, 'Warning: .* 503 with Retry-After'),
+    );
+    expect(await revisions()).toEqual(['good', 'good']);
+    expect(await deploy({ image: 'broken', labels: ROLLS_BACK })).toMatchObject(ended(1, 'rolling it back'));
+    await revisions();
+    expect(image()).toBe('closed');
+  });
+
+  it('fails again when it is repeated', async () => {
+    const { deploy, revisions } = await begin();
+    await deploy();
+    await revisions();
+    for (let attempt = 0; attempt < 2; attempt++) expect(await deploy(WRONG)).toMatchObject(ended(1, 'worked before'));
   });
 
   it('warns of a URL that never worked, and becomes good when that answers', async () => {

@@ -1,11 +1,12 @@
 import { minuteText } from '../../api/index.js';
-import { counted, errorText, oneLine } from '../../base/index.js';
+import { counted, errorText, oneLine, refusal } from '../../base/index.js';
 import type { NetworkOptionsEvent } from '../../features/encryption/client/network-options.js';
 import type { AddEvent, AddRequest } from '../../features/machines/client/add-checks.js';
 import { addMachine } from '../../features/machines/client/add.js';
 import { LIMIT_TEXT } from '../../features/machines/client/log-limit.js';
 import {
   buildText,
+  PROXY_TIMEOUT,
   type RestoredSwarm,
   type RestoreSource,
   type Workstation,
@@ -23,6 +24,7 @@ import { SSH_LABEL } from '../../features/machines/model/index.js';
 import { confirm } from './confirm.js';
 import { runDoctor } from './nouns/doctor.js';
 import { networkOptionsText } from './nouns/network-options.js';
+import { upgradeProxy } from './nouns/proxy.js';
 import { ReportedFailure, type World } from './program.js';
 import { eventText, type EventTexts } from './render/events.js';
 import { Session } from './session.js';
@@ -162,14 +164,19 @@ export async function upgrade(
   const targets = [...new Set(hosts)].map(parseSshTarget);
   const isConnected = session.flags.context !== undefined;
   const request = { targets, package: flags.package, mayAsk: session.terminal.isInputTyped, isConnected };
-  const { checked, upgraded, doctor } = await upgradeMachines(session, request, {
+  const { checked, upgraded, doctor, hasProxyFailed } = await upgradeMachines(session, request, {
     workstation: await workstationIn(world),
     report: (event) => session.note(`${event.host}: ${oneLine(eventText<UpgradeEvent>(UPGRADE_TEXTS, event))}`),
     confirm: (question) => ask(session, question, flags),
   }).catch((error: unknown) => fail(session, error));
-  await session.note(upgraded === 0 ? 'Nothing to do.' : `Upgraded ${upgraded} of ${targets.length}.`);
+  await session.note(upgraded === 0 ? 'Nothing to do for swarmd.' : `Upgraded ${upgraded} of ${targets.length}.`);
   if (doctor !== undefined) await session.print(session.hinted(doctor));
-  else if (checked > 0 && isConnected) await runDoctor(session);
+  else if (checked > 0 && isConnected) {
+    await upgradeProxy(session, { timeout: PROXY_TIMEOUT });
+    await runDoctor(session);
+  }
+  if (hasProxyFailed)
+    throw refusal('the machines are up to date, but the proxy is not: see swarmctl service ps swarm-proxy');
 }
 
 async function ask(session: Session, question: UpgradeQuestion, flags: UpgradeFlags): Promise<void> {

@@ -1,5 +1,6 @@
-import { isSwarmImage, parseImageReference } from '../../api/index.js';
+import { isSwarmImage, parseImageReference, pullFailure } from '../../api/index.js';
 import type { ContainerSpec } from '../../api/index.js';
+import { refusal } from '../../base/index.js';
 import { imageName, isImageId } from './container-config.js';
 import type { Engine } from './engine.js';
 import { inspectImage, isUsable } from './image-fitness.js';
@@ -19,4 +20,19 @@ export async function pullImage(engine: Engine, container: ContainerSpec, signal
     ...(auth === '' ? {} : { headers: { 'X-Registry-Auth': auth } }),
   } as const;
   await engine.aroundPull(imageName(image), async () => void (await engine.progress(request, signal)), signal);
+}
+
+export async function registryDigest(
+  engine: Engine,
+  image: string,
+  auth: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const headers = auth === '' ? {} : { 'X-Registry-Auth': auth };
+  const request = { method: 'GET', path: `/distribution/${image}/json`, headers } as const;
+  try {
+    return (await engine.call<{ readonly Descriptor: { readonly digest: string } }>(request, signal)).Descriptor.digest;
+  } catch (error) {
+    throw refusal(pullFailure(error, auth));
+  }
 }

@@ -18,10 +18,11 @@ import {
 } from '../../features/inventory/model/index.js';
 import { listeningSockets } from '../../platform/listening-sockets.js';
 import type { Engine } from './engine.js';
+import { registryDigest } from './image-puller.js';
 
 export async function engineInventory(
   engine: Engine,
-  { ports, volumes: names, compose }: InventoryQuery,
+  { ports, volumes: names, compose, image, registryAuth }: InventoryQuery,
   signal: AbortSignal,
 ): Promise<NodeInventory> {
   const list = <T>(path: string, query = {}): Promise<T> => engine.call<T>({ method: 'GET', path, query }, signal);
@@ -34,6 +35,7 @@ export async function engineInventory(
   const attachedTo = (name: string): string[] =>
     containers.filter((entry) => networkNamesOf(entry).includes(name)).map(containerNameOf);
   return create(NodeInventorySchema, {
+    imageDigest: image && (await registryDigest(engine, image, registryAuth, signal)),
     holders: holdersOf(ports, sockets, containers),
     volumes: (volumes?.Volumes ?? [])
       .map(engineVolumeOf)

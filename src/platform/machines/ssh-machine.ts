@@ -1,14 +1,15 @@
 import { errorText, NEVER, oneLine, refusal, shellQuoted, sleep, within, type Clock } from '../../base/index.js';
 import type { Report } from '../../features/connection.js';
-import type {
-  Build,
-  Facts,
-  Machine,
-  NodeSummary,
-  PackageFile,
-  Remark,
-  RestoredSwarm,
-  RestoreSource,
+import {
+  PROXY_TIMEOUT,
+  type Build,
+  type Facts,
+  type Machine,
+  type NodeSummary,
+  type PackageFile,
+  type Remark,
+  type RestoredSwarm,
+  type RestoreSource,
 } from '../../features/machines/client/machine.js';
 import {
   countedPorts,
@@ -259,6 +260,15 @@ class SshMachine implements Machine {
 
   async unlock(key: string): Promise<void> {
     await this.#change('unlocking', `${DOCKER} swarm unlock`, 1, `${key}\n`);
+  }
+
+  async upgradeProxy(): ReturnType<Machine['upgradeProxy']> {
+    const enable = `${INSTALLED}/bin/swarmctl proxy enable`;
+    // After a downgrade, swarmctl may lack the flag.
+    const { code, out } = await this.#run(
+      `case $(${enable} --help) in *--upgrade*) ${enable} --upgrade --timeout ${PROXY_TIMEOUT} 2>&1 ;; esac`,
+    );
+    return { hasFailed: code !== 0, text: out };
   }
 
   async doctor(): Promise<string> {

@@ -2,6 +2,8 @@ import { Option } from 'commander';
 
 import { explainOlderLeader, ReadProxyResponseSchema, type ReadProxyResponse } from '../../../api/index.js';
 import { decodeText, errorText } from '../../../base/index.js';
+import { withRetries } from '../../../features/connection.js';
+import { unlessUnknown } from '../../../features/leader-abilities.js';
 import { DEFAULT_SETTINGS, HOST_LABEL } from '../../../features/proxy/model/index.js';
 import { requestLines } from '../pages/proxy-requests.js';
 import { listOption, type BackupFiles, type Program } from '../program.js';
@@ -31,13 +33,14 @@ interface EnableFlags extends WaitFlags {
   readonly image?: string;
   readonly httpPort?: string;
   readonly httpsPort?: string;
+  readonly upgrade?: boolean;
 }
 
 const explain = explainOlderLeader('run a proxy');
 
 export function addProxyCommands(program: Program, files: BackupFiles): void {
   const noun = program.noun('proxy', `Serve the host names of the label ${HOST_LABEL}, with HTTPS, on every node`);
-  const options = [
+  const settings = [
     new Option('--email <address>', 'email address of the ACME account; none removes it'),
     new Option(
       '--acme-directory <url>',
@@ -57,14 +60,24 @@ export function addProxyCommands(program: Program, files: BackupFiles): void {
       "subnet of the proxy's network; a change interrupts the sites (default: from the address pool)",
     ),
     listOption('--constraint <list>', 'limit the nodes that run it and hold the keys; none removes them'),
-    new Option('--image <image>', `an image of Traefik 3 with wget (default: ${DEFAULT_SETTINGS.image})`),
+    new Option(
+      '--image <image>',
+      `an image of Traefik 3 with wget; none resets it (default: ${DEFAULT_SETTINGS.image})`,
+    ),
     new Option('--http-port <port>', 'published port for HTTP (default: 80)'),
     new Option('--https-port <port>', 'published port for HTTPS (default: 443)'),
+  ];
+  const options = [
+    ...settings,
+    new Option(
+      '--upgrade',
+      'only update a proxy that is enabled, and keep its network, as node upgrade does',
+    ).conflicts(settings.map((option) => option.attributeName())),
     ...WAIT_OPTIONS(),
   ];
   noun.command<EnableFlags>(
-    { usage: 'enable', description: 'Start the proxy, or change the settings that are given', options },
-    (session, _args, flags) => enable(session, files, flags),
+    { usage: 'enable', description: 'Start the proxy, or update Traefik and change the given settings', options },
+    (session, _args, flags) => (flags.upgrade === true ? upgradeProxy(session, flags) : enable(session, files, flags)),
   );
   noun.command(
     { usage: 'status', description: 'Show the settings, nodes, routes and recent requests of the proxy' },
@@ -96,7 +109,7 @@ async function enable(session: Session, files: BackupFiles, flags: EnableFlags):
     proxyProtocol: list(flags.proxyProtocol),
     subnet: text(flags.subnet),
     constraints: list(flags.constraint),
-    image: flags.image,
+    image: text(flags.image),
     httpPort: portOf('--http-port', flags.httpPort),
     httpsPort: portOf('--https-port', flags.httpsPort),
   }).filter(([, value]) => value !== undefined);
@@ -107,6 +120,17 @@ async function enable(session: Session, files: BackupFiles, flags: EnableFlags):
   await followService(session, serviceId, { aim: 'forward', timeoutMs });
   await session.note(`The proxy is enabled. A service gets a name with the label ${HOST_LABEL}=NAME:PORT`);
   await showRoutes(session, () => true);
+}
+
+/** Does nothing without a proxy. */
+export async function upgradeProxy(session: Session, flags: WaitFlags): Promise<void> {
+  const timeoutMs = timeoutOf(flags);
+  const status = await withRetries(session, () => session.proxy.readProxy({}, session.call)).catch(unlessUnknown);
+  if (status?.settings === undefined) return;
+  if (status.image === '') return session.note('The proxy is not updated, because the leader runs an older swarmd.');
+  const { serviceId, warnings } = await session.proxy.enableProxy({ isUpgrade: true }, session.call);
+  await session.notes(warnings, 'Warning: ');
+  if (flags.detach !== true) await followService(session, serviceId, { aim: 'forward', timeoutMs });
 }
 
 async function readRoot(files: BackupFiles, path: string): Promise<string> {
@@ -127,7 +151,9 @@ function statusPage(session: Session, status: ReadProxyResponse): string {
   const facts = {
     Nodes: nodes.map(({ name, isCurrent }) => (isCurrent ? name : `${name} (behind)`)).join(', ') || 'none',
     Ports: `${settings.httpPort}, ${settings.httpsPort}`,
-    Image: settings.image,
+    Image: status.image || settings.image,
+    Traefik: [...new Set(nodes.flatMap(({ traefikVersion }) => traefikVersion || []))].join(', '),
+    'Last change': status.isRolledBack ? `failed with ${settings.image}, and was rolled back` : '',
     CA: settings.acmeDirectory,
     'E-mail': settings.email,
     'Trusted proxies': settings.trustedProxies.join(', '),

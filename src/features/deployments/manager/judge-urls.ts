@@ -1,6 +1,8 @@
 import {
+  DeployedService_Change,
   DeployedService_State,
   Deployment_State,
+  msFromTimestamp,
   UrlCheck_State,
   type DeployedService,
   type Deployment,
@@ -9,13 +11,18 @@ import {
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { failedUrls, failureText, pendingUrls, waitText } from '../../proxy/model/url-checks.js';
-import { servicesOfStack } from '../../stacks/model/index.js';
+import { revisionsOf, servicesOfStack } from '../../stacks/model/index.js';
 
 /** Keeps the record small. URLs that work are the first to be left out. */
 const RECORDED_MAX = 100;
 
 /** Returns what the services' URLs have answered since the first call with this id. */
-export type CheckUrls = (tx: ReadTransaction, id: string, services: readonly Service[]) => readonly UrlCheck[];
+export type CheckUrls = (
+  tx: ReadTransaction,
+  id: string,
+  services: readonly Service[],
+  changedMs: number,
+) => readonly UrlCheck[];
 
 /** A deployment whose services are done continues until its URLs have answered, and fails if one no longer works. */
 export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckUrls | undefined): Deployment {
@@ -27,7 +34,12 @@ export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckU
   );
   // A further change or a crash starts the wait again.
   const versions = members.map((one) => `${one.serviceId} ${one.digest} ${one.endedTaskIds.length}`);
-  const all = check(tx, [stack, number, ...versions].join(), services);
+  const all = check(
+    tx,
+    [stack, number, ...versions].join(),
+    services,
+    isRetry(tx, judged) ? 0 : msFromTimestamp(judged.startedAt),
+  );
   const works = ({ state }: UrlCheck): number => Number(state === UrlCheck_State.ANSWERED);
   const urls = all.toSorted((a, b) => works(a) - works(b)).slice(0, RECORDED_MAX);
   const [pending, failed] = [pendingUrls(all), failedUrls(all)];
@@ -40,6 +52,12 @@ export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckU
   if (pending.length === 0) return { ...judged, urls };
   const waiting = members.map((member) => markedBy(member, pending, DeployedService_State.WORKING, waitText));
   return { ...judged, urls, services: waiting, state: Deployment_State.RUNNING, endedAt: undefined };
+}
+
+/** Repeating a failed deployment must not make it succeed. It changes nothing that could be rolled back. */
+function isRetry(tx: ReadTransaction, { stack, services }: Deployment): boolean {
+  const isUnchanged = services.every(({ change }) => change === DeployedService_Change.UNCHANGED);
+  return isUnchanged && revisionsOf(tx, stack).at(-1)?.state === 'failed';
 }
 
 function markedBy(

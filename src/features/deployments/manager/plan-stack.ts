@@ -15,6 +15,7 @@ import {
 import { Code, errorText, isSwarmError, LONG_STEP, refusal, type Pace, type SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataRecords, dataResource, volumeSwitches } from '../../data/model/index.js';
+import { outageWarnings } from '../../proxy/model/site-states.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { withFirstStartWarnings } from './first-start-variables.js';
 import { fullNetworks } from './full-networks.js';
@@ -95,7 +96,8 @@ async function planItem(
       object.case === 'service' ? store.view((tx) => desiredServiceOf(tx, object.value, writerIn(tx))) : undefined;
     const plan = desired && (await rehearsal.plan(desired.serviceId, desired.spec));
     const { action, detail = '' } = await store.update((tx) => writeItem(tx, item, writerIn(tx)));
-    return { ...step, action, detail, plan };
+    const outages = store.view((tx) => outageWarnings(tx, desired?.spec));
+    return { ...step, action, detail, plan: plan && { ...plan, warnings: [...plan.warnings, ...outages] } };
   } catch (error) {
     if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
     return { ...step, action: REFUSE, detail: errorText(error) };

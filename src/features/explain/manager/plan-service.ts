@@ -119,7 +119,11 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
     const first = startFirst && (wave[0]?.wave ?? 0) > 0;
     const starting = wave.filter((step) => step.starts);
     const tasks = new Map(starting.map((step, at) => [step, draft.taskFor(step, slots.length + at)]));
-    const starts = await placeWave(trial, { service: draft.service, wave, tasks, first, unplaced: draft.unplaced }, pace);
+    const starts = await placeWave(
+      trial,
+      { service: draft.service, wave, tasks, first, unplaced: draft.unplaced },
+      pace,
+    );
     for (const step of wave) {
       const start = starts.get(step);
       slots.push({ step, start: start && { nodeId: start.nodeId ?? '', error: start.error, first } });

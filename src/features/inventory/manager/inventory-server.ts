@@ -17,6 +17,7 @@ import { by, type Store } from '../../../store/index.js';
 
 /** A user waits for the slowest node. */
 const ANSWER_MS = 5_000;
+const REGISTRY_ANSWER_MS = 10_000;
 /** Period between looks for a node that has no session yet, as after an election. */
 const SESSION_POLL_MS = 100;
 
@@ -59,7 +60,8 @@ export class InventoryServer {
   async ask(node: Node, query: InventoryQuery, signal: AbortSignal): Promise<NodeInventory> {
     const { clock, agents } = this.deps;
     if (isDown(node)) return unanswered('it is down');
-    const untilMs = clock.monotonicMs() + ANSWER_MS;
+    const answerMs = query.image === '' ? ANSWER_MS : REGISTRY_ANSWER_MS;
+    const untilMs = clock.monotonicMs() + answerMs;
     while (clock.monotonicMs() < untilMs) {
       const listener = agents.listener(node.id, 'takesInventory');
       if (listener === undefined) {
@@ -78,7 +80,7 @@ export class InventoryServer {
       const report = await this.#reports.ask(listener, question, clock, signal);
       if (report !== undefined) return report;
     }
-    return unanswered(`it has not answered within ${ANSWER_MS / 1_000} seconds`);
+    return unanswered(`it has not answered within ${answerMs / 1_000} seconds`);
   }
 }
 

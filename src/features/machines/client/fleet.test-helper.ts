@@ -188,6 +188,7 @@ export class FakeMachine implements Machine {
   setupObstacle = async (): Promise<string | undefined> => this.obstacle;
   nodes = async (): Promise<readonly NodeSummary[] | undefined> => (this.isUp ? this.fleet.nodes() : undefined);
   unlockKey = async (): Promise<string> => this.fleet.unlockKey;
+  upgradeProxy = async () => ({ hasFailed: false, text: '' });
   doctor = async (): Promise<string> => `the report of ${this.name}`;
 
   async stage({ name }: PackageFile): Promise<Build> {

@@ -36,9 +36,14 @@ export interface Machine extends AsyncDisposable {
   /** On a manager: the key that unlocks managers; empty if they need none. */
   unlockKey(): Promise<string>;
   unlock(key: string): Promise<void>;
+  /** On a manager: updates the proxy, if the swarm has one. Returns what the command has printed. */
+  upgradeProxy(): Promise<{ readonly hasFailed: boolean; readonly text: string }>;
   /** On a manager: the report of `swarmctl cluster doctor`. */
   doctor(): Promise<string>;
 }
+
+/** How long an upgrade waits for the proxy's tasks. */
+export const PROXY_TIMEOUT = '10m';
 
 /** Files on the user's computer. */
 export interface RestoreSource {

@@ -33,6 +33,11 @@ describe('node upgrade', () => {
     expect(fleet.changes).toEqual(CHANGES);
   });
 
+  it('updates the proxy after the last machine, and fails if that goes back', async () => {
+    swarmOf('m1 m2 m3 w1')('m2').upgradeProxy = async () => ({ hasFailed: true, text: 'update rolled back\n' });
+    expect(await run(ALL, 1)).toMatch(/w1: back with.*m2: update rolled back.*but the proxy is not.*the report of m/s);
+  });
+
   it.each(CHANGES.map((change, at) => [change, at + 1] as const))('continues after "%s"', async (_change, count) => {
     swarmOf('m1 m2 m3 w1');
     fleet.changesMax = count;

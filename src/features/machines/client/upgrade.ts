@@ -54,6 +54,7 @@ export interface UpgradeResult {
   readonly upgraded: number;
   /** The report of `swarmctl cluster doctor` on one of the managers among them. */
   readonly doctor: string | undefined;
+  readonly hasProxyFailed: boolean;
 }
 
 /** The upgrade has stopped at a machine that may be out of service. */
@@ -119,7 +120,15 @@ class Upgrade {
     const queue = await this.#plan(packages);
     for (const [at, candidate] of queue.entries()) await this.#upgrade(candidate, queue.slice(at + 1));
     const manager = queue.find(({ machine }) => this.#managers.has(machine));
-    return { checked: queue.length, upgraded: this.#upgraded, doctor: await manager?.machine.doctor() };
+    const hasProxyFailed = manager !== undefined && !(await this.#upgradeProxy(manager.machine));
+    return { checked: queue.length, upgraded: this.#upgraded, hasProxyFailed, doctor: await manager?.machine.doctor() };
+  }
+
+  /** Returns whether it has succeeded. */
+  async #upgradeProxy(manager: Machine): Promise<boolean> {
+    const { hasFailed, text: output } = await manager.upgradeProxy();
+    for (const text of output.split('\n').filter(Boolean)) await this.#report(manager, { kind: 'remark', text });
+    return !hasFailed;
   }
 
   /** Checks all machines, and puts them in order. */

@@ -8,6 +8,8 @@ import { isProxyTask } from '../../../specs/labels.js';
 /** An engine cannot cancel a command. With a short limit, commands pile up on a slow node until health checks fail. */
 const COMMAND_TIMEOUT_MS = 120_000;
 
+const VERSION_LINES = new WeakMap<Controller, readonly string[]>();
+
 export function runningProxy(worker: Pick<Worker, 'tasks'>): Controller | undefined {
   return [...worker.tasks()].findLast(({ task }) => isProxyTask(task.spec) && taskState(task) === TaskState.RUNNING)
     ?.controller;
@@ -21,6 +23,13 @@ export function askProxy(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   return within(clock, COMMAND_TIMEOUT_MS, signal, (inner) => outputOf(proxy, command, inner));
+}
+
+/** Such as 3.7.1. Each task is asked once. */
+export async function traefikVersionOf(proxy: Controller, clock: Clock, signal: AbortSignal): Promise<string> {
+  const lines = VERSION_LINES.get(proxy) ?? (await askProxy(proxy, ['traefik', 'version'], clock, signal));
+  VERSION_LINES.set(proxy, lines);
+  return /^Version:\s+([\w.+-]{1,64})/m.exec(lines.join('\n'))?.[1] ?? '';
 }
 
 async function outputOf(proxy: Controller, command: string[], signal: AbortSignal): Promise<readonly string[]> {

@@ -20,7 +20,7 @@ import { createClient, type RpcChannel, type RpcClient } from '../../../rpc/inde
 import { isProxyTask } from '../../../specs/labels.js';
 import { METRICS_URL } from '../model/traefik-monitoring.js';
 import { STATUS_COMMAND } from '../model/traefik.js';
-import { askProxy, runningProxy } from './proxy-task.js';
+import { askProxy, runningProxy, traefikVersionOf } from './proxy-task.js';
 import { RoutesFile, type Routes } from './routes-file.js';
 import { TrafficMeter } from './traffic-meter.js';
 
@@ -134,7 +134,8 @@ export class RouteKeeper {
       }
       const startMs = clock.monotonicMs();
       try {
-        const report = await this.#read(proxy, signal);
+        const traefikVersion = await traefikVersionOf(proxy, clock, signal);
+        const report = { ...(await this.#read(proxy, signal)), traefikVersion };
         await callWithin(clock, RPC_TIMEOUT_MS, signal, (call) => leader.reportRoutes(report, call));
         misses = report.version === wanted ? 0 : misses + 1;
       } catch (error) {

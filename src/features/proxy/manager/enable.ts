@@ -1,5 +1,6 @@
 import {
   create,
+  hasRolledItselfBack,
   isDown,
   isEncryptedNetwork,
   isRunnable,
@@ -11,6 +12,7 @@ import {
   parseConstraints,
   ProxySettingsSchema,
   serviceNetworks,
+  UpdateConfig_FailureAction,
   type EnableProxyRequest,
   type Network,
   type Node,
@@ -37,6 +39,8 @@ import {
   storeService,
   type ChangeContext,
 } from '../../../manager/control-api/index.js';
+import { hasAbility, SINCE_0_11, SINCE_0_13 } from '../../../specs/abilities.js';
+import { imageSetting, type ImageDefaults } from '../../../specs/default-image.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type Store, type WriteTransaction } from '../../../store/index.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
@@ -58,17 +62,25 @@ import { proxyServiceSpec } from './proxy-service.js';
 
 const PORT_MAX = 65_535;
 
-/** Starts the proxy, or changes it. Repeating it changes nothing. */
-export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, context: ChangeContext) {
+const IMAGE_DEFAULTS: ImageDefaults = { current: DEFAULT_SETTINGS.image, unmarked: 'traefik:v3.7' };
+
+/**
+ * Starts the proxy, or changes it. Repeating it changes nothing.
+ * @param image that of the settings, with its digest if that is known.
+ */
+export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, context: ChangeContext, image?: string) {
   const wanted = requestedSettings(storedSettings(tx), request);
   const old = tx.get('service', wanted.serviceId);
   if (old === undefined && tx.find('service', by.name(PROXY_NAME)).length > 0) {
     throw refusal(`another service has the name ${PROXY_NAME}, which the proxy needs: remove or rename it`);
   }
   const unplaced = checkNodes(tx, wanted, old);
-  const keepsPaths = managersWithOlderRoutes(tx.find('node', by.all())).length === 0;
-  const settings = withNetwork(tx, { ...wanted, keepsPaths }, context);
-  const { id: serviceId } = writeProxy(tx, old, proxyServiceSpec(settings), context);
+  const nodes = tx.find('node', by.all());
+  const keepsPaths = managersWithOlderRoutes(nodes).length === 0;
+  const settings = { ...(request.isUpgrade && old ? wanted : withNetwork(tx, wanted, context)), keepsPaths };
+  const hasOlderNodes = nodes.some((node) => hasAbility(node, SINCE_0_11) && !hasAbility(node, SINCE_0_13));
+  const spec = proxyServiceSpec({ ...settings, image: image ?? settings.image }, hasOlderNodes);
+  const { id: serviceId } = writeProxy(tx, old, withRollback(spec, old), context);
   putSettings(tx, context.random, { ...settings, serviceId });
   const former = settings.networkId === wanted.networkId ? undefined : tx.get('network', wanted.networkId);
   const removal = former && commandLine(argv`docker network rm ${nameOf(former)}`);
@@ -111,12 +123,19 @@ export function disableProxy(tx: WriteTransaction, force: boolean, context: Chan
   removeService(tx, context, service);
 }
 
-function requestedSettings(stored: ProxySettings | undefined, { settings, fields }: EnableProxyRequest): ProxySettings {
+export function requestedSettings(
+  stored: ProxySettings | undefined,
+  { settings, fields }: EnableProxyRequest,
+): ProxySettings {
   const unknown = fields.find((field) => !Object.hasOwn(DEFAULT_SETTINGS, field));
   if (unknown !== undefined)
     throw invalid(`fields: ${unknown} is not one of ${Object.keys(DEFAULT_SETTINGS).join(', ')}`);
   const given = Object.entries(settings ?? {}).filter(([field]) => fields.includes(field));
-  const wanted = { ...(stored ?? create(ProxySettingsSchema, DEFAULT_SETTINGS)), ...Object.fromEntries(given) };
+  const wanted = {
+    ...(stored ?? create(ProxySettingsSchema, DEFAULT_SETTINGS)),
+    ...Object.fromEntries(given),
+    ...imageSetting(stored, IMAGE_DEFAULTS, fields.includes('image') ? settings?.image : undefined),
+  };
   const problem = problemIn(wanted);
   if (problem !== undefined) throw invalid(problem);
   return wanted;
@@ -217,13 +236,22 @@ function overlap(one: string, other: string): boolean {
   return holds(one, other) || holds(other, one);
 }
 
+/** A failed update goes back, unless the routes and the other services already rely on its new network or ports. */
+function withRollback(spec: ServiceSpec, old: Service | undefined): ServiceSpec {
+  const keepsNetwork = serviceNetworks(old?.spec)[0]?.target === serviceNetworks(spec)[0]?.target;
+  if (!keepsNetwork || !sameEndpointSpec(old?.spec?.endpoint, spec.endpoint)) return spec;
+  return { ...spec, update: spec.update && { ...spec.update, failureAction: UpdateConfig_FailureAction.ROLLBACK } };
+}
+
 function writeProxy(
   tx: WriteTransaction,
   old: Service | undefined,
   spec: ServiceSpec,
   context: ChangeContext,
 ): Service {
-  if (old && sameTaskSpec(old.spec?.task, spec.task) && sameEndpointSpec(old.spec?.endpoint, spec.endpoint)) return old;
+  const isSame = sameTaskSpec(old?.spec?.task, spec.task) && sameEndpointSpec(old?.spec?.endpoint, spec.endpoint);
+  // Writing the same spec clears the status of a failed update.
+  if (old && isSame && !hasRolledItselfBack(old)) return old;
   try {
     return write(tx, old?.id ?? '', spec, context);
   } catch (error) {

@@ -5,6 +5,8 @@ import { equals } from '@bufbuild/protobuf';
 import {
   create,
   hasEnded,
+  hasRolledItselfBack,
+  imageOfSpec,
   msFromTimestamp,
   nameOf,
   nodeName,
@@ -27,7 +29,6 @@ import {
   type ReadTransaction,
   type ReconcilerDeps,
 } from '../../../store/index.js';
-import type { InventoryServer } from '../../inventory/manager/index.js';
 import { authSecretName, basicAuthOf } from '../model/basic-auth.js';
 import { ACCOUNTS, HOST_RECORDS } from '../model/certificates.js';
 import {
@@ -38,13 +39,15 @@ import {
   putSettings,
   putState,
   routeKey,
+  storedSettings,
   urlOf,
   type Route,
 } from '../model/index.js';
 import { SITES_KIND } from '../model/site-states.js';
 import { serviceKey } from '../model/traefik-balancers.js';
 import { siteProblem } from './certificate-findings.js';
-import { checkProxyPorts, disableProxy, enableProxy } from './enable.js';
+import { checkProxyPorts, disableProxy, enableProxy, requestedSettings } from './enable.js';
+import { resolveImage, type ImageDeps } from './proxy-image.js';
 import { nextChangeMs, routedHostsOf } from './served-certificates.js';
 import { countersNote, outageProblem } from './site-findings.js';
 import { SiteWatch, type SiteDeps } from './site-watch.js';
@@ -79,9 +82,7 @@ export class ProxyServer implements Component {
   readonly #reports = new Map<string, ReportRoutesRequest>();
   readonly #sinceMs = { behind: new Map<string, number>(), refusing: new Map<string, number>() };
 
-  constructor(
-    private readonly deps: ReconcilerDeps & ChangeContext & SiteDeps & { readonly inventory: InventoryServer },
-  ) {
+  constructor(private readonly deps: ReconcilerDeps & ChangeContext & SiteDeps & ImageDeps) {
     const isCurrent = (id: string): boolean => this.#reports.get(id)?.version === this.#table?.version;
     this.sites = new SiteWatch({ ...deps, nodeIds: () => deps.store.view(proxyNodeIds).filter(isCurrent) });
   }
@@ -91,8 +92,10 @@ export class ProxyServer implements Component {
     return bindService(SwarmProxy, {
       enableProxy: async (request, { signal }) => {
         const doubts = await checkProxyPorts(deps.store, request, (query) => deps.inventory.list(query, signal));
-        const { serviceId, warnings } = await deps.store.update((tx) => enableProxy(tx, request, deps));
-        return { serviceId, warnings: [...doubts, ...warnings] };
+        const wanted = requestedSettings(deps.store.view(storedSettings), request);
+        const resolved = await resolveImage(wanted, request.fields.includes('image'), deps, signal);
+        const { serviceId, warnings } = await deps.store.update((tx) => enableProxy(tx, request, deps, resolved.image));
+        return { serviceId, warnings: [...doubts, ...resolved.warnings, ...warnings] };
       },
       disableProxy: ({ force }) => deps.store.update((tx) => disableProxy(tx, force, deps)).then(() => ({})),
       readProxy: async ({ historyOf }) => ({
@@ -237,8 +240,14 @@ export class ProxyServer implements Component {
     }));
     const nodes = proxyNodeIds(tx)
       .flatMap((id) => tx.get('node', id) ?? [])
-      .map((node) => ({ name: nodeName(node), isCurrent: this.#reports.get(node.id)?.version === table.version }));
-    return { settings, routes, nodes: nodes.sort((a, b) => a.name.localeCompare(b.name)) };
+      .map((node) => ({
+        name: nodeName(node),
+        traefikVersion: this.#reports.get(node.id)?.traefikVersion ?? '',
+        isCurrent: this.#reports.get(node.id)?.version === table.version,
+      }));
+    const own = tx.get('service', settings.serviceId);
+    const [image, isRolledBack] = [imageOfSpec(own?.spec?.task), own !== undefined && hasRolledItselfBack(own)];
+    return { settings, image, isRolledBack, routes, nodes: nodes.sort((a, b) => a.name.localeCompare(b.name)) };
   }
 
   async *#follow(context: CallContext) {
@@ -283,7 +292,9 @@ function authProblem(tx: ReadTransaction, { service }: Route): string {
   if (auth === undefined) return '';
   if (auth.problem !== '') return `nobody can log in, because ${auth.problem}`;
   const [port] = service.endpoint?.ports ?? [];
-  return port ? `its published port ${port.publishedPort} needs no password: remove it from ports` : '';
+  return port
+    ? `its published port ${port.publishedPort} needs no password: remove it from ports`
+    : (auth.warning ?? '');
 }
 
 /** Probes and orders write often, and only a new certificate changes the table. */

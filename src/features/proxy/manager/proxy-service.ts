@@ -1,3 +1,5 @@
+import { hash } from 'node:crypto';
+
 import {
   create,
   durationFromMs,
@@ -13,7 +15,14 @@ import { PROXY_LABEL } from '../../../specs/labels.js';
 import { CLIENT_IP_LABEL, IPV6_LABEL, RELAYED_SUBNET } from '../../ports/model/index.js';
 import { PROXY_NAME } from '../model/index.js';
 import { MONITORING_FLAGS } from '../model/traefik-monitoring.js';
-import { HEALTH_COMMAND, PLUGIN_MODULE, PLUGIN_NAME, PROXY_FOLDER, STATUS_ADDRESS } from '../model/traefik.js';
+import {
+  HEALTH_COMMAND,
+  PLUGIN_FILES,
+  PLUGIN_MODULE,
+  PLUGIN_NAME,
+  PROXY_FOLDER,
+  STATUS_ADDRESS,
+} from '../model/traefik.js';
 
 /** In the container. Above 1023, because Traefik does not run as root. */
 const PORTS = { http: 8080, https: 8443 };
@@ -27,7 +36,9 @@ const ACCEPT_GRACE = '2s';
 /** Traefik then lets requests finish for 10 s. */
 const STOP_GRACE_MS = 15_000;
 
-export function proxyServiceSpec(settings: ProxySettings): ServiceSpec {
+export function proxyServiceSpec(settings: ProxySettings, hasOlderNodes = false): ServiceSpec {
+  // A node writes its own plugin when it creates a task. So this changes with the plugin, and after the last upgrade.
+  const env = [`PLUGIN_VERSION=${hash('sha256', JSON.stringify([PLUGIN_FILES, hasOlderNodes])).slice(0, 12)}`];
   const update = { parallelism: 1n, order: UpdateConfig_UpdateOrder.START_FIRST, monitor: durationFromMs(1_000) };
   const port = (publishedPort: number, targetPort: number) => ({
     publishedPort,
@@ -38,7 +49,7 @@ export function proxyServiceSpec(settings: ProxySettings): ServiceSpec {
     annotations: { name: PROXY_NAME },
     mode: { case: 'global', value: {} },
     task: {
-      runtime: { case: 'container', value: containerOf(settings) },
+      runtime: { case: 'container', value: { ...containerOf(settings), env } },
       networks: [{ target: settings.networkId }],
       placement: { constraints: settings.constraints },
       restart: { condition: RestartPolicy_RestartCondition.ANY, delay: durationFromMs(1_000) },

@@ -13,7 +13,7 @@ import { argv, counted, listOf, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { CHECK_LABEL, enabledProxy, hostsOf, PROXY_NAME, proxyState, urlOf, type Route } from '../model/index.js';
 import { isMonitored, routeId, siteStates } from '../model/site-states.js';
-import { answerText, statusText } from '../model/url-checks.js';
+import { answerText, minuteText, statusText } from '../model/url-checks.js';
 
 const BAD_GATEWAY = 502;
 
@@ -63,7 +63,7 @@ function siteDown(tx: ReadTransaction, outage: Outage): Finding | undefined {
   if (isRefused === true && status === BAD_GATEWAY) return undefined;
   const [name, stack, sinceMs] = [nameOf(service), stackOf(service.spec), msFromTimestamp(since)];
   const others = routeIds.length > 1 ? `, like ${counted(routeIds.length - 1, 'other URL')} of ${name}` : '';
-  const start = `${new Date(sinceMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  const start = minuteText(sinceMs);
   return {
     id: `site:${name}`,
     severity: 'critical',

@@ -1,13 +1,19 @@
-import { UrlCheck_State, type RequestCounts, type ServiceSpec } from '../../../api/index.js';
+import {
+  timestampFromMs,
+  UrlCheck_State,
+  type RequestCounts,
+  type ServiceSpec,
+  type SiteStates,
+} from '../../../api/index.js';
 import { checkTimeoutMsOf, START_TIMEOUT_MS } from '../model/check-labels.js';
-import { isServerError, NO_ANSWER } from '../model/url-checks.js';
+import { isServerError, MAINTENANCE_STATUS, NO_ANSWER } from '../model/url-checks.js';
 import { MINUTE_MS, WINDOW_MS } from './traffic.js';
 
 /** What a proxy answers while the program behind it starts, and what many programs answer themselves in that time. */
-const STARTING_STATUSES = [502, 503, 504, NO_ANSWER];
+const STARTING_STATUSES = [502, 503, 504, NO_ANSWER, MAINTENANCE_STATUS];
 
 /** How long a URL may answer 5xx after a deployment or a restore, unless a label says otherwise. */
-const TIMEOUT_MS = { neverWorked: 30_000, error: 60_000, starting: START_TIMEOUT_MS };
+const TIMEOUT_MS = { warning: 30_000, error: 60_000, starting: START_TIMEOUT_MS };
 
 /** How long a deployment waits for a proxy that can send the request. */
 const UNCHECKED_MS = 30_000;
@@ -32,18 +38,38 @@ export interface Answer {
 interface Wait {
   readonly spec: ServiceSpec | undefined;
   readonly hasWorked: boolean;
+  /** It has failed without a break since before the change. */
+  readonly wasFailing: boolean;
   readonly startedMs: number;
   readonly nowMs: number;
 }
 
 /** @param answer to a request that was sent after the wait had started. */
-export function checkState(answer: Answer | undefined, { spec, hasWorked, startedMs, nowMs }: Wait): UrlCheck_State {
-  const { PENDING, ANSWERED, FAILED, NEVER_WORKED, SKIPPED } = UrlCheck_State;
+export function checkState(answer: Answer | undefined, wait: Wait): UrlCheck_State {
+  const { spec, startedMs, nowMs } = wait;
+  const { PENDING, ANSWERED, FAILED, SKIPPED } = UrlCheck_State;
   if (answer !== undefined && !isServerError(answer.status)) return ANSWERED;
   const usualMs = STARTING_STATUSES.includes(answer?.status ?? 0) ? TIMEOUT_MS.starting : TIMEOUT_MS.error;
-  const endMs = startedMs + (checkTimeoutMsOf(spec) ?? (hasWorked ? usualMs : TIMEOUT_MS.neverWorked));
-  if (answer !== undefined && answer.askedMs >= endMs) return hasWorked ? FAILED : NEVER_WORKED;
+  const failure = failureState(answer, wait);
+  const endMs = startedMs + (checkTimeoutMsOf(spec) ?? (failure === FAILED ? usualMs : TIMEOUT_MS.warning));
+  if (answer !== undefined && answer.askedMs >= endMs) return failure;
   return nowMs - (answer === undefined ? startedMs : endMs) < UNCHECKED_MS ? PENDING : SKIPPED;
+}
+
+function failureState(answer: Answer | undefined, { hasWorked, wasFailing }: Wait): UrlCheck_State {
+  if (answer?.status === MAINTENANCE_STATUS) return UrlCheck_State.MAINTENANCE;
+  if (!hasWorked) return UrlCheck_State.NEVER_WORKED;
+  return wasFailing ? UrlCheck_State.FAILED_BEFORE : UrlCheck_State.FAILED;
+}
+
+/** Sorts the failing routes into those in maintenance and the others. Without an answer, the stored result stays. */
+export function sortedFailures(stored: SiteStates, answers: ReadonlyMap<string, Answer | undefined>, nowMs: number) {
+  const inMaintenance = [...answers].flatMap(([id, answer]) =>
+    (answer ? answer.status === MAINTENANCE_STATUS : stored.inMaintenance.includes(id)) ? id : [],
+  );
+  const others = [...answers.keys()].filter((id) => !inMaintenance.includes(id));
+  const failingSince = Object.fromEntries(others.map((id) => [id, stored.failingSince[id] ?? timestampFromMs(nowMs)]));
+  return { inMaintenance, failingSince };
 }
 
 export interface SiteFacts {

@@ -25,7 +25,7 @@ import { isServerError } from '../model/url-checks.js';
 import { isStaying, taskBackend } from './balancers.js';
 import { outagesOf, type DownSite, type OutageDeps } from './outages.js';
 import { failingAmong } from './replica-rules.js';
-import { outageStatus } from './site-rules.js';
+import { outageStatus, sortedFailures } from './site-rules.js';
 import { watchedSites, type WatchedSite } from './watched-site.js';
 import { runningTasks } from './table.js';
 import { HISTORY_MINUTES, MINUTE_MS, minuteOf, Traffic, WINDOW_MS } from './traffic.js';
@@ -178,7 +178,9 @@ export class SiteWatch implements Component {
       const ageMs = isFailing && answer !== undefined ? monotonicMs - answer.sinceMs : WINDOW_MS;
       if (status !== undefined) found.down.push({ site, status, sinceMs: nowMs - ageMs });
     }
-    return found;
+    const failed = sites.filter(({ id }) => found.failing.includes(id));
+    const answers = new Map(failed.map((site) => [site.id, this.checker.answerOf(site)]));
+    return { ...found, ...sortedFailures(stored, answers, nowMs) };
   }
 
   #examineReplicas(tx: ReadTransaction, sites: readonly WatchedSite[], states: SiteStates): FailingReplica[] {

@@ -1,8 +1,17 @@
-import { create, nameOf, UrlCheck_State, UrlCheckSchema, type Service, type UrlCheck } from '../../../api/index.js';
+import {
+  create,
+  msFromTimestamp,
+  nameOf,
+  UrlCheck_State,
+  UrlCheckSchema,
+  type Service,
+  type UrlCheck,
+} from '../../../api/index.js';
 import type { Clock } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { enabledProxy, hasHostLabel, routesOf } from '../model/index.js';
 import { isMonitored, siteStates } from '../model/site-states.js';
+import { MAINTENANCE_STATUS, minuteText } from '../model/url-checks.js';
 import { checkState } from './site-rules.js';
 import { watchedSites } from './watched-site.js';
 import { runningTasks } from './table.js';
@@ -10,6 +19,8 @@ import type { UrlChecker } from './url-checker.js';
 
 /** A wait that nobody has asked about for this long is forgotten. */
 const KEPT_MS = 120_000;
+
+const UNAVAILABLE = 503;
 
 const OUTDATED = 'the proxy was enabled by an older release: an admin can run swarmctl proxy enable';
 const UNABLE = 'no task of the proxy could send the requests: see swarmctl proxy status';
@@ -20,8 +31,11 @@ export class UrlWaits {
 
   constructor(private readonly deps: { readonly clock: Clock; readonly checker: UrlChecker }) {}
 
-  /** What the services' URLs have answered since the first call with this id. Call it until none is pending. */
-  check(tx: ReadTransaction, id: string, services: readonly Service[]): UrlCheck[] {
+  /**
+   * What the services' URLs have answered since the first call with this id. Call it until none is pending.
+   * @param changedMs by the wall clock. A failure that began earlier is only a warning.
+   */
+  check(tx: ReadTransaction, id: string, services: readonly Service[], changedMs = 0): UrlCheck[] {
     const { clock, checker } = this.deps;
     const served = services.filter((one) => hasHostLabel(one.spec) && runningTasks(tx, one.id).length > 0);
     const settings = enabledProxy(tx);
@@ -29,7 +43,8 @@ export class UrlWaits {
     const nowMs = clock.monotonicMs();
     const startedMs = this.#startOf(id, nowMs);
     const routes = routesOf(tx).filter(({ service }) => served.some((one) => one.id === service.id));
-    const [worked, isAble] = [new Set(siteStates(tx).worked), isMonitored(tx)];
+    const states = siteStates(tx);
+    const [worked, isAble] = [new Set(states.worked), isMonitored(tx)];
     return watchedSites(routes, settings).flatMap((site) => {
       const { url: route, target, service } = site;
       if (target === undefined) return [];
@@ -37,9 +52,13 @@ export class UrlWaits {
       if (!isAble) return { ...check, state: UrlCheck_State.SKIPPED, reason: OUTDATED };
       const last = checker.answerOf(site);
       const answer = last !== undefined && last.askedMs >= startedMs ? last : undefined;
-      const state = checkState(answer, { spec: service.spec, hasWorked: worked.has(site.id), startedMs, nowMs });
+      const sinceMs = msFromTimestamp(states.failingSince[site.id]) || Infinity;
+      const past = { hasWorked: worked.has(site.id), wasFailing: sinceMs < changedMs };
+      const state = checkState(answer, { spec: service.spec, ...past, startedMs, nowMs });
       if (state === UrlCheck_State.PENDING) checker.request(site, startedMs);
-      return { ...check, state, status: answer?.status ?? 0, reason: state === UrlCheck_State.SKIPPED ? UNABLE : '' };
+      const status = answer?.status === MAINTENANCE_STATUS ? UNAVAILABLE : (answer?.status ?? 0);
+      if (state === UrlCheck_State.FAILED_BEFORE) return { ...check, state, status, reason: minuteText(sinceMs) };
+      return { ...check, state, status, reason: state === UrlCheck_State.SKIPPED ? UNABLE : '' };
     });
   }
 

@@ -22,6 +22,8 @@ const USERS_MAX = 1_000;
 /** The hashes that Traefik reads. It computes one for every request, so the cost of bcrypt is limited to 12. */
 const HASH = /^(\$2[abxy]\$(0[4-9]|1[0-2])\$[\w./]{53}|\$(apr)?1\$[\w./]{1,8}\$[\w./]{22}|\{SHA\}[\w+/]{27}=)$/;
 const LIKE_A_HASH = /^(\$+\w+\$|\{\w+\})/;
+/** A random password can look the same, so such a line is not refused. */
+const LIKE_DES = /^(?=.*[a-z])(?=.+[A-Z])[./\dA-Za-z]{12}[.26AEIMQUYcgkosw]$/;
 
 const PARSED = new WeakMap<Secret, BasicAuth>();
 
@@ -30,6 +32,7 @@ export interface BasicAuth {
   /** Each as `NAME:HASH`. */
   readonly users: readonly string[];
   readonly problem: string;
+  readonly warning?: string | undefined;
 }
 
 /** Empty if the service asks for no basic auth. A label that an older leader has stored on the container counts too. */
@@ -86,6 +89,7 @@ function usersIn({ spec }: Secret): BasicAuth {
   const text = unlessWrong(() => decodeText(spec.data, 'the secret'));
   if (text === undefined) return locked('the secret is not text: save it as UTF-8');
   const users: string[] = [];
+  let warning: string | undefined;
   for (const [at, line] of text.split('\n').entries()) {
     if (/^\s*(#|$)/.test(line)) continue;
     const [user, password = ''] = cutAt(line.trim(), ':');
@@ -100,12 +104,16 @@ function usersIn({ spec }: Secret): BasicAuth {
         `${place} has an unsupported hash: use MD5, SHA-1, or bcrypt with a cost of up to 12, as from htpasswd -nB USER`,
       );
     }
+    if (LIKE_DES.test(password))
+      warning ??= `${place} looks like a DES hash, but counts as a plain password: use htpasswd -nB USER`;
     users.push(
       `${user}:${HASH.test(password) ? password : `{SHA}${createHash('sha1').update(password).digest('base64')}`}`,
     );
   }
   const isInRange = users.length > 0 && users.length <= USERS_MAX;
-  return isInRange ? { users, problem: '' } : locked(`the secret must have 1 to ${USERS_MAX} lines of USER:PASSWORD`);
+  return isInRange
+    ? { users, problem: '', warning }
+    : locked(`the secret must have 1 to ${USERS_MAX} lines of USER:PASSWORD`);
 }
 
 function locked(problem: string): BasicAuth {

@@ -1,10 +1,19 @@
 import { hash } from 'node:crypto';
 
-import { containerOfSpec, create, SiteStatesSchema, type Service, type SiteStates } from '../../../api/index.js';
+import {
+  containerOfSpec,
+  create,
+  msFromTimestamp,
+  SiteStatesSchema,
+  type Service,
+  type ServiceSpec,
+  type SiteStates,
+} from '../../../api/index.js';
 import { resourceKind, type ReadTransaction } from '../../../store/index.js';
-import { hostsOf, routeKey, type Host } from './labels.js';
+import { hostsOf, routeKey, urlOf, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
 import { MONITORING_FLAGS } from './traefik-monitoring.js';
+import { minuteText } from './url-checks.js';
 
 export const SITES_KIND = { name: 'com.swarmkit.sites', description: 'which sites behind the proxy work' };
 const STATES = resourceKind(SITES_KIND, SiteStatesSchema, () => 'states');
@@ -26,11 +35,25 @@ export function isMonitored(tx: ReadTransaction): boolean {
   return MONITORING_FLAGS.every((flag) => args.includes(flag));
 }
 
-/** The worst result among the last checks of these services' URLs. Undefined if none was answered with 5xx. */
+/** The worst result among the last checks of these services' URLs. Undefined if all work, or are in maintenance. */
 export function urlFailureOf(tx: ReadTransaction, services: readonly Service[]): 'broken' | 'never-worked' | undefined {
-  const { failing, worked } = siteStates(tx);
+  const { failing, worked, inMaintenance } = siteStates(tx);
   if (failing.length === 0 || !isMonitored(tx)) return undefined;
-  const ids = services.flatMap(({ spec }) => hostsOf(spec).map(routeId)).filter((id) => failing.includes(id));
+  const ids = services
+    .flatMap(({ spec }) => hostsOf(spec).map(routeId))
+    .filter((id) => failing.includes(id) && !inMaintenance.includes(id));
   if (ids.length === 0) return undefined;
   return ids.some((id) => worked.includes(id)) ? 'broken' : 'never-worked';
+}
+
+/** For a plan: the service's URLs that have worked, and fail now. */
+export function outageWarnings(tx: ReadTransaction, spec: ServiceSpec | undefined): readonly string[] {
+  const settings = enabledProxy(tx);
+  if (settings === undefined || hostsOf(spec).length === 0) return [];
+  const { failingSince, worked } = siteStates(tx);
+  return hostsOf(spec).flatMap((host) => {
+    const since = failingSince[routeId(host)];
+    if (since === undefined || !worked.includes(routeId(host))) return [];
+    return `${urlOf(host, settings)} has failed since ${minuteText(msFromTimestamp(since))}, so it will cause no rollback`;
+  });
 }

@@ -1,7 +1,7 @@
 // How a task of the proxy counts requests and checks URLs. Only the container itself reaches these addresses.
 import type { UrlOrder_Target } from '../../../api/index.js';
 import { DURATION_BOUNDS } from './request-counts.js';
-import { ANSWER_TIMEOUT_MS, NO_ANSWER } from './url-checks.js';
+import { ANSWER_TIMEOUT_MS, MAINTENANCE_STATUS, NO_ANSWER } from './url-checks.js';
 
 const METRICS_ADDRESS = '127.0.0.1:8083';
 export const METRICS_URL = `http://${METRICS_ADDRESS}/metrics`;
@@ -97,6 +97,9 @@ func statusOf(proxy string, url string, backend string) int {
 	timer.Stop()
 	if response.Header.Get("${CHECK_HEADER}") == "unrouted" {
 		return 0
+	}
+	if response.StatusCode == 503 && response.Header.Get("Retry-After") != "" {
+		return ${MAINTENANCE_STATUS}
 	}
 	return response.StatusCode
 }

@@ -9,6 +9,9 @@ export const ORDERS_MAX = { awaited: 4, background: 2 };
 /** Stands for a request that timed out. */
 export const NO_ANSWER = 599;
 
+/** Stands for a 503 with `Retry-After`, by which a site says that it is closed on purpose. */
+export const MAINTENANCE_STATUS = 1_503;
+
 export const CHECK_ADVICE = `If a URL needs longer to start, set the label ${CHECK_TIMEOUT_LABEL}. The label ${CHECK_LABEL} sets another path, or false.`;
 
 export function isServerError(status: number): boolean {
@@ -20,7 +23,12 @@ export function answerText({ url, status }: Pick<UrlCheck, 'url' | 'status'>): s
 }
 
 export function statusText(status: number): string {
+  if (status === MAINTENANCE_STATUS) return 'answers 503 with Retry-After';
   return status === NO_ANSWER ? `does not answer within ${ANSWER_TIMEOUT_MS / 1_000} s` : `answers ${status}`;
+}
+
+export function minuteText(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }
 
 export function failedUrls(urls: readonly UrlCheck[], service?: string): readonly UrlCheck[] {
@@ -42,8 +50,12 @@ export function waitText(check: UrlCheck): string {
 export function urlWarnings(urls: readonly UrlCheck[]): readonly string[] {
   const warnings = urls.flatMap((check) => {
     if (check.state === UrlCheck_State.SKIPPED) return `URLs were not checked, because ${check.reason}`;
-    if (check.state !== UrlCheck_State.NEVER_WORKED) return [];
-    return `${answerText(check)}, and has never worked: see swarmctl service logs ${check.service}`;
+    if (check.state === UrlCheck_State.MAINTENANCE)
+      return `${answerText(check)} with Retry-After, so it counts as closed for maintenance`;
+    const logs = `see swarmctl service logs ${check.service}`;
+    if (check.state === UrlCheck_State.FAILED_BEFORE)
+      return `${answerText(check)}, and has failed since ${check.reason}, before this deployment: ${logs}`;
+    return check.state === UrlCheck_State.NEVER_WORKED ? `${answerText(check)}, and has never worked: ${logs}` : [];
   });
   return [...new Set(warnings)];
 }

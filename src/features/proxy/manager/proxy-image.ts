@@ -1,0 +1,64 @@
+import {
+  create,
+  imageOfSpec,
+  InventoryQuerySchema,
+  isDown,
+  isDrained,
+  isSwarmImage,
+  nodeMatches,
+  parseConstraints,
+  type ProxySettings,
+} from '../../../api/index.js';
+import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
+import { by, type Store } from '../../../store/index.js';
+import { digestOf, isImageOf, plainName, referenceIn } from '../../images/model/image-names.js';
+import type { InventoryServer } from '../../inventory/manager/index.js';
+
+export interface ImageDeps {
+  readonly store: Pick<Store, 'view'>;
+  readonly inventory: InventoryServer;
+  readonly loginFor: (image: string, signal: AbortSignal) => Promise<string | undefined>;
+}
+
+export interface ResolvedImage {
+  readonly image: string;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * The image with the digest that its tag has now. Every node of the proxy must find one, because a node without the
+ * registry could not run it. Otherwise the proxy keeps its image, unless the user has asked for another.
+ * @param isGiven whether the request names an image, or the default.
+ */
+export async function resolveImage(
+  wanted: ProxySettings,
+  isGiven: boolean,
+  { store, inventory, loginFor }: ImageDeps,
+  signal: AbortSignal,
+): Promise<ResolvedImage> {
+  const { image, serviceId } = wanted;
+  if (referenceIn(image) === undefined || digestOf(image) !== undefined || isSwarmImage(image))
+    return { image, warnings: [] };
+  const constraints = parseConstraints(wanted.constraints);
+  const nodeIds = store
+    .view((tx) => tx.find('node', by.all()))
+    .filter(
+      (node) => hasAbility(node, SINCE_0_13) && !isDown(node) && !isDrained(node) && nodeMatches(constraints, node),
+    )
+    .map(({ id }) => id);
+  const query = create(InventoryQuerySchema, { nodeIds, image, registryAuth: (await loginFor(image, signal)) ?? '' });
+  const answers = nodeIds.length === 0 ? [] : await inventory.list(query, signal);
+  const [[first], failed] = [answers, answers.find(({ imageDigest }) => imageDigest === '')];
+  if (first !== undefined && failed === undefined) return { image: `${image}@${first.imageDigest}`, warnings: [] };
+  const present = store.view((tx) => imageOfSpec(tx.get('service', serviceId)?.spec?.task));
+  const isEarlierDefault =
+    !isGiven && image === wanted.defaultImage && referenceIn(present)?.path === referenceIn(image)?.path;
+  return {
+    image: isEarlierDefault || isImageOf(present, plainName(image)) ? present : image,
+    warnings: failed?.unanswered
+      ? [
+          `Traefik may lack updates, because ${failed.hostname} cannot look up ${image} in its registry: ${failed.unanswered}`,
+        ]
+      : [],
+  };
+}
