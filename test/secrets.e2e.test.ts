@@ -107,7 +107,8 @@ requires({ root: true, cli: true })('secrets of tasks that are processes', () =>
     expect(readFileSync(`${dir}/plain`, 'utf8')).toBe(plain);
     expect([TMPFS, RAMFS]).toContain(statfsSync(dir).type >>> 0);
     // The task printed the secret, so it is in the task's log. No other file of the agent or executor may contain it.
-    const agent = await runCommand('grep', ['-rl', '--exclude=log', '--exclude=*.stdout', plain, swarmd.stateDir]);
+    const logs = ['--exclude=log', '--exclude=*.stdout', '--exclude=logs.db*'];
+    const agent = await runCommand('grep', ['-rl', ...logs, plain, swarmd.stateDir]);
     expect(agent.stdout.split('\n').filter((path) => path !== '' && !path.includes('/raft/'))).toEqual([]);
     expect(await docker.refused(['secret', 'rm', 'plain'])).toContain(
       "secret 'plain' is in use by the following service: user",

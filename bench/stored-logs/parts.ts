@@ -14,7 +14,7 @@ import { installEarlier } from '../../test/support/traffic/builds.js';
 import type { Host } from '../../test/support/traffic/host.js';
 import { waitFor } from '../../test/support/wait.js';
 import { numberIn, processorMs } from '../processes.js';
-import { setting } from '../quick.js';
+import { IDLE_MS, setting } from '../quick.js';
 import type { Row } from '../row.js';
 
 export const IMAGE = '127.0.0.1:1/printer';
@@ -93,7 +93,7 @@ export async function* idle(swarm: Swarm, tasks: number): AsyncGenerator<Row, vo
     await worker.swarmd.stop();
     worker.install(path);
     await worker.swarmd.startActive();
-    await sleep(IDLE_SECONDS * 300);
+    await sleep(IDLE_MS);
     const pids = Object.entries({ swarmd: worker.swarmd.program.pid, dockerd: worker.dockerd.program.pid });
     const before = pids.map(([, pid]) => processorMs([pid]));
     await sleep(IDLE_SECONDS * 1000);

@@ -25,7 +25,9 @@ export const GAUGES: readonly HostGauge[] = [
   { name: 'state: files and folders', slack: 10, read: (host) => stateFiles(host).length },
   { name: 'state: log, KiB', slack: 8_192, hasWaves: true, read: (host) => stateKib(host, /raft\/wal\//) },
   { name: 'state: snapshots, KiB', slack: 32, read: (host) => stateKib(host, /raft\/snap\//) },
-  { name: 'state: the rest, KiB', slack: 512, read: (host) => stateKib(host, /^(?!.*raft\/)/) },
+  // They grow to the limit of 1 MiB that the soak test sets, and their write-ahead log to 4 MiB.
+  { name: 'state: stored logs, KiB', slack: 6_144, read: (host) => stateKib(host, /logs\.db/) },
+  { name: 'state: the rest, KiB', slack: 512, read: (host) => stateKib(host, /^(?!.*(raft\/|logs\.db))/) },
 ];
 
 function processGauges(program: string, pidOf: (host: Host) => number): readonly HostGauge[] {

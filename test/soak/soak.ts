@@ -86,7 +86,7 @@ async function startManagers(lab: Lab): Promise<Cluster> {
   const cluster = await startEmptyCluster(lab, [SWARMD, SWARMD, SWARMD]);
   const [first, ...others] = cluster.hosts as [Host, ...Host[]];
   await first.docker.ok(words('swarm update --snapshot-interval 200'));
-  await swarmctl(first.swarmd, words('cluster update --keep-images 2m'));
+  await swarmctl(first.swarmd, words('cluster update --keep-images 2m --keep-logs-size 1MiB'));
   for (const { name, docker } of others) {
     await first.docker.ok(['node', 'promote', name]);
     await waitFor(`${name} to be a manager`, () => docker.ok(words('node ls')), WAIT_LIMIT);

@@ -47,11 +47,6 @@ export function SearchForm({
         Text <input name="grep" autocapitalize="off" defaultValue={query.get('grep') ?? ''} />
       </label>
       <button type="submit">Search</button>
-      {isSearch(query) && (
-        <a class="button" href={changedHref(query, { since: undefined, until: undefined, grep: undefined })}>
-          Follow live
-        </a>
-      )}
     </form>
   );
 }

@@ -37,6 +37,11 @@ export function Logs({ swarm, query, filter }: LogsProps): JSX.Element {
     <>
       <div class="tools">
         <Choice {...{ swarm, query, kind, name }} />
+        {!follows && (
+          <a class="button" href={`#/logs?${new URLSearchParams({ [kind]: name })}`}>
+            Follow live
+          </a>
+        )}
         {follows && (
           <button type="button" aria-pressed={isPaused} onClick={() => setPaused(!isPaused)}>
             {isPaused ? 'Resume' : 'Pause'}

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 
 import { Code, errorText, SwarmError } from '../../base/index.js';
@@ -27,7 +28,8 @@ export function logThread(path: string): LogStore {
     scan: (...given) => thread.call('scan', given),
     gaps: (...given) => thread.call('gaps', given),
     removeStack: (...given) => thread.call('removeStack', given),
-    trim: (...given) => thread.call('trim', given),
+    // A node that has never run a task needs no thread.
+    trim: async (...given) => (existsSync(path) ? thread.call('trim', given) : undefined),
     close: () => thread.close(),
   };
 }
