@@ -53,11 +53,12 @@ export async function* search(swarm: Swarm, megabytes: number): AsyncGenerator<R
   await seconds(`"$0" stack logs shop --tail 1 --grep ${id}`);
   const baseline = await seconds(`zstdcat ${plain} | grep -F ${id}`);
   const searching = seconds(`"$0" stack logs shop --grep ${id}`);
-  const { pingMs } = await watch(worker, searching);
-  yield { name: `zstdcat | grep, ${megabytes} MB`, value: baseline, unit: 's' };
+  const { pingMs, megabytes: peak } = await watch(worker, searching);
+  yield { name: `zstdcat and grep, ${megabytes} MB`, value: baseline, unit: 's' };
   yield { name: 'stack logs --grep', value: await searching, unit: 's' };
-  yield { name: 'beside zstdcat | grep (goal: 3)', value: (await searching) / baseline, unit: 'times' };
+  yield { name: 'beside zstdcat and grep (goal: 3)', value: (await searching) / baseline, unit: 'times' };
   yield { name: "the worker's slowest answer meanwhile", value: pingMs, unit: 'ms' };
+  yield { name: 'its peak memory', value: peak, unit: 'MB' };
 }
 
 export async function* flood(swarm: Swarm, rate: number, seconds: number): AsyncGenerator<Row, void> {
