@@ -3,7 +3,6 @@ import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { zstdCompressSync } from 'node:zlib';
 
-import { LogStream } from '../../src/api/index.js';
 import { BlockWriter } from '../../src/features/logs/model/block.js';
 import { logFile } from '../../src/platform/log-store/log-file.js';
 import { runCommand, words } from '../../test/support/docker-cli.js';
@@ -121,7 +120,7 @@ async function fill(path: string, plain: string, megabytes: number): Promise<str
       id = randomUUID();
       const request = `method=GET path=/products/${atMs % 9973} status=200 duration=${atMs % 311}ms client=10.0.${atMs % 251}.7`;
       const data = Buffer.from(`time=${atMs} level=info id=${id} ${request}\n`);
-      block.add({ seconds: Math.floor(atMs / 1000), nanos: (atMs % 1000) * 1e6, stream: LogStream.STDOUT, data });
+      block.add({ seconds: Math.floor(atMs / 1000), nanos: (atMs % 1000) * 1e6, isError: false, data });
       lines.push(data);
       bytes += data.length;
     }

@@ -86,6 +86,7 @@ it.each([true, false])(
     await print('web', 'a5');
     expect(await logs()).toBe('a.1 e.2 a3 e.4 a5');
     expect(await logs(`--since ${since} --until ${until}`)).toBe('e.2 a3 e.4');
+    expect(textsOf((await ok('service logs shop_web --grep .')).err)).toBe('e.4');
     expect(await logs('--grep .')).toBe('a.1 e.2 e.4');
     expect(await logs('--grep . --tail 1')).toBe('e.2 e.4');
     expect(await logs(`web --tail 1 --until ${since}`)).toBe('a.1');

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 
 import { expect, it, onTestFinished } from 'vitest';
 
-import { create, LogSearchSchema, LogStream, type LogSearch } from '../../api/index.js';
+import { create, LogSearchSchema, type LogSearch } from '../../api/index.js';
 import { NEVER } from '../../base/index.js';
 import { NodeSearch } from '../../features/logs/agent/node-search.js';
 import { BlockWriter } from '../../features/logs/model/block.js';
@@ -19,7 +19,7 @@ function open() {
   const append = (service: string, lines: Record<number, string | Buffer>, id = service) => {
     const block = new BlockWriter();
     for (const [at, text] of Object.entries(lines))
-      block.add({ seconds: Number(at), nanos: 0, stream: LogStream.STDOUT, data: Buffer.from(text) });
+      block.add({ seconds: Number(at), nanos: 0, isError: false, data: Buffer.from(text) });
     return store.append({ id, name: service, stack: `of-${service}`, service, slot: 1 }, block, {});
   };
   const search = async (service: string, more: Partial<Pick<LogSearch, 'tail' | 'text'>> = {}) => {

@@ -7,6 +7,7 @@ import {
   LogContextSchema,
   LoggedTaskSchema,
   LogPageSchema,
+  LogStream,
   msFromTimestamp,
   type LogPage,
   type LogSearch,
@@ -69,10 +70,10 @@ export class NodeSearch {
     for await (const { blocks, next } of this.#scans(scan)) {
       for (const { taskId, name, data: block } of blocks) {
         const lineOf = this.#linesOf({ ...replica, id: taskId, name });
-        for (const { seconds, nanos, stream, data } of linesIn(block))
-          waiting.push(
-            lineOf({ timestamp: create(TimestampSchema, { seconds: BigInt(seconds), nanos }), stream, data }),
-          );
+        for (const { seconds, nanos, isError, data } of linesIn(block)) {
+          const timestamp = create(TimestampSchema, { seconds: BigInt(seconds), nanos });
+          waiting.push(lineOf({ timestamp, stream: isError ? LogStream.STDERR : LogStream.STDOUT, data }));
+        }
       }
       waiting.sort(compareTimes);
       const last = waiting.findLastIndex(({ timestamp }) => msFromTimestamp(timestamp) <= (next?.firstMs ?? Infinity));

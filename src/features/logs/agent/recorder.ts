@@ -1,5 +1,5 @@
 import { LogThrottle, type Controller } from '../../../agent/exec/index.js';
-import { msFromTimestamp } from '../../../api/index.js';
+import { LogStream, msFromTimestamp } from '../../../api/index.js';
 import {
   backOffMs,
   canceled,
@@ -151,7 +151,8 @@ export class Recorder {
       const [atMs, bytes] = [msFromTimestamp(timestamp), data.length + LINE_OVERHEAD_BYTES];
       if (follow && skips.mayFollowSkip(atMs, bytes, clock.nowMs())) return;
       if (!this.#writer.hasRoom(atMs)) await this.flush();
-      this.#writer.add({ seconds: Number(timestamp?.seconds ?? 0), nanos: timestamp?.nanos ?? 0, stream, data });
+      const isError = stream === LogStream.STDERR;
+      this.#writer.add({ seconds: Number(timestamp?.seconds ?? 0), nanos: timestamp?.nanos ?? 0, isError, data });
       advance(cursor, stream, atMs);
       if (follow) await throttle.passed(bytes, signal);
     }

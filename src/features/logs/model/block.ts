@@ -1,7 +1,6 @@
 // The lines of a block, as docs/internals/formats.md describes them.
-import type { LogStream } from '../../../api/index.js';
-
 const HEADER_BYTES = 13;
+const [STDOUT, STDERR] = [1, 2];
 const LINE_BYTES_MAX = 64 * 1024;
 
 /** Larger blocks are hardly faster to search, and each busy task holds one in memory. */
@@ -13,7 +12,7 @@ export const BLOCK_SPAN_MS = 3_600_000;
 export interface BlockLine {
   readonly seconds: number;
   readonly nanos: number;
-  readonly stream: LogStream;
+  readonly isError: boolean;
   readonly data: Uint8Array;
 }
 
@@ -53,7 +52,7 @@ export class BlockWriter {
     if (this.bytes > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer], 2 * this.bytes);
     this.#buffer.writeUInt32BE(line.seconds >>> 0, at);
     this.#buffer.writeUInt32BE(line.nanos, at + 4);
-    this.#buffer.writeUInt8(line.stream, at + 8);
+    this.#buffer.writeUInt8(line.isError ? STDERR : STDOUT, at + 8);
     this.#buffer.writeUInt32BE(data.length, at + 9);
     this.#buffer.set(data, at + HEADER_BYTES);
     this.firstMs = Math.min(this.firstMs, timeOf(line));
@@ -69,7 +68,7 @@ export function linesIn(block: Uint8Array): BlockLine[] {
     lines.push({
       seconds: buffer.readUInt32BE(at),
       nanos: buffer.readUInt32BE(at + 4),
-      stream: buffer.readUInt8(at + 8) as LogStream,
+      isError: buffer.readUInt8(at + 8) === STDERR,
       data: buffer.subarray(at + HEADER_BYTES, end),
     });
     at = end;
