@@ -306,9 +306,24 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     await entries.getByText(/^failed · ann@laptop/).click();
     await page.getByRole('row', { name: /notes_app.*held back/ }).waitFor();
     await go(page, '#/history?filter=notes');
-    await page.getByText('rollback of notes by ann (dashboard) succeeded').waitFor();
+    await page.getByRole('row', { name: /rollback of notes succeeded.*ann \(dashboard\)/ }).waitFor();
     expect(await page.getByText(/^notes_\w+ (was|changed|is|paused)/).count()).toBe(0);
     expect(troubles).toEqual([]);
+  });
+
+  it('opens the events and logs of a time in the chart of a month', async () => {
+    const page = await enter('view', { viewport: { width: 360, height: 800 } });
+    await page.getByText('Read-only access').waitFor({ state: 'attached' });
+    await go(page, '#/nodes/alpha');
+    // The first stored minute has the disk.
+    await page.getByRole('slider', { name: 'Disk over time' }).waitFor({ timeout: 2 * TIMEOUT_MS });
+    await page.getByRole('button', { name: 'month' }).click();
+    await page.getByRole('heading', { name: 'The last month' }).waitFor();
+    await page.getByRole('slider', { name: 'Memory over time' }).press('Enter');
+    await page.getByRole('table', { name: 'History' }).getByText('node alpha joined the swarm').waitFor();
+    expect(await pageFaults(page)).toEqual([]);
+    await page.getByRole('link', { name: 'Logs of shop' }).click();
+    await page.getByText(MARKUP).first().waitFor();
   });
 
   it('reconnects after its manager was stopped', async () => {

@@ -22,7 +22,7 @@ export type FindingCode =
   | 'swarm-backup-failed' | 'swarm-backup-overdue' | 'repository-check-failed' | 'database-without-backup'
   | 'backup-test-failed' | 'repository-prune-failed' | 'uploads-without-backup' | 'backup-pending' | 'backup-test-overdue'
   | 'nodes-not-ready' | 'node-copied' | 'node-disk-full' | 'network-problem' | 'more-network-problems'
-  | 'crashed' | 'feature-failed' | 'check-failed'
+  | 'crashed' | 'feature-failed' | 'check-failed' | 'history-damaged' | 'history-unwritten'
   | 'no-leader' | 'quorum-lost' | 'manager-unreachable' | 'no-margin' | 'even-number' | 'too-many-managers'
   | 'manager-moved' | 'manager-needs-recovery' | 'manager-diverged' | 'manager-stuck'
   | 'one-sided' | 'hears-no-leader' | 'different-leaders' | 'behind' | 'disk-full' | 'slow-disk' | 'held-up'

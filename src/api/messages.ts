@@ -65,6 +65,7 @@ export * from './gen/swarmkit/v1/swarm_backups_pb.js';
 export * from './gen/swarmkit/v1/task_reports_pb.js';
 export * from './gen/swarmkit/v1/stored_logs_pb.js';
 export * from './gen/swarmkit/v1/tunnels_pb.js';
+export * from './gen/swarmkit/v1/history_pb.js';
 export * from './gen/swarmkit/v1/usage_pb.js';
 export * from './gen/swarmkit/v1/users_pb.js';
 export * from './gen/swarmkit/v1/variables_pb.js';

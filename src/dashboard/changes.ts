@@ -2,11 +2,14 @@ import { WatchActionKind } from '../api/index.js';
 import { Code, sleep, SwarmError, type Clock } from '../base/index.js';
 import type { Manager, ObjectChange, StoredObjects } from './manager.js';
 import { KINDS } from './model/rows.js';
-import { EVERY_CHANGE } from './past.js';
 import type { Described } from './rows-of.js';
 
 /** How often the store beside this server is looked at. Browsers hear of changes less often. */
 const POLL_MS = 100;
+
+const EVERY_CHANGE = (WatchActionKind.WATCH_ACTION_CREATE |
+  WatchActionKind.WATCH_ACTION_UPDATE |
+  WatchActionKind.WATCH_ACTION_REMOVE) as WatchActionKind;
 
 /**
  * The changes of all objects that the pages show. The first list is empty: from then on, no change is missed. Throws

@@ -248,22 +248,6 @@ describe('the dashboard', () => {
     ]);
   });
 
-  test('tells what has happened, and counts what happens again and again', async () => {
-    const cookie = await enter('view');
-    await swarm.put('task', madeTask(3, 3, 1, TaskState.FAILED));
-    await swarm.put('node', madeNode(2, NodeStatus_State.DOWN));
-    await swarm.put('service', madeService(1, 'service-1', 4));
-    await clock.advance(2_000);
-    await swarm.put('task', { ...madeTask(3, 3, 1, TaskState.FAILED), id: 'another' });
-    await clock.advance(2_000);
-    const { history = [] } = await pictureFor(cookie);
-    expect(history.map(({ text, times = 1 }) => [text, times])).toEqual([
-      ['node node-2 went down', 1],
-      ['service-1 was scaled from 10 to 4', 1],
-      ['service-1.4 failed on node-1', 2],
-    ]);
-  });
-
   test('reads what stock nodes use from the log of a service', async () => {
     const cookie = await enter('view');
     const lines = [

@@ -3,7 +3,6 @@ import { gzipSync } from 'node:zlib';
 import { Code, runTogether, SwarmError, type Clock, type Component, type Logger, type Random } from '../base/index.js';
 import type { HttpResponse, IncomingRequest } from '../engine-api/index.js';
 import { Access, type Grant } from './access.js';
-import { DeploymentNews } from './deployment-news.js';
 import { Feed } from './feed.js';
 import { hostRefusal, refusalOf, type GateOptions } from './gate.js';
 import { HealthReader } from './health.js';
@@ -72,7 +71,7 @@ export class Dashboard implements Component {
   /** Reads the swarm while somebody is watching. */
   async run(signal: AbortSignal): Promise<void> {
     const deps = { ...this.#deps, feed: this.#feed, usage: this.#usage };
-    const readers = [PictureReader, DeploymentNews, HealthReader, ReasonReader].map((Reader) => new Reader(deps));
+    const readers = [PictureReader, HealthReader, ReasonReader].map((Reader) => new Reader(deps));
     const parts = [...readers, this.#usage];
     const running = parts.map((part) => (inner: AbortSignal) => part.run(inner));
     await runTogether(signal, running).catch((error: unknown) => {

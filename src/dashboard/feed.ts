@@ -39,7 +39,7 @@ interface Message {
 }
 
 type Pending = { readonly [K in Kind]: Map<string, Rows[Kind] | undefined> } & {
-  status: Pick<Changes, 'health' | 'connection' | 'history'>;
+  status: Pick<Changes, 'health' | 'connection'>;
 };
 
 /** The state of the swarm for all browsers: one snapshot, then the changes in numbered messages. */
@@ -80,12 +80,11 @@ export class Feed {
     this.#due()[kind].set(id, undefined);
   }
 
-  /** Updates the health of the managers or the state of the connection to them, or adds to the history. */
+  /** Updates the health of the managers or the state of the connection to them. */
   tell(status: Pending['status']): void {
     this.swarm.apply({ seq: 0, atMs: 0, ...status });
     const pending = this.#due();
-    const history = [...(pending.status.history ?? []), ...(status.history ?? [])];
-    pending.status = { ...pending.status, ...status, ...(history.length > 0 ? { history } : {}) };
+    pending.status = { ...pending.status, ...status };
     if (status.connection !== undefined) for (const reader of this.#early) reader.notify();
   }
 
@@ -184,9 +183,8 @@ export class Feed {
 
   /** Drops all objects. Browsers that return get a new snapshot. */
   clear(): void {
-    const { history } = this.swarm;
     this.containers.clear();
-    this.swarm.apply({ seq: 0, atMs: 0, isWhole: true, history });
+    this.swarm.apply({ seq: 0, atMs: 0, isWhole: true });
     this.#pending = this.#picture = undefined;
     this.#kept = [];
     this.#bytes = 0;

@@ -3,6 +3,7 @@ import {
   Data,
   Deployments,
   Explain,
+  History,
   Logs,
   Operator,
   Paths,
@@ -40,6 +41,7 @@ export interface Manager {
   readonly restores: Pick<RpcClient<typeof Restores>, 'listSnapshots' | 'testBackup'>;
   readonly watch: RpcClient<typeof Watch>;
   readonly explain: RpcClient<typeof Explain>;
+  readonly history: Pick<RpcClient<typeof History>, 'readTimeline' | 'readChart'>;
   readonly operator: RpcClient<typeof Operator>;
   readonly paths: RpcClient<typeof Paths>;
   readonly proxy: Pick<RpcClient<typeof SwarmProxy>, 'readProxy'>;
@@ -61,6 +63,7 @@ export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'wat
     restores: { listSnapshots, testBackup },
     watch: createClient(Watch, channel),
     explain: createClient(Explain, channel),
+    history: createClient(History, channel),
     operator: createClient(Operator, channel),
     paths: createClient(Paths, channel),
     proxy: { readProxy: createClient(SwarmProxy, channel).readProxy },

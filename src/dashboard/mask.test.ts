@@ -50,10 +50,11 @@ const VISITS: Readonly<Record<string, readonly Visit[]>> = {
   'GET /volumes': [{ shows: '"disk"' }],
   'GET /snapshots': [{ query: 'id=data', shows: '"test":"failed"' }],
   'GET /usage': [{ shows: '"nodes"' }, { query: 'service=web', shows: '"tasks"' }],
-  'GET /usage/history': [
-    { query: 'service=web', shows: '"minutes"' },
-    { query: 'node=node1', shows: '"minutes"' },
+  'GET /charts': [
+    { query: 'range=hour&service=web', shows: '"steps"' },
+    { query: 'range=month&node=node1', shows: '"steps"' },
   ],
+  'GET /history': [{ shows: 'cannot use (hidden)' }],
   'GET /logs': [{ query: 'service=web', shows: 'printed password=as-it-is' }],
   'GET /logs/search': [{ query: 'service=web&grep=as-it', shows: 'printed password=as-it-is' }],
   'POST /plan': [{ body: { kind: 'rollback', service: 'web' }, shows: 'image: shop:new → shop:old' }],

@@ -15,9 +15,7 @@ import { isErrorOfKind, type CallOptions } from '../rpc/index.js';
 import { changesAt } from './changes.js';
 import type { Feed } from './feed.js';
 import { CALL_TIMEOUT_MS, type Manager, type ObjectChange } from './manager.js';
-import { historyEventsOf } from './model/history.js';
-import { KINDS, type HistoryEvent, type Kind, type Rows } from './model/rows.js';
-import { knownOf, NOTHING_KNOWN, readPast } from './past.js';
+import { KINDS, type Kind, type Rows } from './model/rows.js';
 import { rowOf, type Described } from './rows-of.js';
 
 const FIRST_RETRY_MS = 500;
@@ -43,16 +41,8 @@ export class PictureReader implements Component {
   readonly #deps: PictureDeps;
   /** Version of each known object, because lists and events overlap. */
   readonly #versions = new Map<string, bigint>();
-
-  #known = NOTHING_KNOWN;
-  /** The newest version so far, also of objects that are gone. */
-  #seen = 0n;
-  /** Whether a new object is news. In the first list, none is. */
-  #isNews = true;
   /** Changes since the last message to the browsers. The value is undefined for a removed object. */
   readonly #changed = new Map<string, { readonly kind: Kind; readonly value: Described | undefined }>();
-  /** What these changes mean, until they are told together. */
-  readonly #news: HistoryEvent[] = [];
 
   constructor(deps: PictureDeps) {
     this.#deps = deps;
@@ -84,7 +74,6 @@ export class PictureReader implements Component {
   #forget(): void {
     const { clock, feed } = this.#deps;
     this.#changed.clear();
-    if (this.#versions.size > 0) this.#known = knownOf(feed.swarm, this.#seen);
     this.#versions.clear();
     feed.clear();
     feed.tell({ connection: { state: 'reading', sinceMs: clock.nowMs() } });
@@ -100,25 +89,16 @@ export class PictureReader implements Component {
     const { clock, feed } = this.#deps;
     const manager = this.#deps.manager();
     if (manager === undefined) throw new SwarmError(Code.UNAVAILABLE, 'this node is not a manager at the moment');
-    const isFirst = feed.swarm.nodes.size === 0;
     const isPresent = (): boolean => this.#deps.manager() === manager;
     const changes = changesAt(manager, { clock, isPresent }, signal);
     try {
       await changes.next();
       await this.#replace(await objectsOf(manager, { signal, timeoutMs: CALL_TIMEOUT_MS }), signal);
       feed.tell({ connection: { state: 'live', sinceMs: clock.nowMs() } });
-      if (isFirst) await this.#readPast(manager, signal);
       for await (const some of changes) for (const change of some) this.#apply(change);
     } finally {
       await changes.return();
     }
-  }
-
-  /** Meanwhile, changes wait in the stream. */
-  async #readPast(manager: Manager, signal: AbortSignal): Promise<void> {
-    const { clock, feed } = this.#deps;
-    const span = { known: this.#known, upTo: this.#seen, nowMs: clock.nowMs() };
-    feed.tell({ history: await readPast(manager, feed.swarm, span, signal) });
   }
 
   async #replace(objects: Objects, signal: AbortSignal): Promise<void> {
@@ -126,7 +106,6 @@ export class PictureReader implements Component {
     // After a restore from a backup, objects have older versions.
     this.#versions.clear();
     this.#changed.clear();
-    this.#isNews = feed.swarm.nodes.size > 0;
     for (const kind of KINDS) {
       const listed = new Set(objects[kind].map(({ id }) => id));
       for (const id of feed.swarm[`${kind}s`].keys()) if (!listed.has(id)) this.#remove(kind, id);
@@ -139,8 +118,6 @@ export class PictureReader implements Component {
       this.#put('task', task);
       if (pace.isDue()) await pace.rest();
     }
-    this.#tellNews();
-    this.#isNews = true;
   }
 
   /** A starting task changes many times in a second, so only its last state becomes a row. */
@@ -155,19 +132,12 @@ export class PictureReader implements Component {
       else this.#put(kind, value);
     }
     this.#changed.clear();
-    this.#tellNews();
-  }
-
-  #tellNews(): void {
-    const history = this.#news.splice(0);
-    if (history.length > 0) this.#deps.feed.tell({ history });
   }
 
   #put(kind: Kind, object: Objects[Kind][number]): void {
     const version = object.meta?.version?.index ?? 0n;
     if (version < (this.#versions.get(object.id) ?? 0n)) return;
     this.#versions.set(object.id, version);
-    if (version > this.#seen) this.#seen = version;
     const { feed } = this.#deps;
     const container = object.$typeName === 'docker.swarmkit.v1.Task' ? containerIdOf(object) : '';
     if (container !== '') feed.containers.set(object.id, container);
@@ -175,23 +145,13 @@ export class PictureReader implements Component {
     const row = rowOf(object, before);
     if (row === undefined || (before !== undefined && isSame(row, before))) return;
     feed.put(kind, row);
-    this.#note(kind, before, row);
-  }
-
-  #note(kind: Kind, before: Rows[Kind] | undefined, after: Rows[Kind] | undefined): void {
-    const { clock, feed } = this.#deps;
-    if (!this.#isNews) return;
-    const isCreated = before === undefined;
-    this.#news.push(...historyEventsOf(feed.swarm, { kind, before, after, isCreated, atMs: clock.nowMs() }));
   }
 
   #remove(kind: Kind, id: string): void {
     const { feed } = this.#deps;
-    const before = feed.swarm[`${kind}s`].get(id);
     this.#versions.delete(id);
     feed.containers.delete(id);
     feed.remove(kind, id);
-    if (before !== undefined) this.#note(kind, before, undefined);
   }
 }
 

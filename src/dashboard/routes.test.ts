@@ -4,7 +4,6 @@ import { LocalChannel } from '../rpc/index.js';
 import { managerAt } from './manager.js';
 import { plantMarkers } from './marked-swarm.test-helper.js';
 import type { Action, Plan } from './model/details.js';
-import type { Changes } from './model/rows.js';
 import { ServedSwarm, type Received } from './served-swarm.test-helper.js';
 
 const RUN = { kind: 'run', service: 'backup' } as const;
@@ -53,11 +52,6 @@ test('a cron job tells its next run, its results and skipped times, and runs on 
   await perform(RUN, await plan(RUN));
   expect(await get('/cron?id=backup')).toMatchObject([{ runs: [{ isByHand: true, result: 'running' }, failed] }]);
   expect((await plan(RUN)).warnings).toEqual([expect.stringContaining('has not ended')]);
-  await world.clock.advance(1_000);
-  const { history = [] } = await get<Changes>('/picture');
-  expect(history.map(({ text }) => text).filter((text) => text.includes('backup'))).toEqual([
-    'a task of backup failed on node-1',
-  ]);
 });
 
 test('secrets, configs and volumes name their versions, users and nodes', async () => {

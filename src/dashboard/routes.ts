@@ -5,9 +5,11 @@ import { checkPaths } from '../features/paths/manager/index.js';
 import type { ActionContext } from './action-context.js';
 import { ACTION_TARGETS, parseAction, perform, planAction } from './actions.js';
 import { snapshotRows } from './backups.js';
+import { chartData } from './charts.js';
 import { cronJobRows } from './cron-jobs.js';
 import { stackDetail } from './deployments.js';
 import type { Feed } from './feed.js';
+import { historyList } from './history.js';
 import { bodyOf, events, json, packedJson } from './http.js';
 import { linkFaults, type AskLink } from './links.js';
 import { searchLogs } from './log-search.js';
@@ -62,7 +64,8 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['GET /volumes', { role: 'view', answer: volumes }],
   ['GET /snapshots', { role: 'operate', answer: aboutOne(snapshotRows) }],
   ['GET /usage', { role: 'view', answer: uses }],
-  ['GET /usage/history', { role: 'view', answer: lastHour }],
+  ['GET /charts', { role: 'view', answer: async (asked) => json(await chartData(asked)) }],
+  ['GET /history', { role: 'view', answer: async (asked) => json(await historyList(asked)) }],
   ['GET /logs', { role: 'view', answer: logs }],
   ['GET /logs/search', { role: 'view', answer: foundLogs }],
   ['POST /logout', { role: 'view', answer: logout }],
@@ -129,11 +132,6 @@ async function uses({ request: { headers, query, signal }, usage }: Asked): Prom
   const [node, service] = [query.get('node'), query.get('service')];
   if (node === null && service === null) return packedJson(await usage.readNodes(signal), headers);
   return json(await usage.read({ ...(node && { node }), ...(service && { service }) }, signal));
-}
-
-async function lastHour({ request: { query, signal }, usage }: Asked): Promise<HttpResponse> {
-  const [node, service] = [query.get('node'), query.get('service')];
-  return json(await usage.history({ ...(node && { node }), ...(service && { service }) }, signal));
 }
 
 function logs({ request: { query, signal }, manager }: Asked): HttpResponse {

@@ -1,9 +1,17 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+
 import { canceled, SILENT_LOGGER } from '../base/index.js';
+import { LONE_LEADER_STATUS } from '../consensus/group/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
+import { HistoryKeeper } from '../features/history/manager/index.js';
+import { SqliteHistoryFile } from '../platform/history-file.js';
+import { LocalChannel, type DialDeps } from '../rpc/index.js';
 import { SeededRandom, SimClock } from '../sim/index.js';
+import type { Store } from '../store/index.js';
 import type { Grant } from './access.js';
 import { Dashboard } from './dashboard.js';
-import type { Manager } from './manager.js';
+import { managerAt, type Manager } from './manager.js';
 import type { Role } from './model/rows.js';
 import type { DashboardUsers } from './permissions.js';
 import { StoredSwarm } from './world.test-helper.js';
@@ -68,6 +76,33 @@ export class ServedSwarm implements AsyncDisposable {
     );
     const { signal } = this.#stop;
     this.#running = [this.dashboard.run(signal), this.swarm.run(signal).catch(() => undefined)];
+  }
+
+  /** Without this, the manager stands for one that keeps no history. */
+  keepHistory(store: Store = this.swarm.store): void {
+    const [clock, stateDir] = [this.clock, mkdtempSync(`${tmpdir()}/history-`)];
+    const keeper = new HistoryKeeper({
+      ...({} as DialDeps),
+      store,
+      clock,
+      log: SILENT_LOGGER,
+      stateDir,
+      nodeId: 'node1',
+      bootId: '',
+      openFile: (path) => new SqliteHistoryFile(path, clock),
+      group: { status: () => LONE_LEADER_STATUS, isLeading: true },
+      usage: {
+        lastMinute: () => [{ id: 'node1', cpus: 2, memoryBytes: 9, tasks: 1 }],
+        disks: () => new Map(),
+        takeBoots: () => new Map(),
+      },
+      requests: () => [],
+      latestFindings: () => undefined,
+      alert: () => undefined,
+    });
+    const { history } = managerAt(new LocalChannel([keeper.service()], () => undefined));
+    this.manager = { ...this.manager, history };
+    this.#running.push(keeper.run(this.#stop.signal).finally(() => rmSync(stateDir, { recursive: true })));
   }
 
   /** Returns the cookie of a new session. */

@@ -46,11 +46,10 @@ async function world({ hasMeter = true, isStockLeader = false }) {
 }
 
 describe('the last hour', () => {
-  it('of a node has its capacity, and says since when it is known', async () => {
-    const { minutes, capacity, notes } = await (await world({})).read({ node: 'n1' });
+  it('of a node has the minutes that were measured', async () => {
+    const { minutes, notes } = await (await world({})).read({ node: 'n1' });
     expect(minutes.map((minute) => minute?.cpus)).toEqual([...Array<undefined>(49), ...Array<number>(11).fill(0.5)]);
-    expect(capacity?.cpus).toBe(4);
-    expect(notes).toEqual(['The managers keep this in memory, and began 10 min ago.']);
+    expect(notes).toEqual([]);
   });
 
   it('includes stock nodes, whose logs are read once for all browsers', async () => {

@@ -57,7 +57,6 @@ export class HourReader {
     return {
       endMs: leader.endMs,
       minutes: addMinutes((node === undefined ? terms : [terms.flat()]).map((term) => byMinute(term, leader.endMs))),
-      ...(node && { capacity: { cpus: node.cpus, memory: node.memory } }),
       notes: [
         ...parts.flatMap(({ notes }) => notes),
         ...note(
@@ -89,14 +88,11 @@ export class HourReader {
         const atMs = nowMs - (msFromDuration(age) ?? 0) - MINUTE_MS / 2;
         return averages.map(({ cpus, memoryBytes, tasks }) => ({ atMs, cpus, memory: memoryBytes, tasks }));
       });
-      const knownMs = msFromDuration(minutes[0]?.age) ?? 0;
-      const isShort = knownMs < WHOLE_MS && (measured.length > 0 || silentNodeIds.length === 0);
-      const notes = isShort ? [`The managers keep this in memory, and began ${duration(knownMs)} ago.`] : [];
       return {
         endMs: nowMs - ((msFromDuration(minutes.at(-1)?.age) ?? 0) % MINUTE_MS),
         measured,
         silentNodeIds,
-        notes,
+        notes: [],
       };
     } catch (error) {
       if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;

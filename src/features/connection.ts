@@ -12,6 +12,7 @@ import {
   Folders,
   Handbacks,
   Health,
+  History,
   Images,
   Inventory,
   Logs,
@@ -75,6 +76,7 @@ export class Connection {
   readonly logs: RpcClient<typeof Logs>;
   readonly storedLogs: RpcClient<typeof StoredLogs>;
   readonly health: RpcClient<typeof Health>;
+  readonly history: RpcClient<typeof History>;
   readonly ca: RpcClient<typeof CA>;
   readonly data: RpcClient<typeof Data>;
   readonly deployments: RpcClient<typeof Deployments>;
@@ -118,6 +120,7 @@ export class Connection {
     this.logs = createClient(Logs, channel);
     this.storedLogs = createClient(StoredLogs, channel);
     this.health = createClient(Health, channel);
+    this.history = createClient(History, channel);
     this.ca = createClient(CA, channel);
     this.data = createClient(Data, channel);
     this.deployments = createClient(Deployments, channel);

@@ -1,4 +1,4 @@
-import { Logs, Operator, type SecretDrivers, type TaskSpec } from '../api/index.js';
+import { Logs, Operator, type Finding, type SecretDrivers, type TaskSpec } from '../api/index.js';
 import {
   featureLog,
   relayUnchanged,
@@ -28,6 +28,7 @@ import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
 import type { FindingRule } from '../features/findings/manager/index.js';
 import { FolderKeeper, folderServices } from '../features/folders/manager/index.js';
+import { HistoryKeeper, type HistoryMachine } from '../features/history/manager/index.js';
 import { ImageServer } from '../features/images/manager/index.js';
 import { InventoryServer, PortWatch } from '../features/inventory/manager/index.js';
 import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
@@ -78,6 +79,8 @@ export type FeatureDeps = Omit<Parameters<typeof managerAlerts>[0], 'log'> &
     readonly outsideWeb?: OutsideWeb;
     readonly supervisor?: Supervisor | undefined;
     readonly backupCrypto?: BackupCrypto;
+    readonly history?: HistoryMachine | undefined;
+    readonly latestFindings: () => readonly Finding[] | undefined;
   };
 
 /** What features need of SwarmKit's parts. The functions may be called once all parts are built. */
@@ -153,7 +156,25 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     usageOf: (nodeId) => usage.look().get(nodeId)?.usage,
     connectLogs: () => createClient(Logs, connect()),
   });
-  const users = new ManagerUsers({ ...deps, ...baseOf('users'), connect, offered: local });
+  const history =
+    deps.history &&
+    new HistoryKeeper({
+      ...deps,
+      ...deps.history,
+      ...baseOf('history'),
+      nodeId: security.peer.nodeId,
+      identity: security,
+      usage,
+      requests: () => proxy.sites.readings(),
+      alert: (problem) => alerts.report(problem),
+    });
+  const users = new ManagerUsers({
+    ...deps,
+    ...baseOf('users'),
+    connect,
+    offered: local,
+    onBegin: history?.begin.bind(history),
+  });
   const swarmBackups = new SwarmBackupServer({
     ...baseOf('backups'),
     ...security.peer,
@@ -205,6 +226,11 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       services: [paths.service()],
       onLeader: [paths],
       findings: { reads: 'memory', find: () => paths.findings },
+    },
+    {
+      name: 'history',
+      services: history ? [history.service()] : [],
+      ...(history && { onEveryManager: history, findings: { reads: 'memory', find: () => history.findings() } }),
     },
     { name: 'disks', services: cleanup.services(), onLeader: [cleanup] },
     {

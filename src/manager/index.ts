@@ -8,3 +8,4 @@ export type { GroupStatus, RaftGroup } from '../consensus/group/index.js';
 export { leaveGroup, NOT_JOINED, saysRemoved } from '../consensus/transport/index.js';
 export { damageIn, type Aead } from '../consensus/log/index.js';
 export { outdatedCause, NODE_REMOVED, nodeRemoved, REMOVED } from '../consensus/member/index.js';
+export type { HistoryMachine } from '../features/history/manager/index.js';

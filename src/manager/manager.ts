@@ -24,6 +24,7 @@ import type { Aead } from '../consensus/log/index.js';
 import { RaftNode, type RaftNodeOptions, type RaftStart } from '../consensus/member/index.js';
 import { joinGroup, PeerTransport } from '../consensus/transport/index.js';
 import type { HttpPoster } from '../features/alerts/manager/index.js';
+import type { HistoryMachine } from '../features/history/manager/index.js';
 import type { OutsideWeb } from '../features/proxy/manager/index.js';
 import { findingReadings, type FindingsWatch } from '../features/findings/manager/index.js';
 import type { CredentialHelpers } from '../features/logins/model/index.js';
@@ -100,6 +101,8 @@ export interface ManagerDeps {
   readonly https?: HttpsClient;
   /** Sends alerts. If undefined, no receiver can be reached. */
   readonly poster?: HttpPoster;
+  /** If undefined, this manager keeps no history. */
+  readonly history?: HistoryMachine | undefined;
   /** Reaches the CA and the host names of the proxy. If undefined, no certificate can be ordered. */
   readonly outsideWeb?: OutsideWeb;
   /** Absent: an unexpected error in a feature ends the node. */
@@ -239,6 +242,7 @@ export class Manager implements Component {
       advertiseAddr: () => raft.addr,
       operator,
       findings: (inner) => findings.list(inner),
+      latestFindings: () => findings.latest,
     });
     try {
       // Members check the health of a new one before they accept it, so the listener comes first.

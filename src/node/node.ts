@@ -55,6 +55,7 @@ import {
   Manager,
   NO_CLUSTER,
   saysRemoved,
+  type HistoryMachine,
   type HttpPoster,
   type OutsideWeb,
   type Aead,
@@ -102,6 +103,8 @@ export interface NodeDeps {
   readonly https?: HttpsClient;
   /** Sends alerts. If undefined, no receiver can be reached. */
   readonly poster?: HttpPoster;
+  /** If undefined, this manager keeps no history. */
+  readonly history?: HistoryMachine | undefined;
   /** Reaches the CA and the host names of the proxy. If undefined, no certificate can be ordered. */
   readonly outsideWeb?: OutsideWeb;
   /** Absent: an unexpected error in a feature ends the node. */

@@ -2,7 +2,7 @@ import type { Disk } from '../base/index.js';
 
 /** What a node creates in its directory and owns as a whole. `.tmp` is an unfinished replacement. */
 const OWN =
-  /^(raft(\.forgotten|\.damaged-\d+)?|restoring|new-addresses\.json(\.tmp)?|audit\.log(\.\d)?|lock(-journal|\.holder)?|state\.json|(docker-)?state\.json\.tmp)$/;
+  /^(raft(\.forgotten|\.damaged-\d+)?|restoring|new-addresses\.json(\.tmp)?|audit\.log(\.\d)?|history\.db(-\w+|\.damaged)?|lock(-journal|\.holder)?|state\.json|(docker-)?state\.json\.tmp)$/;
 
 /** The node's files in subdirectories whose names a user may have chosen too. */
 const OWN_BELOW = {

@@ -29,14 +29,14 @@ export class NodeHttpPoster implements HttpPoster {
   }
 }
 
-async function send({ url: text, headers, body }: HttpPost, signal: AbortSignal): Promise<number> {
+async function send({ url: text, method, headers, body }: HttpPost, signal: AbortSignal): Promise<number> {
   const url = new URL(text);
   // Node.js would refuse a password with a lone percent sign.
   const login = unescape(`${url.username}:${url.password}`);
   url.username = '';
   url.password = '';
   const auth = login === ':' ? undefined : login;
-  const options = { method: 'POST', auth, headers: { 'User-Agent': 'swarmd', ...headers }, signal };
+  const options = { method: method ?? 'POST', auth, headers: { 'User-Agent': 'swarmd', ...headers }, signal };
   const response = await sendRequest(url, options, body);
   response.destroy();
   return response.statusCode ?? 0;

@@ -1,8 +1,8 @@
 import { readFile, statfs } from 'node:fs/promises';
-import { availableParallelism, cpus, freemem, totalmem } from 'node:os';
+import { availableParallelism, cpus, freemem, totalmem, uptime } from 'node:os';
 
 import type { DiskSpace, MachineSample } from '../agent/exec/index.js';
-import { HAS_PROC } from './proc.js';
+import { HAS_PROC, kernelBootId } from './proc.js';
 
 /** Length of a clock tick in /proc/stat. Source: Linux, where it is fixed for programs. */
 export const TICK_MS = 10;
@@ -12,6 +12,7 @@ export async function measureMachine(dataDir: string): Promise<MachineSample> {
   const [cpuMs, disk] = await Promise.all([machineBusyMs(), statfs(dataDir)]);
   return {
     cpuMs,
+    boot: { bootId: kernelBootId(), uptimeSeconds: uptime() },
     memoryBytes: totalmem() - freemem(),
     processors: availableParallelism(),
     memoryBytesTotal: totalmem(),

@@ -7,3 +7,9 @@ export const HAS_PROC = existsSync('/proc/self/stat');
 export function aboutOwnProcess(file: string): string {
   return HAS_PROC ? readFileSync(`/proc/self/${file}`, 'latin1') : '';
 }
+
+/** Changes when the machine restarts. Empty on a system that does not tell. */
+export function kernelBootId(): string {
+  const path = '/proc/sys/kernel/random/boot_id';
+  return existsSync(path) ? readFileSync(path, 'latin1').trim() : '';
+}

@@ -6,7 +6,7 @@ import { SimClock } from './clock.js';
 import type { Unsynced } from './disk-tree.js';
 import type { SimScripts } from './executor.js';
 import { LeaderFinder } from './leader-finder.js';
-import { CONTROL_SOCKET, PRESENT, SimMachine, type Life, type StartOptions } from './machine.js';
+import { CONTROL_SOCKET, PRESENT, SimMachine, type Life, type MachineDeps, type StartOptions } from './machine.js';
 import { SimNetwork, type Crash } from './network.js';
 import { Observer, type StoreWatcher } from './observer.js';
 import { SeededRandom } from './random.js';
@@ -22,6 +22,7 @@ export interface LoggedError {
 
 export interface SimClusterOptions {
   readonly seed: number;
+  readonly openHistory?: MachineDeps['openHistory'];
   /** Behaviour of each task. Default: every task runs until it is stopped. */
   readonly script?: SimScripts;
   /** CSI plugins of a machine, by its name. Default: none. */
@@ -254,6 +255,7 @@ export class SimCluster {
       clock: this.clock,
       network: this.network,
       web: this.web,
+      openHistory: this.#options.openHistory,
       random: this.random,
       log: this.#log({}),
       script: this.#options.script ?? (() => ({})),

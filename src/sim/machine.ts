@@ -1,5 +1,6 @@
 import type { NodeSpec_Availability } from '../api/index.js';
 import { canceled, sleep, type Logger, NEVER } from '../base/index.js';
+import type { HistoryFile } from '../features/history/manager/index.js';
 import { Node, type NodeDeps, type NodeOptions } from '../node/index.js';
 import type { CsiPlugins } from '../rpc/index.js';
 import { SIM_AEAD } from './aead.js';
@@ -42,6 +43,8 @@ export interface MachineDeps {
   readonly clock: SimClock;
   readonly network: SimNetwork;
   readonly web?: SimWeb;
+  /** Default: managers keep no history, which spares most simulations its work. */
+  readonly openHistory?: ((machine: string, clock: ProcessClock) => HistoryFile) | undefined;
   readonly random: SeededRandom;
   readonly log: Logger;
   /** Behaviour of each task. */
@@ -91,6 +94,7 @@ export class SimMachine {
   clockAheadMsMax = Infinity;
   /** Total change of the wall clock in whole milliseconds. It survives restarts. */
   #jumpedMs = 0;
+  #boots = 0;
   /** Factor by which the disk is slower than usual. */
   diskSlowness = 1;
   /** Virtual time until which the disk answers nothing. */
@@ -120,10 +124,14 @@ export class SimMachine {
     return `${this.host}:${PORT}`;
   }
 
+  get bootId(): string {
+    return `boot${this.#boots}`;
+  }
+
   /** Starts a node with the state on the disk. */
   start(options: StartOptions = {}): Life {
     if (this.life !== undefined) throw new Error(`${this.name} runs already`);
-    const { network, random, log, csiPlugins, web } = this.#deps;
+    const { network, random, log, csiPlugins, web, openHistory } = this.#deps;
     this.controllers.clear();
     const clock = new ProcessClock(this.#deps.clock, this.drift);
     clock.jump(this.#jumpedMs);
@@ -142,6 +150,7 @@ export class SimMachine {
         aead: SIM_AEAD,
         backupCrypto: SIM_BACKUP_CRYPTO,
         executor: this.executor,
+        history: openHistory && { openFile: () => openHistory(this.name, clock), bootId: this.bootId },
         ...(web === undefined
           ? {}
           : {
@@ -223,6 +232,7 @@ export class SimMachine {
     // After a process crash, the kernel still has everything written. Only the interrupted write may be incomplete.
     this.disk = this.disk.crash(unsynced);
     if (crash === 'machine') {
+      this.#boots++;
       this.executor.startEngine();
       this.database.losePower();
       for (const id of this.executor.running()) this.executor.crash(id, 137);

@@ -4,12 +4,12 @@ import { Control, type Service, type ServiceSpec } from '../../src/api/index.js'
 import { NEVER } from '../../src/base/index.js';
 import { managerAt } from '../../src/dashboard/manager.js';
 import type { Action, Plan } from '../../src/dashboard/model/details.js';
+import type { HistoryList } from '../../src/dashboard/model/history.js';
 import type { DeploymentRow, StackDetail } from '../../src/dashboard/model/inventory.js';
 import type { Changes, ServiceRow } from '../../src/dashboard/model/rows.js';
 import { ServedSwarm } from '../../src/dashboard/served-swarm.test-helper.js';
 import { PUBLISH_LABEL } from '../../src/features/ports/model/index.js';
-import { WatchServer } from '../../src/manager/watch-api/index.js';
-import { createClient, LocalChannel } from '../../src/rpc/index.js';
+import { createClient } from '../../src/rpc/index.js';
 import { by } from '../../src/store/index.js';
 import { deployShop, type Images } from './deployments.test-helper.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
@@ -23,10 +23,9 @@ beforeEach(async () => {
   await dialogue.start();
   await run('nodes w1', 'image good ends=1s', 'image bad ends=1s exit=1', 'image crash ends=1s exit=3');
   const { world } = dialogue;
-  const log = { changesSince: () => undefined, status: () => ({ memberId: 1n, committedIndex: 0n }) };
-  const watched = new LocalChannel([new WatchServer({}, { store: world.store, log }).service()], () => undefined);
   served = new ServedSwarm(world.clock);
-  served.manager = { ...managerAt(world.channel(), world.store), watch: managerAt(watched).watch };
+  served.manager = managerAt(world.channel(), world.store);
+  served.keepHistory(world.store);
   cookie = await served.enter('operate');
   await run('advance 1s');
   await served.visit(`GET /live?after=${(await picture()).seq}`, cookie);
@@ -52,8 +51,9 @@ const deployments = async (): Promise<StackDetail['deployments']> => (await deta
 const plan = (action: Action): Promise<Plan> => served.read('POST /plan', cookie, action);
 
 async function history(): Promise<readonly string[]> {
-  const entries = ((await picture()).history ?? []).filter(({ text }) => !text.includes('failed on w1'));
-  return entries.map(({ text, reason, times }) => [text, reason, times].filter(Boolean).join(' | '));
+  const { rows } = await served.read<HistoryList>('GET /history', cookie);
+  const entries = rows.filter(({ kind }) => kind !== 'task').reverse();
+  return entries.map(({ what, author, why }) => [what, author, why].filter(Boolean).join(' | '));
 }
 
 async function rowOf(name: string): Promise<ServiceRow | undefined> {
@@ -94,9 +94,9 @@ it('follows a deployment in start order, and goes back in the name of the viewer
   await run('advance 20s');
   expect((await deployments())[0]).toMatchObject({ origin: 'rollback', by: 'ann (dashboard)', state: 'succeeded' });
   expect(await history()).toEqual([
-    'deployment of shop by ann@laptop succeeded | commit abc123; changes: shop_db, shop_migrate, shop_web and 1 more',
-    'deployment of shop by ann@laptop failed | shop_migrate failed; commit abc123; changes: shop_migrate, shop_web',
-    'rollback of shop by ann (dashboard) succeeded | changes: shop_web',
+    'deployment of shop succeeded | ann@laptop | commit abc123; changes: shop_db, shop_migrate, shop_web, shop_worker',
+    'deployment of shop failed | ann@laptop | shop_migrate failed; commit abc123; changes: shop_migrate, shop_web',
+    'rollback of shop succeeded | ann (dashboard) | changes: shop_web',
   ]);
 });
 
@@ -155,8 +155,8 @@ it('lists a deployment once, and beside it only the changes that users made', as
   expect((await history()).slice(1)).toEqual([
     'shop_db was changed',
     'shop_db is up to date',
-    'deployment of shop by ann@laptop succeeded | commit abc123; changes: shop_db',
-    'deployment of shop by ann@laptop succeeded | commit abc123; no service changed',
+    'deployment of shop succeeded | ann@laptop | commit abc123; changes: shop_db',
+    'deployment of shop succeeded | ann@laptop | commit abc123; no service changed',
     'update of shop succeeded | changes: shop_db, shop_worker',
   ]);
 });

@@ -12,6 +12,7 @@ export interface MachineSample extends TaskSample {
   /** Used space on the file system that holds the tasks' data. */
   readonly diskBytes: number;
   readonly diskBytesTotal: number;
+  readonly boot?: { readonly bootId: string; readonly uptimeSeconds: number };
 }
 
 export interface UsageSample {

@@ -22,8 +22,8 @@ export const WHOLE_PROCESS = 'swarmd';
 // biome-ignore format: a list of words
 export type FeatureName =
   | 'adoption' | 'alerts' | 'automation' | 'backups' | 'certificates' | 'data' | 'deployments' | 'disks' | 'explain'
-  | 'findings' | 'folders' | 'images' | 'inventory' | 'jobs' | 'logins' | 'logs' | 'paths' | 'placement' | 'proxy'
-  | 'rebalance' | 'restores' | 'secret-versions' | 'sites' | 'start-order' | 'stops' | 'timeline' | 'tunnels' | 'usage'
+  | 'findings' | 'folders' | 'history' | 'images' | 'inventory' | 'jobs' | 'logins' | 'logs' | 'paths' | 'placement'
+  | 'proxy' | 'rebalance' | 'restores' | 'secret-versions' | 'sites' | 'start-order' | 'stops' | 'tunnels' | 'usage'
   | 'users' | 'variables';
 
 type Part = (signal: AbortSignal) => Promise<void>;

@@ -24,6 +24,8 @@ import {
   type EngineTls,
 } from '../../platform/index.js';
 import { logThread } from '../../platform/log-store/log-thread.js';
+import { SqliteHistoryFile } from '../../platform/history-file.js';
+import { kernelBootId } from '../../platform/proc.js';
 import { PRODUCT_VERSION, SWARMD_PATH } from '../../platform/product.js';
 import { lastCrashMs } from './crash-record.js';
 import { flagRefusal, overlayRefusal } from './create-node.js';
@@ -109,6 +111,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
       https: new NodeHttpsClient(),
       credentialHelpers: new NodeCredentialHelpers(),
       poster: new NodeHttpPoster(),
+      history: { openFile: (path) => new SqliteHistoryFile(path, clock), bootId: kernelBootId() },
       supervisor: new Supervisor({ clock, log }, lastCrashMs(flags.stateDir)),
       outsideWeb: new NodeOutsideWeb(),
       aead: new AesGcm(),

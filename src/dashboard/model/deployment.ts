@@ -9,7 +9,7 @@ const VERBS = {
   overtaken: 'was overtaken',
 } as const;
 
-/** Such as `deployment of shop by ann failed`. */
-export function deploymentTitle({ origin, by, state }: DeploymentRow, stack?: string): string {
-  return [NOUNS[origin], stack && `of ${stack}`, by && `by ${by}`, VERBS[state]].filter(Boolean).join(' ');
+/** Such as `deployment by ann failed`. */
+export function deploymentTitle({ origin, by, state }: DeploymentRow): string {
+  return [NOUNS[origin], by && `by ${by}`, VERBS[state]].filter(Boolean).join(' ');
 }

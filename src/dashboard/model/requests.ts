@@ -1,9 +1,3 @@
-export interface RequestsMinute {
-  readonly requests: number;
-  readonly errors: number;
-  readonly meanMs?: number;
-}
-
 /** The last minutes of one route. */
 export interface RouteRow {
   readonly url: string;
@@ -18,9 +12,7 @@ export interface RouteRow {
 export interface StackRequests {
   readonly routes: readonly RouteRow[];
   readonly recentMinutes: number;
-  /** Sixty, the oldest first; null where nothing was counted. */
-  readonly minutes: readonly (RequestsMinute | null)[];
-  /** The start of the last one. */
-  readonly endMs: number;
+  /** Whether a proxy has reported its counters. */
+  readonly isCounted: boolean;
   readonly note: string;
 }

@@ -140,8 +140,6 @@ export interface Changes {
   readonly gone?: { readonly [K in Kind]?: readonly string[] };
   readonly health?: Health;
   readonly connection?: Connection;
-  /** What has happened since the message before. */
-  readonly history?: readonly HistoryEvent[];
 }
 
 /** The user of a session, and what they may do. */
@@ -160,22 +158,6 @@ export interface Viewer {
 export const ROLES = ['view', 'operate', 'deploy', 'admin'] as const;
 
 export type Role = (typeof ROLES)[number];
-
-/** Something that happened in the swarm. */
-export interface HistoryEvent {
-  readonly atMs: number;
-  readonly tone: 'ok' | 'note' | 'warning' | 'failed';
-  readonly text: string;
-  readonly reason?: string;
-  /** The hash of the page of the object. */
-  readonly href?: string;
-  /** How often it happened, if more than once; `atMs` is the last time. */
-  readonly times?: number;
-  /** Names the change of a stack's service that it tells of, which may be part of a deployment. */
-  readonly change?: string;
-  /** Set if it tells of a deployment. It replaces its own earlier entry, and those of these changes. */
-  readonly deployment?: { readonly id: string; readonly changes: readonly string[] };
-}
 
 /**
  * Many tasks, for the first answer to a browser: a third of the size of their rows, and parsed in a tenth of the time.

@@ -1,54 +1,8 @@
 import { unpackTasks } from './packed-tasks.js';
-import {
-  KINDS,
-  type Changes,
-  type Connection,
-  type Health,
-  type HistoryEvent,
-  type Kind,
-  type Rows,
-  type TaskRow,
-} from './rows.js';
+import { KINDS, type Changes, type Connection, type Health, type Kind, type Rows, type TaskRow } from './rows.js';
 import { summarize, type ServiceSummary } from './summary.js';
 
 const NO_TASKS: ReadonlyMap<string, TaskRow> = new Map();
-
-/** The oldest are dropped first. */
-const EVENTS_MAX = 500;
-
-/**
- * What happened, oldest first. A task that fails again and again has one entry, so that it does not hide the rest, and
- * so has a deployment with all its changes.
- */
-export function extended(history: readonly HistoryEvent[], more: readonly HistoryEvent[]): readonly HistoryEvent[] {
-  const entries = new Map(history.map((event) => [entryKey(event), event]));
-  for (const event of more) {
-    const key = entryKey(event);
-    const before = event.deployment === undefined ? entries.get(key) : undefined;
-    // Entries of a map keep their place, unless they are deleted first.
-    entries.delete(key);
-    const times = (event.times ?? 1) + (before?.times ?? (before === undefined ? 0 : 1));
-    entries.set(key, times === 1 ? event : { ...event, times });
-  }
-  const all = [...entries.values()];
-  const deployed = new Set(all.flatMap(({ deployment }) => deployment?.changes ?? []));
-  return withDeploymentsInPlace(all.filter(({ change = '' }) => !deployed.has(change))).slice(-EVENTS_MAX);
-}
-
-/** Old deployments arrive late. The other entries keep their order, because some have the time of a node's clock. */
-function withDeploymentsInPlace(events: readonly HistoryEvent[]): readonly HistoryEvent[] {
-  const due = events.filter(({ deployment }) => deployment !== undefined).sort((a, b) => a.atMs - b.atMs);
-  const merged: HistoryEvent[] = [];
-  for (const event of events.filter(({ deployment }) => deployment === undefined)) {
-    const later = due.findIndex(({ atMs }) => atMs > event.atMs);
-    merged.push(...due.splice(0, later < 0 ? due.length : later), event);
-  }
-  return [...merged, ...due];
-}
-
-export function entryKey({ text, change = '', deployment }: HistoryEvent): string {
-  return deployment?.id ?? `${text} ${change}`;
-}
 
 /** The current state of the swarm, kept up to date by changes. The server and the page each have one. */
 export class Swarm {
@@ -63,8 +17,6 @@ export class Swarm {
   readonly #summaries = new Map<string, ServiceSummary>();
   health: Health = { program: 'unknown', findings: [] };
   connection: Connection = { state: 'reading', sinceMs: 0 };
-  /** What happened, oldest first. */
-  history: readonly HistoryEvent[] = [];
 
   get nodes(): ReadonlyMap<string, Rows['node']> {
     return this.#rows.node;
@@ -99,7 +51,7 @@ export class Swarm {
     return summary;
   }
 
-  apply({ isWhole = false, tasks = [], put = {}, gone = {}, health, connection, history = [] }: Changes): void {
+  apply({ isWhole = false, tasks = [], put = {}, gone = {}, health, connection }: Changes): void {
     if (isWhole) this.#clear();
     for (const task of tasks.flatMap((packed) => unpackTasks(packed))) this.put('task', task);
     for (const kind of KINDS) {
@@ -108,7 +60,6 @@ export class Swarm {
     }
     this.health = health ?? this.health;
     this.connection = connection ?? this.connection;
-    if (history.length > 0) this.history = extended(this.history, history);
   }
 
   put<K extends Kind>(kind: K, row: Rows[K]): void {
@@ -135,13 +86,12 @@ export class Swarm {
       task: [...task.values()],
       network: [...network.values()],
     };
-    const { health, connection, history } = this;
-    return { seq, atMs, isWhole: true, put, health, connection, history };
+    const { health, connection } = this;
+    return { seq, atMs, isWhole: true, put, health, connection };
   }
 
   #clear(): void {
     for (const kind of KINDS) this.#rows[kind].clear();
-    this.history = [];
     for (const index of [this.#ofService, this.#ofNode, this.#summaries]) index.clear();
   }
 

@@ -1,16 +1,35 @@
-import { bytes, dateText } from './text.js';
-import { MINUTE_MS, MINUTES } from './usage-hour.js';
+import type { Amounts, ChartData } from './history.js';
+import { bytes, count, dateText, number } from './text.js';
+import { MINUTE_MS } from './usage-hour.js';
 
-const TICK_MS = 15 * MINUTE_MS;
+const DAY_MINUTES = 24 * 60;
+
+/** The distances of the labels on the axis of time, in minutes. A chart takes the first that gives few enough. */
+const TICK_MINUTES = [15, 6 * 60, 2 * DAY_MINUTES, 8 * DAY_MINUTES];
+const TICKS_MAX = 4;
+
+/** A finger hits a chart to about this share of its width. */
+const AIM_SHARE = 0.01;
+
+type TimeAxis = Pick<ChartData, 'startMs' | 'stepMs' | 'steps'>;
 
 /** How a chart writes and scales its amounts. */
-export interface Measure<Field = 'cpus' | 'memory'> {
-  readonly field: Field;
+export interface Measure {
+  readonly field: keyof Amounts;
   readonly title: string;
   readonly text: (amount: number) => string;
   /** A round end of the axis above this amount; not so low that noise looks like load. */
   readonly top: (amount: number) => number;
+  readonly detail?: (step: Amounts) => string;
 }
+
+const tasksText = ({ tasks = 0 }: Amounts): string => (tasks < 0.5 ? '' : count(Math.round(tasks), 'task'));
+const bytesTop = (amount: number): number => 2 ** Math.max(20, Math.ceil(Math.log2(amount)));
+const countTop = (amount: number): number => roundTop(Math.max(10, amount));
+const rateText = (amount: number): string =>
+  amount < 10 ? `${Number(amount.toPrecision(2))}` : number(Math.round(amount));
+const msText = (ms: number): string =>
+  ms < 1_000 ? `${Number(ms.toFixed(ms < 10 ? 1 : 0))} ms` : `${Number((ms / 1_000).toFixed(1))} s`;
 
 export const MEASURES: readonly Measure[] = [
   {
@@ -21,11 +40,16 @@ export const MEASURES: readonly Measure[] = [
       return `${rounded} ${rounded === 1 ? 'CPU' : 'CPUs'}`;
     },
     top: roundTop,
+    detail: tasksText,
   },
-  { field: 'memory', title: 'Memory', text: bytes, top: (amount) => 2 ** Math.max(20, Math.ceil(Math.log2(amount))) },
+  { field: 'memory', title: 'Memory', text: bytes, top: bytesTop, detail: tasksText },
+  { field: 'disk', title: 'Disk', text: bytes, top: bytesTop },
+  { field: 'requests', title: 'Requests per minute', text: rateText, top: countTop },
+  { field: 'errors', title: '5xx answers per minute', text: rateText, top: countTop },
+  { field: 'duration', title: 'Average response time', text: msText, top: countTop },
 ];
 
-export function roundTop(amount: number): number {
+function roundTop(amount: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(0.1, amount)));
   return power * ([1, 2, 4, 6].find((step) => step * power >= amount) ?? 10);
 }
@@ -38,12 +62,12 @@ export function pathsOf(values: readonly (number | undefined)[], top: number): {
     if (value === undefined) continue;
     const y = (100 - (100 * value) / top).toFixed(1);
     if (run === '') {
-      startX = xOf(index - 0.5);
+      startX = xOf(index - 0.5, values.length);
       run = `M${startX} ${y}`;
     }
-    run += `L${xOf(index)} ${y}`;
+    run += `L${xOf(index, values.length)} ${y}`;
     if (values[index + 1] !== undefined) continue;
-    run += `H${xOf(index + 0.5)}`;
+    run += `H${xOf(index + 0.5, values.length)}`;
     line += run;
     area += `${run}V100H${startX}Z`;
     run = '';
@@ -51,20 +75,43 @@ export function pathsOf(values: readonly (number | undefined)[], top: number): {
   return { line, area };
 }
 
-/** The middle of a minute, in percent of the width. */
-export function xOf(index: number): number {
-  return Number(((100 * (index + 0.5)) / MINUTES).toFixed(2));
+/** The middle of a step, in percent of the width. */
+export function xOf(index: number, steps: number): number {
+  return Number(((100 * (index + 0.5)) / steps).toFixed(2));
 }
 
-/** The quarters of the hour, with their places in percent of the width. */
-export function ticksOf(endMs: number): readonly { readonly x: number; readonly text: string }[] {
-  return [3, 2, 1, 0].map((back) => {
-    const ageMs = (endMs % TICK_MS) + back * TICK_MS;
-    return { x: 100 - (100 * ageMs) / (MINUTES * MINUTE_MS), text: timeText(endMs - ageMs) };
-  });
+export function percentAt({ startMs, stepMs, steps }: TimeAxis, atMs: number): number {
+  return Math.max(0, Math.min(100, (100 * (atMs - startMs)) / (stepMs * steps.length)));
+}
+
+/** A step with its neighbours. */
+export function periodAround({ startMs, stepMs, steps }: TimeAxis, index: number) {
+  const reach = Math.round(AIM_SHARE * steps.length);
+  return { sinceMs: startMs + (index - reach) * stepMs, untilMs: startMs + (index + 1 + reach) * stepMs };
+}
+
+/** Round times in the viewer's time zone, with their places in percent of the width. */
+export function ticksOf(axis: TimeAxis): readonly { readonly x: number; readonly text: string }[] {
+  const spanMs = axis.stepMs * axis.steps.length;
+  const minutes = TICK_MINUTES.find((one) => one * MINUTE_MS * TICKS_MAX >= spanMs) ?? DAY_MINUTES;
+  const end = new Date(axis.startMs + spanMs - 1);
+  const last = minutes * Math.floor((60 * end.getHours() + end.getMinutes()) / minutes);
+  return Array.from({ length: TICKS_MAX }, (_, back) => new Date(end).setHours(0, last - back * minutes, 0, 0))
+    .filter((atMs) => atMs >= axis.startMs)
+    .map((atMs) => ({ x: percentAt(axis, atMs), text: minutes < DAY_MINUTES ? timeText(atMs) : dayText(atMs) }));
+}
+
+export function stepText({ startMs, stepMs }: TimeAxis, index: number): string {
+  const atMs = startMs + index * stepMs;
+  return `${stepMs > MINUTE_MS ? `on ${dayText(atMs)} ` : ''}at ${timeText(atMs)}`;
 }
 
 /** `17:04` in the viewer's time zone. */
-export function timeText(atMs: number): string {
+function timeText(atMs: number): string {
   return dateText(atMs).slice(11, 16);
+}
+
+/** `Jan 2`. */
+function dayText(atMs: number): string {
+  return new Date(atMs).toDateString().slice(4, 10).replace(' 0', ' ');
 }

@@ -20,8 +20,6 @@ export interface UsageHour {
   /** The end of the last minute. */
   readonly endMs: number;
   readonly minutes: Minutes;
-  /** What the node has. */
-  readonly capacity?: { readonly cpus: number; readonly memory: number };
   /** Sentences that say what is missing, and why. */
   readonly notes: readonly string[];
 }

@@ -110,7 +110,7 @@ function Content({
     case 'networks':
       return <Networks {...props} filter={filter} />;
     case 'history':
-      return <History {...props} filter={filter} />;
+      return <History query={query} />;
     case 'logs':
       return <Logs {...props} query={query} filter={filter} />;
   }

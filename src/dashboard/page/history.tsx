@@ -1,34 +1,98 @@
 import type { JSX } from 'preact';
 
 import { fits, parseFilter } from '../model/filter.js';
-import type { HistoryEvent } from '../model/rows.js';
-import { entryKey } from '../model/swarm.js';
-import { dateText } from '../model/text.js';
-import { breakable, Mark, Nothing, Since, type ViewProps } from './parts.js';
+import { PERIODS, type HistoryList, type HistoryRow, type Period } from '../model/history.js';
+import { dateText, duration, number } from '../model/text.js';
+import { breakable, Empty, Mark, Nothing } from './parts.js';
 import { Table, type Column } from './table.js';
+import { usePolled } from './use-polled.js';
 
-/** What happened in the swarm, the newest first: failures, nodes that went, services that were changed. */
-export function History({ swarm, nowMs, filter }: ViewProps & { readonly filter: string }): JSX.Element {
+/** Long periods take the manager longer to read. */
+const POLL_MS: Readonly<Record<Period, number>> = { hour: 3_000, day: 3_000, week: 15_000, month: 60_000 };
+
+const COLUMNS: readonly Column<HistoryRow>[] = [
+  { title: 'What', class: 'name told', cell: (row) => <What row={row} /> },
+  { title: 'Details', class: 'text grow', cell: ({ why }) => why },
+  { title: 'Time', cell: ({ startMs }) => dateText(startMs) },
+  { title: 'Lasted', cell: lasted },
+  { title: 'By', cell: ({ author }) => author },
+  { title: 'Logs', cell: ({ logsHref }) => logsHref && <a href={logsHref}>Read</a> },
+];
+
+/** What happened in the swarm, the newest first. */
+export function History({ query }: { readonly query: URLSearchParams }): JSX.Element {
+  const range = PERIODS.find((one) => one === query.get('range')) ?? 'day';
+  const [filter, until] = [query.get('filter') ?? '', query.get('until') ?? ''];
+  const hrefOf = (fields: Readonly<Record<string, string>>): string =>
+    `#/history?${new URLSearchParams({ range, ...(filter && { filter }), ...fields }).toString()}`;
+  const list = useHistory({ range, until }, POLL_MS[range]);
   const wanted = parseFilter(filter);
-  const rows = swarm.history
-    .filter(({ text, reason = '', tone }) => fits(wanted, { service: [text, reason], node: [text], state: [tone] }))
-    .toReversed();
-  if (rows.length === 0) return <Nothing what="changes" filter={filter} />;
-  const columns: readonly Column<HistoryEvent>[] = [
-    { title: 'What', class: 'name told', cell: (event) => <What event={event} /> },
-    { title: 'Reason', class: 'wide grow', cell: ({ reason = '' }) => reason },
-    { title: 'When', cell: ({ atMs }) => <Since atMs={atMs} nowMs={nowMs} /> },
-    { title: 'Time', class: 'wide', cell: ({ atMs }) => dateText(atMs) },
-  ];
-  return <Table label="History" columns={columns} rows={rows} keyOf={entryKey} wraps />;
+  const rows = list?.rows.filter(({ what, why, author, tone, kind }) =>
+    fits(wanted, { service: [what, why, author], node: [what], state: [tone, kind] }),
+  );
+  const oldestMs = Math.floor(list?.rows.at(-1)?.startMs ?? 0);
+  return (
+    <>
+      <PeriodButtons period={range} choose={(chosen) => (location.hash = hrefOf({ range: chosen }))} />
+      {until !== '' && <p class="quiet">Up to {dateText(Number(until))}</p>}
+      {list?.notes.map((note) => (
+        <p key={note} class="notice">
+          {note}
+        </p>
+      ))}
+      {rows === undefined && <p class="quiet">Loading</p>}
+      {rows?.length === 0 &&
+        (filter === '' ? <Empty title="No entries in this period" /> : <Nothing what="entries" filter={filter} />)}
+      <HistoryTable rows={rows ?? []} />
+      {list?.hasMore && (
+        <p>
+          <a href={hrefOf({ until: `${oldestMs}` })}>Entries before {dateText(oldestMs)}</a>
+        </p>
+      )}
+    </>
+  );
 }
 
-export function What({ event: { tone, text, href, times } }: { readonly event: HistoryEvent }): JSX.Element {
+export function useHistory(query: Readonly<Record<string, string>>, periodMs: number): HistoryList | undefined {
+  return usePolled<HistoryList>(`/history?${new URLSearchParams(query).toString()}`, { periodMs }, (reason) => ({
+    rows: [],
+    hasMore: false,
+    notes: [`The history cannot be read now: ${reason}`],
+  }));
+}
+
+export function PeriodButtons(props: {
+  readonly period: Period;
+  readonly choose: (period: Period) => void;
+}): JSX.Element {
+  return (
+    <div class="tools periods" role="group" aria-label="Period">
+      {PERIODS.map((period) => (
+        <button key={period} type="button" aria-pressed={period === props.period} onClick={() => props.choose(period)}>
+          {period}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+export function HistoryTable({ rows }: { readonly rows: readonly HistoryRow[] }): JSX.Element | null {
+  return rows.length === 0 ? null : (
+    <Table label="History" columns={COLUMNS} rows={rows} keyOf={({ id }) => id} wraps />
+  );
+}
+
+export function What({ row: { tone, what, href, count } }: { readonly row: HistoryRow }): JSX.Element {
   return (
     <>
       <Mark tone={tone} />
-      {href === undefined ? <span>{breakable(text)}</span> : <a href={href}>{breakable(text)}</a>}
-      {times !== undefined && <span class="tag">{times} times</span>}
+      {href === undefined ? <span>{breakable(what)}</span> : <a href={href}>{breakable(what)}</a>}
+      {count > 1 && <span class="tag">{number(count)} times</span>}
     </>
   );
+}
+
+function lasted({ startMs, endMs }: HistoryRow): string {
+  if (endMs === undefined) return 'ongoing';
+  return endMs - startMs < 1_000 ? '' : duration(endMs - startMs);
 }

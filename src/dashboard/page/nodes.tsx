@@ -26,7 +26,7 @@ import {
 import { Problems } from './problems.js';
 import { Facts, Reason } from './service.js';
 import { Table, type Column } from './table.js';
-import { UsageHistory } from './usage-history.js';
+import { Charts } from './charts.js';
 import { useUsage } from './use-usage.js';
 
 /** Above this share of use, a meter changes its colour. */
@@ -204,7 +204,7 @@ export function Node(props: ObjectProps): JSX.Element {
         </div>
       </header>
       <Problems {...{ problems, swarm, nowMs }} />
-      <UsageHistory node={node.id} />
+      <Charts swarm={swarm} subject={{ node: node.id }} />
       <h2>Tasks</h2>
       {present.length === 0 ? (
         <Empty title="No tasks here" />

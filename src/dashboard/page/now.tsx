@@ -1,18 +1,17 @@
 import type { JSX } from 'preact';
 
 import { listedServices } from '../model/service-state.js';
-import { entryKey } from '../model/swarm.js';
 import { isLive, kindOf } from '../model/task-kind.js';
 import { number, withSocket } from '../model/text.js';
 import { underWay } from '../model/verdict.js';
-import { What } from './history.js';
+import { useHistory, What } from './history.js';
 import { Command, Empty, Mark, Since, type ViewProps } from './parts.js';
 import { PathCheck } from './path-check.js';
 import { Problems } from './problems.js';
 
-/** Maximum number and age of the entries below the counts. */
+/** Maximum number of the entries below the counts. */
 const LATELY_MAX = 8;
-const LATELY_MS = 24 * 60 * 60_000;
+const LATELY_POLL_MS = 5_000;
 
 /** The first page: what is wrong, since when, why, and what to do. */
 export function Now(props: ViewProps): JSX.Element {
@@ -108,9 +107,10 @@ function Count({
   );
 }
 
-/** The newest entries of the history. */
-function Lately({ swarm, nowMs }: ViewProps): JSX.Element {
-  const lately = swarm.history.filter(({ atMs }) => nowMs - atMs < LATELY_MS).slice(-LATELY_MAX);
+/** The newest entries of the history. Problems that last are listed above. */
+function Lately({ nowMs }: ViewProps): JSX.Element {
+  const rows = useHistory({ range: 'day', limit: `${LATELY_MAX}` }, LATELY_POLL_MS)?.rows ?? [];
+  const lately = rows.filter(({ endMs }) => endMs !== undefined);
   if (lately.length === 0) return <></>;
   return (
     <section>
@@ -118,12 +118,12 @@ function Lately({ swarm, nowMs }: ViewProps): JSX.Element {
         Lately <a href="#/history">Full history</a>
       </h2>
       <ul class="lately">
-        {lately.toReversed().map((event) => (
-          <li key={entryKey(event)}>
-            <Since atMs={event.atMs} nowMs={nowMs} />
+        {lately.map((row) => (
+          <li key={row.id}>
+            <Since atMs={row.startMs} nowMs={nowMs} />
             <span>
-              <What event={event} />
-              {event.reason !== undefined && <span class="reason">{event.reason}</span>}
+              <What row={row} />
+              {row.why !== '' && <span class="reason">{row.why}</span>}
             </span>
           </li>
         ))}

@@ -28,7 +28,7 @@ import {
 import { Problems } from './problems.js';
 import { isBusy, isOnlyCron } from './services.js';
 import { Table, type Column } from './table.js';
-import { UsageHistory } from './usage-history.js';
+import { Charts } from './charts.js';
 import { useUsage } from './use-usage.js';
 
 type ServiceProps = ObjectProps & { readonly service: ServiceRow };
@@ -132,7 +132,7 @@ function Tasks({ swarm, nowMs, service }: ServiceProps): JSX.Element {
           <Ended swarm={swarm} nowMs={nowMs} tasks={ended} />
         </EndedTasks>
       )}
-      <UsageHistory service={service.id} />
+      <Charts swarm={swarm} subject={{ service: service.name }} />
     </>
   );
 }

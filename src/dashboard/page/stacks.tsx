@@ -25,6 +25,7 @@ import {
   type Tone,
   type ViewProps,
 } from './parts.js';
+import { Charts } from './charts.js';
 import { Problems } from './problems.js';
 import { Requests } from './requests.js';
 import { ServiceTable } from './services.js';
@@ -132,8 +133,7 @@ function Buttons({ name: stack, services, canIn, act }: ObjectProps & Standing):
 
 function PresentStack(props: ObjectProps & Standing): JSX.Element {
   const { swarm, nowMs, name, canAct, services, problems, tone } = props;
-  const news = swarm.history.findLast(({ deployment, href }) => deployment !== undefined && href === stackHref(name));
-  const stamp = [news?.atMs, ...services.map(({ version }) => version)].join();
+  const stamp = services.map(({ version }) => version).join();
   const detail = useStackDetail(name, stamp);
   const links = typeof detail === 'object' ? detail.links : [];
   const path = links.length === 0 ? undefined : `/links?id=${encodeURIComponent(name)}`;
@@ -155,6 +155,7 @@ function PresentStack(props: ObjectProps & Standing): JSX.Element {
       <Problems problems={shownHere(problems, stackHref(name))} {...{ swarm, nowMs, canAct }} />
       <h2>Services</h2>
       <ServiceTable {...props} services={services} />
+      <Charts swarm={swarm} subject={{ stack: name }} />
       <Requests stack={name} stamp={`${stamp} ${problems.length}`} />
       <h2>Deployments</h2>
       <Deployments {...props} detail={detail} />

@@ -1,57 +1,42 @@
-import type { ComponentChildren, JSX, TargetedKeyboardEvent, TargetedPointerEvent } from 'preact';
+import type { ComponentChildren, JSX, TargetedKeyboardEvent, TargetedMouseEvent } from 'preact';
 
-import { count } from '../model/text.js';
-import { pathsOf, ticksOf, timeText, xOf, type Measure } from '../model/usage-chart.js';
-import { MINUTE_MS, MINUTES, type UsageHour } from '../model/usage-hour.js';
+import type { ChartData } from '../model/history.js';
+import { pathsOf, percentAt, stepText, ticksOf, xOf, type Measure, type periodAround } from '../model/usage-chart.js';
+
+/** In percent of the width, so that a short problem shows in a long period. */
+const MARK_WIDTH_MIN = 0.8;
 
 const KEY_STEPS: Readonly<Record<string, number>> = {
   ArrowLeft: -1,
   ArrowDown: -1,
   ArrowRight: 1,
   ArrowUp: 1,
-  Home: -MINUTES,
-  End: MINUTES,
+  Home: -Infinity,
+  End: Infinity,
 };
 
 interface ChartProps {
-  readonly hour: UsageHour;
+  readonly data: ChartData;
   readonly measure: Measure;
-  /** Index of the minute that the viewer points at. */
+  /** Index of the step that the viewer points at. */
   readonly chosen: number | undefined;
   readonly choose: (index: number | undefined) => void;
+  /** The time whose events are shown. */
+  readonly opened: ReturnType<typeof periodAround> | undefined;
+  readonly open: (index: number) => void;
 }
 
-export function UsageChart({ hour, measure, chosen, choose }: ChartProps): JSX.Element {
-  const values = hour.minutes.map((minute) => minute?.[measure.field]);
-  const capacity = hour.capacity?.[measure.field] ?? 0;
-  const detailAt = (index: number): string => {
-    const tasks = Math.round(hour.minutes[index]?.tasks ?? 0);
-    return tasks > 0 ? count(tasks, 'task') : '';
-  };
-  return <HourChart endMs={hour.endMs} {...{ measure, values, capacity, detailAt, chosen, choose }} />;
-}
-
-interface HourProps extends Pick<ChartProps, 'chosen' | 'choose'> {
-  readonly measure: Measure<string>;
-  readonly endMs: number;
-  readonly values: readonly (number | undefined)[];
-  /** The part of each value that is drawn in red. */
-  readonly failures?: readonly (number | undefined)[];
-  readonly capacity?: number;
-  readonly detailAt?: (index: number) => string;
-}
-
-export function HourChart(props: HourProps): JSX.Element {
-  const { measure, endMs, values, failures, capacity = 0, detailAt, chosen, choose } = props;
-  const { field, title, text } = measure;
-  const peak = Math.max(...values.map((value) => value ?? 0));
+export function Chart(props: ChartProps): JSX.Element {
+  const { data, measure, chosen } = props;
+  const { field, title, text, detail } = measure;
+  const [values, peaks] = [data.steps.map((step) => step[field]), data.steps.map((step) => step.peaks?.[field])];
+  const [peak, capacity] = [Math.max(...[...values, ...peaks].map((value) => value ?? 0)), data.capacity[field] ?? 0];
   const top = capacity > 0 ? Math.max(capacity, peak) : measure.top(peak);
-  const index = chosen ?? (values.findLastIndex((value) => value !== undefined) + MINUTES) % MINUTES;
+  const index = chosen ?? values.findLastIndex((value) => value !== undefined);
   const value = values[index];
   const amount = value === undefined ? 'not measured' : text(value);
-  const detail = detailAt?.(index) ?? '';
-  const when = `at ${timeText(endMs - (MINUTES - 1 - index) * MINUTE_MS)}${detail && `, ${detail}`}`;
-  const [x, yOf] = [`${xOf(index)}%`, (some: number) => `${100 - (100 * some) / top}%`];
+  const when = [stepText(data, index), detail?.(data.steps[index] ?? {})].filter(Boolean).join(', ');
+  const [x, yOf] = [`${xOf(index, values.length)}%`, (some: number) => `${100 - (100 * some) / top}%`];
   return (
     <figure class={`chart chart-${field}`}>
       <figcaption>
@@ -64,21 +49,39 @@ export function HourChart(props: HourProps): JSX.Element {
           <b>{amount}</b> <span class="quiet">{when}</span>
         </span>
       </figcaption>
-      <MinuteSlider label={`${title} by minute`} text={`${amount} ${when}`} {...{ index, choose }}>
-        <Axes endMs={endMs} labels={[text(top), text(top / 2), '0']} />
+      <TimeSlider {...props} label={`${title} over time`} text={`${amount} ${when}`} index={index}>
+        <Axes data={data} labels={[text(top), text(top / 2), '0']} />
         {capacity > 0 && <line class="chart-capacity" x2="100%" y1={yOf(capacity)} y2={yOf(capacity)} />}
         <svg viewBox="0 0 100 100" preserveAspectRatio="none">
+          <path class="chart-curve chart-peaks" d={pathsOf(peaks, top).line} />
           <Curve {...pathsOf(values, top)} />
-          {failures !== undefined && (
-            <g class="chart-failures">
-              <Curve {...pathsOf(failures, top)} />
-            </g>
-          )}
         </svg>
+        <Marks {...props} />
         {chosen !== undefined && <line class="chart-cursor" x1={x} x2={x} y2="100%" />}
         {value !== undefined && <circle cx={x} cy={yOf(value)} r="4" />}
-      </MinuteSlider>
+      </TimeSlider>
     </figure>
+  );
+}
+
+function Marks({ data, opened }: ChartProps): JSX.Element {
+  const spanOf = (sinceMs: number, untilMs = Infinity) => {
+    const x = percentAt(data, sinceMs);
+    return { x: `${x}%`, width: `${Math.max(MARK_WIDTH_MIN, percentAt(data, untilMs) - x)}%` };
+  };
+  return (
+    <g class="chart-marks">
+      {opened && <rect class="chart-opened" height="100%" {...spanOf(opened.sinceMs, opened.untilMs)} />}
+      {data.marks
+        .toReversed()
+        .map(({ id, kind, tone, startMs, endMs }) =>
+          kind === 'deployment' ? (
+            <circle key={id} data-tone={tone} cx={spanOf(startMs).x} cy="-14" r="3.5" />
+          ) : (
+            <rect key={id} data-tone={tone} y="-8" height="6" {...spanOf(startMs, endMs)} />
+          ),
+        )}
+    </g>
   );
 }
 
@@ -91,26 +94,30 @@ function Curve({ line, area }: ReturnType<typeof pathsOf>): JSX.Element {
   );
 }
 
-/** The drawing, in which pointer, finger and keys choose a minute. Screen readers say its value. */
-function MinuteSlider(props: {
-  readonly label: string;
-  readonly text: string;
-  readonly index: number;
-  readonly choose: ChartProps['choose'];
-  readonly children: ComponentChildren;
-}): JSX.Element {
-  const { label, text, index, choose, children } = props;
-  const go = (to: number): void => choose(Math.max(0, Math.min(MINUTES - 1, to)));
-  const point = ({ currentTarget, clientX }: TargetedPointerEvent<HTMLElement>): void => {
+/** The drawing, in which pointer, finger and keys choose a time. Screen readers say its value. */
+function TimeSlider(
+  props: ChartProps & {
+    readonly label: string;
+    readonly text: string;
+    readonly index: number;
+    readonly children: ComponentChildren;
+  },
+): JSX.Element {
+  const { data, label, text, index, choose, open, children } = props;
+  const { length } = data.steps;
+  const within = (to: number): number => Math.max(0, Math.min(length - 1, to));
+  const indexAt = ({ currentTarget, clientX }: TargetedMouseEvent<HTMLElement>): number => {
     const { left, width } = currentTarget.getBoundingClientRect();
-    go(Math.floor((MINUTES * (clientX - left)) / width));
+    return within(Math.floor((length * (clientX - left)) / width));
   };
+  const point = (event: TargetedMouseEvent<HTMLElement>): void => choose(indexAt(event));
   const press = (event: TargetedKeyboardEvent<HTMLElement>): void => {
+    if (event.key === 'Enter') open(index);
     const step = KEY_STEPS[event.key];
     if (step === undefined || event.altKey || event.metaKey) return;
     event.preventDefault();
     event.stopPropagation();
-    go(index + step);
+    choose(within(index + step));
   };
   return (
     <div
@@ -119,12 +126,13 @@ function MinuteSlider(props: {
       tabIndex={0}
       aria-label={label}
       aria-valuemin={0}
-      aria-valuemax={MINUTES - 1}
+      aria-valuemax={length - 1}
       aria-valuenow={index}
       aria-valuetext={text}
       onPointerDown={point}
       onPointerMove={point}
       onPointerLeave={({ pointerType }) => pointerType === 'mouse' && choose(undefined)}
+      onClick={(event) => open(indexAt(event))}
       onKeyDown={press}
     >
       <svg width="100%" height="100%" aria-hidden="true">
@@ -135,7 +143,7 @@ function MinuteSlider(props: {
 }
 
 /** @param labels of the top, the middle and the bottom */
-function Axes({ endMs, labels }: { readonly endMs: number; readonly labels: readonly string[] }): JSX.Element {
+function Axes({ data, labels }: { readonly data: ChartData; readonly labels: readonly string[] }): JSX.Element {
   return (
     <g class="chart-axes">
       {['0%', '50%', '100%'].map((y, at) => (
@@ -146,7 +154,7 @@ function Axes({ endMs, labels }: { readonly endMs: number; readonly labels: read
           </text>
         </g>
       ))}
-      {ticksOf(endMs).map(({ x, text }) => (
+      {ticksOf(data).map(({ x, text }) => (
         <g key={text}>
           <line x1={`${x}%`} x2={`${x}%`} y1="100%" y2="104%" />
           <text x={`${x}%`} y="100%" dy="18" text-anchor="middle">

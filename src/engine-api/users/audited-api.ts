@@ -1,7 +1,10 @@
 import { SOCKET_USER, type AuditLog } from '../../features/audit/manager/index.js';
 import type { LocalSwarm } from '../cluster/index.js';
 import type { HttpAnswer, IncomingRequest, Router } from '../http/index.js';
-import { deedOf, isAudited, isRecurring, resultIn } from './deed.js';
+import { deedOf, isAudited, isRecurring, plainPath, resultIn } from './deed.js';
+
+/** The history wants the authors of changes to these also while the log is off. */
+const SWARM_OBJECTS = /^\/(services|nodes|secrets|configs|networks|swarm)\//;
 
 type Api = Pick<Router, 'handle'>;
 
@@ -17,7 +20,8 @@ export function auditedApi(api: Api, node: Pick<LocalSwarm, 'store'>, auditLog: 
   return {
     handle: (request) => {
       const audit = auditLog();
-      const isLogged = audit?.isOn === true && (isAudited(request) || isRecurring(request));
+      const isWanted = audit !== undefined && (audit.isOn || SWARM_OBJECTS.test(plainPath(request)));
+      const isLogged = isWanted && (isAudited(request) || isRecurring(request));
       return isLogged ? logged(request, audit) : api.handle(request);
     },
   };

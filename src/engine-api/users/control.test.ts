@@ -97,6 +97,13 @@ async function putDeployment(world: UserWorld, stack: string, endedTaskIds: stri
 }
 
 describe('the control connection', () => {
+  test('restricts the history for the role view, whatever it asks for', async () => {
+    await using run = await start();
+    const { as, received } = run;
+    await createClient(api.History, as('view')).readTimeline({ isRestricted: false }, CALL);
+    expect(received).toMatchObject([{ isRestricted: true }]);
+  });
+
   test.each(['view', 'deploy'])('lets %s only read what is not its own, without hidden values', async (role) => {
     await using run = await start();
     const { world, as, done } = run;
@@ -116,7 +123,7 @@ describe('the control connection', () => {
       'Check ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
         `ListConfigs ListData ${role === 'deploy' ? 'ListInventory ' : ''}` +
         'ListNetworks ListNodes ListResources ListSecrets ListServiceStatuses ListServices ' +
-        'ListTasks ListVolumes ReadProxy ReadUsage ReadUsageHistory SearchLogs SubscribeLogs',
+        'ListTasks ListVolumes ReadChart ReadProxy ReadTimeline ReadUsage ReadUsageHistory SearchLogs SubscribeLogs',
     );
     // Only the labels of services, which proxies need.
     const markers = textOf([...answers.values()]).match(/MARKER[\w-]*/g);

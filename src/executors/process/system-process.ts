@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-import { HAS_PROC } from '../../platform/proc.js';
+import { HAS_PROC, kernelBootId } from '../../platform/proc.js';
 import { errorCode, isMissing } from './files.js';
 import { ps } from './ps.js';
 
@@ -69,5 +69,5 @@ export function signalGroup(pid: number, signal: number): boolean {
 
 /** An id that changes with every boot. */
 export function bootId(): string {
-  return HAS_PROC ? readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim() : (statusByPs(1)[1] ?? '');
+  return HAS_PROC ? kernelBootId() : (statusByPs(1)[1] ?? '');
 }

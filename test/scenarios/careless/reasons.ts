@@ -5,7 +5,7 @@ export const READING = list(`node ls, node inspect, node top, service plan, serv
   secret inspect, config ls, config inspect, volume ls, volume inspect, data ls, data snapshots, data export,
   extension inspect,
   resource ls, resource inspect, registry ls, certificate ls, proxy status,
-  stack env ls, alert ls, user ls, audit, watch, version, completion`);
+  stack env ls, alert ls, user ls, audit, cluster history, watch, version, completion`);
 
 /** Why a command, route or key has no move. Each is named in full, so that a new one falls into no group by itself. */
 export const REASONS: Readonly<Record<string, readonly string[]>> = {

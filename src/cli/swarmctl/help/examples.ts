@@ -70,6 +70,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
   },
   'data export': { 'Get one file from the newest backup; redirect the output': 'shop_uploads logos/shop.png' },
   'data move': { 'Move a volume, and the services that use it': 'shop_pg --to node2' },
+  'cluster history': { 'Show what happened to a stack last night': '--since 12h --stack shop' },
   'cluster doctor': { 'Check a swarm on another machine': '--context prod' },
   'cluster backup': {
     'From now on, back up to a restic repository, which volumes use too':

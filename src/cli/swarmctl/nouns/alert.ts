@@ -5,10 +5,12 @@ import {
   explainOlderLeader,
   minuteText,
   msFromTimestamp,
+  needsNewerLeader,
   type AlertTarget,
   type MuteAlertsResponse,
 } from '../../../api/index.js';
 import { Code, decodeText, isSwarmError, refusal } from '../../../base/index.js';
+import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
@@ -38,6 +40,7 @@ interface AddFlags {
   readonly urlFile?: string;
   readonly format?: string;
   readonly min?: string;
+  readonly heartbeat?: string;
 }
 
 const explain = explainOlderLeader('set alerts');
@@ -52,6 +55,10 @@ export function addAlertCommands(program: Program): void {
       'ntfy',
     ]),
     new Option('--min <severity>', 'lowest severity to send (default warning)').choices(['warning', 'critical']),
+    new Option('--heartbeat <duration>', 'send no messages, but request the URL this often, such as 1m').conflicts([
+      'format',
+      'min',
+    ]),
   ];
   noun.command({ usage: 'add <name>', description: 'Add a target, or change the one with this name', options }, add);
   const quiet = new Option('-q, --quiet', 'only print names');
@@ -71,12 +78,20 @@ export function addAlertCommands(program: Program): void {
 }
 
 async function add(session: Session, [name = '']: readonly string[], flags: AddFlags): Promise<void> {
+  const beats = flags.heartbeat === undefined ? {} : await heartbeatFields(session, flags.heartbeat);
   const url = flags.urlFile === undefined ? '' : await readUrl(session, flags.urlFile);
-  const request = { name, url, format: flags.format ?? '', minSeverity: flags.min ?? '' };
+  const request = { name, url, format: flags.format ?? '', minSeverity: flags.min ?? '', ...beats };
   const { target, created } = await session.settings.setAlert(request, session.call).catch(explain);
   await session.print(name);
   const done = `${created ? 'Added' : 'Changed'}: ${target?.format} to ${target?.host}.`;
   await session.note(`${done} To try it: swarmctl alert test ${name}`);
+}
+
+async function heartbeatFields({ control, call }: Session, period: string) {
+  const heartbeat = parseDuration('--heartbeat', period);
+  const leader = (await control.listNodes({}, call)).nodes.find(({ managerStatus }) => managerStatus?.leader);
+  if (leader?.description && !hasAbility(leader, SINCE_0_13)) throw needsNewerLeader('add a heartbeat');
+  return { format: 'heartbeat', heartbeat };
 }
 
 async function readUrl({ terminal, signal }: Session, file: string): Promise<string> {
@@ -103,7 +118,8 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
 }
 
 function rowOf(target: AlertTarget, nowMs: number): readonly string[] {
-  const { name, host, format, minSeverity, firing, pending, lastSent, lastError } = target;
+  const { name, host, heartbeat, minSeverity, firing, pending, lastSent, lastError } = target;
+  const format = heartbeat === undefined ? target.format : `heartbeat ${heartbeat.seconds}s`;
   return [name, host, format, minSeverity, `${firing.length}`, `${pending.length}`, ago(lastSent, nowMs), lastError];
 }
 

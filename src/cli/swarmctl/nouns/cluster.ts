@@ -40,6 +40,7 @@ import { parseExternalCa } from '../values/external-ca.js';
 import { addBackup } from './backup.js';
 import { addCaCommand, externalCasOf } from './cluster-ca.js';
 import { addDoctor } from './doctor.js';
+import { addHistory } from './history.js';
 import { addHold } from './hold.js';
 import { setNetworkOptions, type NetworkOptionFlags } from './network-options.js';
 
@@ -72,6 +73,7 @@ export function addClusterCommands(program: Program, files: BackupFiles): void {
   const noun = program.noun('cluster', 'The swarm as a whole: its doctor, backups, tokens and settings');
   addReaders(noun);
   addDoctor(noun);
+  addHistory(noun);
   addBackup(noun, files);
   addKeys(noun);
   addCaCommand(noun);

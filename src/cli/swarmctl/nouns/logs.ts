@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { LogStream, msFromTimestamp, type LogMessage } from '../../../api/index.js';
+import { LogStream, type LogMessage } from '../../../api/index.js';
 import { oneLine } from '../../../base/index.js';
 import type { LogEvent, LogQuery, LogTarget } from '../../../features/logs/client/query.js';
 import { readLogs } from '../../../features/logs/client/read-logs.js';
@@ -14,7 +14,7 @@ import { timestampText } from '../render/json.js';
 import type { Session } from '../session.js';
 import { badValue } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
-import { parseSince } from '../values/duration.js';
+import { parsePeriod } from '../values/duration.js';
 
 /** Lines in one write. */
 const WRITTEN_LINES_MAX = 256;
@@ -77,9 +77,7 @@ export function addLogsCommand(
 }
 
 function queryOf(flags: LogFlags, nowMs: number): Omit<LogQuery, keyof LogTarget> {
-  const [sinceMs, untilMs] = (['since', 'until'] as const).map((name) =>
-    flags[name] === undefined ? undefined : msFromTimestamp(parseSince(`--${name}`, flags[name], nowMs)),
-  );
+  const { sinceMs, untilMs } = parsePeriod(flags, nowMs);
   if (flags.grep === '') throw badValue('--grep', '', 'write the text to search for');
   const tail = flags.tail === undefined || flags.tail === 'all' ? undefined : parseCount('--tail', flags.tail);
   return { follow: flags.follow === true, tail, sinceMs, untilMs, text: flags.grep ?? '' };

@@ -1,4 +1,4 @@
-import { durationFromNs, timestampFromMs } from '../../../api/index.js';
+import { durationFromNs, msFromTimestamp, timestampFromMs } from '../../../api/index.js';
 import { readDurationNs } from '../../../base/index.js';
 import { badValue } from '../usage-error.js';
 
@@ -42,4 +42,11 @@ export function parseSince(flag: string, text: string, nowMs: number): Timestamp
     throw badValue(flag, text, 'write a duration (10m), a date (2026-01-31T12:00:00Z) or seconds since 1970');
   }
   return timestampFromMs(ms);
+}
+
+export function parsePeriod(flags: { readonly since?: string; readonly until?: string }, nowMs: number) {
+  const [sinceMs, untilMs] = (['since', 'until'] as const).map((name) =>
+    flags[name] === undefined ? undefined : msFromTimestamp(parseSince(`--${name}`, flags[name], nowMs)),
+  );
+  return { sinceMs, untilMs };
 }

@@ -12,11 +12,14 @@ import {
 } from '../../../base/index.js';
 import type { BoundService } from '../../../rpc/index.js';
 import { Courier, type CourierDeps, type Tries } from './courier.js';
+import { pastEntry, type PastProblem } from './decide.js';
+import { Heartbeat } from './heartbeat.js';
 import { memoryKeeper, ResourceKeeper, type KeeperDeps } from './ledger-keeper.js';
-import { targetsOf, type StoredTarget } from './records.js';
+import { mutedUntilMs, targetsOf, type StoredTarget } from './records.js';
 import { SenderChoice, type ChoiceDeps } from './sender-choice.js';
 import { alertServices } from './services.js';
 import { deliveryFindings, leaderlessFinding, snapshotOf } from './snapshot.js';
+import { actsForLeader } from './stand-in.js';
 
 const POLL_PERIOD_MS = 5_000;
 
@@ -41,6 +44,8 @@ export class Alerts implements Component {
   readonly #deps: AlertsDeps;
   readonly #choice: SenderChoice;
   readonly #couriers = new Map<string, Couriers>();
+  /** Each version of a target is another object. */
+  readonly #heartbeats = new WeakMap<StoredTarget, Heartbeat>();
   /** Nobody waits for these, so that a slow receiver delays no other. */
   readonly #deliveries = new Set<Promise<void>>();
   #leaderlessSince: Instant | undefined;
@@ -54,8 +59,19 @@ export class Alerts implements Component {
   services(): readonly BoundService[] {
     return alertServices({
       ...this.#deps,
-      test: (target, signal) => this.#couriersOf(target).swarm.test(target, signal),
+      test: (target, signal) =>
+        target.heartbeatMs > 0
+          ? this.#heartbeatOf(target).beat(signal)
+          : this.#couriersOf(target).swarm.test(target, signal),
+      lastBeatMs: (target) => this.#heartbeats.get(target)?.lastSentMs,
     });
+  }
+
+  /** Tells the targets, unless alerts are muted. */
+  report(problem: PastProblem): void {
+    const { store, clock } = this.#deps;
+    if (store.view((tx) => mutedUntilMs(tx, clock.nowMs())) !== undefined) return;
+    for (const target of this.#messageTargets()) this.#couriersOf(target).swarm.report(pastEntry(problem));
   }
 
   /** One for each target whose last delivery failed. */
@@ -68,6 +84,7 @@ export class Alerts implements Component {
       await runTogether(signal, [
         (inner) => this.#repeat(() => this.#checkSwarm(inner), inner),
         (inner) => this.#repeat(() => this.#checkLeader(inner), inner),
+        (inner) => this.#repeat(() => this.#beat(inner), inner),
       ]);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -113,23 +130,42 @@ export class Alerts implements Component {
     this.#show('own', isLong ? [store.view((tx) => leaderlessFinding(tx, nodeId, since.nowMs))] : [], true, signal);
   }
 
+  #beat(signal: AbortSignal): void {
+    const { store, group } = this.#deps;
+    const targets = store.view((tx) => (actsForLeader(tx, group.status()) ? targetsOf(tx) : []));
+    for (const target of targets.filter(({ heartbeatMs }) => heartbeatMs > 0))
+      this.#start(target, this.#heartbeatOf(target).beatIfDue(signal), signal);
+  }
+
   #show(to: keyof Couriers, findings: readonly Finding[], isSender: boolean, signal: AbortSignal): void {
-    const { store, clock, log } = this.#deps;
-    const targets = store.view(targetsOf);
+    const { store, clock } = this.#deps;
+    const targets = this.#messageTargets();
     for (const id of this.#couriers.keys()) if (!targets.some((target) => target.id === id)) this.#couriers.delete(id);
     for (const target of targets) {
       const snapshot = store.view((tx) => snapshotOf(tx, target, findings, instantOf(clock)));
-      const courier = this.#couriersOf(target)[to];
-      const delivery: Promise<void> = courier
-        .reconcile(target, snapshot, isSender, signal)
-        .catch((error: unknown) => {
-          reportBug(log, error);
-          if (!signal.aborted)
-            log.error({ alert: target.name, error: errorText(error) }, 'alert not prepared; trying again');
-        })
-        .finally(() => this.#deliveries.delete(delivery));
-      this.#deliveries.add(delivery);
+      this.#start(target, this.#couriersOf(target)[to].reconcile(target, snapshot, isSender, signal), signal);
     }
+  }
+
+  #start({ name }: StoredTarget, work: Promise<void>, signal: AbortSignal): void {
+    const { log } = this.#deps;
+    const delivery: Promise<void> = work
+      .catch((error: unknown) => {
+        reportBug(log, error);
+        if (!signal.aborted) log.error({ alert: name, error: errorText(error) }, 'alert not prepared; trying again');
+      })
+      .finally(() => this.#deliveries.delete(delivery));
+    this.#deliveries.add(delivery);
+  }
+
+  #messageTargets(): readonly StoredTarget[] {
+    return this.#deps.store.view(targetsOf).filter(({ heartbeatMs }) => heartbeatMs === 0);
+  }
+
+  #heartbeatOf(target: StoredTarget): Heartbeat {
+    const heartbeat = this.#heartbeats.get(target) ?? new Heartbeat(target, this.tries, this.#deps);
+    this.#heartbeats.set(target, heartbeat);
+    return heartbeat;
   }
 
   #couriersOf(target: StoredTarget): Couriers {

@@ -29,6 +29,7 @@ export class Courier {
   #seen: Times = new Map();
   #missed: Times = new Map();
   #isBusy = false;
+  readonly #past: AlertEntry[] = [];
   /** Holds for one version of the target: a corrected one is tried at once. */
   #retry: { readonly version: bigint; readonly failures: number; readonly atMs: number } | undefined;
 
@@ -53,12 +54,20 @@ export class Courier {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
+      const { ledger } = this.#keeper;
+      if (this.#past.length > 0)
+        this.#keeper.ledger = { ...ledger, entries: [...ledger.entries, ...this.#past.splice(0)] };
       if (isSender) this.#decide(snapshot);
       await this.#keeper.save(signal);
       if (isSender && !snapshot.isMuted) await this.#deliver(target, signal);
     } finally {
       this.#isBusy = false;
     }
+  }
+
+  /** Adds an entry that has already ended. */
+  report(entry: AlertEntry): void {
+    this.#past.push(entry);
   }
 
   /** Resolves with what went wrong; empty if the receiver took the message. */

@@ -96,6 +96,21 @@ function entryOf({ id, severity, what, why, steps, sinceMs }: Finding): AlertEnt
   return create(AlertEntrySchema, { id, severity, ...texts, since: wholeTime(sinceMs) });
 }
 
+/** A problem that kept the managers from telling of it while it lasted. */
+export interface PastProblem {
+  readonly what: string;
+  readonly why: string;
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+/** One message tells of its beginning and its end. */
+export function pastEntry({ what, why, startMs, endMs }: PastProblem): AlertEntry {
+  const [id, since, ended] = [`outage:${Math.round(startMs)}`, wholeTime(startMs), wholeTime(endMs)];
+  const action = 'swarmctl cluster history';
+  return create(AlertEntrySchema, { id, severity: 'critical', what, why, action, since, ended });
+}
+
 /** A command is whole or absent, because one that was cut would do something else. */
 function shortAction(steps: readonly RemedyStep[]): string {
   const { action } = remedy({ steps });

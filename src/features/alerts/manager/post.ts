@@ -4,9 +4,14 @@ import type { Target } from './target.js';
 
 const TRY_TIMEOUT_MS = 10_000;
 
+/** Some receivers of heartbeats accept no other method. */
+const BEAT = { method: 'GET', headers: {}, body: '' } as const;
+
 export interface HttpPost extends Message {
   /** HTTP or HTTPS. A user and a password in it are sent as basic authentication. */
   readonly url: string;
+  /** Default: POST. */
+  readonly method?: 'GET';
 }
 
 export interface HttpPoster {
@@ -29,7 +34,7 @@ export async function post(
   signal: AbortSignal,
 ): Promise<string> {
   if (poster === undefined) return 'this manager has no HTTP client';
-  const request = { url, ...messageOf(format, notices, clusterId) };
+  const request = { url, ...(format === 'heartbeat' ? BEAT : messageOf(format, notices, clusterId)) };
   try {
     const status = await within(clock, TRY_TIMEOUT_MS, signal, (limited) => poster.post(request, limited));
     return status >= 200 && status < 300 ? '' : `HTTP ${status}: ${meaningOf(status, format)}`;

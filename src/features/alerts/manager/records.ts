@@ -8,6 +8,7 @@ import {
   unpacked,
   type AlertLedger,
   type Resource,
+  type Secret,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import {
@@ -35,8 +36,13 @@ export interface StoredTarget extends Target {
   readonly version: bigint;
 }
 
-const TARGETS = secretKind(NAME_PREFIX, (secret, name): StoredTarget => {
-  const { format = '', min: minSeverity = '' } = secret.spec?.annotations?.labels ?? {};
+const TARGETS = secretKind(NAME_PREFIX, targetIn);
+
+/** Under another name, because older managers would send messages to them, which would count as beats. */
+const HEARTBEATS = secretKind(`${ALERT_KIND}.heartbeat/`, targetIn);
+
+function targetIn(secret: Secret, name: string): StoredTarget {
+  const { format = '', min: minSeverity = '', periodMs = 0 } = secret.spec?.annotations?.labels ?? {};
   return {
     id: secret.id,
     version: secret.meta?.version?.index ?? 0n,
@@ -44,10 +50,13 @@ const TARGETS = secretKind(NAME_PREFIX, (secret, name): StoredTarget => {
     url: secretText(secret),
     format,
     minSeverity,
+    heartbeatMs: Number(periodMs),
   };
-});
+}
 
-export const targetNamed = TARGETS.get;
+export function targetNamed(tx: ReadTransaction, name: string): StoredTarget | undefined {
+  return TARGETS.get(tx, name) ?? HEARTBEATS.get(tx, name);
+}
 
 export function recordName({ name }: Target): string {
   return NAME_PREFIX + name;
@@ -55,12 +64,19 @@ export function recordName({ name }: Target): string {
 
 /** Sorted by name. */
 export function targetsOf(tx: ReadTransaction): readonly StoredTarget[] {
-  return TARGETS.all(tx).sort((a, b) => (a.name < b.name ? -1 : 1));
+  return [...TARGETS.all(tx), ...HEARTBEATS.all(tx)].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 export function putTarget(tx: WriteTransaction, target: Target, ledger: AlertLedger, random: Random): void {
   const name = recordName(target);
-  TARGETS.put(tx, random, target.name, target.url, { format: target.format, min: target.minSeverity });
+  const { format, minSeverity: min, heartbeatMs } = target;
+  const [kind, other] = heartbeatMs > 0 ? [HEARTBEATS, TARGETS] : [TARGETS, HEARTBEATS];
+  other.remove(tx, target.name);
+  kind.put(tx, random, target.name, target.url, {
+    format,
+    min,
+    ...(heartbeatMs > 0 && { periodMs: `${heartbeatMs}` }),
+  });
   putResource(tx, random, KIND, create(ResourceSchema, { annotations: { name }, payload: payloadOf(ledger) }));
 }
 

@@ -3,6 +3,7 @@ import {
   AlertSender,
   AlertTargetSchema,
   create,
+  durationFromMs,
   msFromDuration,
   Settings,
   timestampFromMs,
@@ -39,17 +40,26 @@ interface ServicesDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly test: (target: StoredTarget, signal: AbortSignal) => Promise<string>;
+  /** Beats are not stored, so only the manager that sends them knows. */
+  readonly lastBeatMs: (target: StoredTarget) => number | undefined;
 }
 
 /** The services Settings and AlertSender. */
-export function alertServices({ store, group, clock, random, test }: ServicesDeps): readonly BoundService[] {
+export function alertServices({
+  store,
+  group,
+  clock,
+  random,
+  test,
+  lastBeatMs,
+}: ServicesDeps): readonly BoundService[] {
   const silence = (tx: ReadTransaction) => {
     const untilMs = mutedUntilMs(tx, clock.nowMs());
     return untilMs === undefined ? {} : { mutedUntil: timestampFromMs(untilMs) };
   };
   const common = {
     listAlerts: async () =>
-      store.view((tx) => ({ targets: targetsOf(tx).map((each) => shown(tx, each)), ...silence(tx) })),
+      store.view((tx) => ({ targets: targetsOf(tx).map((each) => shown(tx, each, lastBeatMs(each))), ...silence(tx) })),
     testAlert: async ({ name }: TestAlertRequest, { signal }: CallContext) => {
       const target = store.view((tx) => required(tx, name));
       return { error: await test(target, signal) };
@@ -88,7 +98,7 @@ function set(
     const text = `at most ${TARGETS_MAX} targets are allowed; remove one: swarmctl alert rm NAME`;
     throw new SwarmError(Code.RESOURCE_EXHAUSTED, text);
   }
-  const ledger = old === undefined ? create(AlertLedgerSchema) : ledgerOf(tx, old);
+  const ledger = old === undefined || target.heartbeatMs > 0 ? create(AlertLedgerSchema) : ledgerOf(tx, old);
   const isSameReceiver = old?.url === target.url && old.format === target.format;
   putTarget(tx, target, isSameReceiver ? ledger : forNewReceiver(ledger), random);
   return { target: shown(tx, target), created: old === undefined };
@@ -101,8 +111,8 @@ function required(tx: ReadTransaction, name: string): StoredTarget {
   return target;
 }
 
-function shown(tx: ReadTransaction, target: Target): AlertTarget {
-  const { name, format, minSeverity } = target;
+function shown(tx: ReadTransaction, target: Target, beatMs?: number): AlertTarget {
+  const { name, format, minSeverity, heartbeatMs } = target;
   const { entries, lastSent, lastError } = ledgerOf(tx, target);
   const firing = entries.filter((entry) => !isPending(entry)).map(({ id }) => id);
   const pending = entries.filter(isPending).map(({ id }) => id);
@@ -115,5 +125,7 @@ function shown(tx: ReadTransaction, target: Target): AlertTarget {
     pending,
     lastSent,
     lastError,
+    ...(heartbeatMs > 0 && { heartbeat: durationFromMs(heartbeatMs), minSeverity: '' }),
+    ...(beatMs !== undefined && { lastSent: timestampFromMs(beatMs) }),
   });
 }

@@ -1,7 +1,11 @@
-import type { SetAlertRequest } from '../../../api/index.js';
+import { msFromDuration, type SetAlertRequest } from '../../../api/index.js';
 import { invalid } from '../../../base/index.js';
 
-const FORMATS = ['json', 'slack', 'ntfy'];
+const FORMATS = ['json', 'slack', 'ntfy', 'heartbeat'];
+
+/** Receivers limit the rate of requests. */
+export const HEARTBEAT_MS_MIN = 10_000;
+const HEARTBEAT_MS_MAX = 24 * 3_600_000;
 
 /** Severities that are sent, the worst first. */
 export const SEVERITIES = ['critical', 'warning'] as const;
@@ -21,13 +25,16 @@ export interface Target {
   readonly url: string;
   readonly format: string;
   readonly minSeverity: string;
+  /** The time between two requests of a heartbeat; 0 for a target that gets messages. */
+  readonly heartbeatMs: number;
 }
 
 /** The target after the request. @throws SwarmError InvalidArgument, which repeats no value: any could be the URL. */
 export function requestedTarget(request: SetAlertRequest, old: Target | undefined): Target {
   checkName(request.name);
   const url = parseUrl(request.url || (old?.url ?? ''));
-  const format = request.format || (FORMAT_OF_HOST.get(url.host) ?? old?.format ?? 'json');
+  const detected = old?.heartbeatMs ? undefined : FORMAT_OF_HOST.get(url.host);
+  const format = request.format || (detected ?? old?.format ?? 'json');
   const minSeverity = request.minSeverity || (old?.minSeverity ?? 'warning');
   if (!FORMATS.includes(format)) throw invalid(`format: must be one of ${FORMATS.join(', ')}`);
   if (!SEVERITIES.some((severity) => severity === minSeverity)) {
@@ -36,7 +43,15 @@ export function requestedTarget(request: SetAlertRequest, old: Target | undefine
   if (format === 'ntfy' && url.pathname.endsWith('/')) {
     throw invalid('url: for ntfy it must end with the topic, as in https://ntfy.example.org/TOPIC');
   }
-  return { name: old?.name ?? request.name, url: url.href, format, minSeverity };
+  const heartbeatMs = format === 'heartbeat' ? requestedPeriodMs(request, old) : 0;
+  return { name: old?.name ?? request.name, url: url.href, format, minSeverity, heartbeatMs };
+}
+
+function requestedPeriodMs({ heartbeat, minSeverity }: SetAlertRequest, old: Target | undefined): number {
+  const ms = msFromDuration(heartbeat) ?? old?.heartbeatMs ?? 0;
+  if (ms < HEARTBEAT_MS_MIN || ms > HEARTBEAT_MS_MAX) throw invalid('heartbeat: must be from 10s to 24h, such as 1m');
+  if (minSeverity !== '') throw invalid('min_severity: a heartbeat gets no messages; add another target for them');
+  return ms;
 }
 
 export function checkName(name: string): void {

@@ -49,7 +49,12 @@ export interface Line extends Deed {
   readonly result: string;
 }
 
-interface Deps {
+export interface DeedObserver {
+  /** Hears of each deed that begins, also while the log is off. Its result is called if the deed succeeds. */
+  readonly onBegin?: ((deed: Deed) => () => void) | undefined;
+}
+
+interface Deps extends DeedObserver {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Logger;
@@ -91,7 +96,11 @@ export class AuditLog {
   begin(deed: Deed): End {
     const end = this.#entry(deed);
     end(BEGUN);
-    return end;
+    const succeeded = this.#deps.onBegin?.(deed);
+    return (result) => {
+      end(result);
+      if (result === 'ok') succeeded?.();
+    };
   }
 
   /** For users. @throws SwarmError Unavailable unless the beginning is in the file. */

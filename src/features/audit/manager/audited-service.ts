@@ -1,6 +1,6 @@
 import type { DescMethod } from '@bufbuild/protobuf';
 
-import { Control, Images, masked, Users, type Acceptance } from '../../../api/index.js';
+import { Control, Images, masked, type Acceptance } from '../../../api/index.js';
 import { Code, isSwarmError, relay } from '../../../base/index.js';
 import { mapHandlers, type AnyHandler, type BoundService } from '../../../rpc/index.js';
 import type { Store } from '../../../store/index.js';
@@ -54,8 +54,8 @@ export function auditedService(
       const end = audit.begin(deedOf(request));
       return (outcome) => end(resultIn(outcome));
     });
-    // Adding the first user switches the log on.
-    return (request, context) => (audit.isOn || bound.service === Users ? logged : handler)(request, context);
+    // The history wants the authors of changes also while the log is off.
+    return (request, context) => (audit.isOn || method.methodKind === 'unary' ? logged : handler)(request, context);
   });
 }
 

@@ -5,4 +5,4 @@ export { changeLine, forecastLines, planText, stepLines } from './plan-text.js';
 export { shownPlan, type ShownPlan } from './shown-plan.js';
 export { withoutTemplate } from './shown-values.js';
 export { diffSpecs } from './spec-diff.js';
-export { momentWords } from './words.js';
+export { durationWords, momentWords } from './words.js';

@@ -139,6 +139,7 @@ function usageBetween(last: Measurement, next: Measurement): ReportUsageRequest 
       memoryBytesTotal: BigInt(machine.memoryBytesTotal),
       diskBytes: BigInt(machine.diskBytes),
       diskBytesTotal: BigInt(machine.diskBytesTotal),
+      ...machine.boot,
     }),
   });
 }

@@ -68,6 +68,12 @@ export class UsageHistory {
     return minutes.map((minute) => this.#message(minute, minute.of(id)));
   }
 
+  /** Empty if the newest minute is out of date. */
+  lastMinute(): readonly Average[] {
+    const isRecent = (this.ageMs ?? Infinity) < 1.5 * MINUTE_MS;
+    return isRecent ? (this.#hour.minutes(this.#deps.clock.monotonicMs()).at(-1)?.all() ?? []) : [];
+  }
+
   disks(): ReadonlyMap<string, DiskUse> {
     this.#forgetDisks();
     return new Map([...this.#disks].map(([nodeId, { disk }]) => [nodeId, disk]));

@@ -16,6 +16,7 @@ import { Code, invalid, SwarmError } from '../../../base/index.js';
 import type { AgentRequests, Listener } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import { by, type Store } from '../../../store/index.js';
+import type { Average } from './hour.js';
 import { keepHistory, type KeepingDeps } from './keep-history.js';
 import { paceOf, type ReportPace } from './pace.js';
 import { UsageHistory, type DiskUse } from './usage-history.js';
@@ -32,6 +33,12 @@ export interface NodeReport {
   readonly atMs: number;
 }
 
+/** The last start of a node's machine. */
+export interface Boot {
+  readonly id: string;
+  readonly atMs: number;
+}
+
 interface UsageDeps extends KeepingDeps {
   readonly agents: AgentRequests;
   readonly store: Pick<Store, 'view'>;
@@ -42,6 +49,7 @@ export class UsageServer {
   readonly #deps: UsageDeps;
   readonly #history: UsageHistory;
   #reports = new WeakMap<Listener, NodeReport>();
+  #boots = new Map<string, Boot>();
   #demandEndsMs = Number.NEGATIVE_INFINITY;
   /** What agents were told last. */
   #pace: ReportPace = { periodMs: 0, spreadMs: 0 };
@@ -84,6 +92,17 @@ export class UsageServer {
     return this.#history.disks();
   }
 
+  lastMinute(): readonly Average[] {
+    return this.#history.lastMinute();
+  }
+
+  /** Of the nodes that have reported since the last call, by their ids. */
+  takeBoots(): ReadonlyMap<string, Boot> {
+    const boots = this.#boots;
+    this.#boots = new Map();
+    return boots;
+  }
+
   /** The newest report of each node that can report. Calling this keeps the agents reporting often. */
   look(): ReadonlyMap<string, NodeReport | undefined> {
     const listeners = this.#deps.agents.listeners(ABILITY);
@@ -115,6 +134,9 @@ export class UsageServer {
     const listener = this.#deps.agents.listener(nodeId, ABILITY);
     if (listener === undefined) return;
     this.#history.takeReport(nodeId, usage, this.#pace.periodMs);
+    const { bootId: id = '', uptimeSeconds = 0 } = usage.machine ?? {};
+    const atMs = this.#deps.clock.nowMs() - 1_000 * uptimeSeconds;
+    if (id !== '' && uptimeSeconds >= 0) this.#boots.set(nodeId, { id, atMs });
     if (this.#isWanted && !usage.isPast) this.#reports.set(listener, { usage, atMs: this.#deps.clock.monotonicMs() });
   }
 

@@ -7,6 +7,7 @@ import {
   Explain,
   Folders,
   Health,
+  History,
   Images,
   Inventory,
   Logs,
@@ -68,6 +69,10 @@ export function guardedServices(
     entry(Data, ({ listData }) => ({ listData })),
     entry(SwarmBackups, ({ hasRepository }) => ({ hasRepository })),
     entry(Usage, ({ readUsage, readUsageHistory }) => ({ readUsage, readUsageHistory })),
+    entry(History, ({ readChart, readTimeline }) => ({
+      readChart,
+      readTimeline: (request, options) => readTimeline({ ...request, isRestricted: true }, options),
+    })),
     entry(SwarmProxy, ({ readProxy }) => ({
       readProxy: async (request, options) => {
         const { settings, ...rest } = await readProxy(request, options);

@@ -24,7 +24,15 @@ import {
 } from '../../../base/index.js';
 import type { CertifiedKey } from '../../../ca/index.js';
 import { bindService, createClient, type BoundService, type PeerIdentity, type RpcClient } from '../../../rpc/index.js';
-import { auditedService, AuditLog, newest, objectName, readLog, SOCKET_USER } from '../../audit/manager/index.js';
+import {
+  auditedService,
+  AuditLog,
+  newest,
+  objectName,
+  readLog,
+  SOCKET_USER,
+  type DeedObserver,
+} from '../../audit/manager/index.js';
 import { askManagers, type AskDeps } from './ask-managers.js';
 import { Guard } from './guard.js';
 import { adminService, guardedServices } from './guarded-services.js';
@@ -42,7 +50,7 @@ const READ_TIMEOUT_MS = 20_000;
 /** Users whose commands wait to be killed. */
 const REVOKED_MAX = 1_024;
 
-export interface ManagerUsersDeps extends AskDeps, ChangeDeps {
+export interface ManagerUsersDeps extends AskDeps, ChangeDeps, DeedObserver {
   readonly stateDir: string;
   readonly disk: Disk;
   readonly log: Logger;

@@ -1,0 +1,108 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+
+import { expect, it, onTestFinished } from 'vitest';
+
+import { create, logReport, ReadChartRequestSchema, ReadTimelineRequestSchema } from '../../../api/index.js';
+import { NEVER, Pace } from '../../../base/index.js';
+import { SqliteHistoryFile } from '../../../platform/history-file.js';
+import { SimClock } from '../../../sim/index.js';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../model/ranges.js';
+import { addSample, expireSamples, readChart } from './charts.js';
+import { commandOf } from './commands.js';
+import { readTimeline } from './read-timeline.js';
+import { Timeline, type Happening } from './timeline.js';
+
+function start() {
+  const [directory, clock] = [mkdtempSync(`${tmpdir()}/history-`), new SimClock()];
+  const [path, startMs] = [`${directory}/history.db`, clock.nowMs()];
+  const file = new SqliteHistoryFile(path, clock);
+  onTestFinished(() => {
+    file.close();
+    rmSync(directory, { recursive: true });
+  });
+  const [timeline, pace] = [new Timeline(file, clock), () => new Pace(clock, NEVER)];
+  const add = (what: string, minute: number, fields: Partial<Happening> = {}) =>
+    timeline.add({ topic: what, kind: 'task', tone: 'failed', what, startMs: startMs + minute * MINUTE_MS, ...fields });
+  const read = async (request = {}) =>
+    (await readTimeline(timeline, create(ReadTimelineRequestSchema, request), pace())).entries;
+  return { path, clock, startMs, file, timeline, pace, add, read };
+}
+
+it('counts what happens every minute in one entry a day, and slower repetitions from the third on', async () => {
+  const { add, read } = start();
+  for (let minute = 0; minute < 1_500; minute++) add('often', minute);
+  for (const minute of [1, 31, 61, 91, 121, 600]) add('slow', minute);
+  const counts = (await read()).map(({ what, count }) => `${what} ${count}`);
+  expect(counts).toEqual(['often 1440', 'slow 1', 'slow 1', 'slow 3', 'slow 1', 'often 60']);
+});
+
+it('evicts only the subject with the most entries, and keeps ongoing ones beyond 35 days', async () => {
+  const { add, read, file, timeline, clock, pace } = start();
+  add('quiet', 0, { service: 'db' });
+  add('lasting', 1, { kind: 'finding', isOngoing: true });
+  for (let at = 2; at < 450; at++) add(`loud ${at}`, at, { service: 'web' });
+  expect(await read()).toHaveLength(450);
+  while (file.evict('timeline', 4));
+  expect((await read()).map(({ what }) => what)).toEqual(['quiet', 'lasting', 'loud 448', 'loud 449']);
+  await clock.advance(35 * DAY_MS + HOUR_MS);
+  await timeline.trim(pace());
+  expect((await read()).map(({ what }) => what)).toEqual(['lasting', 'loud 448', 'loud 449']);
+});
+
+it('stores no quoted log line and no password of a URL', () => {
+  const { add, file, path } = start();
+  add('it fails', 0, { why: `no way to https://ann:sesame@db${logReport(['sesame'])}` });
+  file.close();
+  expect(readFileSync(path, 'latin1').match(/no way|sesame/g)).toEqual(['no way']);
+});
+
+it('gives changes in the same second their own authors, which only admins see', async () => {
+  const { add, read, timeline, startMs } = start();
+  for (const [user, action, version] of [
+    ['ann', 'service update', 5n],
+    ['bob', 'service update', 6n],
+    ['eve', 'user add', 6n],
+    ['eve', 'task exec', 7n],
+  ] as const) {
+    const command = commandOf({ user, action, object: 'web', address: '' }, startMs, version);
+    if (command !== undefined) timeline.add(command);
+  }
+  for (const [storeVersion, minute] of [
+    [5n, 0],
+    [6n, 0],
+    [9n, 1],
+  ] as const)
+    add(`change ${storeVersion}`, minute, { kind: 'change', changedObject: 'web', storeVersion });
+  const lines = async (isRestricted: boolean) =>
+    (await read({ isRestricted })).map((one) => `${one.what}:${one.author}`);
+  expect(await lines(false)).toEqual(['change 5:ann', 'change 6:bob', 'user add web:eve', 'change 9:']);
+  expect(await lines(true)).toEqual(['change 5:', 'change 6:', 'change 9:']);
+});
+
+it('keeps the average and the peak of each step, and fine steps only as long as a chart shows them', async () => {
+  const { file, startMs, pace } = start();
+  for (const [minute, cpus] of [
+    [0, 1],
+    [1, 7],
+    [61, 1],
+  ] as const)
+    await addSample(file, new Map([['stack shop', { cpus }]]), startMs + minute * MINUTE_MS, pace());
+  const chart = (range: string) =>
+    readChart(file, create(ReadChartRequestSchema, { range, stack: 'shop' }), startMs + 62 * MINUTE_MS).map(
+      ({ measures: { cpus } }) => `${cpus?.sum}/${cpus?.minutes} ${cpus?.peak}`,
+    );
+  expect(['hour', 'day', 'month'].map(chart)).toEqual([['1/1 1'], ['8/2 7', '1/1 1'], ['9/3 7']]);
+  expireSamples(file, startMs + 30 * DAY_MS);
+  expect(['hour', 'day', 'month'].map(chart)).toEqual([[], [], ['9/3 7']]);
+});
+
+it.each([0, 8_192])('sets a file aside that is damaged from byte %d on', async (offset) => {
+  const { add, read, file, path } = start();
+  add('lost', 0);
+  file.close();
+  writeFileSync(path, readFileSync(path).fill(7, offset));
+  add('new', 1);
+  expect(await read()).toMatchObject([{ what: 'new' }]);
+  expect(existsSync(file.damage?.asidePath ?? '')).toBe(true);
+});

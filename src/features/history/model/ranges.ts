@@ -1,0 +1,28 @@
+export const MINUTE_MS = 60_000;
+export const HOUR_MS = 60 * MINUTE_MS;
+export const DAY_MS = 24 * HOUR_MS;
+
+export const KEPT_MS = 35 * DAY_MS;
+
+/** The periods that charts show. */
+export const RANGES = {
+  hour: { stepMs: MINUTE_MS, steps: 60 },
+  day: { stepMs: 5 * MINUTE_MS, steps: 288 },
+  week: { stepMs: HOUR_MS, steps: 168 },
+  month: { stepMs: 4 * HOUR_MS, steps: 186 },
+} as const;
+
+export type Range = keyof typeof RANGES;
+
+export const RANGE_NAMES = Object.keys(RANGES) as readonly Range[];
+
+/** The present lies in the last step. */
+export function startOf(range: Range, nowMs: number): number {
+  const { stepMs, steps } = RANGES[range];
+  return (Math.floor(nowMs / stepMs) + 1 - steps) * stepMs;
+}
+
+/** The time whose log lines may explain an entry. */
+export function logPeriodOf(entry: { readonly startMs: number; readonly endMs: number; readonly isOngoing: boolean }) {
+  return { sinceMs: entry.startMs - MINUTE_MS, untilMs: entry.isOngoing ? undefined : entry.endMs + MINUTE_MS };
+}
