@@ -47,6 +47,8 @@ const END_TO_END_PACKAGES = [
   ['lintian', '/usr/bin/lintian'],
   ['patchelf', '/usr/bin/patchelf'],
   ['postgresql', '/usr/share/doc/postgresql'],
+  ['slapd', '/usr/sbin/slapd'],
+  ['ldap-utils', '/usr/bin/ldapadd'],
 ];
 /** The release of Debian that has the engine and the clients of the end-to-end tests. They are only unpacked. */
 const ENGINE_SUITE = 'forky';

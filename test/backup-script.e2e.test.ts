@@ -227,6 +227,38 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
       expect(await snapshots()).toMatchObject([{ state: 'complete', files: 14 }]);
     });
 
+    it('leaves out the folders and links that are added during a pass', LONG, async () => {
+      await mkdir(`${path}/empty`);
+      await put('hook', `(cd ${path}; mkdir -p new/sub; echo x >new/rows; mv new part1; ln -s part1 latest)`);
+      expect(await script(['backup'])).toMatchObject({ code: 0 });
+      expect((await readdir(await restored())).sort()).toEqual(['empty', 'file']);
+    });
+
+    it('takes no file from a pass that was rejected, although its times are the same', LONG, async () => {
+      // The second write goes to a page that is still dirty.
+      const writer = `import mmap, os, subprocess, sys
+page = mmap.mmap(os.open("${path}/file", os.O_RDWR), 3)
+page[:] = b"two"; subprocess.run(sys.argv[1:], check=True); page[:] = b"end"`;
+      await put('hook', `{ : >${root}/hook; exec /usr/bin/python3 -c '${writer}' ${RESTIC} "$@"; }`);
+      expect(await script(['backup'])).toMatchObject({ code: 0, stdout: expect.stringContaining('changed meanwhile') });
+      expect((await script(['backup'])).stdout).toMatch(/Files: .* 1 unmodified/);
+      expect(await readFile(`${await restored()}/file`, 'utf8')).toBe('end');
+    });
+
+    it('stops a load that grows into the reserve of its disk, and frees the space', LONG, async () => {
+      await script(['backup']);
+      const [target, id = ''] = [`${root}/restore${path}`, (await snapshots())[0]?.id];
+      const server = `until [ -p ${root}/dev/shm/swarmkit-backup/data ]; do sleep 0.1; done; head -c 20000000 /dev/zero >${target}/table`;
+      const onSmallDisk = `mkdir -p ${target}; mount -t tmpfs -o size=140m none ${target} || exit
+        (${server}) & "$@"; code=$?; wait; ls -A ${target}; exit $code`;
+      const args = ['/usr/bin/unshare', '-m', 'sh', '-c', onSmallDisk, 'sh', ...ENTRYPOINT, 'load', id, path];
+      expect(await script(args, { BACKUP_SERVED: 'yes' })).toMatchObject({
+        code: BACKUP_FAILURES.noRoom.exitCode,
+        stdout: '',
+        stderr: expect.stringContaining('stopped to keep 128 MiB'),
+      });
+    });
+
     it('takes a renamed file for no addition, and restores holes under a lock', LONG, async () => {
       await truncate(`${path}/file`, 2 ** 26);
       await put('hook', `mv ${path}/file ${path}/moved; : >${root}/hook`);

@@ -365,8 +365,9 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await writeProject('forge', db, { volumes: { data, config: { labels: BACKED_UP } } }, { 'sent.conf': 'sent\n' });
       await addUser('ann', '--role admin');
       await control('--context ann stack deploy forge --yes', 0, `${home}/forge`);
-      await inDatabase('forge', 'echo row >/d/rows; echo key >/etc/app/key');
-      await control('data backup forge_data');
+      await inDatabase('forge', 'echo row >/d/rows');
+      expect(await control('data backup forge_data')).toMatch(/warning: forge_config: .*holds no data/);
+      await inDatabase('forge', 'echo key >/etc/app/key');
       const before = await volumes();
       expect(await control('data restore forge_data --method dump --test', 1)).toContain(
         'lacked the files of volume forge_config',

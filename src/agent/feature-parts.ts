@@ -13,6 +13,7 @@ import {
 } from '../base/index.js';
 import { ProjectOrders } from '../features/adoption/agent/project-orders.js';
 import { withBackupPipe } from '../features/backups/agent/piped-controller.js';
+import { SharedPauses } from '../features/backups/agent/shared-pauses.js';
 import { owningTaskId } from '../features/backups/agent/scratch-server.js';
 import { usesSwarmKeys } from '../features/backups/model/index.js';
 import { FileReports } from '../features/data/agent/file-reports.js';
@@ -147,6 +148,7 @@ function taskSteps(
   gate: VolumeGate,
   tasks: () => WorkerTask[],
 ): TaskSteps {
+  const pauses = new SharedPauses(deps.clock, tasks);
   return {
     before: (task, expanded, mountVolumes) => {
       const [checkVolumes, checkServers] = [gate.stepFor(task), gate.serverStepFor(expanded)];
@@ -168,6 +170,7 @@ function taskSteps(
         fetchImage: (one, signal) => images.stepFor(one)?.(signal),
         tasks,
         changes: deps.executor.volumeChanges,
+        pauses,
       }),
     observe: (task, controller) => contained(deps.supervisor, 'logs', () => deps.logs?.observe(task, controller)),
     beforeRemoval: (task, controller, signal) =>

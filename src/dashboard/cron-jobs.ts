@@ -1,4 +1,4 @@
-import { nameOf, type Service } from '../api/index.js';
+import { nameOf, stackOf, type Service } from '../api/index.js';
 import { refusal, shellWord } from '../base/index.js';
 import { askByLabel } from '../features/automation/manager/index.js';
 import { declaredPart } from '../features/backups/model/backup-run.js';
@@ -12,6 +12,8 @@ import {
   surroundingsOf,
   type CronRun,
 } from '../features/jobs/manager/index.js';
+import { backedUpBy, jobOfVolume } from '../features/backups/model/index.js';
+import { partnersOf } from '../features/backups/model/service-volumes.js';
 import { CRON_RUN_LABEL, CRON_ZONE_LABEL } from '../features/jobs/model/labels.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
 import { runOf } from '../specs/job-kinds.js';
@@ -99,7 +101,11 @@ export async function planRun(action: Run, context: ActionContext): Promise<Plan
   return {
     title: `Run ${name} now`,
     command: withSocket(`swarmctl service run ${shellWord(name)}`, context.socket),
-    steps: [`a run with ${count(settings.tasks, 'task')} starts now`, 'the schedule stays as it is'],
+    steps: [
+      `a run with ${count(settings.tasks, 'task')} starts now`,
+      ...(backedUpBy(job) === undefined ? [] : ['so do the backups of any other volumes of its service']),
+      'the schedule stays as it is',
+    ],
     warnings: open.map((run) => `${nameOf(run)} has not ended: the new run starts beside it`),
     version: versionOf(job),
   };
@@ -107,7 +113,18 @@ export async function planRun(action: Run, context: ActionContext): Promise<Plan
 
 export async function startRun(action: Run, version: string, context: ActionContext<Manager>): Promise<void> {
   const find = (): Promise<Service> => serviceOf(action, context);
-  checkVersion(versionOf(await find()), version);
+  const job = await find();
+  checkVersion(versionOf(job), version);
   const access = { ...context.manager, call: callOf(context) };
   await askByLabel(access, find, { label: CRON_RUN_LABEL, value: 'now' });
+  const volume = backedUpBy(job);
+  if (volume === undefined) return;
+  const { services } = await access.control.listServices({}, access.call);
+  const ofStack = services.filter(({ spec }) => stackOf(spec) === stackOf(job.spec));
+  for (const { id } of partnersOf(services, volume).flatMap((other) => jobOfVolume(ofStack, other) ?? [])) {
+    await askByLabel(access, () => serviceOf({ ...action, service: id }, context), {
+      label: CRON_RUN_LABEL,
+      value: 'now',
+    });
+  }
 }

@@ -54,6 +54,9 @@ export class RestoreSwarm {
     { id: 'ba', key: 'uploads' },
   ];
   fill: SimScript = { runMs: 3_000 };
+  /** For the job that starts a service on the filled volumes. */
+  start: SimScript = { runMs: 500 };
+  service: SimScript = {};
   backupMs = 500;
   /** The tasks of the backup program that nodes have been given. */
   readonly jobs: Task[] = [];
@@ -195,16 +198,19 @@ export class RestoreSwarm {
     const machine = () => this.cluster.machineOf(task.nodeId) as SimMachine;
     if (action !== undefined && !this.jobs.some((job) => job.id === task.id)) this.jobs.push(task);
     if (action === 'backup') return { runMs: this.backupMs };
+    const files = () => machine().executor.localVolumes.volumes.get(localVolumesOf(task)[0] ?? '')?.files ?? [];
+    // A simulated task writes a file even through a read-only mount.
+    const onExit = () => void files().splice(0, Infinity, ...files().filter((name) => name.startsWith('snapshot-')));
+    if (action === 'start') return { ...this.start, onExit };
     if (action === 'snapshots') return { runMs: 500, logs: [this.#listing()] };
     if (action === undefined) {
       const seen = (volume: string) => ({ volume, node: machine().name, files: this.files(volume, machine()) });
-      return { shutdownMs: 1_000, onStart: () => this.starts.push(...localVolumesOf(task).map(seen)) };
+      return { ...this.service, shutdownMs: 1_000, onStart: () => this.starts.push(...localVolumesOf(task).map(seen)) };
     }
     const stored = this.cluster.leader && this.cluster.view((tx) => tx.get('task', task.id));
     const mounts = containerOfSpec(scratchIn(stored?.spec))?.mounts;
     const seen = mounts?.map(({ source, target }) => [target, [source, ...this.files(source, machine())]] as const);
     if (seen !== undefined) this.loads.push(Object.fromEntries(seen));
-    const files = () => machine().executor.localVolumes.volumes.get(localVolumesOf(task)[0] ?? '')?.files ?? [];
     return { ...this.fill, onExit: (code) => void (code === 0 && files().splice(0, Infinity, ...filesOf(id))) };
   }
 

@@ -90,7 +90,7 @@ describe('a restore on the node of the volume', () => {
       'shop_pg --undo': 'no restore has replaced',
       'shop_pg --cancel': 'no restore of shop_pg is in progress',
       'shop_pg --test --as new': 'cannot be used with --as',
-      'shop_pg shop_uploads --snapshot aa': 'name only one volume',
+      'shop_pg shop_uploads --snapshot aa': 'restore it on its own',
       'shop_uploads --node w3': 'used together with shop_cache',
       'shop_pg --snapshot aa --node m1': 'shop_db cannot run there',
       '--stack shop --from live': '--from live: it has no snapshot',

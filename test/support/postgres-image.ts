@@ -9,7 +9,7 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
   [ -z "$POSTGRES_PASSWORD_FILE" ] || POSTGRES_PASSWORD=$(cat "$POSTGRES_PASSWORD_FILE")
   printf '%s\\n' "$POSTGRES_PASSWORD" >/tmp/password
   user=\${POSTGRES_USER:-postgres}
-  initdb --no-sync --username="$user" --auth-local=trust --auth-host=md5 --pwfile=/tmp/password
+  initdb --no-sync --username="$user" --auth-local=trust --auth-host=md5 --pwfile=/tmp/password \${POSTGRES_INITDB_WALDIR:+--waldir="$POSTGRES_INITDB_WALDIR"}
   echo 'host all all all md5' >>"$PGDATA/pg_hba.conf"
   if [ "\${POSTGRES_DB:=$user}" != postgres ]; then
     pg_ctl --options="-c listen_addresses= -c fsync=off" start
@@ -26,18 +26,18 @@ const COLLECT = `
 server="$(ls -v /usr/lib/postgresql/*/bin/postgres | tail -n 1)"
 home="\${server%/bin/postgres}"
 mkdir -p root && cd root
-mkdir -p bin etc tmp usr/share/zoneinfo var/run/postgresql var/lib/postgresql/data
+mkdir -p bin etc srv tmp usr/share/zoneinfo var/run/postgresql var/lib/postgresql/data
 for name in postgres initdb psql pg_isready pg_ctl pg_dump pg_dumpall pg_restore; do
   cp --parents --dereference --update "$home/bin/$name" $(ldd "$home/bin/$name" | grep -o '/[^ ]*') .
   ln -s "$home/bin/$name" bin
 done
 cp --parents --recursive --dereference "$home/lib/plpgsql.so" "$home/lib/dict_snowball.so" "/usr/share/postgresql/\${home##*/}" .
 cp /bin/busybox ../start ../serve bin
-for name in sh awk cat chmod false head mv sed sleep sync; do ln -s busybox "bin/$name"; done
+for name in sh awk cat chmod chown false head mkdir mv sed sleep stat sync; do ln -s busybox "bin/$name"; done
 printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\nother:x:1000:1000::/:/bin/sh\\n' >etc/passwd
 printf 'root:x:0:\\npostgres:x:999:\\n' >etc/group
 chmod -R a+rX .
-chown 999:999 tmp var/run/postgresql var/lib/postgresql/data
+chown 999:999 srv tmp var/run/postgresql var/lib/postgresql/data
 chmod 1777 tmp var/run/postgresql
 tar -cf ../image.tar .`;
 

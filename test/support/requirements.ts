@@ -35,6 +35,7 @@ export interface Requirements {
   /** The Docker SDK for Python. */
   readonly pythonSdk?: boolean;
   readonly sqlite?: boolean;
+  readonly openldap?: boolean;
   /** libfaketime, which changes the wall clock of a program. */
   readonly faketime?: boolean;
   /** Docker Compose 1, a client of the SDK for Python. */
@@ -202,6 +203,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.cfssl === true && !isExecutable(CFSSL)) reasons.push(`needs ${CFSSL} (Debian: golang-cfssl)`);
   if (requirements.registry === true && !isExecutable(REGISTRY))
     reasons.push(`needs ${REGISTRY} (Debian: docker-registry)`);
+  if (requirements.openldap === true && !['/usr/sbin/slapd', '/usr/bin/ldapadd'].every((path) => existsSync(path)))
+    reasons.push('needs OpenLDAP (Debian: slapd and ldap-utils)');
   if (requirements.sqlite === true && !existsSync('/usr/bin/sqlite3'))
     reasons.push('needs /usr/bin/sqlite3 (Debian: sqlite3)');
   if (requirements.pythonSdk === true && !existsSync(PYTHON_SDK))

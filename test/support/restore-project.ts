@@ -108,12 +108,22 @@ export class RestoreProject {
     resticEnv?: string,
     stores = Object.keys(STORES) as StoreName[],
   ): Promise<RestoreProject> {
-    const directory = lab.makeDirectory('p');
     const file = {
       services: Object.fromEntries(stores.map((name) => [name, STORES[name].service])),
       volumes: Object.fromEntries(stores.map((name) => [name, { labels: { 'com.swarmkit.backup': '0 0 29 2 *' } }])),
       configs: { upload: { file: 'upload' } },
     };
+    return RestoreProject.withFile(lab, file, resticEnv, stores);
+  }
+
+  /** A project with any other Compose file. */
+  static async withFile(
+    lab: Lab,
+    file: object,
+    resticEnv?: string,
+    stores: readonly StoreName[] = [],
+  ): Promise<RestoreProject> {
+    const directory = lab.makeDirectory('p');
     await writeFile(`${directory}/compose.yaml`, JSON.stringify(file));
     await writeFile(`${directory}/upload`, UPLOAD);
     if (resticEnv !== undefined) await writeFile(`${directory}/restic.env`, resticEnv);

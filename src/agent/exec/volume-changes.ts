@@ -35,8 +35,9 @@ export interface WatchedVolume extends Disposable {
   /**
    * The same while the containers that may write are paused, whose pause is the duration. They always resume.
    * @param neededMs their health checks may shorten the longest pause, but not below this.
+   * @param others are copied in the same pause, for which the shortest limit applies.
    */
-  copyPaused(neededMs: number, signal: AbortSignal): Promise<CopiedChanges>;
+  copyPaused(neededMs: number, signal: AbortSignal, others?: readonly WatchedVolume[]): Promise<CopiedChanges>;
   /** Writes the paths of all other entries into a file of this name in the scratch space. */
   listUnchanged(name: string, signal: AbortSignal): Promise<void>;
 }

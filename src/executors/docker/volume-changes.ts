@@ -25,7 +25,13 @@ interface MountingContainer {
   readonly Mounts: readonly { readonly Type: string; readonly Source: string; readonly Destination: string }[] | null;
 }
 
+interface Watch extends WatchRequest {
+  readonly copier: CopyProcess;
+}
+
 export class EngineVolumeChanges implements VolumeChanges {
+  readonly #watches = new WeakMap<WatchedVolume, Watch>();
+
   /** @param program that of the copy process. */
   constructor(
     private readonly engine: Engine,
@@ -40,14 +46,16 @@ export class EngineVolumeChanges implements VolumeChanges {
     if (source === undefined || scratch === undefined) throw refusal("swarmd cannot reach its engine's directory");
     const copier = new CopyProcess(this.program);
     try {
-      return {
+      const watched: WatchedVolume = {
         rootInode: await copier.call('start', { ...request, source, scratch }, signal),
         copy: (inner) => copier.call('update', undefined, inner),
-        copyPaused: (neededMs, inner) =>
-          this.pauses.turns.run(() => this.#copyPaused(copier, request, neededMs, inner)),
+        copyPaused: (neededMs, inner, others = []) =>
+          this.pauses.turns.run(() => this.#copyPaused([watched, ...others], neededMs, inner)),
         listUnchanged: (name, inner) => copier.call('listUnchanged', name, inner),
         [Symbol.dispose]: () => copier[Symbol.dispose](),
       };
+      this.#watches.set(watched, { ...request, copier });
+      return watched;
     } catch (error) {
       copier[Symbol.dispose]();
       throw error;
@@ -60,33 +68,33 @@ export class EngineVolumeChanges implements VolumeChanges {
     if (directory !== undefined && (await readdir(directory)).length > 0) await clearFiles(directory);
   }
 
-  async #copyPaused(
-    copier: CopyProcess,
-    request: WatchRequest,
-    neededMs: number,
-    signal: AbortSignal,
-  ): Promise<CopiedChanges> {
+  async #copyPaused(volumes: readonly WatchedVolume[], neededMs: number, signal: AbortSignal): Promise<CopiedChanges> {
     const { clock, client } = this.engine;
-    const ids = await this.#writersOf(request.volume, signal);
-    const plan = await planPause(this.engine, ids, { neededMs, limitMs: request.limitMs }, signal);
+    const watches = volumes.flatMap((one) => this.#watches.get(one) ?? []);
+    const shortestMs = Math.min(...watches.map((one) => one.limitMs));
+    const ids = [...new Set((await Promise.all(watches.map(({ volume }) => this.#writersOf(volume, signal)))).flat())];
+    const plan = await planPause(this.engine, ids, { neededMs, limitMs: shortestMs }, signal);
     const [{ limitMs }, guard] = [plan, { ...plan, engineAddr: client.text }];
-    await copier.call('guard', guard, signal);
-    const startMs = clock.monotonicMs();
     try {
+      await Promise.all(watches.map(({ copier }) => copier.call('guard', guard, signal)));
+      const startMs = clock.monotonicMs();
       const copied = await this.pauses.during(plan, () => {
         // Resuming takes about as long as pausing did.
         const leftMs = Math.max(0, limitMs - 2 * (clock.monotonicMs() - startMs));
         const sinceMs = Math.floor(clock.nowMs()) + 1;
         return within(clock, leftMs, signal, async (limited) => {
           await sleep(clock, TICK_MS, limited);
-          return copier.call('update', { sinceMs, untilMs: sinceMs + leftMs }, limited);
+          const pause = { sinceMs, untilMs: sinceMs + leftMs };
+          return Promise.all(watches.map(({ copier }) => copier.call('update', pause, limited)));
         });
       });
-      return { ...copied, durationMs: clock.monotonicMs() - startMs };
+      const total = (key: 'files' | 'bytes'): number => copied.reduce((sum, one) => sum + one[key], 0);
+      return { files: total('files'), bytes: total('bytes'), durationMs: clock.monotonicMs() - startMs };
     } catch (error) {
       throw isSwarmError(error, Code.DEADLINE_EXCEEDED) ? tooSlow(limitMs) : error;
     } finally {
-      void copier.call('guard', { ...guard, ids: [], freezers: [] }, signal).catch(() => undefined);
+      for (const { copier } of watches)
+        void copier.call('guard', { ...guard, ids: [], freezers: [] }, signal).catch(() => undefined);
     }
   }
 

@@ -66,6 +66,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
   'data restore': {
     'Go back to the newest backup of a volume': 'shop_pg',
     'Test that backup, and change nothing': 'shop_pg --test',
+    'Restore it although its database does not start in that test': 'shop_pg --skip-start',
     'Restore the volumes that were on a lost node': '--stack shop',
   },
   'data export': { 'Get one file from the newest backup; redirect the output': 'shop_uploads logos/shop.png' },

@@ -1,9 +1,8 @@
 import { Option } from 'commander';
 
-import { nameOf, type Service, type TaskSpec } from '../../../api/index.js';
+import { nameOf, type TaskSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, ignoreMissing, isSwarmError, listOf, SwarmError } from '../../../base/index.js';
-import { startRun } from '../../../features/jobs/client/cron.js';
-import { backupJobOf, notesOfRun, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
+import { BackupRuns, notesOfRun, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
 import { taskFrom, type RepositorySettings } from '../../../features/backups/client/repository.js';
 import { scheduleBackups } from '../../../features/backups/client/schedule.js';
 import { backupsOfStack } from '../../../features/backups/client/stack-volumes.js';
@@ -47,9 +46,9 @@ export function addBackupCommand(noun: Noun): void {
     {
       usage: 'backup [volume]',
       synopsis: '[options] <volume>\n       swarmctl data backup [options] --stack STACK',
-      description: 'Back up a volume now; with --schedule, first give it a backup job',
+      description: 'Back up a volume and the others of its service now; with --schedule, first give it a job',
       options: [
-        new Option('--stack <stack>', 'back up all volumes of a stack that have a backup job, one after the other'),
+        new Option('--stack <stack>', 'back up all volumes of a stack that have a backup job, service by service'),
         new Option(
           '--schedule <cron>',
           "create or replace the job of a volume that is in no Compose project: '0 3 * * *'",
@@ -82,22 +81,37 @@ export async function backUp(session: Session, [volume = '']: readonly string[],
   const { stack = '' } = flags;
   if ((stack === '') === (volume === ''))
     throw new UsageError('name a volume, such as shop_pg, or else a stack with --stack');
-  if (stack === '') return backUpVolume(session, volume, flags);
+  if (stack === '') return backUpService(session, volume, flags);
   if (flags.schedule !== undefined || describesJob(flags)) {
     throw new UsageError('--stack: runs the jobs as they are; to create or change a job, name its volume');
   }
   const { covered, uncovered } = await backupsOfStack(session, stack);
   if (uncovered.length > 0) await session.note(`note: no job backs up ${listOf(uncovered, Infinity)}`);
-  await forEach(session, covered, (one) => backUpVolume(session, one, flags));
+  const runs = new BackupRuns(session);
+  await forEach(session, covered, (one) => backUpVolume(session, runs, one, flags));
+}
+
+/** Only the volume that the user has named decides the exit code. */
+async function backUpService(session: Session, volume: string, flags: BackupFlags): Promise<void> {
+  timeoutOf(flags);
+  await writeJob(session, volume, flags);
+  const runs = new BackupRuns(session);
+  await backUpVolume(session, runs, volume, flags);
+  for (const other of flags.detach === true ? [] : runs.volumes.filter((one) => one !== volume)) {
+    await backUpVolume(session, runs, other, flags).catch((error: unknown) => {
+      if (!isSwarmError(error) || session.signal.aborted) throw error;
+      return session.note(`warning: ${other}: ${error.message}`);
+    });
+  }
 }
 
 function describesJob({ secret, image, network, bind, keep, pause, allowChanges, testSchedule }: BackupFlags): boolean {
   return [secret, image, network, bind, keep, pause, allowChanges, testSchedule].some((flag) => flag !== undefined);
 }
 
-async function backUpVolume(session: Session, volume: string, flags: BackupFlags): Promise<void> {
+async function backUpVolume(session: Session, runs: BackupRuns, volume: string, flags: BackupFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
-  const run = await startRun(session, await jobFor(session, volume, flags));
+  const run = await runs.of(volume);
   if (flags.detach === true) return session.print(run.spec?.annotations?.name ?? run.id);
   try {
     await followService(session, run.id, { aim: 'end', timeoutMs });
@@ -110,10 +124,10 @@ async function backUpVolume(session: Session, volume: string, flags: BackupFlags
   await session.print(`${volume} is backed up`);
 }
 
-async function jobFor(session: Session, volume: string, flags: BackupFlags): Promise<Service> {
+async function writeJob(session: Session, volume: string, flags: BackupFlags): Promise<void> {
   const { schedule, secret, keep, pause, allowChanges, testSchedule: test } = flags;
   if (schedule === undefined) {
-    if (!describesJob(flags)) return backupJobOf(session, volume);
+    if (!describesJob(flags)) return;
     throw new UsageError(
       "--schedule: the other flags describe a job, so add its schedule, such as --schedule '0 3 * * *'",
     );
@@ -125,7 +139,6 @@ async function jobFor(session: Session, volume: string, flags: BackupFlags): Pro
   await session.note(
     `job ${name} backs up ${volume} at ${schedule} (UTC); swarmctl service rm ${name} removes the job`,
   );
-  return job;
 }
 
 async function repositoryIn(session: Session, flags: RepositoryFlags): Promise<RepositorySettings | undefined> {

@@ -14,11 +14,13 @@ import {
   type RestoreRequest,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, isSwarmError, listOf, oneLine, refusal, SwarmError } from '../../../base/index.js';
+import { CrashWatch } from '../../../features/backups/client/crash-watch.js';
 import { restoreCopy } from '../../../features/backups/client/older-leader.js';
 import { awaitRestore, planRestore, startRestore } from '../../../features/backups/client/restore.js';
 import { stacksWithVolumes } from '../../../features/backups/client/stack-volumes.js';
 import { isVolumeName } from '../../../features/data/model/index.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
+import { endOfLog } from '../../../features/logs/model/end-of-log.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
@@ -69,6 +71,7 @@ interface RestoreFlags extends RepositoryFlags, WaitFlags {
   readonly cancel?: boolean;
   readonly yes?: boolean;
   readonly allowEmpty?: boolean;
+  readonly skipStart?: boolean;
 }
 
 export function addRestoreCommand(noun: Noun): void {
@@ -88,7 +91,8 @@ export function addRestoreCommand(noun: Noun): void {
         ).choices(Object.keys(METHODS)),
         new Option('--from <stack>', 'use the snapshots of another stack, or of STACK@SWARM in another swarm'),
         new Option('--as <name>', 'only restore into a new volume of this name'),
-        new Option('--test', 'only restore into a scratch volume, report, and remove it'),
+        new Option('--test', 'only restore into scratch volumes, start the service on them, and remove them'),
+        new Option('--skip-start', 'do not try the service on the restored files first'),
         new Option('--undo', 'go back to the files that the last restore has replaced'),
         new Option('--cancel', 'cancel a restore in progress'),
         new Option('-y, --yes', 'do not prompt for confirmation'),
@@ -115,6 +119,7 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
     nodeId: node?.id ?? '',
     snapshot: flags.snapshot,
     from: flags.from,
+    skipsStart: flags.skipStart === true,
     ...(flags.method && { method: METHODS[flags.method] }),
     repository: await repositoryTaskIn(session, flags),
   });
@@ -187,10 +192,30 @@ async function followServices(
 ): Promise<void> {
   if (end === undefined) return;
   try {
-    for (const serviceId of end.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+    for (const serviceId of end.serviceIds) await followRestored(session, end.restore, serviceId, timeoutMs);
     await checkRestoredUrls(session, { id: end.restore.id, serviceIds: end.serviceIds, timeoutMs });
   } catch (error) {
     for (const line of alternativeLines(end.restore)) await session.note(line);
+    throw error;
+  }
+}
+
+async function followRestored(session: Session, restore: Restore, serviceId: string, timeoutMs: number | undefined) {
+  const crashes = new CrashWatch(msFromTimestamp(restore.endedAt), session.clock);
+  try {
+    await followService(session, serviceId, {
+      aim: 'restart',
+      timeoutMs,
+      isSteady: (tasks) => crashes.isSteady(tasks),
+    });
+  } catch (error) {
+    const task = crashes.lastFailed;
+    if (task === undefined || session.signal.aborted) throw error;
+    const { lastLines } = await endOfLog(session.logs, task.id, session.signal);
+    const heading = `last lines of ${task.serviceAnnotations?.name}:`;
+    if (lastLines.length > 0) await session.note([heading, ...lastLines.map(oneLine)].join('\n  '));
+    const failure = { id: restore.id, restore, failingServiceId: serviceId };
+    if (isSwarmError(error, Code.ABORTED)) await session.restores.closeRestore(failure, session.call);
     throw error;
   }
 }
@@ -205,8 +230,7 @@ function checkFlags(volumes: readonly string[], flags: RestoreFlags): void {
     const other = others.find((name) => flags[name] !== undefined);
     if (flag in flags && other !== undefined) throw new UsageError(`--${flag}: cannot be used with --${other}`);
   }
-  const single = (['as', 'snapshot'] as const).find((flag) => flags[flag] !== undefined);
-  if (single !== undefined && volumes.length > 1) throw new UsageError(`--${single}: name only one volume`);
+  if (flags.as !== undefined && volumes.length > 1) throw new UsageError('--as: name only one volume');
   if (flags.as !== undefined && (!isVolumeName(flags.as) || flags.as.length < 2)) {
     throw new UsageError(
       `--as ${flags.as}: write a name of two or more letters, digits, _ . or -, such as shop_uploads2`,

@@ -4,6 +4,7 @@ import { minuteText, msFromTimestamp, type BackupTests } from '../../../api/inde
 import { humanSize, oneLine } from '../../../base/index.js';
 import { readRepository } from '../../../features/backups/client/older-leader.js';
 import {
+  hasOnlyFilesTested,
   isOfSwarm,
   noSnapshots,
   originOf,
@@ -64,12 +65,13 @@ export function addSnapshotsCommand(noun: Noun): void {
         humanSize(BigInt(one.bytes)),
         kindText(one.kind),
         isOfSwarm(one, lineage) ? one.host : originOf(one),
-        verdictOn(one.id, tests),
+        verdictOn(one.id, tests) + (hasOnlyFilesTested(one.id, tests) ? ' (files only)' : ''),
       ]);
       const objects = snapshots.map((one) => ({
         ...one,
         isOfThisSwarm: isOfSwarm(one, lineage),
         test: verdictOn(one.id, tests),
+        hasOnlyFilesTested: hasOnlyFilesTested(one.id, tests),
       }));
       await session.print(session.flags.json ? renderJson(objects) : session.table(COLUMNS, rows));
       if (note !== '') await session.note(note);

@@ -1,6 +1,7 @@
 import {
   Restore_State,
   RestoredVolume_Refill,
+  RestoredVolume_Start,
   RestoreMode,
   type BackupSnapshot,
   type Restore,
@@ -41,6 +42,10 @@ export function snapshotLines({ snapshot, isForeign, skipsUnfinished }: Choice):
 export function planLines(one: RestoredVolume, mode: RestoreMode): readonly string[] {
   const { place, snapshot, nodeName } = one;
   const [what, ...cautions] = snapshot === undefined ? [] : snapshotLines({ ...one, snapshot });
+  if (one.loadedWith !== '') {
+    const loaded = `${place?.volume} on ${nodeName} gets only what the load of the dump of ${one.loadedWith} writes there`;
+    return mode === RestoreMode.TEST ? [] : [loaded, ...keptLines(one).map((line) => `  ${line}`)];
+  }
   if (mode === RestoreMode.COPY) return [`restoring ${what}`, ...cautions];
   if (mode === RestoreMode.TEST) return [`testing on ${nodeName}: ${what}`, ...cautions];
   const first =
@@ -86,6 +91,9 @@ export function stepText({ state, volumes, obstacle }: Restore): string {
   }
   if (state === Restore_State.SWITCHING) return `stopping the tasks of ${names(volumes)}, and switching the files`;
   const filling = state === Restore_State.FILLING ? volumes.filter(({ jobId }) => jobId !== '') : [];
+  if (filling.some(({ start }) => start === RestoredVolume_Start.RUNNING)) {
+    return `starting the service of ${names(filling)} on the restored files, without a network`;
+  }
   return filling.length === 0 ? '' : `filling a new volume from the backup of ${names(filling)}`;
 }
 

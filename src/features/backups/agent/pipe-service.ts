@@ -83,16 +83,21 @@ async function dump({ job, taskId, order, serving }: PipeEnds, signal: AbortSign
 }
 
 async function load({ job, taskId, order }: PipeEnds, scratch: ScratchServer, signal: AbortSignal): Promise<string> {
+  if (order.script === '') {
+    await runScript({ container: job, script: `${TAKE} :` }, signal);
+    await scratch.staysUp(signal);
+    return `note: service ${order.serviceName} has started on these files, and stays up`;
+  }
   let said = '';
   const fromRestic = { container: job, script: `${TAKE} cat data` };
   await scratch.use(async (container, running) => {
-    const { source, sink } = await pipeScripts(
+    const { source, sink, bytes } = await pipeScripts(
       fromRestic,
       { container, script: order.script, env: ['SWARMKIT_NOTES=yes'] },
       markOf(taskId),
       running,
     );
-    if (sink.code !== 0) throw failure('the load', sink);
+    if (sink.code !== 0) throw failure(bytes === 0 ? 'its client' : 'the load', sink);
     if (source.code !== 0) throw failure('the way from restic', source);
     said = sink.errors;
   }, signal);

@@ -28,6 +28,7 @@ import { PARTIAL_SUFFIX } from '../model/backup-failures.js';
 import {
   CAN_PAUSE_VARIABLE,
   CHANGES_ROOT,
+  HAS_PARTNERS_VARIABLE,
   ORDER_VARIABLE,
   pipeIn,
   SCRATCH_FILES,
@@ -36,6 +37,7 @@ import {
 import { servePause } from './pause-service.js';
 import { servePipe, type LocalTask } from './pipe-service.js';
 import { ScratchServer, type ScratchDeps } from './scratch-server.js';
+import type { SharedPauses } from './shared-pauses.js';
 
 const BACK_OFF = { baseMs: 0, factorMs: 500, maxMs: 10_000 };
 
@@ -43,6 +45,7 @@ export interface PipeDeps extends ScratchDeps {
   /** All of this node. */
   readonly tasks: () => readonly LocalTask[];
   readonly changes: VolumeChanges | undefined;
+  readonly pauses: SharedPauses;
   readonly log: FeatureLog;
 }
 
@@ -50,9 +53,9 @@ export interface PipeDeps extends ScratchDeps {
 export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
   const order = pipeIn(task.spec);
   if (order === undefined) return deps.controllerOf(task);
-  const { changes, clock, log } = deps;
+  const [{ changes, log }, partners] = [deps, order.pause?.partners ?? []];
   const request = changes && order.pause && watchRequest(task, order.pause);
-  const job = deps.controllerOf(served(task, request));
+  const job = deps.controllerOf(served(task, request, partners.length > 0));
   const scratch = order.server.case === 'scratch' ? new ScratchServer(task, order, deps) : undefined;
   // The task manager interrupts `wait` whenever the task changes, and a dump must outlast that.
   const life = new AbortController();
@@ -63,7 +66,7 @@ export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
     await scratch?.remove(signal);
   };
   const serve = async (signal: AbortSignal): Promise<void> => {
-    if (changes !== undefined && request !== undefined) await servePause({ job, changes, request, clock }, signal);
+    if (changes && request) await servePause({ ...deps, job, changes, request, taskId: task.id, partners }, signal);
     if (order.server.case === undefined) return;
     await servePipe({ job, taskId: task.id, order, scratch, serving: (id) => serverFor(task, id, deps) }, signal);
   };
@@ -134,7 +137,7 @@ function serverFor(job: Task, serviceId: string, { tasks }: PipeDeps): LocalTask
 }
 
 /** restic's container learns that it is served, and gets nothing of the database. */
-function served(task: Task, request: WatchRequest | undefined): Task {
+function served(task: Task, request: WatchRequest | undefined, hasPartners: boolean): Task {
   const container = containerOfSpec(task.spec);
   if (task.spec === undefined || container === undefined) return task;
   const isOwn = ({ target }: SecretReference | ConfigReference): boolean =>
@@ -148,6 +151,7 @@ function served(task: Task, request: WatchRequest | undefined): Task {
       ...container.env.filter((entry) => !entry.startsWith(`${ORDER_VARIABLE}=`)),
       `${SERVED_VARIABLE}=yes`,
       ...(request ? [`${CAN_PAUSE_VARIABLE}=yes`] : []),
+      ...(request && hasPartners ? [`${HAS_PARTNERS_VARIABLE}=yes`] : []),
     ],
     mounts: scratch ? [...container.mounts, scratch] : container.mounts,
     secrets: container.secrets.filter(isOwn),

@@ -30,6 +30,9 @@ const READY_MS = 20 * 60_000;
 /** An engine cannot cancel a command, so a short limit would pile them up on a slow node. */
 const PROBE_TIMEOUT_MS = 5 * 60_000;
 
+/** For a program that is not queried: the time to become healthy, and how long it must run after that. */
+const UP_MS = { limit: 5 * 60_000, steady: 10_000 };
+
 const LOG_LINES = 8n;
 
 export interface ScratchDeps {
@@ -44,7 +47,7 @@ export function owningTaskId(id: string): string {
   return id.endsWith(SUFFIX) ? id.slice(0, -SUFFIX.length) : id;
 }
 
-/** The database that takes a dump. Only its node knows of it. */
+/** The database that takes a dump, or a service that is tried on restored files. Only its node knows of it. */
 export class ScratchServer {
   readonly #task: Task;
 
@@ -79,10 +82,19 @@ export class ScratchServer {
           ),
         (group) => this.#untilReady(server, group).then(() => work(server, group)),
       ]);
+      // Only tests start other programs, and many of those ignore the signal to stop.
+      if (this.order.readyScript + this.order.script === '') await server.terminate(signal);
       await server.remove(signal);
     } finally {
       await server.close();
     }
+  }
+
+  staysUp(signal: AbortSignal): Promise<void> {
+    const { clock } = this.deps;
+    return within(clock, UP_MS.limit, signal, (limited) =>
+      this.use((_, up) => sleep(clock, UP_MS.steady, up), limited),
+    );
   }
 
   /** Also finds what an earlier agent has left. */

@@ -1,10 +1,12 @@
 import { hasFailed, isComplete, LogStream, statusMs, type Service, type Task } from '../../../api/index.js';
 import { oneLine } from '../../../base/index.js';
+import { startRun } from '../../jobs/client/cron.js';
 import type { JobEvent } from '../../jobs/client/job.js';
 import type { Connection, Report } from '../../connection.js';
 import { jobOfVolume, noJob } from '../model/index.js';
 import { notesIn } from '../model/pipe.js';
 import { failureOf, logOf } from '../model/reading-jobs.js';
+import { partnersOf } from '../model/service-volumes.js';
 import { backupJobs } from './repository.js';
 
 /** `errors`: the last lines that a failed task has printed. */
@@ -16,6 +18,35 @@ export async function backupJobOf(connection: Connection, volume: string): Promi
   const job = jobOfVolume(jobs, volume);
   if (job !== undefined) return job;
   throw noJob(volume, jobs, 'label it in its Compose project, or add --schedule and --secret');
+}
+
+/** Starts backups. The first of a service's volumes starts the others too, so that they share one pause. */
+export class BackupRuns {
+  readonly #runs = new Map<string, Promise<Service>>();
+
+  constructor(private readonly connection: Connection) {}
+
+  /** Those for which a run was requested. */
+  get volumes(): readonly string[] {
+    return [...this.#runs.keys()];
+  }
+
+  /** The run for a volume, which may have been started with that of another. */
+  async of(volume: string): Promise<Service> {
+    const started = this.#runs.get(volume);
+    if (started !== undefined) return started;
+    const { services } = await this.connection.control.listServices({}, this.connection.call);
+    const run = await this.#start(volume);
+    const partners = partnersOf(services, volume).filter((one) => !this.#runs.has(one));
+    await Promise.allSettled(partners.map((one) => this.#start(one)));
+    return run;
+  }
+
+  #start(volume: string): Promise<Service> {
+    const run = backupJobOf(this.connection, volume).then((job) => startRun(this.connection, job));
+    this.#runs.set(volume, run);
+    return run;
+  }
 }
 
 /** Why a run of a backup job has failed, with the remedy. Undefined if none of its tasks has. */

@@ -5,6 +5,7 @@ import { createJob } from './leader-job.js';
 import type { RestoreDeps } from './restore-jobs.js';
 import { placeOf, settingsFor } from './restore-records.js';
 import { fillTask } from './restore-sources.js';
+import { isStarting, startTask } from './restore-starts.js';
 
 /** In place of the id of a job that starts later. An earlier leader finds no such job, and so switches nothing. */
 export const PENDING_JOB = 'pending';
@@ -15,18 +16,18 @@ const NAME_PART_MAX = 44;
 /** Starts the jobs of a plan, except those whose servers need settings that are restored first. */
 export function withFirstJobs(tx: WriteTransaction, plan: Restore, deps: RestoreDeps): Restore {
   const started = (one: RestoredVolume): RestoredVolume => {
-    if (one.snapshot === undefined) return one;
+    if (one.snapshot === undefined || one.loadedWith !== '') return one;
     const waits = settingsFor(plan, one).some(({ snapshot }) => snapshot !== undefined);
     return { ...one, jobId: waits ? PENDING_JOB : startFill(tx, plan, one, deps) };
   };
   return { ...plan, settings: plan.settings.map(started), volumes: plan.volumes.map(started) };
 }
 
-/** Returns the id of the job. */
+/** Returns the id of the job that fills the volume, or afterwards starts its service. */
 export function startFill(tx: WriteTransaction, restore: Restore, one: RestoredVolume, deps: RestoreDeps): string {
   const { volume, nodeId } = placeOf(one);
   const name = serviceNameFor(volume.slice(0, NAME_PART_MAX), 'restore');
   const request = restore.request ?? create(RestoreRequestSchema);
-  const task = fillTask(tx, request, one, deps.judgeEntry, settingsFor(restore, one));
+  const task = (isStarting(one) ? startTask : fillTask)(tx, request, one, deps.judgeEntry, restore);
   return createJob(tx, { name, task, nodeId }, deps);
 }

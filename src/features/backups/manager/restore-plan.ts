@@ -15,7 +15,16 @@ import {
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn } from '../../data/model/index.js';
-import { BACKUP_LOAD_LABEL, lineageOf, seriesInStack, volumeMountsOf, type Snapshot } from '../model/index.js';
+import {
+  BACKUP_LOAD_LABEL,
+  chooseSnapshot,
+  isOfSameKey,
+  lineageOf,
+  seriesInStack,
+  snapshotsOf,
+  volumeMountsOf,
+  type Snapshot,
+} from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
@@ -23,6 +32,8 @@ import { checkAlone, placeOf } from './restore-records.js';
 import { refillOf } from './restore-refill.js';
 import { planSettings } from './restore-settings.js';
 import { fillTask, sourceInStack, sourceOf, targetOf } from './restore-sources.js';
+import { planStarts } from './restore-starts.js';
+import { ServiceSnapshots, type VolumeBackups } from './service-snapshots.js';
 
 /** The jobs of all volumes are created in one transaction. */
 const VOLUMES_MAX = 32;
@@ -56,22 +67,48 @@ export class RestorePlanner {
       throw refusal(`${placed.length} volumes are too many at once: name ${VOLUMES_MAX} at most`);
     deps.store.view((tx) => checkAlone(tx, create(RestoreSchema, { request, volumes: placed })));
     const volumes: RestoredVolume[] = [];
-    for (const one of placed) {
-      const isUndo = request.mode === RestoreMode.UNDO;
-      volumes.push(await this.#checked(isUndo ? await this.#withEarlierFiles(one) : await this.#withSnapshot(one)));
-    }
+    for (const one of await this.#withSources(placed)) volumes.push(await this.#checked(one));
     const [first] = volumes;
     if (request.from !== undefined && first !== undefined && volumes.every(({ lack }) => lack !== '')) {
       throw new SwarmError(Code.NOT_FOUND, `${placeOf(first).volume}: ${first.lack}`);
     }
+    const changing = volumes.filter((one) => this.#changes(one));
     const restore = create(RestoreSchema, {
       id: this.#plan.id,
       request,
-      volumes: volumes.filter((one) => this.#changes(one)),
+      volumes: deps.store.view((tx) => planStarts(tx, request, changing, deps.judgeEntry)),
     });
     const snapshotsIn = this.#snapshotsIn.bind(this);
     const settings = await planSettings({ ...restore, request, snapshotsIn }, deps, this.signal);
     return { restore: { ...restore, settings }, notes: this.#plan.notes };
+  }
+
+  #withSources(placed: readonly RestoredVolume[]): Promise<readonly RestoredVolume[]> {
+    const isUndo = this.request.mode === RestoreMode.UNDO;
+    return new ServiceSnapshots(this.#plan, {
+      store: this.deps.store,
+      choose: (one, id) => (isUndo ? this.#withEarlierFiles(one) : this.#withSnapshot(one, id)),
+      backupsOf: (volume, nodeId) => this.#backupsOf(volume, nodeId),
+    }).choose(placed);
+  }
+
+  async #backupsOf(volume: string, nodeId: string): Promise<VolumeBackups> {
+    const [{ request }, { store }] = [this, this.deps];
+    let all: readonly Snapshot[] = [];
+    try {
+      const { repository, settings } = store.view((tx) => sourceOf(tx, volume, request.repository));
+      const series = settings ?? seriesInStack(request.stack, volume);
+      const selector = { volume, series, lineage: store.view(lineageOf), from: request.from };
+      const listed = await this.#snapshotsIn(repository, nodeId);
+      const related = snapshotsOf(listed, volume, series);
+      all = listed.filter((one) => isOfSameKey(one, related, selector));
+      return { all, newest: chooseSnapshot(listed, selector).snapshot };
+    } catch (error) {
+      // An undo must work without the repository.
+      const isSpare = request.mode === RestoreMode.UNDO && isSwarmError(error) && !this.signal.aborted;
+      if (isSpare || isSwarmError(error, Code.NOT_FOUND)) return { all };
+      throw error;
+    }
   }
 
   /** Without a snapshot, only a volume that is lost gets other files. */
@@ -109,7 +146,7 @@ export class RestorePlanner {
     return wanted;
   }
 
-  async #withSnapshot(one: RestoredVolume): Promise<RestoredVolume> {
+  async #withSnapshot(one: RestoredVolume, id: string | undefined): Promise<RestoredVolume> {
     const { request, deps } = this;
     const { volume, nodeId } = placeOf(one);
     const isNamed = request.volumes.includes(volume);
@@ -135,7 +172,6 @@ export class RestorePlanner {
     }
     const all = await this.#snapshotsIn(source.repository, nodeId);
     const lineage = deps.store.view(lineageOf);
-    const id = isNamed ? request.snapshot : undefined;
     try {
       const series = source.settings ?? seriesInStack(request.stack, volume);
       const target = deps.store.view((tx) => targetOf(tx, used, source.job, nodeId));
@@ -217,9 +253,8 @@ function checkRequest({ volumes, stack, mode, copy, snapshot }: RestoreRequest):
   if ((stack === '') === (volumes.length === 0)) throw invalid('name volumes, or else a stack with --stack');
   const wrong = volumes.find((volume) => !isVolumeName(volume));
   if (wrong !== undefined) throw invalid(`volume ${wrong}: must be a name such as shop_pg, not a path`);
-  if (volumes.length !== 1 && (mode === RestoreMode.COPY || snapshot !== undefined)) {
-    throw invalid(`${mode === RestoreMode.COPY ? '--as' : '--snapshot'}: name exactly one volume`);
-  }
+  if (volumes.length !== 1 && mode === RestoreMode.COPY) throw invalid('--as: name exactly one volume');
+  if (volumes.length === 0 && snapshot !== undefined) throw invalid('--snapshot: name the volumes');
   if (mode === RestoreMode.COPY && !isVolumeName(copy)) throw invalid('copy: must be the name of a volume');
 }
 

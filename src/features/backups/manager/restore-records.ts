@@ -43,8 +43,13 @@ export function filledBy({ settings, volumes }: Restore): readonly RestoredVolum
   return [...settings, ...volumes];
 }
 
-export function settingsFor({ settings }: Restore, one: RestoredVolume): readonly RestoredVolume[] {
+export function settingsFor({ settings }: Pick<Restore, 'settings'>, one: RestoredVolume): readonly RestoredVolume[] {
   return one.neededBy === '' ? settings.filter(({ neededBy }) => neededBy === placeOf(one).volume) : [];
+}
+
+/** The scratch volumes, by the names of the volumes that they stand for. */
+export function incomingOf(some: readonly RestoredVolume[]): ReadonlyMap<string, string> {
+  return new Map(some.map(placeOf).map(({ volume, incoming }) => [volume, incoming]));
 }
 
 /** Refuses a plan that would write to a volume to which a restore in progress writes. */

@@ -30,6 +30,7 @@ import { RestorePlanner } from './restore-plan.js';
 import { checkAlone, isUnderWay, modeOf, placeOf, putRestore, restoreOf, restores } from './restore-records.js';
 import { sourceOf } from './restore-sources.js';
 import { Restorer } from './restorer.js';
+import { recordFailingService } from './test-results.js';
 
 /** The Restores service, and the component that carries restores through. */
 export class RestoreServer implements Component {
@@ -73,8 +74,10 @@ export class RestoreServer implements Component {
           return { ids: found.map(({ id }) => id) };
         }),
       testBackup: ({ volume }) => this.tester.request(volume).then(() => ({})),
-      closeRestore: async ({ id }) => {
+      closeRestore: async ({ id, failingServiceId, restore: ended }) => {
         await store.update((tx) => {
+          const failing = tx.get('service', failingServiceId);
+          if (failing !== undefined && ended !== undefined) recordFailingService(tx, random, ended, failing);
           const restore = restoreOf(tx, id);
           if (restore !== undefined && !isUnderWay(restore)) putRestore(tx, random, { ...restore, isReported: true });
         });

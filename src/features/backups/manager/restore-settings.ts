@@ -46,6 +46,9 @@ export async function planSettings(
     const node = store.view((tx) => tx.get('node', nodeId));
     if (server === undefined || node === undefined || !hasAbility(node, SINCE_0_11)) continue;
     for (const { volume, isReadable } of settingsVolumes(server)) {
+      // Another program may keep its data there, and only a test starts it on files.
+      const isRestored = plan.volumes.some((other) => placeOf(other).volume === volume);
+      if (isRestored && server.program === undefined && one.snapshot?.kind === 'files') continue;
       if (isReadable && (await staysOn(nodeId, volume, plan, deps, signal))) continue;
       const found = await filesOf(volume, nodeId, plan, deps).catch(errorText);
       signal.throwIfAborted();
@@ -81,7 +84,10 @@ export function bindWarnings(
   deps: RestoreDeps,
 ): string[] {
   const server = request?.mode === RestoreMode.TEST ? startedServer(tx, request, one, deps.judgeEntry) : undefined;
-  const paths = server === undefined ? [] : boundSettings(server);
+  const paths =
+    server === undefined || (server.program === undefined && one.snapshot?.kind === 'files')
+      ? []
+      : boundSettings(server);
   if (paths.length === 0) return [];
   return [
     `warning: the test has used ${listOf(paths)} on ${one.nodeName}, which no backup has: keep a copy for a new node`,

@@ -4,6 +4,7 @@ import {
   MountSchema,
   RestoreMode,
   stackOf,
+  type Restore,
   type RestoredVolume,
   type RestoreRequest,
   type Service,
@@ -24,10 +25,9 @@ import {
   type RunSettings,
   type Snapshot,
 } from '../model/index.js';
-import { scratchIn } from '../model/pipe.js';
 import { resticTask, type Entry } from '../model/restic-task.js';
-import { fingerprintOf, fits, type RestoreTarget } from '../model/restore-method.js';
-import { placeOf } from './restore-records.js';
+import { fingerprintOf, type RestoreTarget } from '../model/restore-method.js';
+import { incomingOf, placeOf, settingsFor } from './restore-records.js';
 
 /** Where the snapshots of a volume are. */
 export interface Source {
@@ -70,12 +70,13 @@ export function fillTask(
   request: RestoreRequest,
   one: RestoredVolume,
   judge: JudgeEntry,
-  settingsCopies: readonly RestoredVolume[] = [],
+  others: Pick<Restore, 'settings' | 'volumes'> = { settings: [], volumes: [] },
 ): TaskSpec {
   const { volume, incoming } = placeOf(one);
-  const { repository, settings, job } = sourceOf(tx, volume, request.repository);
+  const { repository, settings } = sourceOf(tx, volume, request.repository);
   const { server, ...entry } = entryFor(tx, request, one, judge);
-  const copies = new Map(settingsCopies.map(placeOf).map((copy) => [copy.volume, copy.incoming]));
+  const copies = incomingOf(settingsFor(others, one));
+  const restored = incomingOf(others.volumes.filter(({ loadedWith }) => loadedWith === volume));
   return resticTask(
     { task: repository },
     {
@@ -84,11 +85,8 @@ export function fillTask(
       snapshot: one.snapshot as Snapshot,
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
       ...entry,
-      server: server && { ...server, copies },
+      server: server && { ...server, copies, restored },
       load: settings?.load,
-      startsServer:
-        request.mode === RestoreMode.TEST &&
-        fits(one.snapshot as Snapshot, targetOf(tx, server?.volume ?? volume, job, placeOf(one).nodeId).fingerprint),
     },
   );
 }
@@ -100,7 +98,7 @@ export function targetOf(tx: ReadTransaction, volume: string, job: Service | und
   return { hasServer: server !== undefined, isDatabase: server?.program !== undefined, fingerprint: fingerprint ?? '' };
 }
 
-/** The service whose program the volume's job starts. Undefined if the job only writes files, or cannot run. */
+/** The service whose program a job of the volume starts. Undefined if they only write files, or cannot run. */
 export function startedServer(
   tx: ReadTransaction,
   request: RestoreRequest,
@@ -108,14 +106,15 @@ export function startedServer(
   judge: JudgeEntry,
 ): DatabaseServer | undefined {
   try {
-    return one.snapshot && scratchIn(fillTask(tx, request, one, judge)) && entryFor(tx, request, one, judge).server;
+    const loads = one.snapshot !== undefined && one.snapshot.kind !== 'files' && one.loadedWith === '';
+    return loads || one.startedWith === placeOf(one).volume ? entryFor(tx, request, one, judge).server : undefined;
   } catch (error) {
     if (isSwarmError(error)) return undefined;
     throw error;
   }
 }
 
-function entryFor(tx: ReadTransaction, request: RestoreRequest, one: RestoredVolume, judge: JudgeEntry): Entry {
+export function entryFor(tx: ReadTransaction, request: RestoreRequest, one: RestoredVolume, judge: JudgeEntry): Entry {
   if (one.neededBy !== '') return {};
   const { volume } = placeOf(one);
   const { settings, job } = sourceOf(tx, volume, request.repository);

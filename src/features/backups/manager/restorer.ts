@@ -2,6 +2,7 @@ import {
   isComplete,
   msFromTimestamp,
   Restore_State,
+  RestoredVolume_Start,
   RestoreMode,
   timestampFromMs,
   type Restore,
@@ -34,6 +35,7 @@ import { PENDING_JOB, startFill } from './restore-fills.js';
 import { explain, notesOf, type RestoreDeps } from './restore-jobs.js';
 import {
   filledBy,
+  incomingOf,
   isUnderWay,
   modeOf,
   placeOf,
@@ -45,6 +47,7 @@ import {
   settingsFor,
 } from './restore-records.js';
 import { bindWarnings, missingSettings } from './restore-settings.js';
+import { awaitsStart, isStarting, toleratedFailure } from './restore-starts.js';
 
 /** Polling interval for a restore: while it works, after an obstacle, and when it has ended. */
 const POLL_MS = { working: 200, hindered: 2_000, ended: 5_000 };
@@ -128,7 +131,10 @@ export class Restorer implements Component {
     try {
       await this.#awaitNodes(restore);
       const isFilled = restore.volumes.every(({ jobId }) => jobId === '');
-      await (isFilled ? this.#useFilled(restore, signal) : this.#fill(restore, signal));
+      const next = restore.volumes.find(awaitsStart);
+      if (!isFilled) await this.#fill(restore, signal);
+      else if (next === undefined) await this.#useFilled(restore, signal);
+      else await this.#start(restore, { ...next, start: RestoredVolume_Start.RUNNING }, signal);
     } catch (error) {
       if (signal.aborted || !isFinalRefusal(error)) throw error;
       await this.#fail(restore, error.message);
@@ -163,31 +169,46 @@ export class Restorer implements Component {
       if (task === 'removed') return this.#fail(restore, `cannot restore ${name}: its job was removed`);
       if (!isComplete(task)) {
         const { reason, lines } = await explain(task, this.deps, signal);
+        const note = toleratedFailure(one, task, lines);
+        if (note !== undefined) return this.#endJob(restore, one, [note], RestoredVolume_Start.FAILED);
         const isOfServer = SERVER_FAILURES.some((failure) => failure === backupFailureOf(task));
         const missing = isOfServer ? missingSettings(restore, one) : '';
         return this.#fail(restore, `cannot restore ${name}: ${reason}${missing}`, { lines, task });
       }
-      const notes = await notesOf(task, this.deps, signal);
-      await this.#change(restore.id, (present, tx) => {
-        removeJob(tx, one.jobId);
-        return changed(present, one, {
-          jobId: '',
-          notes: [...notes, ...one.notes, ...bindWarnings(tx, present, one, this.deps)],
-        });
-      });
+      await this.#endJob(restore, one, await notesOf(task, this.deps, signal), RestoredVolume_Start.PASSED);
     }
+  }
+
+  /** @param start the result, if the job has started the service. */
+  #endJob({ id }: Restore, one: RestoredVolume, notes: readonly string[], start: RestoredVolume_Start): Promise<void> {
+    return this.#change(id, (present, tx) => {
+      removeJob(tx, one.jobId);
+      if (isStarting(one)) return changed(present, one, { jobId: '', start, notes: [...one.notes, ...notes] });
+      return changed(present, one, {
+        jobId: '',
+        notes: [...notes, ...one.notes, ...bindWarnings(tx, present, one, this.deps)],
+      });
+    });
   }
 
   async #start(restore: Restore, one: RestoredVolume, signal: AbortSignal): Promise<void> {
     const { volume, nodeId, incoming } = placeOf(one);
     if (this.#troubleOf(one) === 'removed') throw finalRefusal(`node ${one.nodeName} is removed`);
-    if (modeOf(restore) === RestoreMode.REPLACE) {
-      // An interrupted job may have written to it.
-      await this.deps.replacer.on(nodeId, incoming, signal).ask({ case: 'discard', value: true });
+    if (isStarting(one)) {
+      if (modeOf(restore) === RestoreMode.TEST && this.#troubleOf(one) === 'down')
+        throw finalRefusal(`node ${one.nodeName} is down`);
+      // The service would fill a new volume of that name.
+      await this.#checkIncoming(restore, signal);
+    } else if (modeOf(restore) === RestoreMode.REPLACE) {
+      // An interrupted job may have written to them.
+      const parts = incomingOf(restore.volumes.filter(({ loadedWith }) => loadedWith === volume));
+      for (const name of [incoming, ...parts.values()]) {
+        await this.deps.replacer.on(nodeId, name, signal).ask({ case: 'discard', value: true });
+      }
     }
     await this.#change(restore.id, (present, tx) => {
       try {
-        return changed(present, one, { jobId: startFill(tx, present, one, this.deps) });
+        return changed(present, one, { start: one.start, jobId: startFill(tx, present, one, this.deps) });
       } catch (error) {
         if (isBug(error)) throw error;
         throw finalRefusal(`cannot restore ${volume}: ${errorText(error)}`);
@@ -209,18 +230,22 @@ export class Restorer implements Component {
       for (const { volume, incoming, nodeId } of places) await replacer.adopt(incoming, nodeId, volume, signal);
       return this.#change(restore.id, () => this.#ended(Restore_State.DONE));
     }
-    for (const place of places) {
-      await replacer.check(place, signal);
-      const source = replacer.on(place.nodeId, place.incoming, signal);
-      if (place.incoming === '' || (await source.ask({ case: 'inspect', value: true })).exists) continue;
-      throw finalRefusal(`volume ${place.incoming} was removed from ${source.nodeName}`);
-    }
+    for (const place of places) await replacer.check(place, signal);
+    await this.#checkIncoming(restore, signal);
     await this.#change(restore.id, (_, tx) => {
       checkNodes(tx, restore);
       replacer.hold(tx, restore.id, places);
       this.#unswapped.add(restore.id);
       return { state: Restore_State.SWITCHING };
     });
+  }
+
+  async #checkIncoming({ volumes }: Restore, signal: AbortSignal): Promise<void> {
+    for (const { nodeId, incoming } of volumes.map(placeOf)) {
+      const source = this.deps.replacer.on(nodeId, incoming, signal);
+      if (incoming === '' || (await source.ask({ case: 'inspect', value: true })).exists) continue;
+      throw finalRefusal(`volume ${incoming} was removed from ${source.nodeName}`);
+    }
   }
 
   async #switch(restore: Restore, signal: AbortSignal): Promise<void> {

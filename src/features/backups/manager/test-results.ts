@@ -4,7 +4,9 @@ import {
   create,
   hasFailed,
   msFromTimestamp,
+  nameOf,
   Restore_State,
+  RestoredVolume_Start,
   RestoreMethod,
   RestoreMode,
   taskReason,
@@ -16,10 +18,11 @@ import {
   type Restore,
   type RestoredVolume,
   type RestoreRequest,
+  type Service,
 } from '../../../api/index.js';
 import { errorText, oneLine, type Random } from '../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { nodeTrouble } from '../../data/model/index.js';
+import { mountsOfVolume, nodeTrouble } from '../../data/model/index.js';
 import { BACKUP_FAILURES, backupFailureOf, lastFailure, putTests, testsOf } from '../model/index.js';
 
 const { NONE, FILES, DUMP } = BackupTestResult_Kind;
@@ -37,12 +40,14 @@ export function takesOwnBackup({ snapshot, from, repository }: RestoreRequest): 
 /** Records what a restore that has just ended has shown about the backups of its volumes. */
 export function recordResults(tx: WriteTransaction, random: Random, restore: Restore): void {
   const { request } = restore;
-  if (request === undefined || !takesOwnBackup(request)) return;
+  if (request === undefined || !takesOwnBackup(request) || request.skipsStart) return;
   for (const one of restore.volumes.filter(({ snapshot }) => snapshot !== undefined)) {
     const before = testsOf(tx, one.place?.volume ?? '');
     const outcome = outcomeOf(tx, restore, one);
     let tests = typeof outcome === 'string' ? before : withResult(before, outcome, kindOf(one.alternative));
-    if (request.isAutomatic && request.volumes.includes(tests.volume)) {
+    // A volume that has come along needs no test of its own, unless its backup has a second snapshot.
+    const isCovered = typeof outcome !== 'string' && one.alternative === undefined;
+    if (request.isAutomatic && (isCovered || request.volumes.includes(tests.volume))) {
       const postponed = typeof outcome === 'string' ? outcome : '';
       const remaining =
         postponed === '' && request.method === RestoreMethod.UNSPECIFIED ? kindOf(one.alternative) : NONE;
@@ -50,6 +55,18 @@ export function recordResults(tx: WriteTransaction, random: Random, restore: Res
         remaining === NONE ? afterAttempt(tests, msFromTimestamp(restore.endedAt), postponed) : { ...tests, remaining };
     }
     if (tests !== before) putTests(tx, random, tests);
+  }
+}
+
+/** Takes back the success of a restore, for the volumes of a service that does not stay up on them. */
+export function recordFailingService(tx: WriteTransaction, random: Random, restore: Restore, service: Service): void {
+  const { request, endedAt } = restore;
+  if (request === undefined || !takesOwnBackup(request)) return;
+  const error = `service ${nameOf(service)} kept failing after a restore`;
+  for (const { place: { volume = '' } = {}, snapshot } of restore.volumes) {
+    if (snapshot === undefined || mountsOfVolume(service, volume).length === 0) continue;
+    const result = create(BackupTestResultSchema, { kind: kindOf(snapshot), snapshotId: snapshot.id, endedAt, error });
+    putTests(tx, random, withResult(testsOf(tx, volume), result, NONE));
   }
 }
 
@@ -86,13 +103,18 @@ function outcomeOf(tx: ReadTransaction, restore: Restore, one: RestoredVolume): 
     snapshotId: one.snapshot?.id ?? '',
     endedAt,
   });
-  if (state === Restore_State.DONE) return result;
+  const starter = restore.volumes.find(({ place }) => place?.volume === one.startedWith);
+  const isTest = request?.mode === RestoreMode.TEST;
+  const isFilesOnly = isTest && result.kind === FILES && starter?.start !== RestoredVolume_Start.PASSED;
+  if (state === Restore_State.DONE) return { ...result, isFilesOnly };
   if (restore.isCancelled) return restore.cancelReason || 'it was cancelled';
   const trouble = nodeTrouble(tx.get('node', one.place?.nodeId ?? ''));
   if (trouble !== undefined) return `node ${one.nodeName} was ${trouble}`;
-  const task = one.jobId === '' ? undefined : tx.find('task', by.service(one.jobId)).find(hasFailed);
-  if (task === undefined || request?.mode !== RestoreMode.TEST) return 'its job could not start, or was stopped';
+  const jobId = one.jobId || starter?.jobId;
+  const task = jobId ? tx.find('task', by.service(jobId)).find(hasFailed) : undefined;
   const known = backupFailureOf(task);
+  if (task === undefined || !(isTest || known === BACKUP_FAILURES.notStarted))
+    return 'its job could not start, or was stopped';
   const error = known?.why ?? (textMask([task.spec], task.spec)(oneLine(taskReason(task))) || 'its task has failed');
   return INCONCLUSIVE.includes(known) ? error : { ...result, error, errorLines };
 }

@@ -142,7 +142,7 @@ export const BACKUP_FAILURES = {
   notStarted: {
     exitCode: 100,
     why: 'the database does not start on the restored files',
-    remedy: 'fix what its error names, and back up again',
+    remedy: 'fix what its error names, or choose another snapshot; to restore these files anyway, add --skip-start',
   },
 } as const satisfies Readonly<Record<string, BackupFailure>>;
 

@@ -17,10 +17,11 @@ import { BACKUP_PIPE_LABEL } from './labels.js';
 import { resticTask, withContainer } from './restic-task.js';
 import { fingerprintOf } from './restore-method.js';
 import { lineageOf } from './series.js';
+import { leftOutWith, partnersOf } from './service-volumes.js';
 import { hasOwnRepository, repositoryOfJob, usesSwarmKeys } from './swarm-repository.js';
 
 /** The variables that the leader adds to those of a job. */
-const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR|NO_PAUSE|NO_PRUNE|FINGERPRINT)=/;
+const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR|NO_PAUSE|NO_PRUNE|FINGERPRINT|LEFT_OUT)=/;
 
 /**
  * The task for the next run of a cron job. That of a backup job gets the program of this release, whichever release has
@@ -46,9 +47,11 @@ export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry,
   );
   // The service may have a newer spec than the task that has written the files.
   const fingerprint = server && serving && fingerprintOf(server, serving.spec, tx.get('node', serving.nodeId));
+  const services = tx.find('service', by.all());
+  const others = { partners: partnersOf(services, settings.volume), leftOut: leftOutWith(services, settings.volume) };
   const task = resticTask(
     { task: { ...repository, restart, resources } },
-    { kind: 'backup', settings, mount, swarm, isLocal, fingerprint, prunes, ...entry },
+    { kind: 'backup', settings, mount, swarm, isLocal, fingerprint, prunes, ...others, ...entry },
   );
   // A local volume brings the run to the database's node by itself.
   const nodeId = containerOfSpec(task)?.labels[BACKUP_PIPE_LABEL] && !isLocal ? serving?.nodeId : undefined;

@@ -46,3 +46,8 @@ export function verdictOn(snapshotId: string, tests: readonly BackupTests[]): 'p
   if (result === undefined) return '';
   return result.error === '' ? 'passed' : 'failed';
 }
+
+/** Whether the last test of this snapshot has passed without a start of its service. */
+export function hasOnlyFilesTested(snapshotId: string, tests: readonly BackupTests[]): boolean {
+  return tests.some(({ results }) => results.some((one) => one.snapshotId === snapshotId && one.isFilesOnly));
+}

@@ -2,7 +2,6 @@ import {
   containerOfSpec,
   create,
   HealthConfigSchema,
-  isJob,
   Mount_Type,
   Mount_VolumeOptionsSchema,
   MountSchema,
@@ -15,16 +14,19 @@ import {
   type SecretReference,
   type TaskSpec,
 } from '../../../api/index.js';
-import { isDeclared } from '../../../specs/job-kinds.js';
-import { CRON_LABEL, FOLDERS_LABEL, NETWORK_MODE_LABEL } from '../../../specs/labels.js';
+import { FOLDERS_LABEL, NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { databaseOf, dataRecordIn, dataResourceName, mountsOfVolume, serviceAsWriter } from '../../data/model/index.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
 import { DUMP_PROGRAMS, type DumpProgram } from './dump-programs.js';
-import { INIT_DIRECTORY, scratchMounts, scratchSecrets, type ScratchOrigin } from './scratch-mounts.js';
+import { INIT_DIRECTORY, mayReachNode, scratchMounts, scratchSecrets, type ScratchOrigin } from './scratch-mounts.js';
+import { keepsRunning } from './service-volumes.js';
 
 /** With one of these, the variables of MySQL or MariaDB do not tell the password of root. */
 const UNKNOWN_ROOT = /^(MYSQL|MARIADB)_(RANDOM_ROOT_PASSWORD|ROOT_PASSWORD_HASH(_FILE)?)=./;
+
+/** With these, a program could change its node, or make a read-only mount writable. */
+const NODE_CAPABILITY = /^(CAP_)?(ALL|DAC_READ_SEARCH|SYS_(ADMIN|MODULE|RAWIO|TIME|BOOT))$/i;
 
 /** For a server that writes out what it has loaded. */
 const STOP_SECONDS = 120n;
@@ -45,7 +47,7 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
   const [record] = tx.find('resource', by.name(dataResourceName(volume))).map(dataRecordIn);
   const writers = tx
     .find('service', by.or(by.mountSource(volume), by.mountSource('{{')))
-    .filter((one) => isDeclared(one) && !isJob(one) && one.spec?.annotations?.labels[CRON_LABEL] === undefined)
+    .filter(keepsRunning)
     .filter(({ spec }) => stack === undefined || stackOf(spec) === stack)
     .flatMap((service) =>
       mountsOfVolume(service, volume).map(({ database: meant, directory }) => {
@@ -64,24 +66,32 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
 
 /**
  * The database on a new volume, with its settings, but with no network and nothing else that it could write to.
- * @param loader undefined if the command in the volume's label loads the dump.
+ * @param loader undefined if the command in the volume's label loads the dump, and `filled` if nothing is loaded.
  */
-export function scratchServer(server: DatabaseServer, target: Mount, loader: DumpProgram | undefined): TaskSpec {
+export function scratchServer(
+  server: DatabaseServer,
+  target: Mount,
+  loader: DumpProgram | 'filled' | undefined,
+): TaskSpec {
   const { service, program, copies } = server;
   const { task } = service.spec ?? {};
   const container = containerOfSpec(task);
   if (container === undefined) return create(TaskSpecSchema);
   // The engine would give the empty volume to the owner of the image's directory, and only root could take it back.
-  const needsOwner = program !== undefined && /^[1-9]/.test(container.user);
-  const mounts = scratchMounts(server, (mount) => moved(mount, target, needsOwner));
+  const needsOwner = loader !== 'filled' && program !== undefined && /^[1-9]/.test(container.user);
+  const mounts = scratchMounts(server, (mount, source = target.source) =>
+    moved(mount, { ...target, source }, needsOwner),
+  );
+  const fresh = loader === 'filled' ? [] : [target.source, ...(server.restored?.values() ?? [])];
   const folders = folderVolumesOf(container).map((name) => copies?.get(name) ?? name);
   const kept = folders.filter((name) => mounts.some(({ source }) => source === name));
   // As a folder, the new volume gets its subpaths, and belongs to the server's user.
-  const labels = { [NETWORK_MODE_LABEL]: 'none', [FOLDERS_LABEL]: [...kept, target.source].join() };
+  const labels = { [NETWORK_MODE_LABEL]: 'none', [FOLDERS_LABEL]: [...kept, ...fresh].join() };
+  const hasFolders = labels[FOLDERS_LABEL] !== '' && (needsOwner || folders.length > 0 || server.directory !== '');
   const value: ContainerSpec = {
     ...container,
-    env: loader?.kind === 'mysql' ? withKnownRoot(container.env) : container.env,
-    labels: needsOwner || folders.length > 0 || server.directory !== '' ? labels : { [NETWORK_MODE_LABEL]: 'none' },
+    env: loader !== 'filled' && loader?.kind === 'mysql' ? withKnownRoot(container.env) : container.env,
+    labels: hasFolders ? labels : { [NETWORK_MODE_LABEL]: 'none' },
     command: alone(container.command),
     args: alone(container.args),
     mounts: [...mounts, create(MountSchema, { type: Mount_Type.TMPFS, target: INIT_DIRECTORY })],
@@ -92,6 +102,24 @@ export function scratchServer(server: DatabaseServer, target: Mount, loader: Dum
     dnsConfig: undefined,
   };
   return { ...create(TaskSpecSchema), runtime: { case: 'container', value }, resources: task?.resources };
+}
+
+/** The service with its own health check, for a test of a program about which nothing is known. */
+export function scratchProgram(server: DatabaseServer, target: Mount): TaskSpec {
+  const task = scratchServer({ ...server, program: undefined }, target, 'filled');
+  const container = containerOfSpec(task);
+  if (container === undefined) return task;
+  const value = {
+    ...container,
+    mounts: container.mounts.filter((mount) => !mayReachNode(mount)),
+    capabilityAdd: container.capabilityAdd.filter((name) => !NODE_CAPABILITY.test(name)),
+  };
+  return { ...task, runtime: { case: 'container', value } };
+}
+
+export function isReplicaSetMember({ service }: DatabaseServer): boolean {
+  const { command = [], args = [] } = containerOfSpec(service.spec?.task) ?? {};
+  return [...command, ...args].some((word) => word.includes('--replSet'));
 }
 
 function moved(mount: Mount, { source, volumeOptions }: Mount, staysEmpty: boolean): Mount {

@@ -4,8 +4,8 @@ import { resticActionOf } from './background-jobs.js';
 /** The beginning of the script of a task in which the leader runs restic. */
 export const IDLE_SCRIPT = 'trap exit TERM; sleep';
 
-/** Whether a node with a full disk may run it: it stores or reads a backup, and fills no volume. */
+/** Whether a node with a full disk may run it: it stores, reads or tries a backup, and fills no volume. */
 export function suitsFullDisk(task: TaskSpec): boolean {
   const isIdle = containerOfSpec(task)?.command[2]?.startsWith(IDLE_SCRIPT) === true;
-  return isIdle || ['backup', 'snapshots'].includes(resticActionOf(task) ?? '');
+  return isIdle || ['backup', 'snapshots', 'start'].includes(resticActionOf(task) ?? '');
 }

@@ -22,7 +22,7 @@ export const DUMP_PROGRAMS: readonly DumpProgram[] = [
 /** `set` gives the script its arguments: earlier nodes pass none, and every user of a node can read those of a process. */
 export function scriptOf(
   { script }: Pick<DumpProgram, 'script'>,
-  action: 'dump' | 'ready' | 'load',
+  action: 'dump' | 'ready' | 'load' | 'is_started' | 'check',
   settings: readonly string[],
 ): string {
   return `set -- ${[action, ...settings].map(shellQuoted).join(' ')}\n${script}`;

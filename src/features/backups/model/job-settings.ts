@@ -38,7 +38,7 @@ const DEADLINE = '12h';
 export const RETRY = { attempts: 1, delaySeconds: 10 };
 
 /** Seconds between the jobs of one project, when each finds that the repository has yet to be created. */
-const TURN_SECONDS = 20;
+export const TURN_SECONDS = 20;
 
 /** What a job stores in its variables. Released jobs have them too, so their names never change. */
 export interface RunSettings extends Series {
@@ -46,6 +46,8 @@ export interface RunSettings extends Series {
   /** From {@link keepFlags}. */
   readonly keep: string;
   readonly allowsChanges: boolean;
+  /** For volumes that are one directory to their user, of which any part may be empty. */
+  readonly allowsEmpty?: boolean;
   /** From {@link pauseMsIn}. Undefined for the default. */
   readonly pauseMs?: number | undefined;
   /** The job's place among those that share the repository and were made together. */
@@ -88,6 +90,7 @@ export function jobEnvironment(settings: RunSettings): Record<string, string> {
     BACKUP_CHANGING: settings.allowsChanges ? 'allow' : 'fail',
     BACKUP_TURN: `${settings.turn * TURN_SECONDS}`,
     ...(settings.pauseMs !== undefined && { BACKUP_PAUSE: `${settings.pauseMs}ms` }),
+    ...(settings.allowsEmpty === true && { BACKUP_EMPTY: 'allow' }),
     ...(settings.test && { BACKUP_TEST: settings.test }),
     // Nodes would take the braces of a command for a template.
     ...(dump && load && { BACKUP_DUMP: encodeURIComponent(dump) }),
@@ -108,7 +111,8 @@ export function settingsOf({ spec }: Pick<Service, 'spec'>): RunSettings | undef
   const turn = Number.parseInt(valueOf('TURN'), 10) / TURN_SECONDS || 0;
   const pauseMs = pauseMsIn(valueOf('PAUSE'));
   const test = valueOf('TEST') || undefined;
-  return { ...series, volume, keep, allowsChanges: valueOf('CHANGING') === 'allow', pauseMs, turn, test, dump, load };
+  const [allowsChanges, allowsEmpty] = [valueOf('CHANGING') === 'allow', valueOf('EMPTY') === 'allow'];
+  return { ...series, volume, keep, allowsChanges, allowsEmpty, pauseMs, turn, test, dump, load };
 }
 
 /** The user with whose rights a job dumps and loads. Undefined for the job of an admin, or of an earlier release. */

@@ -18,6 +18,9 @@ export const SERVED_VARIABLE = 'BACKUP_SERVED';
 /** The node sets it, if it will pause the volume's containers when the script asks. */
 export const CAN_PAUSE_VARIABLE = 'BACKUP_CAN_PAUSE';
 
+/** The node sets it, if the pause can cover other volumes too. */
+export const HAS_PARTNERS_VARIABLE = 'BACKUP_HAS_PARTNERS';
+
 /** The node mounts scratch space for the changing files below this directory, at the path of the volume. */
 export const CHANGES_ROOT = '/.swarmkit-changes';
 

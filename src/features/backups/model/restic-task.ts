@@ -10,10 +10,10 @@ import {
   type SecretReference,
   type TaskSpec,
 } from '../../../api/index.js';
-import { refusal } from '../../../base/index.js';
+import { listOf, refusal } from '../../../base/index.js';
 import { AUTOMATIC_VARIABLE } from './background-jobs.js';
 import { BACKUP_FAILURES } from './backup-failures.js';
-import { scratchServer, type DatabaseServer } from './database-server.js';
+import { scratchProgram, scratchServer, type DatabaseServer } from './database-server.js';
 import { DUMP_PROGRAMS, scriptOf } from './dump-programs.js';
 import { jobEnvironment, PAUSE_DEFAULT_MS, type RunSettings } from './job-settings.js';
 import { BACKUP_LOAD_LABEL, BACKUP_PAUSE_LABEL } from './labels.js';
@@ -49,6 +49,9 @@ export interface Backup extends Entry {
   readonly isLocal?: boolean;
   /** From `fingerprintOf`. */
   readonly fingerprint?: string | undefined;
+  /** From `partnersOf` and `leftOutWith`. */
+  readonly partners?: readonly string[];
+  readonly leftOut?: readonly string[];
 }
 
 /** Ends with 0 only when the volume is whole, and no server runs on it. */
@@ -60,14 +63,23 @@ export interface Fill extends Entry {
   readonly mount: Mount;
   /** The command in the volume's label, from the settings of its job. It loads dumps of every kind. */
   readonly load?: string | undefined;
-  /** For a test of a database's files: its server has to start on them. */
-  readonly startsServer?: boolean;
+}
+
+/** Starts the service on volumes that are filled, and stops it again. */
+export interface Start {
+  readonly kind: 'start';
+  readonly isAutomatic: boolean;
+  readonly mount: Mount;
+  readonly server: DatabaseServer;
+  /** Whether the script of its database checks it. Otherwise it has to become healthy, and stay up. */
+  readonly isQueried: boolean;
 }
 
 /** `snapshots` prints what `parseSnapshots` reads. `share`: the part of the data that is read, such as `2/7` or `10%`. */
 export type ResticAction =
   | Backup
   | Fill
+  | Start
   | { readonly kind: 'snapshots' | 'prune' }
   | { readonly kind: 'check'; readonly share: string };
 
@@ -108,7 +120,7 @@ export function withContainer(task: TaskSpec, change: Partial<ContainerSpec>): T
 
 function switchesOf(action: ResticAction): Parts['env'] {
   if (action.kind === 'backup' && action.prunes === false) return { [NO_PRUNE_VARIABLE]: 'yes' };
-  return action.kind === 'fill' && action.isAutomatic === true ? { [AUTOMATIC_VARIABLE]: 'yes' } : {};
+  return 'isAutomatic' in action && action.isAutomatic === true ? { [AUTOMATIC_VARIABLE]: 'yes' } : {};
 }
 
 function partsOf(action: ResticAction): Parts {
@@ -117,6 +129,8 @@ function partsOf(action: ResticAction): Parts {
       return backupParts(action);
     case 'fill':
       return fillParts(action);
+    case 'start':
+      return startParts(action);
     case 'snapshots':
     case 'prune':
       return { args: [action.kind] };
@@ -127,6 +141,7 @@ function partsOf(action: ResticAction): Parts {
 
 function backupParts(backup: Backup): Parts {
   const { settings, mount, swarm, server, specVersions = [], refusal: refused, fingerprint } = backup;
+  const { partners = [], leftOut = [] } = backup;
   const { volume, path, pauseMs: limitMs = PAUSE_DEFAULT_MS } = settings;
   const stored = {
     args: ['backup'],
@@ -142,6 +157,7 @@ function backupParts(backup: Backup): Parts {
     BACKUP_SWARM: swarm,
     ...(kind && { BACKUP_KIND: kind, BACKUP_DIRECTORY: server?.directory ?? '' }),
     ...(fingerprint && { BACKUP_FINGERPRINT: fingerprint }),
+    ...(leftOut.length > 0 && { BACKUP_LEFT_OUT: listOf(leftOut, Infinity) }),
     ...(obstacle && { BACKUP_NO_PAUSE: obstacle }),
     // Nodes would take double braces for a template.
     ...(kind && refused && { BACKUP_REFUSAL: refused.replace(/\{+/g, '{') }),
@@ -150,7 +166,7 @@ function backupParts(backup: Backup): Parts {
   const target = { case: 'serviceId', value: server?.service.id ?? '' } as const;
   const order = create(BackupPipeSchema, {
     ...(script !== undefined && { server: target, script, specVersions: [...specVersions] }),
-    ...(obstacle === undefined && { pause: { volume, path, limitMs } }),
+    ...(obstacle === undefined && { pause: { volume, path, limitMs, partners: [...partners] } }),
   });
   return { ...stored, env, order };
 }
@@ -168,18 +184,22 @@ function fillParts(fill: Fill): Parts {
   return {
     args: changesId ? [...args, changesId] : args,
     mount: { ...fill.mount, target: RESTORE_ROOT + path, readonly: false },
-    order: kind === 'files' ? startOrder(fill) : loadOrder(fill),
+    order: kind === 'files' ? undefined : loadOrder(fill),
   };
 }
 
-function startOrder({ startsServer, mount, server, refusal: refused }: Fill): BackupPipe | undefined {
-  if (startsServer !== true || server?.program === undefined || refused !== undefined) return undefined;
-  return create(BackupPipeSchema, {
-    server: { case: 'scratch', value: scratchServer(server, mount, undefined) },
-    script: 'cat',
-    readyScript: scriptOf(server.program, 'ready', settingsIn(server)),
+function startParts({ mount, server, isQueried }: Start): Parts {
+  const program = isQueried ? server.program : undefined;
+  const order = create(BackupPipeSchema, {
+    server: {
+      case: 'scratch',
+      value: program ? scratchServer(server, mount, 'filled') : scratchProgram(server, mount),
+    },
+    script: program ? scriptOf(program, 'check', settingsIn(server)) : '',
+    readyScript: program ? scriptOf(program, 'is_started', settingsIn(server)) : '',
     serviceName: nameOf(server.service),
   });
+  return { args: ['start'], mount: { ...mount, target: RESTORE_ROOT, readonly: true }, order };
 }
 
 function loadOrder({ snapshot, mount, server, load, refusal: refused }: Fill): BackupPipe {

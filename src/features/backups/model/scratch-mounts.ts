@@ -6,17 +6,10 @@ import {
   type ContainerSpec,
   type Mount,
   type SecretReference,
-  type Service,
 } from '../../../api/index.js';
-import {
-  COPY_LABEL,
-  slotOfVolume,
-  volumeInSlot,
-  volumePattern,
-  volumePatterns,
-  volumeStorage,
-} from '../../data/model/index.js';
+import { COPY_LABEL, volumeStorage } from '../../data/model/index.js';
 import { isPartTarget, volumeOfPart } from '../../data/model/sent-files.js';
+import { volumeOf, type VolumeUser } from './service-volumes.js';
 
 /** The images of databases run what lies here when their volume is empty. A dump has the results already. */
 export const INIT_DIRECTORY = '/docker-entrypoint-initdb.d';
@@ -33,10 +26,9 @@ const SOCKETS = /^(\/var)?\/(run|tmp)(\/(?!secrets)|$)|\.sock$/;
 const ON_EVERY_NODE = /^\/etc\/(localtime|timezone|passwd|group)$/;
 
 /** A service whose program is started on a restored copy of one of its volumes. */
-export interface ScratchOrigin {
-  readonly service: Service;
-  /** The volume, as the service mounts it. */
-  readonly volume: string;
+export interface ScratchOrigin extends VolumeUser {
+  /** The scratch volumes with the restored files of its other volumes, by the names of those. */
+  readonly restored?: ReadonlyMap<string, string>;
   /** The scratch volumes that take the place of settings volumes, by the names of those. */
   readonly copies?: ReadonlyMap<string, string>;
 }
@@ -62,8 +54,8 @@ export function boundSettings(origin: ScratchOrigin): readonly string[] {
     .map(({ source }) => source);
 }
 
-/** The server can write only to the restored volume, to copies, and to volumes that go with its container. */
-export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount) => Mount): Mount[] {
+/** The server can write only to restored volumes, to copies, and to volumes that go with its container. */
+export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount, source?: string) => Mount): Mount[] {
   return mountsOf(origin).map((mount) => {
     const { type, target, readonly, volumeOptions } = mount;
     const volume = volumeOf(mount, origin);
@@ -75,9 +67,16 @@ export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount) =>
       const labels = COPY_LABEL in own ? { [COPY_LABEL]: 'true' } : {};
       return create(MountSchema, { type, source, target, readonly, volumeOptions: { subpath, nocopy, labels } });
     }
+    const other = origin.restored?.get(volume ?? '');
+    if (other !== undefined) return { ...restored(mount, other), readonly };
     if (!isReadable(mount)) return create(MountSchema, { type: Mount_Type.VOLUME, target });
     return { ...mount, readonly: true };
   });
+}
+
+/** Any program could use a socket or a device in a directory of the node, although that is mounted read-only. */
+export function mayReachNode({ type, source, target }: Mount): boolean {
+  return type === Mount_Type.BIND && (!SETTINGS.test(target) || /^(\/var)?\/(run|dev|proc|sys|$)|\.sock$/.test(source));
 }
 
 /** The files that a deployment has sent go to the copy of their volume, and nowhere if the server lacks that volume. */
@@ -98,14 +97,6 @@ export function scratchSecrets(
 
 function mountsOf({ service }: ScratchOrigin): readonly Mount[] {
   return containerOfSpec(service.spec?.task)?.mounts.filter(({ target }) => !target.startsWith(INIT_DIRECTORY)) ?? [];
-}
-
-/** Its name for the replica to which the restored volume belongs. */
-function volumeOf({ source }: Mount, { service, volume }: ScratchOrigin): string | undefined {
-  const pattern = volumePattern(source, service.id, service.spec?.annotations);
-  if (slotOfVolume(pattern ?? source, volume) !== undefined) return volume;
-  const slots = volumePatterns(service).map((one) => slotOfVolume(one, volume));
-  return pattern && volumeInSlot(pattern, slots.find((slot) => typeof slot === 'bigint') ?? 1n);
 }
 
 function isOnNode({ type, volumeOptions }: Mount): boolean {

@@ -1,3 +1,5 @@
+import { unescape } from 'node:querystring';
+
 import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
 import { usualName, type Lineage, type Series } from './series.js';
 
@@ -18,6 +20,10 @@ export const TAGS = {
   /** In place of `changes`, if sparse files are cut up in it. */
   pieces: 'pieces',
   run: 'run:',
+  /** No file in it was being written, so it may be restic's parent. */
+  verified: 'verified',
+  together: 'together:',
+  needs: 'needs:',
   fingerprint: 'fingerprint:',
   volume: 'volume:',
   dump: 'dump:',
@@ -49,6 +55,10 @@ export interface Snapshot extends Series {
   readonly changesId: string;
   /** Of the database that has written the files, from `fingerprintOf`. */
   readonly fingerprint: string;
+  /** The same for the backups of several volumes whose files show one instant. Empty for a volume alone. */
+  readonly together: string;
+  /** Where PostgreSQL had further files: the targets of links, or `pg_wal` if that was a mount point. */
+  readonly needs: string[];
 }
 
 export interface SnapshotSelector {
@@ -217,11 +227,19 @@ function snapshotIn(printed: ResticSnapshot, changesOfRun: ResticSnapshot | unde
     run: tagValue(printed, TAGS.run) ?? '',
     changesId: changes?.id ?? '',
     fingerprint: tagValue(printed, TAGS.fingerprint) ?? '',
+    together: tagValue(printed, TAGS.together) ?? '',
+    needs: (printed.tags ?? []).flatMap((tag) =>
+      tag.startsWith(TAGS.needs) ? unescape(tag.slice(TAGS.needs.length)) : [],
+    ),
   };
 }
 
 /** Whether the snapshot is of the requested volume, or of its counterpart in another stack. */
-function isOfSameKey(one: Snapshot, related: readonly Snapshot[], { volume, series }: SnapshotSelector): boolean {
+export function isOfSameKey(
+  one: Snapshot,
+  related: readonly Snapshot[],
+  { volume, series }: SnapshotSelector,
+): boolean {
   if (series === undefined && volume.endsWith(usualName({ ...one, host: '' }))) return true;
   return [series, ...related].some((known) => known?.path === one.path);
 }

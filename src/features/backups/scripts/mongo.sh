@@ -84,4 +84,18 @@ load() {
   fi
 }
 
+is_denied() { answers 2>&1 | grep -Eq 'AuthenticationFailed|Unauthorized'; }
+
+is_started() { ready || is_denied; }
+
+# The database `local` is not replicated.
+check() {
+  ! is_denied || passed "it refuses the service's account"
+  ! awaits_its_set || passed 'it waits for its replica set'
+  [ -n "$shell" ] || passed 'the image has neither mongosh nor mongo'
+  work=$(mktemp -d 2>/dev/null || mktemp -d -p /dev/shm) || exit
+  in_shell 'ask(admin, { listDatabases: 1 }); ask(local, { insert: "swarmkit_check", documents: [{}] });
+    ask(local, { drop: "swarmkit_check" })' && passed ''
+}
+
 "$action"

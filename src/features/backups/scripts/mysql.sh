@@ -28,6 +28,24 @@ ready() {
   [ "$(sql --execute 'SELECT @@skip_networking')" = 0 ]
 }
 
+is_denied() { sql --execute 'SELECT 1' 2>&1 | grep -Eq '^ERROR (1045|1698) '; }
+
+# Restored files may have other passwords than the variables, and waiting would not change that. A server without a
+# port is the real one if it has replaced the entrypoint.
+is_started() { ready || is_denied || { grep -Eqx 'mysqld|mariadbd' /proc/1/comm && sql --execute 'SELECT 1'; }; }
+
+check() {
+  ! is_denied || passed "it refuses the service's account"
+  mode=$(sql --execute 'SELECT @@read_only') || exit
+  case $mode in 0|OFF) ;; *) passed 'it is read-only' ;; esac
+  write='CREATE TABLE IF NOT EXISTS swarmkit_check (n int PRIMARY KEY); REPLACE INTO swarmkit_check VALUES (1); DROP TABLE swarmkit_check'
+  if [ "$user" = root ]; then
+    sql --execute "SET sql_log_bin = 0; USE mysql; $write"
+  else
+    sql --database="$(setting MARIADB_DATABASE MYSQL_DATABASE)" --execute "$write"
+  fi && passed ''
+}
+
 hex() { od -An -v -tx1 | tr -d ' \n'; }
 
 has() { sql --execute "SELECT $1 FROM $2" >/dev/null 2>&1; }

@@ -31,6 +31,8 @@ ready() {
   { [ -n "$(started 6)" ] && pg_isready; } || pg_isready --host 127.0.0.1
 }
 
+is_started() { pg_isready || ready; }
+
 sql() {
   LC_ALL=C PGOPTIONS="$PGOPTIONS ${is_superuser:+-c lc_messages=C} -c client_min_messages=error" \
     psql --no-psqlrc --no-password --dbname postgres "$@"
@@ -62,7 +64,14 @@ SELECT 'ALTER SYSTEM RESET cron.launch_active_jobs' FROM pg_settings WHERE name 
 END
 }
 
-# The roles stand at the top of the dump, so the rest passes through no filter.
+# The volume of a tablespace is new too, and the server does not create its directory.
+create_location() {
+  location=${1##* LOCATION \'}
+  location=${location%\';}
+  mkdir -p "$location" && chown "$(stat -c %u:%g "$PGDATA")" "$location"
+}
+
+# The roles and tablespaces stand at the top of the dump, so the rest passes through no filter.
 without_own_role() {
   while IFS= read -r line; do
     for role in "$PGUSER" "$own" "$replicator"; do
@@ -74,6 +83,7 @@ without_own_role() {
           line=$(printf %s "$line" | sed "s/ PASSWORD '[^']*'//") ;;
       esac
     done
+    case $line in "CREATE TABLESPACE "*" LOCATION '/"*) create_location "$line" 2>/dev/null ;; esac
     printf '%s\n' "$line"
     case $line in '\connect '*) break ;; esac
   done
@@ -118,6 +128,29 @@ load() {
   fi
   finish || exit
   [ -z "$PGPASSWORD" ] || echo "note: the roles in the service's variables have the passwords given there, and others have those of the backup" >&2
+}
+
+# The server starts although the files of a table or of a whole tablespace are missing.
+check_files() {
+  names=$(sql -Atc 'SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2') || return
+  printf '%s\n' "$names" | while IFS= read -r name; do
+    PGDATABASE=$name psql --no-psqlrc --no-password </dev/null >/dev/null -c 'SET statement_timeout = 0' \
+      -c "SELECT count(pg_stat_file(pg_relation_filepath(oid))) FROM pg_class WHERE relpersistence = 'p'" || exit
+  done
+}
+
+check() {
+  if ! is_standby=$(sql -Atc 'SELECT pg_is_in_recovery()' 2>&1); then
+    case $is_standby in
+      *password*|*authentication*|*pg_hba.conf*|*'role "'*|*'database "postgres" does not exist') passed "it refuses the service's account" ;;
+    esac
+    echo "$is_standby" >&2
+    exit 1
+  fi
+  [ "$(sql -Atc 'SHOW is_superuser')" != on ] || check_files || exit
+  case $is_standby in *t) passed 'it is a standby' ;; esac
+  strictly -c 'BEGIN READ WRITE; SET LOCAL synchronous_commit = local;
+    CREATE TEMPORARY TABLE swarmkit_check ON COMMIT DROP AS SELECT 1; COMMIT' && passed ''
 }
 
 "$action"

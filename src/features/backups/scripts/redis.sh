@@ -17,7 +17,8 @@ done
 answer=$(ask ping 2>&1)
 # Waiting would not help, so the load gets to say what is wrong.
 case $action:$answer in
-  ready:*NOAUTH*) exit 0 ;;
+  ready:*NOAUTH*|is_started:*NOAUTH*) exit 0 ;;
+  check:*NOAUTH*) passed "it refuses the service's password" ;;
   *NOAUTH*) answer="$answer Give the service its password in REDIS_PASSWORD or REDIS_PASSWORD_FILE." ;;
 esac
 [ "$answer" = PONG ] || { echo "$answer" >&2; exit 1; }
@@ -35,6 +36,8 @@ dump() {
 
 ready() { true; }
 
+is_started() { true; }
+
 load() {
   file=$(config dbfilename) log=$(config appendfilename) logs=$(config appenddirname) appends=$(config appendonly)
   [ -n "$file" ] && cd "$(config dir)" || { echo 'the server does not answer CONFIG GET' >&2; exit 1; }
@@ -45,6 +48,15 @@ load() {
   cat >"$file" || exit
   [ "$(tail -c 40 "$file" | tr -cd 0-9a-f | wc -c)" -ne 40 ] || dd if=/dev/null of="$file" bs=1 seek=$(($(wc -c <"$file") - 40)) || exit
   [ "$(id -u)" != 0 ] || chown "$(stat -c %u:%g .)" "$file"
+}
+
+check() {
+  answer=$(ask set swarmkit-check 1 px 1 nx 2>&1)
+  case $answer in
+    OK) ask del swarmkit-check >/dev/null; passed '' ;;
+    READONLY*|CLUSTERDOWN*|MOVED*|NOREPLICAS*|NOPERM*|OOM*) passed "$answer" ;;
+    *) echo "$answer" >&2; exit 1 ;;
+  esac
 }
 
 "$action"

@@ -1,5 +1,5 @@
 # Backs up and restores a volume, in a container with restic and BusyBox.
-# Arguments: backup | snapshots | restore ID PATH KIB [CHANGES] | load ID PATH KIB | check SHARE | prune
+# Arguments: backup | snapshots | restore ID PATH KIB [CHANGES] | load ID PATH KIB | start | check SHARE | prune
 
 host=$BACKUP_HOST${BACKUP_SWARM:+@$BACKUP_SWARM} path=$BACKUP_PATH volume=$BACKUP_VOLUME
 keep=$BACKUP_KEEP changing=$BACKUP_CHANGING turn=$BACKUP_TURN kind=$BACKUP_KIND
@@ -13,6 +13,7 @@ keep=$BACKUP_KEEP changing=$BACKUP_CHANGING turn=$BACKUP_TURN kind=$BACKUP_KIND
 . ./parts/files.sh
 . ./parts/dump.sh
 . ./parts/expiry.sh
+. ./parts/space.sh
 . ./parts/restore.sh
 
 # Fails only if it has stored neither. The dump comes last, so that it is the `latest` of restic and of earlier releases.
@@ -37,7 +38,8 @@ backup() {
   [ ! -e "$path/.swarmkit-restoring" ] || fail halfRestored
   [ -z "$cut" ] || echo "note: $cut"
   run_tag=run:$(cat /proc/sys/kernel/random/uuid)
-  tags=volume:$volume,used:$(du -sk "$path" 2>/dev/null | cut -f 1),$run_tag
+  needs=$(needs_tags)
+  tags=volume:$volume,used:$(du -sk "$path" 2>/dev/null | cut -f 1),$run_tag$needs
   if [ -z "$kind" ] || ! store_files_and_dump; then
     check_volume
     [ -z "$kind" ] || echo 'note: no dump can be made, so the files are copied'
@@ -47,6 +49,8 @@ backup() {
   fi
   expire || fail notExpired
   [ -n "$BACKUP_NO_PRUNE" ] || locked prune --quiet || fail notExpired
+  [ ! -s "$pipe/partners" ] || cat "$pipe/partners"
+  [ -z "$BACKUP_LEFT_OUT" ] || echo "note: its service also writes to $BACKUP_LEFT_OUT, which no job backs up"
 }
 
 prune() {

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import type { Named, Payload, Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import { withBackupJobs } from './backup-jobs.js';
+import { noteDifferentSchedules, withInheritedBackups } from './service-backups.js';
 
 const SECRET: Payload = { name: 'shop-restic', external: true };
 const WEB = { volumes: [{ type: 'volume', source: 'files', target: '/files' }] };
@@ -86,3 +87,29 @@ it.each(['com.swarmkit.backups', 'swarmkit.backup', 'com.swarmkit.backup.keep'])
     expect([Object.keys(services), notes]).toEqual([['web'], [expect.stringContaining('has no effect')]]);
   },
 );
+
+it("gives an image's volume below a labelled one its job, and notes different schedules", () => {
+  const remarks = new Remarks();
+  const ofImage = { 'com.swarmkit.image-volume': 'true' };
+  const mounts = [
+    ['files', '/files', { ...DAILY, 'com.swarmkit.backup.load': 'cat' }],
+    ['inner', '/files/data', ofImage],
+    ['beside', '/files2', ofImage],
+    ['logs', '/logs', { 'com.swarmkit.backup': '@hourly' }],
+  ] as const;
+  const web = { volumes: mounts.map(([source, target]) => ({ type: 'volume', source, target })) };
+  const volumes = Object.fromEntries(mounts.map(([key, , labels]) => [key, { name: `shop_${key}`, labels }]));
+  const project = withInheritedBackups(
+    withBackupJobs({ name: 'shop', services: { web }, volumes }, SECRET, remarks),
+    remarks,
+  );
+  expect(Object.keys(project.services)).toEqual(['web', 'files-backup', 'logs-backup', 'inner-backup']);
+  expect(project.services['inner-backup']).toMatchObject({
+    environment: { BACKUP_PATH: '/data/inner', BACKUP_VOLUME: 'shop_inner', BACKUP_EMPTY: 'allow' },
+    volumes: [{ source: 'inner', target: '/data/inner' }],
+    deploy: { labels: { 'com.swarmkit.cron': '@daily', 'com.swarmkit.backup.of': 'shop_inner' } },
+  });
+  expect(project.services['inner-backup']?.environment).not.toHaveProperty('BACKUP_LOAD');
+  noteDifferentSchedules(project, remarks);
+  expect(remarks.notes.at(-1)).toContain('services.web.volumes: they have different backup schedules');
+});

@@ -12,6 +12,7 @@ import { stackItems } from '../model/stack-items.js';
 import { translate } from '../model/translate.js';
 import { builtArchitecturesOf } from './architectures.js';
 import { withBackups } from './backup-jobs.js';
+import { noteDifferentSchedules, withInheritedBackups } from './service-backups.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { ProjectRefused, type ComposeDeps } from './deps.js';
 import { noteEditedFiles } from './edited-files.js';
@@ -59,7 +60,8 @@ export async function prepare(
     (await readFolders(tools, await readProject(tools, opened.project, swarm, remarks), swarm, remarks));
   const written =
     valid?.written ?? (tools.only === undefined ? await withBackups(tools, folders.project, remarks) : folders.project);
-  const mounted = await withImageVolumes({ ...tools, built }, written, swarm, remarks);
+  const mounted = withInheritedBackups(await withImageVolumes({ ...tools, built }, written, swarm, remarks), remarks);
+  noteDifferentSchedules(mounted, remarks);
   const site = {
     ...swarm,
     imageArchitectures: await imageArchitecturesOf(tools, mounted),

@@ -1,4 +1,4 @@
-import { isJob, UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
+import { isJob, UpdateStatus_UpdateState, type Service, type Task } from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import { THRESHOLDS } from '../../../specs/replicas.js';
 import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
@@ -16,6 +16,8 @@ export interface FollowOptions {
   readonly aim: Aim;
   /** Give up if the service is not settled by then. Undefined: no limit. */
   readonly timeoutMs?: number | undefined;
+  /** Sees the tasks at each poll, and may throw. While it returns false, the service does not count as settled. */
+  readonly isSteady?: (tasks: readonly Task[]) => boolean;
 }
 
 /**
@@ -46,7 +48,8 @@ export async function awaitService(
     if (since.state !== state) sinceMs = nowMs;
     // Why a task failed is not shown while its successor runs, if only for a moment.
     if (since.state !== state || reasons.length > 0) since = { state, reasons };
-    if (state !== 'working' && nowMs - sinceMs >= THRESHOLDS.command.steadyMs)
+    const mayEnd = (options.isSteady?.(seen.tasks) ?? true) || state !== 'settled';
+    if (mayEnd && state !== 'working' && nowMs - sinceMs >= THRESHOLDS.command.steadyMs)
       return conclude(seen, { ...progress, ...since }, cause);
     const isUnreachable = seen.tasks.some(
       (task) => hasClosedPort(task) && sameProgram(seen.service.spec?.task, task.spec),

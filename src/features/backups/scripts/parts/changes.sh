@@ -36,8 +36,21 @@ end_watch() {
   [ -z "$BACKUP_CAN_PAUSE" ] || { mkdir -p "$pipe"; : >"$pipe/end"; find "$changes$path" -xdev -mindepth 1 -delete 2>/dev/null; }
 }
 
+# Waits until the runs for the other volumes of the service have read their files too. If no volume has changed by the
+# listing that follows, all snapshots show this instant.
+await_partners() {
+  [ -n "$BACKUP_HAS_PARTNERS" ] && [ -z "$no_pause" ] && ask_node meet || return 0
+  [ "$answer" = alone ] || has_partners=yes
+}
+
+# Sets `state` if it succeeds. The request is `copy`, or `keep` if only the changes of a partner can call for a pause.
 store_changes() {
-  [ -z "$no_pause" ] && ask_node copy || return
+  [ -z "$no_pause" ] && ask_node "$1" || return
+  if [ "$answer" = unchanged ]; then state=complete; else store_copies || return; state=instant; fi
+  [ ! -s "$pipe/together" ] || together=,together:$(cat "$pipe/together")
+}
+
+store_copies() {
   run restic --no-lock ls --tag "$pass" latest >"$work/stored" || fail notStored
   awk "$outdated" "$changes$path/unchanged.swarmkit-partial" "$work/stored" >"$work/outdated" || return
   # With a relative path, the files lie at the same place in both snapshots.

@@ -3,6 +3,8 @@
 #   dump   writes the dump to the output
 #   ready  fails while the image's entrypoint still sets the database up with a server of its own
 #   load   reads the dump from the input
+#   is_started  is like ready, for a server on restored files
+#   check  makes a query and a write, and leaves nothing behind
 # The others are pairs that spell out settings, as server-settings.ts explains.
 # Lines of the error output that begin with `note: ` or `warning: ` reach the user.
 
@@ -18,6 +20,13 @@ setting() {
     value=$(variable "$name") file=$(variable "${name}_FILE")
     if [ -n "$value" ]; then printf %s "$value"; return; elif [ -n "$file" ]; then cat "$file"; return; fi
   done
+}
+
+# Ends a check well. The argument says why it has made no write.
+passed() {
+  if [ -n "$1" ]; then rest="but no write was tried: $1"; else rest='and accepts a query and a write'; fi
+  echo "note: the database has started on these files, $rest" >&2
+  exit 0
 }
 
 is_bitnami() { [ -n "$BITNAMI_APP_NAME" ]; }
@@ -45,7 +54,7 @@ while [ $# -ge 2 ]; do
 done
 
 # The server with which Bitnami's images set a database up looks like the real one.
-if [ "$action" = ready ] && is_bitnami && grep -qs '/opt/bitnami/scripts/[a-z-]*/setup[.]sh' /proc/[0-9]*/cmdline; then
+if { [ "$action" = ready ] || [ "$action" = is_started ]; } && is_bitnami && grep -qs '/opt/bitnami/scripts/[a-z-]*/setup[.]sh' /proc/[0-9]*/cmdline; then
   echo 'the image still sets the database up' >&2
   exit 1
 fi

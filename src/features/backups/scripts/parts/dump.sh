@@ -22,7 +22,7 @@ store_dump() {
   [ -z "$beside" ] && [ -n "$BACKUP_SERVED" ] || return 1
   create
   mkdir -p "$pipe"
-  locked backup --host "$host" --tag "complete,$tags,dump:$kind" --stdin-filename "$path" \
+  locked backup --host "$host" --tag "complete,$tags$together,dump:$kind" --stdin-filename "$path" \
     --stdin-from-command -- sh -c 'mkfifo "$0/data" && cat "$0/data" && timeout "$2" sh -c "$1" "$0"' \
     "$pipe" "$await_verdict" $verdict_seconds && { cat "$pipe/notes"; return 0; }
   case $(cat "$pipe/verdict" 2>/dev/null) in

@@ -12,8 +12,8 @@ snapshots() {
 begin_filling() {
   target=$root/restore$1
   [ -z "$(ls -A "$target")" ] || fail occupied
-  free=$(df -Pk "$target" | awk 'END { print $4 }')
-  [ "$free" -ge "${2:-0}" ] || fail noRoom "it needs $(($2 / 1024)) MiB, and $((free / 1024)) MiB are free"
+  is_filling=yes
+  guard_space "${2:-0}"
   is_there || fail noRepository
   lock=--retry-lock=12h
   [ -z "$BACKUP_AUTOMATIC" ] && run timeout $lock_seconds restic "$lock" cat config >/dev/null || lock=--no-lock
@@ -28,15 +28,17 @@ restore() {
   done
   join_pieces "$target" || fail notRestored
   sync -f "$target" && rm "$target/.swarmkit-restoring" && sync -f "$target" || fail notRestored
-  [ -z "$BACKUP_SERVED" ] || try_server
 }
 
-# For a test, the node starts the database on the files, as it would for an empty dump.
-try_server() {
+# The node starts the service on the filled volumes, as it would for an empty dump.
+start() {
+  [ -n "$BACKUP_SERVED" ] || fail oldNode
+  target=$root/restore
+  guard_space 0
   mkdir -p "$pipe" && mkfifo "$pipe/data" || fail notRestored
   : >"$pipe/data" &
   run sh -c "$await_verdict" "$pipe" || fail notStarted "$(cat "$pipe/verdict")"
-  echo 'note: the database has started on these files, and answers'
+  [ ! -e "$pipe/notes" ] || cat "$pipe/notes"
 }
 
 load() {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { NEVER, type Clock } from '../../../base/index.js';
-import { copyAtOneInstant } from './pause-service.js';
+import { copyAtOneInstant } from './one-instant.js';
 
 const AT_ONCE = {
   setTimer: (_ms: number, fire: () => void) => {

@@ -1,0 +1,43 @@
+import type { CopiedChanges, WatchedVolume } from '../../../agent/exec/index.js';
+import { refusal, sleep, type Clock } from '../../../base/index.js';
+
+/** Copies before a pause. Each has less to do than the one before, and shows how long the pause would be. */
+const PREPARATIONS_MAX = 3;
+
+const SHORT_PAUSE_MS = 100;
+
+const PAUSES_MAX = 2;
+
+/** Lets the application catch up. */
+const BETWEEN_PAUSES_MS = 5_000;
+
+/** Does as much as it can before the pause, and begins no pause that would be too short for the rest. */
+export async function copyAtOneInstant(
+  volume: Pick<WatchedVolume, 'copy' | 'copyPaused'>,
+  limitMs: number,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<CopiedChanges> {
+  for (let pauses = 1; ; pauses++) {
+    let expectedMs = Infinity;
+    for (let count = 0; count < PREPARATIONS_MAX && expectedMs > Math.min(SHORT_PAUSE_MS, limitMs); count++) {
+      expectedMs = Math.min(expectedMs, (await volume.copy(signal)).durationMs);
+    }
+    if (expectedMs > limitMs) {
+      throw refusal(
+        `the changing files need a pause of about ${seconds(expectedMs)}, and the limit is ${limitMs / 1_000} s`,
+      );
+    }
+    try {
+      const neededMs = pauses === PAUSES_MAX ? limitMs : Math.min(limitMs, 2 * (expectedMs + SHORT_PAUSE_MS));
+      return await volume.copyPaused(neededMs, signal);
+    } catch (error) {
+      if (pauses === PAUSES_MAX) throw error;
+    }
+    await sleep(clock, BETWEEN_PAUSES_MS, signal);
+  }
+}
+
+export function seconds(ms: number): string {
+  return `${(ms / 1_000).toFixed(2)} s`;
+}

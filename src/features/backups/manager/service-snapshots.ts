@@ -1,0 +1,213 @@
+import {
+  BackupSnapshotSchema,
+  create,
+  nameOf,
+  RestoreMethod,
+  RestoreMode,
+  type RestoredVolume,
+} from '../../../api/index.js';
+import { argv, commandLine, listOf, refusal, type SwarmError } from '../../../base/index.js';
+import type { Store } from '../../../store/index.js';
+import { dataRecord } from '../../data/model/index.js';
+import { databaseParts } from '../model/database-parts.js';
+import { serverOf, type DatabaseServer } from '../model/database-server.js';
+import { shortId, type Snapshot } from '../model/index.js';
+import { otherVolumes } from '../model/service-volumes.js';
+import { placeApart, type Planning } from './restore-places.js';
+import { placeOf } from './restore-records.js';
+import { sourceInStack } from './restore-sources.js';
+
+export interface VolumeBackups {
+  /** Also those of its counterparts in other stacks and swarms. */
+  readonly all: readonly Snapshot[];
+  readonly newest?: Snapshot;
+}
+
+interface ChoiceDeps {
+  readonly store: Store;
+  /** Chooses for one volume alone. Without an id, it takes the newest backup. */
+  readonly choose: (one: RestoredVolume, id: string | undefined) => Promise<RestoredVolume>;
+  readonly backupsOf: (volume: string, nodeId: string) => Promise<VolumeBackups>;
+}
+
+/**
+ * Chooses snapshots that fit each other for the volumes of each service. A test takes further volumes along. A restore
+ * never replaces more than it was asked to, so it warns or refuses instead.
+ */
+export class ServiceSnapshots {
+  readonly #volumes = new Map<string, RestoredVolume>();
+  /** The snapshot whose id the request has, and its volume. */
+  #named: { readonly volume: string; readonly together: string } | undefined;
+
+  constructor(
+    private readonly plan: Planning,
+    private readonly deps: ChoiceDeps,
+  ) {}
+
+  async choose(placed: readonly RestoredVolume[]): Promise<readonly RestoredVolume[]> {
+    for (const one of placed) this.#put(one);
+    this.#named = await this.#findNamed(placed);
+    if (this.plan.request.mode !== RestoreMode.COPY) for (const one of placed) await this.#includeOthers(one);
+    // A database decides for its parts, whose paths may look like those of a database too.
+    const parts = [...this.#volumes.keys()].flatMap((volume) => databaseParts(this.#serverOf(volume)).volumes);
+    const isDatabase = (volume: string): number =>
+      Number(this.#serverOf(volume)?.program !== undefined && !parts.includes(volume));
+    for (const volume of [...this.#volumes.keys()].sort((a, b) => isDatabase(b) - isDatabase(a))) {
+      const one = this.#volumes.get(volume);
+      if (one === undefined || one.snapshot !== undefined) continue;
+      this.#put(await this.#withParts(await this.deps.choose(one, await this.#idFor(one))));
+    }
+    this.plan.notes.push(...new Set([...this.#volumes.values()].flatMap((one) => this.#warningsFor(one))));
+    return [...this.#volumes.values()];
+  }
+
+  async #findNamed(placed: readonly RestoredVolume[]) {
+    const { snapshot: id = 'latest', volumes } = this.plan.request;
+    if (id === 'latest') return undefined;
+    for (const { volume, nodeId } of placed.map(placeOf).filter((one) => volumes.includes(one.volume))) {
+      const found = (await this.deps.backupsOf(volume, nodeId)).all.find((one) => one.id.startsWith(id.toLowerCase()));
+      if (found !== undefined) return { volume, together: found.together };
+    }
+    return { volume: volumes[0] ?? '', together: '' };
+  }
+
+  async #idFor(one: RestoredVolume): Promise<string | undefined> {
+    const [{ volume, nodeId }, { snapshot: id, volumes }, named] = [placeOf(one), this.plan.request, this.#named];
+    if (named === undefined) return undefined;
+    if (named.volume === volume) return id;
+    const files = await this.#filesAt(named.together, volume, nodeId);
+    if (files !== undefined || !volumes.includes(volume)) return files?.id;
+    throw refusal(`--snapshot ${id}: volume ${volume} has no snapshot of the same instant: restore it on its own`);
+  }
+
+  /** The database of which the volume is a part, and for a test the volumes that were captured with it. */
+  async #includeOthers(one: RestoredVolume): Promise<void> {
+    const [{ volume, nodeId }, { mode, method }] = [placeOf(one), this.plan.request];
+    const [server, isTest] = [this.#serverOf(volume), mode === RestoreMode.TEST];
+    if (server === undefined) return;
+    for (const other of mode === RestoreMode.UNDO ? this.#restoredWith(server) : otherVolumes(server)) {
+      if (this.#volumes.has(other)) continue;
+      const [database, job] = [this.#serverOf(other), this.#jobOf(other)];
+      const newest = database?.program && job && (await this.deps.backupsOf(other, nodeId)).newest;
+      if (databaseParts(database, newest).volumes.includes(volume)) {
+        if (!isTest || newest !== undefined) this.#include(other, one, [other, volume]);
+      } else if (isTest && method !== RestoreMethod.DUMP && job && job.test === this.#jobOf(volume)?.test) {
+        const { together = '' } = this.#named ?? (await this.deps.backupsOf(volume, nodeId)).newest ?? {};
+        if (await this.#filesAt(together, other, nodeId)) this.#include(other, one, []);
+      }
+    }
+  }
+
+  /** Gives the other volumes of a database their files of the same instant, or else lets its dump fill all. */
+  async #withParts(one: RestoredVolume): Promise<RestoredVolume> {
+    const [{ volume, nodeId }, { snapshot, alternative }, { request }] = [placeOf(one), one, this.plan];
+    const server = this.#serverOf(volume);
+    const isPartOfUndo =
+      request.mode === RestoreMode.UNDO &&
+      server?.program &&
+      this.#restoredWith(server).some((name) => !this.#volumes.has(name));
+    if (snapshot === undefined && !isPartOfUndo) return one;
+    const { volumes: names, outside } = databaseParts(
+      server,
+      snapshot ?? (await this.deps.backupsOf(volume, nodeId)).newest,
+    );
+    if (names.length + outside.length === 0) return one;
+    if (request.mode === RestoreMode.COPY) {
+      const warning = `warning: the copy lacks the database's files in ${listOf([...names, ...outside], Infinity)}`;
+      return { ...one, notes: [...one.notes, warning] };
+    }
+    const files = new Map<string, Snapshot | undefined>();
+    for (const name of names) files.set(name, await this.#filesAt(snapshot?.together ?? '', name, nodeId));
+    const missing = [...names.filter((name) => files.get(name) === undefined), ...outside];
+    if (snapshot?.kind === 'files' && missing.length > 0) {
+      if (alternative !== undefined && request.method !== RestoreMethod.FILES && this.#named === undefined) {
+        return this.#withParts(await this.deps.choose(one, alternative.id));
+      }
+      // Without either, the database was stopped during its backup.
+      if (snapshot.needs.length > 0 || alternative !== undefined) throw incomplete(one, missing);
+      return one;
+    }
+    for (const name of names) {
+      const part = this.#include(name, one, [volume, ...names]);
+      if (snapshot?.kind === 'files') this.#put({ ...part, snapshot: create(BackupSnapshotSchema, files.get(name)) });
+      else if (snapshot !== undefined) this.#put({ ...part, snapshot, loadedWith: volume });
+    }
+    return missing.length > 0 ? { ...one, alternative: undefined } : one;
+  }
+
+  /** @param database its volumes, for the refusal. */
+  #include(volume: string, beside: RestoredVolume, database: readonly string[]): RestoredVolume {
+    const [known, { request }] = [this.#volumes.get(volume), this.plan];
+    if (known !== undefined) return known;
+    if (request.mode !== RestoreMode.TEST) {
+      const command = this.#commandFor([...this.#volumes.keys(), ...database]);
+      throw refusal(
+        `one database has its files in ${listOf(database, Infinity)}, and a restore of only a part would break it: name them all, as in ${command}`,
+      );
+    }
+    const plan = { ...this.plan, request: { ...request, nodeId: placeOf(beside).nodeId } };
+    const [added = beside] = this.deps.store.view((tx) => placeApart(tx, [volume], plan));
+    this.#put(added);
+    return added;
+  }
+
+  #warningsFor(one: RestoredVolume): readonly string[] {
+    const [{ volume }, { mode }] = [placeOf(one), this.plan.request];
+    const server = this.#serverOf(volume);
+    if (server === undefined || one.lack !== '' || mode === RestoreMode.COPY || mode === RestoreMode.TEST) return [];
+    const others =
+      mode === RestoreMode.UNDO ? this.#restoredWith(server) : otherVolumes(server).filter((name) => this.#jobOf(name));
+    const all = [volume, ...others].sort();
+    const left = all.filter((name) => !this.#volumes.has(name));
+    const service = `service ${nameOf(server.service)}`;
+    if (left.length > 0) {
+      return [
+        `warning: this restores only a part of ${service}, which keeps the current files of ${listOf(left, Infinity)}: for all, run ${this.#commandFor(all)}`,
+      ];
+    }
+    const snapshots = all.flatMap((name) => this.#volumes.get(name)?.snapshot ?? []);
+    const instants = new Set(snapshots.map(({ kind, together, id }) => (kind === 'files' && together) || id));
+    return instants.size > 1 ? [`note: the snapshots for ${service} do not show the same instant`] : [];
+  }
+
+  /** The other volumes of the service that the volume's last restore has replaced too. */
+  #restoredWith(server: DatabaseServer): readonly string[] {
+    const lastRestore = (name: string) => this.deps.store.view((tx) => dataRecord(tx, name))?.replaced?.restoreId;
+    return otherVolumes(server).filter((name) => lastRestore(name) === lastRestore(server.volume));
+  }
+
+  async #filesAt(instant: string, volume: string, nodeId: string): Promise<Snapshot | undefined> {
+    if (instant === '') return undefined;
+    const { all } = await this.deps.backupsOf(volume, nodeId);
+    return all.find(({ together, kind, state }) => together === instant && kind === 'files' && state === 'complete');
+  }
+
+  #commandFor(volumes: readonly string[]): string {
+    const { mode, snapshot, from } = this.plan.request;
+    return commandLine([
+      ...argv`swarmctl data restore ${[...new Set(volumes)]}`,
+      ...(mode === RestoreMode.UNDO ? ['--undo'] : []),
+      ...(snapshot === undefined ? [] : ['--snapshot', snapshot]),
+      ...(from === undefined ? [] : ['--from', from]),
+    ]);
+  }
+
+  #put(one: RestoredVolume): void {
+    this.#volumes.set(placeOf(one).volume, one);
+  }
+
+  #serverOf(volume: string): DatabaseServer | undefined {
+    return this.deps.store.view((tx) => serverOf(tx, volume));
+  }
+
+  #jobOf(volume: string) {
+    return this.deps.store.view((tx) => sourceInStack(tx, volume, this.plan.request))?.settings;
+  }
+}
+
+function incomplete(one: RestoredVolume, missing: readonly string[]): SwarmError {
+  const remedy = one.alternative === undefined ? 'choose another snapshot' : 'restore its dump with --method dump';
+  return refusal(
+    `the database in snapshot ${shortId(one.snapshot as Snapshot)} of ${placeOf(one).volume} needs the files that ${listOf(missing, Infinity)} had at the same instant, and no snapshot has them: ${remedy}`,
+  );
+}

@@ -1,0 +1,43 @@
+import { containerOfSpec, Mount_Type } from '../../../api/index.js';
+import { cleanPath } from '../../data/model/index.js';
+import type { DatabaseServer } from './database-server.js';
+import { volumeOf } from './service-volumes.js';
+
+/** The variables and flags that give a database another directory for files without which it cannot start. */
+const DIRECTORY_SETTING =
+  /(?:POSTGRES(?:QL)?_INITDB_(?:WAL_?|XLOG)DIR|--waldir|--innodb.(?:log.group.home.dir|data.home.dir|undo.directory))[= ]["']?(\/[^\s"';]+)/g;
+
+const LOG_DIRECTORY = /\/(pg_wal|pg_xlog|#innodb_redo|db\/journal)$/;
+
+export interface DatabaseParts {
+  /** The other volumes that have files of the database. */
+  readonly volumes: readonly string[];
+  /** Its directories that are in no volume. */
+  readonly outside: readonly string[];
+}
+
+/** Where a database has files besides its own volume, according to its spec and to the snapshot that it gets. */
+export function databaseParts(
+  server: DatabaseServer | undefined,
+  { kind, needs }: { readonly kind: string; readonly needs: readonly string[] } = { kind: '', needs: [] },
+): DatabaseParts {
+  if (server?.program === undefined) return { volumes: [], outside: [] };
+  const { env = [], command = [], args = [], mounts = [] } = containerOfSpec(server.service.spec?.task) ?? {};
+  const mounted = mounts.map(({ target }) => cleanPath(target)).filter((target) => LOG_DIRECTORY.test(target));
+  // PostgreSQL follows its settings only in a new volume.
+  const settings = kind === 'files' && server.program.kind === 'postgres' ? [] : [...env, ...command, ...args];
+  const paths = [
+    ...mounted,
+    ...needs.filter((path) => path !== 'pg_wal' || mounted.length === 0),
+    ...[...settings.join(' ').matchAll(DIRECTORY_SETTING)].map(([, path = '']) => path),
+  ];
+  const deepestFirst = mounts.toSorted((a, b) => b.target.length - a.target.length);
+  const volumeAt = (path: string): string | undefined => {
+    const mount = deepestFirst.find(({ target }) => `${path}/`.startsWith(`${cleanPath(target)}/`));
+    return mount?.type === Mount_Type.VOLUME ? volumeOf(mount, server) : undefined;
+  };
+  return {
+    volumes: [...new Set(paths.flatMap((path) => volumeAt(path) || []))].filter((one) => one !== server.volume),
+    outside: paths.filter((path) => !volumeAt(path)),
+  };
+}

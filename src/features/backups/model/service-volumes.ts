@@ -1,0 +1,62 @@
+import { isJob, type Mount, type Service } from '../../../api/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
+import {
+  mountsOfVolume,
+  slotOfVolume,
+  sourcesWith,
+  volumeInSlot,
+  volumePattern,
+  volumePatterns,
+} from '../../data/model/index.js';
+import { backedUpBy, volumeMountsOf } from './backup-job.js';
+import { settingsOf } from './job-settings.js';
+
+/** The replica of a service that has a volume. */
+export interface VolumeUser {
+  readonly service: Service;
+  /** The volume, as the service mounts it. */
+  readonly volume: string;
+}
+
+export function keepsRunning(service: Service): boolean {
+  return isDeclared(service) && !isJob(service) && service.spec?.annotations?.labels[CRON_LABEL] === undefined;
+}
+
+/** The name of a mount's volume for that replica. */
+export function volumeOf({ source }: Mount, { service, volume }: VolumeUser): string | undefined {
+  const pattern = volumePattern(source, service.id, service.spec?.annotations);
+  if (slotOfVolume(pattern ?? source, volume) !== undefined) return volume;
+  const slots = volumePatterns(service).map((one) => slotOfVolume(one, volume));
+  return pattern && volumeInSlot(pattern, slots.find((slot) => typeof slot === 'bigint') ?? 1n);
+}
+
+/** The other named volumes that the replica can write to. */
+export function otherVolumes(user: VolumeUser): readonly string[] {
+  const task = user.service.spec?.task;
+  const inMemory = sourcesWith(task, 'memory');
+  const mounts = volumeMountsOf(task).filter(({ source, readonly }) => !readonly && !inMemory.includes(source));
+  return [...new Set(mounts.flatMap((mount) => volumeOf(mount, user) || []))].filter((one) => one !== user.volume);
+}
+
+/** The volumes that are backed up together with this one: those of its services, of their other services, and so on. */
+export function partnersOf(services: readonly Service[], volume: string): readonly string[] {
+  const covered = new Set(services.filter((job) => settingsOf(job) !== undefined).map(backedUpBy));
+  const found = new Set([volume]);
+  for (const one of found) {
+    for (const other of writtenWith(services, one)) if (covered.has(other)) found.add(other);
+  }
+  return [...found].slice(1).sort();
+}
+
+/** The volumes without a backup job that the services of this one write to. */
+export function leftOutWith(services: readonly Service[], volume: string): readonly string[] {
+  const covered = new Set(services.map(backedUpBy));
+  return [...new Set(writtenWith(services, volume))].filter((other) => !covered.has(other)).sort();
+}
+
+function writtenWith(services: readonly Service[], volume: string): readonly string[] {
+  return services
+    .filter((service) => keepsRunning(service) && mountsOfVolume(service, volume).length > 0)
+    .flatMap((service) => otherVolumes({ service, volume }));
+}
