@@ -28,7 +28,7 @@ const DAMAGES = [
   ],
   ['another major version', 'echo 9.6 >PG_VERSION', 'incompatible with server'],
   ['broken settings', 'echo "no such = thing" >>postgresql.conf', 'syntax error'],
-  ['no map of the shared catalogs', 'rm global/pg_filenode.map', 'global/pg_filenode.map'],
+  ['no control file', 'rm global/pg_control', 'could not find the database system'],
   ['no file of a table', 'rm $TABLE', 'could not stat file'],
   ['a garbled catalog', 'yes | head -c 8192 | dd of=base/1/1259 conv=notrunc', 'invalid page'],
   ['no folder of a database', 'rm -r base/1', '"base/1" is missing'],

@@ -145,12 +145,12 @@ export function nodeObstacle(tx: ReadTransaction, nodeId: string): string | unde
 
 /**
  * What must be free before a test starts. A dump is much smaller than its database, so the volume in use counts too.
- * @param serverBytes the memory of the tasks that use the volume. The test of a database starts a second such server.
+ * @param serverBytes the memory of the tasks that use the volume. The test starts a second such server.
  */
 export function needsOf({ volumes }: Restore, live: VolumeReport, serverBytes: number): Resources {
   const snapshots = volumes.flatMap(({ snapshot }) => snapshot ?? []);
   const total = (field: 'roomBytes' | 'files'): number => snapshots.reduce((sum, one) => sum + one[field], 0);
-  const startsServer = snapshots.some(({ kind, fingerprint }) => kind !== 'files' || fingerprint !== '');
+  const startsServer = volumes.some(({ snapshot, startedWith }) => snapshot?.kind !== 'files' || startedWith !== '');
   const limit = snapshots.some(({ kind }) => kind === 'redis') ? Infinity : SERVER_BYTES_MAX;
   const bytes = Math.max(total('roomBytes'), Number(live.usedBytes ?? 0n));
   const memoryBytes = startsServer ? Math.min(serverBytes, limit) : 0;

@@ -120,7 +120,7 @@ export function withContainer(task: TaskSpec, change: Partial<ContainerSpec>): T
 
 function switchesOf(action: ResticAction): Parts['env'] {
   if (action.kind === 'backup' && action.prunes === false) return { [NO_PRUNE_VARIABLE]: 'yes' };
-  return 'isAutomatic' in action && action.isAutomatic === true ? { [AUTOMATIC_VARIABLE]: 'yes' } : {};
+  return 'isAutomatic' in action && action.isAutomatic ? { [AUTOMATIC_VARIABLE]: 'yes' } : {};
 }
 
 function partsOf(action: ResticAction): Parts {
