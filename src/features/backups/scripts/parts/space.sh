@@ -14,7 +14,7 @@ has_room() { measure; [ "$free" -ge $((reserve + $1)) ] && [ "$inodes" -ge $rese
 # The node takes a moment to stop a server that loads a dump, so the job frees the space itself.
 give_up() {
   kill "$child" 2>/dev/null && wait "$child"
-  [ -z "$is_filling" ] || find "$target" -xdev -mindepth 1 -delete 2>/dev/null
+  [ -z "$is_filling" ] || find "$target" -mindepth 1 -maxdepth 1 -exec rm -rf {} + 2>/dev/null
   fail noRoom "it was stopped to keep $((reserve / 1024)) MiB and $reserve_inodes inodes free"
 }
 
