@@ -26,7 +26,8 @@ export async function measureReplicas(lab: Lab): Promise<readonly Row[]> {
   let lostMs = 0;
   const failures = await failedPosts('a power cut', doors, SHOP, async () => {
     await sleep(1_000);
-    lostMs = await swarm.manager.cutPower();
+    // Killing its processes too would stall this one, which would then send nothing in the seconds that count.
+    lostMs = await swarm.manager.unplug();
     await sleep(OUTAGE_MS);
   });
   const lastMs = Math.max(0, ...failures.map(({ sentMs }) => sentMs - lostMs));

@@ -97,8 +97,7 @@ export class Host {
    */
   async cutPower(): Promise<number> {
     const { name } = this.namespace;
-    const unplug = 'ip -n "$name" link set eth0 down; date +%s%3N';
-    const atMs = Number(await shell(unplug, { name }));
+    const atMs = await this.unplug();
     const sockets = await shell('nsenter --net="/run/netns/$name" cat /proc/net/unix', { name });
     await waitFor(`the processes of ${this.name} to end`, () => this.#killAll() === 0, HEAVY);
     await Promise.all([this.swarmd.kill(), this.dockerd.kill()]);
@@ -121,6 +120,11 @@ export class Host {
       { name, spaces: spacesOf(name).join(' ') },
     );
     return atMs;
+  }
+
+  /** To the other hosts, this looks like a power cut. Returns its time. */
+  async unplug(): Promise<number> {
+    return Number(await shell('ip -n "$name" link set eth0 down; date +%s%3N', { name: this.namespace.name }));
   }
 
   /** Brings the network up after a power cut, but starts no program. */
