@@ -12,6 +12,7 @@ export * from './async/isolation.js';
 export * from './async/supervisor.js';
 export * from './async/wake-up.js';
 export * from './bytes.js';
+export * from './cached.js';
 export * from './clock.js';
 export * from './code.js';
 export * from './component.js';

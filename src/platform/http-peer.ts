@@ -1,20 +1,13 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 
-import { offAbort, onAbort } from '../base/index.js';
+import { cached, offAbort, onAbort } from '../base/index.js';
 import type { HttpPeer } from '../engine-api/index.js';
 
-const PEERS = new WeakMap<Socket, HttpPeer>();
-
 /** The client of a connection. */
-export function peerOn(socket: Socket): HttpPeer {
-  let peer = PEERS.get(socket);
-  if (peer === undefined) {
-    peer = { address: plainAddress(socket.remoteAddress), ...proofOn(socket), closeWith: closer(socket) };
-    PEERS.set(socket, peer);
-  }
-  return peer;
-}
+export const peerOn = cached((socket: Socket): HttpPeer => {
+  return { address: plainAddress(socket.remoteAddress), ...proofOn(socket), closeWith: closer(socket) };
+});
 
 /** Without the IPv6 form of an IPv4 address, and without a zone. */
 export function plainAddress(address = ''): string {

@@ -1,7 +1,7 @@
 import { getOption, hasOption, type DescMethod } from '@bufbuild/protobuf';
 
 import { authorization, Role } from '../api/gen/swarmkit/options/authorization_pb.js';
-import { Code, SwarmError } from '../base/index.js';
+import { cached, Code, SwarmError } from '../base/index.js';
 import { readForwardedCall } from './forwarding.js';
 import type { CallContext, PeerIdentity, PeerRole } from './rpc.js';
 
@@ -93,16 +93,11 @@ interface Rule {
 }
 
 /** Rules by method: reading an option decodes it each time, which would slow down every call. */
-const RULES = new WeakMap<DescMethod, Rule>();
-
-function ruleOf(method: DescMethod): Rule | undefined {
-  const known = RULES.get(method);
-  if (known !== undefined || !hasOption(method, authorization)) return known;
+const ruleOf = cached((method: DescMethod): Rule | undefined => {
+  if (!hasOption(method, authorization)) return undefined;
   const { insecure, roles } = getOption(method, authorization);
-  const rule = { insecure, roles: roles.map((role) => ROLE_NAMES[role]).filter((name) => name !== undefined) };
-  RULES.set(method, rule);
-  return rule;
-}
+  return { insecure, roles: roles.map((role) => ROLE_NAMES[role]).filter((name) => name !== undefined) };
+});
 
 function isInsecure(method: DescMethod): boolean {
   return ruleOf(method)?.insecure === true;

@@ -1,4 +1,5 @@
 import { containerLabelsOf, type Node, type TaskSpec } from '../api/index.js';
+import { cachedIfFrozen } from '../base/index.js';
 import { rightsOf } from '../features/devices/model/index.js';
 import { allowsPrivilegedHooks, POST_START_LABEL } from '../features/hooks/model/index.js';
 import { needsClientIp, privatePortsOf } from '../features/ports/model/index.js';
@@ -37,17 +38,12 @@ const NEEDS: readonly ((spec: TaskSpec) => readonly Need[])[] = [
 
 const NONE: readonly Need[] = [];
 
-const ofSpecs = new WeakMap<TaskSpec, readonly Need[]>();
+const ofSpec = cachedIfFrozen((spec: TaskSpec) =>
+  Object.keys(containerLabelsOf(spec)).length === 0 ? NONE : NEEDS.flatMap((find) => find(spec)),
+);
 
 export function needsOf(spec: TaskSpec | undefined): readonly Need[] {
-  if (spec === undefined) return NONE;
-  let needs = ofSpecs.get(spec);
-  if (needs === undefined) {
-    needs = Object.keys(containerLabelsOf(spec)).length === 0 ? NONE : NEEDS.flatMap((find) => find(spec));
-    // Only a frozen spec is certain to stay the same.
-    if (Object.isFrozen(spec)) ofSpecs.set(spec, needs);
-  }
-  return needs;
+  return spec === undefined ? NONE : ofSpec(spec);
 }
 
 export function meetsNeeds(needs: readonly Need[], node: Node): boolean {

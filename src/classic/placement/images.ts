@@ -1,21 +1,20 @@
+import { cached } from '../../base/index.js';
 import type { ImageRecord } from '../model/index.js';
 import type { Pattern } from './pattern.js';
 import { mayMeanIds } from './residents.js';
 
-const ofImages = new WeakMap<readonly ImageRecord[], readonly string[]>();
+const namesOf = cached((images: readonly ImageRecord[]) =>
+  images.flatMap((image) => [
+    ...(image.RepoTags ?? []).flatMap((name) => [name, repositoryOf(name)]),
+    ...(image.RepoDigests ?? []),
+  ]),
+);
 
 /** Whether one of the images has a matching name, with or without its tag, or a matching id. */
 export function someImage(images: readonly ImageRecord[], pattern: Pattern): boolean {
   const text = familiarName(pattern.text);
   if (images.some(({ Id }) => isIdOf(text, Id))) return true;
-  let names = ofImages.get(images);
-  if (names === undefined) {
-    names = images.flatMap((image) => [
-      ...(image.RepoTags ?? []).flatMap((name) => [name, repositoryOf(name)]),
-      ...(image.RepoDigests ?? []),
-    ]);
-    ofImages.set(images, names);
-  }
+  const names = namesOf(images);
   if (names.includes(text)) return true;
   if (pattern.isPlain) return false;
   const isForIds = mayMeanIds(pattern.text);

@@ -1,3 +1,4 @@
+import { cached } from '../../base/index.js';
 import {
   partsOf,
   withoutSlash,
@@ -29,17 +30,13 @@ export interface Resident {
 const ANSWERS_MAX = 1000;
 const SHORT_ID_LENGTH = 12;
 
-const ofContainers = new WeakMap<ReadonlyMap<string, ContainerRecord>, Residents>();
+const ofContainers = cached((part: ReadonlyMap<string, ContainerRecord>) => new Residents([...part.values()]));
 
 /** The containers of an engine in a few parts. Each part is indexed only once, until it changes. */
 export function residentsOf({ containers }: Pick<EngineView, 'containers'>): readonly Residents[] {
   return partsOf(containers)
     .filter((part, at) => at === 0 || part.size > 0)
-    .map((part) => {
-      const residents = ofContainers.get(part) ?? new Residents([...part.values()]);
-      ofContainers.set(part, residents);
-      return residents;
-    });
+    .map(ofContainers);
 }
 
 /** Containers of one engine, with indexes that are built on first use. */

@@ -13,6 +13,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
+import { cachedIfFrozen } from '../../base/index.js';
 import { suitsFullDisk } from '../../features/backups/model/disk-use.js';
 import type { DataPlace } from '../../features/data/model/data-places.js';
 import { isPerSlot, localVolumeSources } from '../../features/data/model/index.js';
@@ -83,7 +84,7 @@ const NO_SPEC: SpecRequirements = {
   suitsFullDisk: false,
 };
 
-const ofSpecs = new WeakMap<TaskSpec, SpecRequirements>();
+const compiled = cachedIfFrozen(compile);
 
 /**
  * What the task requires of a node.
@@ -142,14 +143,7 @@ function networkPluginsOf(task: Task, hasMesh: boolean): readonly string[] {
 }
 
 function ofSpec(spec: TaskSpec | undefined): SpecRequirements {
-  if (spec === undefined) return NO_SPEC;
-  let found = ofSpecs.get(spec);
-  if (found === undefined) {
-    found = compile(spec);
-    // Only a frozen spec is certain to stay the same.
-    if (Object.isFrozen(spec)) ofSpecs.set(spec, found);
-  }
-  return found;
+  return spec === undefined ? NO_SPEC : compiled(spec);
 }
 
 function compile(spec: TaskSpec): SpecRequirements {

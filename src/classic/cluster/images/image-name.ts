@@ -1,3 +1,4 @@
+import { cached } from '../../../base/index.js';
 import type { Engine, Engines, EngineView, ImageRecord } from '../../model/index.js';
 import type { At } from '../types.js';
 
@@ -58,17 +59,11 @@ function hasName(image: ImageRecord, text: string, wanted: string): boolean {
   return image.Id === text || namesOf(image).has(wanted);
 }
 
-const namesOfImages = new WeakMap<ImageRecord, ReadonlySet<string>>();
-
 /** The canonical names of an image. They are kept, because each creation compares those of all images. */
-function namesOf(image: ImageRecord): ReadonlySet<string> {
-  let names = namesOfImages.get(image);
-  if (names === undefined) {
-    names = new Set([...(image.RepoTags ?? []), ...(image.RepoDigests ?? [])].map(plain));
-    namesOfImages.set(image, names);
-  }
-  return names;
-}
+const namesOf = cached(
+  (image: ImageRecord): ReadonlySet<string> =>
+    new Set([...(image.RepoTags ?? []), ...(image.RepoDigests ?? [])].map(plain)),
+);
 
 /** The canonical form of a name, for comparisons. */
 function plain(text: string): string {

@@ -1,4 +1,4 @@
-import { readJson } from '../../../base/index.js';
+import { cached, readJson } from '../../../base/index.js';
 import type { ContainerRecord } from '../../model/index.js';
 
 /** Label of a container that replaces another one: an {@link Origin} as JSON. */
@@ -23,19 +23,12 @@ export interface Origin {
   readonly networks: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
-const KNOWN = new WeakMap<ContainerRecord, { readonly origin: Origin | undefined }>();
-
 /** What a container replaces; undefined if it was created in the ordinary way or from a committed image. */
-export function originOf(record: ContainerRecord): Origin | undefined {
+export const originOf = cached((record: ContainerRecord): Origin | undefined => {
   const text = record.swarmId === '' ? undefined : record.details.Config.Labels?.[ORIGIN_LABEL];
-  if (text === undefined) return undefined;
-  let known = KNOWN.get(record);
-  if (known === undefined) {
-    known = { origin: parseOrigin(text) };
-    KNOWN.set(record, known);
-  }
-  return known.origin?.swarmId === record.swarmId ? known.origin : undefined;
-}
+  const origin = text === undefined ? undefined : parseOrigin(text);
+  return origin?.swarmId === record.swarmId ? origin : undefined;
+});
 
 /** Anybody can write labels, so an invalid one is ignored. */
 function parseOrigin(text: string): Origin | undefined {

@@ -1,5 +1,6 @@
 import { isSwarmImage, parseImageReference, SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
-import { cached, isJob, mapValues, membersOf, type NamedService, type Project } from './project.js';
+import { cached } from '../../../base/index.js';
+import { isJob, mapValues, membersOf, type NamedService, type Project } from './project.js';
 
 /** The name of an image for each service. */
 export type Images = ReadonlyMap<string, string>;

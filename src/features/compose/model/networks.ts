@@ -1,8 +1,9 @@
 import { ENCRYPTED_OPTION, MTU_OPTION } from '../../../api/index.js';
+import { cached } from '../../../base/index.js';
 import { RESERVED_LABEL } from '../../ports/model/index.js';
 import { fixedAddressesIn } from './addresses.js';
 import type { DeployTarget } from './placement.js';
-import { cached, mapValues, picked, type NamedService, type Named, type Network, type Project } from './project.js';
+import { mapValues, picked, type NamedService, type Named, type Network, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The keys under which the stack file declares the networks that every engine has. */

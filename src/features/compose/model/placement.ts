@@ -13,12 +13,13 @@ import {
   type NodeInventory,
   type Service,
 } from '../../../api/index.js';
+import { cached } from '../../../base/index.js';
 import { slotOfVolume, volumePattern } from '../../data/model/index.js';
 import { abilityConstraint, CONTAINERS_ABILITY } from '../../../specs/abilities.js';
 import { copiedArchitecturesOf, isBuiltForThisMachine, repositoryFor } from './builds.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';
-import { cached, isGlobal, type NamedService } from './project.js';
+import { isGlobal, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Where a project is deployed. */

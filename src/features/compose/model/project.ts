@@ -1,3 +1,5 @@
+import { cached } from '../../../base/index.js';
+
 export type Named<T> = Readonly<Record<string, T>>;
 
 /** What `docker compose config --format json` prints. Keys that are only passed on are not listed. */
@@ -201,15 +203,6 @@ const awaitedToEnd = cached(
         .flatMap(([name, { condition }]) => (condition === 'service_completed_successfully' ? name : [])),
     ),
 );
-
-/** Computes once for each object, which must not change afterwards. So a rule for one service need not read all. */
-export function cached<K extends object, V>(compute: (key: K) => V): (key: K) => V {
-  const known = new WeakMap<K, V>();
-  return (key) => {
-    if (!known.has(key)) known.set(key, compute(key));
-    return known.get(key) as V;
-  };
-}
 
 /**
  * The services that must be ready before this one starts. Compose keeps optional dependencies on services whose profile

@@ -1,10 +1,11 @@
 import { nameOf, stackOf, type Service } from '../../../api/index.js';
+import { cached } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isPerSlot, mountsVolume, volumePatterns } from './local-volumes.js';
 
 /** Cache by stored service: every round of findings and every change of a service asks for all. */
-const PATTERNS = new WeakMap<Service, readonly string[]>();
+const patternsOf = cached((service: Service) => volumePatterns(service));
 
 /** Which services mount which local volume. Build it once for a round over many volumes. */
 export class VolumeUsers {
@@ -55,12 +56,6 @@ export function volumeUsers(tx: ReadTransaction): VolumeUsers {
 export function usersOfVolume(tx: ReadTransaction, volume: string, stack = ''): VolumeUsers {
   const users = new VolumeUsers(tx.find('service', by.or(by.mountSource(volume), by.mountSource('{{'))));
   return stack === '' || users.hasStack(stack) ? users : volumeUsers(tx);
-}
-
-function patternsOf(service: Service): readonly string[] {
-  const patterns = PATTERNS.get(service) ?? volumePatterns(service);
-  PATTERNS.set(service, patterns);
-  return patterns;
 }
 
 function add(lists: Map<string, Service[]>, key: string, service: Service): void {

@@ -12,7 +12,7 @@ import {
   type Service,
   type StackItem,
 } from '../../../api/index.js';
-import { Code, newId, SwarmError, type Random } from '../../../base/index.js';
+import { cached, Code, newId, SwarmError, type Random } from '../../../base/index.js';
 import type { ChangeContext } from '../../../manager/control-api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { finishWriting } from './history/whole-deployments.js';
@@ -108,14 +108,12 @@ export function writeNextPart(tx: WriteTransaction, deployment: Deployment, deps
   putDeployment(tx, deps.random, { ...written, partsWritten: partsWritten + 1 });
 }
 
-const DECODED = new WeakMap<Secret, readonly StackItem[]>();
+const decoded = cached((data: Uint8Array) => fromBinary(DeclaredStackSchema, data).items);
 
 function itemsOfPart(tx: ReadTransaction, id: string, at: number): readonly StackItem[] {
   const [part] = tx.find('secret', by.name(`${PART_PREFIX}${id}/${at}`));
   if (part?.spec === undefined) throw new SwarmError(Code.NOT_FOUND, `its part ${at + 1} is gone`);
-  const items = DECODED.get(part) ?? fromBinary(DeclaredStackSchema, part.spec.data).items;
-  DECODED.set(part, items);
-  return items;
+  return decoded(part.spec.data);
 }
 
 /** The stored parts that belong to none of these deployments, by the ids of their orders. */

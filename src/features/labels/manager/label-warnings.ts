@@ -8,7 +8,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { remedy } from '../../../base/index.js';
+import { cached, remedy } from '../../../base/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { CRON_DEADLINE_LABEL, CRON_OVERLAP_LABEL, CRON_TASKS_LABEL, CRON_ZONE_LABEL } from '../../jobs/model/labels.js';
@@ -41,7 +41,9 @@ const SYNONYMS: readonly (readonly [RegExp, string])[] = [
 const EDITS_MAX = 2;
 
 /** Cache by stored spec: findings ask for every service every few seconds. */
-const WARNINGS = new WeakMap<ServiceSpec, readonly string[]>();
+const storedWarnings = cached((spec: ServiceSpec) =>
+  labelWarnings(spec).filter((warning) => ![dataWarning(spec), portOrderWarning(spec)].includes(warning)),
+);
 
 /** Warnings for labels of an accepted service that do not have the effect that their author expects. */
 export function labelWarnings(spec: ServiceSpec | undefined): readonly string[] {
@@ -78,10 +80,7 @@ export function labelMistakes(spec: ServiceSpec | undefined): readonly string[] 
 export function labelFindings(service: Service): readonly Finding[] {
   const { id, spec, meta } = service;
   if (spec === undefined || runOf(service) !== undefined) return [];
-  const warnings =
-    WARNINGS.get(spec) ??
-    labelWarnings(spec).filter((warning) => ![dataWarning(spec), portOrderWarning(spec)].includes(warning));
-  WARNINGS.set(spec, warnings);
+  const warnings = storedWarnings(spec);
   if (warnings.length === 0) return [];
   const name = spec.annotations?.name ?? '';
   return [

@@ -9,7 +9,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
-import { containBug, type Supervisor } from '../../../base/index.js';
+import { cached, containBug, type Supervisor } from '../../../base/index.js';
 import { CONTAINERS_ABILITY, hasAbility, SINCE_0_9 } from '../../../specs/abilities.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { scratchIn, withScratch } from '../../backups/model/pipe.js';
@@ -23,7 +23,7 @@ export interface CredentialSource {
 }
 
 /** Tasks of one version of a service share their spec. */
-const PREFIXES = new WeakMap<ContainerSpec, readonly string[]>();
+const imagePrefixes = cached(({ image }: ContainerSpec) => prefixesOf(image));
 
 /**
  * Lends the swarm's registry logins to the tasks of one node.
@@ -86,8 +86,7 @@ export class PullLogins {
   #withLogin(tx: ReadTransaction, spec: TaskSpec | undefined, nodeId: string): TaskSpec | Promise<void> | undefined {
     if (spec?.runtime.case !== 'container') return undefined;
     const container = spec.runtime.value;
-    if (!PREFIXES.has(container)) PREFIXES.set(container, prefixesOf(container.image));
-    const login = loginAt(tx, PREFIXES.get(container) ?? []);
+    const login = loginAt(tx, imagePrefixes(container));
     if (login === undefined || runsProcesses(tx.get('node', nodeId))) return undefined;
     const credentials = this.source.credentialsOf(login);
     if (credentials === undefined || credentials instanceof Promise) return credentials;

@@ -13,6 +13,7 @@ import {
   type ProxySettings,
   type SiteCertificate,
 } from '../../../api/index.js';
+import { cached } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { AcmeError } from './acme-client.js';
 import type { ProbeResult } from './host-probe.js';
@@ -77,15 +78,9 @@ export function failureOf({ failure }: HostRecord, settings: ProxySettings): Ord
   return failure && failure.settings === digestOf(settings) ? failure : undefined;
 }
 
-const digests = new WeakMap<ProxySettings, string>();
-
-export function digestOf(settings: ProxySettings): string {
-  const { acmeDirectory, acmeRoot, email } = settings;
-  const digest =
-    digests.get(settings) ?? createHash('sha256').update(`${acmeDirectory}\n${email}\n${acmeRoot}`).digest('base64url');
-  digests.set(settings, digest);
-  return digest;
-}
+export const digestOf = cached(({ acmeDirectory, acmeRoot, email }: ProxySettings) =>
+  createHash('sha256').update(`${acmeDirectory}\n${email}\n${acmeRoot}`).digest('base64url'),
+);
 
 /** Waits half as long as the failures have lasted. Only refusals count against the CA's limits. */
 function retryAtMs({ refused, sinceMs, atMs, retryAfterMs }: OrderFailure, { elsewhere }: HostRecord): number {

@@ -12,7 +12,7 @@ import {
   type SecretReference,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { cutAt, decodeText, listOf } from '../../../base/index.js';
+import { cached, cutAt, decodeText, listOf } from '../../../base/index.js';
 import { SINCE_0_11, SINCE_0_12, hasAbility } from '../../../specs/abilities.js';
 import { managersWithout } from '../../../specs/older-managers.js';
 import type { ReadTransaction } from '../../../store/index.js';
@@ -25,7 +25,7 @@ const LIKE_A_HASH = /^(\$+\w+\$|\{\w+\})/;
 /** A random password can look the same, so such a line is not refused. */
 const LIKE_DES = /^(?=.*[a-z])(?=.+[A-Z])[./\dA-Za-z]{12}[.26AEIMQUYcgkosw]$/;
 
-const PARSED = new WeakMap<Secret, BasicAuth>();
+const parsed = cached(usersIn);
 
 /** Who may pass. A problem never quotes the secret, and comes with no users. */
 export interface BasicAuth {
@@ -51,9 +51,7 @@ export function basicAuthOf(tx: ReadTransaction, spec: ServiceSpec | undefined):
   const secret = unlessInternal(tx.get('secret', referenceTo(name, spec)?.secretId ?? ''));
   if (secret === undefined)
     return locked('the service has no secret of that name: list it under its secrets, or add it with --secret');
-  const auth = PARSED.get(secret) ?? usersIn(secret);
-  PARSED.set(secret, auth);
-  return auth;
+  return parsed(secret);
 }
 
 /** The managers that would send the routes of release 0.11.0 as leaders. Still older ones send none. */

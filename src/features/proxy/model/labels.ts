@@ -6,6 +6,7 @@ import {
   wrongLabel,
   type ServiceSpec,
 } from '../../../api/index.js';
+import { cachedIfFrozen } from '../../../base/index.js';
 import { networkModeOf } from '../../../specs/groups.js';
 
 export const HOST_LABEL = 'com.swarmkit.host';
@@ -25,7 +26,7 @@ const PORT_MAX = 65_535;
 const NAME_LENGTH_MAX = 253;
 const NAME_PART = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-const PARSED = new WeakMap<ServiceSpec, readonly Host[]>();
+const parsed = cachedIfFrozen((spec: ServiceSpec) => unlessWrong(() => checkedHosts(spec)) ?? []);
 
 /** One entry of the host label, or of the redirect label. */
 export interface Host {
@@ -50,9 +51,7 @@ export function hasHostLabel(spec: Pick<ServiceSpec, 'annotations'> | undefined)
 /** None if a label is wrong, as a stock leader may have stored it. */
 export function hostsOf(spec: ServiceSpec | undefined): readonly Host[] {
   if (spec === undefined || !hasHostLabel(spec)) return [];
-  const hosts = PARSED.get(spec) ?? unlessWrong(() => checkedHosts(spec)) ?? [];
-  if (Object.isFrozen(spec)) PARSED.set(spec, hosts);
-  return hosts;
+  return parsed(spec);
 }
 
 /** @throws SwarmError InvalidArgument for a wrong label, or a service that cannot have it. */

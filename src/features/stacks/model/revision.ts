@@ -1,6 +1,7 @@
 import { inflateRawSync } from 'node:zlib';
 
 import { fromBinary, NAMESPACE_LABEL, StoreSnapshotSchema, type Resource, type Service } from '../../../api/index.js';
+import { cached } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { STACK_FROM_LABEL, STACK_NUMBER_LABEL, STACK_STATE_LABEL, STACK_UNPROVEN_LABEL } from './labels.js';
 
@@ -54,16 +55,11 @@ export function revisionFrom(resource: Resource): StackRevision {
 }
 
 /** Cache of unpacked revisions: the payload of a resource never changes. */
-const UNPACKED = new WeakMap<Uint8Array, readonly Service[]>();
+const unpackedOnce = cached(unpacked);
 
 /** The services of a revision, by name. Each has only its spec, its version and the status of its update. */
 export function servicesIn({ resource }: Pick<StackRevision, 'resource'>): readonly Service[] {
-  const packed = resource.payload?.value ?? new Uint8Array();
-  const known = UNPACKED.get(packed);
-  if (known !== undefined) return known;
-  const services = unpacked(packed);
-  UNPACKED.set(packed, services);
-  return services;
+  return unpackedOnce(resource.payload?.value ?? new Uint8Array());
 }
 
 /** The services in all revisions of all stacks. */

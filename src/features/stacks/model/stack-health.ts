@@ -20,6 +20,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
+import { cached } from '../../../base/index.js';
 import { staysComplete } from '../../../specs/completion.js';
 import { replicasOf, THRESHOLDS, uptimeMs } from '../../../specs/replicas.js';
 import { isHalted } from '../../../specs/stops.js';
@@ -97,16 +98,13 @@ function endedMs(task: Task): number {
   return ownMs >= createdMs(task) ? Math.min(ownMs, statusMs(task)) : statusMs(task);
 }
 
-const TASK_DIGESTS = new WeakMap<TaskSpec, string>();
+const digestOf = cached((task: TaskSpec) =>
+  specDigest({ ...create(ServiceSpecSchema), task: { ...task, placement: undefined, forceUpdate: 0n } }),
+);
 
 /** Identifies what a task runs, wherever it does. */
 export function taskDigest(task: TaskSpec | undefined): string {
-  if (task === undefined) return '';
-  const digest =
-    TASK_DIGESTS.get(task) ??
-    specDigest({ ...create(ServiceSpecSchema), task: { ...task, placement: undefined, forceUpdate: 0n } });
-  TASK_DIGESTS.set(task, digest);
-  return digest;
+  return task === undefined ? '' : digestOf(task);
 }
 
 /** Fields that change while the spec means the same, and the name that every message has. */

@@ -14,6 +14,7 @@ import {
   type Resource,
   type TrackedService,
 } from '../../../../api/index.js';
+import { cached } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { CRASHES_MAX, entryOf, isSameVersion, nextDeployment, updateOf, type Latest } from './stack-deployments.js';
 
@@ -44,7 +45,7 @@ type OldMember = Omit<TrackedService, 'changedIn'> & { version: string; changedI
 
 type Unpacked = OldRecord & { readonly updatedLast: readonly TrackedService[] };
 
-const UNPACKED = new WeakMap<Resource, Unpacked | undefined>();
+const unpackedOnce = cached(unpacked);
 
 export function oldRecordOf(tx: ReadTransaction, stack: string): Resource | undefined {
   return tx.find('resource', by.resourceKind(OLD_RECORD_KIND)).find((resource) => stackOf(resource) === stack);
@@ -61,8 +62,7 @@ export function withOldRecord(
   known: Latest,
   resource: Resource,
 ): readonly Deployment[] | undefined {
-  if (!UNPACKED.has(resource)) UNPACKED.set(resource, unpacked(resource));
-  const old = UNPACKED.get(resource);
+  const old = unpackedOnce(resource);
   if (old === undefined) return undefined;
   const ours = stored.findLast(({ stackStatus }) => stackStatus !== undefined);
   const tracked = new Map(known.stackStatus.services.map((one) => [one.name, one]));
