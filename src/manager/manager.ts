@@ -85,7 +85,17 @@ export interface RaftTiming {
   readonly heartbeatTicks?: number;
 }
 
-export interface ManagerDeps {
+export interface ManagerDeps extends HostDeps {
+  readonly security: SecurityConfig;
+  readonly keyFiles: KeyFiles;
+  /** Addresses of other managers, best first; needed to join their Raft group. */
+  readonly managers: () => readonly string[];
+  /** Returns what is wrong with the templates of a task, or undefined. */
+  readonly checkTemplate: (spec: TaskSpec) => string | undefined;
+}
+
+/** What a node is given, and passes on to its manager. */
+export interface HostDeps {
   readonly disk: Disk;
   readonly clock: Clock;
   /** Lets the answers to clients go before the components see a commit; see `MemoryStoreDeps`. */
@@ -95,8 +105,6 @@ export interface ManagerDeps {
   readonly network: RpcNetwork;
   readonly crypto: WebCrypto;
   readonly aead: Aead;
-  readonly security: SecurityConfig;
-  readonly keyFiles: KeyFiles;
   /** Connects to external CAs. If undefined, none can be reached. */
   readonly https?: HttpsClient;
   /** Sends alerts. If undefined, no receiver can be reached. */
@@ -107,10 +115,6 @@ export interface ManagerDeps {
   readonly outsideWeb?: OutsideWeb;
   /** Absent: an unexpected error in a feature ends the node. */
   readonly supervisor?: Supervisor | undefined;
-  /** Addresses of other managers, best first; needed to join their Raft group. */
-  readonly managers: () => readonly string[];
-  /** Returns what is wrong with the templates of a task, or undefined. */
-  readonly checkTemplate: (spec: TaskSpec) => string | undefined;
   /** CSI plugins of this machine; undefined if it has none. */
   readonly csiPlugins?: CsiPlugins;
   /** Secret drivers of this machine; undefined if it has none. */

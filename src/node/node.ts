@@ -14,12 +14,9 @@ import {
   type Cluster,
   type Peer,
   type RootCA,
-  type SecretDrivers,
   type SessionMessage,
   type ListSparedRequest,
   type ListSparedResponse,
-  type LostAddress,
-  type ManagerListeners,
 } from '../api/index.js';
 import {
   canceled,
@@ -30,40 +27,16 @@ import {
   orAborted,
   sleep,
   WakeUp,
-  type Clock,
-  type Disk,
   type DiskLock,
-  type Logger,
-  type Random,
-  type Supervisor,
 } from '../base/index.js';
-import {
-  CertificateClient,
-  KeyFiles,
-  TlsRenewer,
-  type CaConnector,
-  type HttpsClient,
-  type SecurityConfig,
-  type WebCrypto,
-} from '../ca/index.js';
+import { CertificateClient, KeyFiles, TlsRenewer, type CaConnector, type SecurityConfig } from '../ca/index.js';
 import type { LogStore } from '../features/logs/model/log-store.js';
-import type { CredentialHelpers } from '../features/logins/model/index.js';
-import type { BackupCrypto, DashboardLink } from '../features/operator/manager/index.js';
 import { LOG_FAULT_LABEL, type LogFault } from '../features/operator/model/labels.js';
 import type { ManagerUsers } from '../features/users/manager/index.js';
-import {
-  Manager,
-  NO_CLUSTER,
-  saysRemoved,
-  type HistoryMachine,
-  type HttpPoster,
-  type OutsideWeb,
-  type Aead,
-  type RaftGroup,
-} from '../manager/index.js';
+import { Manager, NO_CLUSTER, saysRemoved, type HostDeps, type RaftGroup } from '../manager/index.js';
 import type { Reading } from '../manager/metrics/index.js';
-import type { CsiPlugins, RpcChannel, RpcNetwork } from '../rpc/index.js';
-import type { GiveWay, Store } from '../store/index.js';
+import type { RpcChannel } from '../rpc/index.js';
+import type { Store } from '../store/index.js';
 import { awaitRecovery, lostLog } from './damaged-log.js';
 import { forgetMembership, removeForgottenLog } from './forget-membership.js';
 import { obtainIdentity, type Identity } from './identity.js';
@@ -84,54 +57,17 @@ const DIRECTORY_MODE = 0o700;
 /** Wait before saving the list of managers is retried. */
 const SAVE_RETRY_MS = 10_000;
 
-export interface NodeDeps {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  /** For managers, see `ManagerDeps`. */
-  readonly giveWay?: GiveWay;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly network: RpcNetwork;
-  readonly crypto: WebCrypto;
-  readonly aead: Aead;
+export interface NodeDeps extends HostDeps {
   readonly executor: Executor;
   /** Opens the agent's database at this path. */
   readonly openDatabase: (path: string) => AgentDatabase;
   /** Opens the stored logs at this path. Without them, logs end with their containers. */
   readonly openLogs?: (path: string) => LogStore;
-  /** For external CAs; undefined if they cannot be used. */
-  readonly https?: HttpsClient;
-  /** Sends alerts. If undefined, no receiver can be reached. */
-  readonly poster?: HttpPoster;
-  /** If undefined, this manager keeps no history. */
-  readonly history?: HistoryMachine | undefined;
-  /** Reaches the CA and the host names of the proxy. If undefined, no certificate can be ordered. */
-  readonly outsideWeb?: OutsideWeb;
-  /** Absent: an unexpected error in a feature ends the node. */
-  readonly supervisor?: Supervisor | undefined;
   /**
    * The address at which others reach this host. Managers without an advertise address use it. For a new cluster, it
    * throws if there are several.
    */
   readonly hostAddress: (isNewCluster: boolean) => string;
-  /** CSI plugins of this machine, for managers and agents. */
-  readonly csiPlugins?: CsiPlugins;
-  /** Secret drivers of this machine. */
-  readonly secretDrivers?: SecretDrivers;
-  /** Renew the tokens of registries. If undefined, only logins with a password work. */
-  readonly credentialHelpers?: CredentialHelpers;
-  /** Delays of the event loop, for diagnostics. */
-  readonly loopDelay?: { read(): { readonly maxMs: number } };
-  /** Version of this program, for diagnostics. */
-  readonly productVersion?: string;
-  /** Creates links to this node's dashboard; undefined if it serves none. */
-  readonly dashboardLink?: DashboardLink;
-  /** What this program serves as a manager; undefined without the Engine API. */
-  readonly listeners?: ManagerListeners | undefined;
-  /** Says so if this machine no longer has the address that the node advertises. */
-  readonly lostAddress?: (() => LostAddress | undefined) | undefined;
-  /** Encrypts the backups of the swarm. If undefined, it makes none by itself. */
-  readonly backupCrypto?: BackupCrypto;
   /** The command line that recovers this manager from a damaged log. */
   readonly recoverLine?: (isLocked: boolean) => string;
 }

@@ -145,12 +145,12 @@ export class EngineProjects implements ComposeProjects {
   }
 
   async #containersOf(project: string, signal: AbortSignal): Promise<(readonly [ComposeContainer, Inspected])[]> {
-    const all = await this.engine.labelled<ContainerEntry>('/containers/json', `${PROJECT_LABEL}=${project}`, signal);
+    const all = await projectContainers(this.engine, project, signal);
     const inspect = async (container: ComposeContainer) => {
       const inspected = await this.engine.find<Inspected>(`${containerPath(container.id)}/json`, signal);
       return inspected === undefined ? [] : [[container, inspected] as const];
     };
-    return (await Promise.all(all.flatMap((entry) => composeContainerOf(entry) ?? []).map(inspect))).flat();
+    return (await Promise.all(all.map(inspect))).flat();
   }
 
   async #detailsOf(container: ComposeContainer, inspected: Inspected, signal: AbortSignal): Promise<ContainerDetails> {
@@ -195,6 +195,11 @@ export class EngineProjects implements ComposeProjects {
     }
     return { fileDigests, fileTargets };
   }
+}
+
+export async function projectContainers(engine: Engine, project: string, signal: AbortSignal) {
+  const all = await engine.labelled<ContainerEntry>('/containers/json', `${PROJECT_LABEL}=${project}`, signal);
+  return all.flatMap((entry) => composeContainerOf(entry) ?? []);
 }
 
 function stateIn({ State: { Status, StartedAt = '', Health } }: ContainerInspect): PlainContainerState {

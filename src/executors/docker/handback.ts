@@ -2,10 +2,11 @@ import { mkdir } from 'node:fs/promises';
 import { posix } from 'node:path';
 
 import type { LocalVolumes } from '../../agent/exec/index.js';
-import type { Delivery, HandbackOrder, Placeholder } from '../../api/index.js';
+import type { ComposeContainer, Delivery, HandbackOrder, Placeholder } from '../../api/index.js';
 import { argv, commandLine, humanSize, refusal } from '../../base/index.js';
 import { removeUnused } from '../../features/data/agent/volume-swap.js';
 import { asideName } from '../../features/data/model/index.js';
+import { projectContainers } from './compose-projects.js';
 import { containerPath, type Engine } from './engine.js';
 import { clearFiles, copyFiles, hasFiles, transferFiles } from './transfer-files.js';
 
@@ -19,23 +20,16 @@ interface HandbackDeps {
   readonly signal: AbortSignal;
 }
 
-interface ProjectContainer {
-  readonly Id: string;
-  readonly Names: readonly string[];
-  readonly State: string;
-  readonly Labels: Readonly<Record<string, string>>;
-  readonly Mounts: readonly { readonly Name?: string; readonly Destination: string }[] | null;
-}
-
 /** Prepares this node for `docker compose up`. Returns the volumes in which it has put files aside. */
 export async function handBack(order: HandbackOrder, deps: HandbackDeps): Promise<string[]> {
-  const containers = await containersOf(order.project, deps);
+  const all = await projectContainers(deps.engine, order.project, deps.signal);
+  const containers = all.filter(({ isOneOff }) => !isOneOff);
   const placeholders = order.placeholders.filter((wanted) => !containers.some((one) => standsFor(one, wanted)));
   const copies = order.deliveries.filter(({ isInPlace }) => !isInPlace);
-  const running = containers.find(({ State }) => ['running', 'paused', 'restarting'].includes(State));
+  const running = containers.find(({ isRunning }) => isRunning);
   if (running !== undefined && placeholders.length + copies.length > 0) {
     const down = commandLine(argv`docker compose -p ${order.project} down`);
-    throw refusal(`Compose already runs ${running.Names[0]?.slice(1)}, without the current data: run ${down} there`);
+    throw refusal(`Compose already runs ${running.name}, without the current data: run ${down} there`);
   }
   for (const delivery of copies) await check(delivery, order, deps);
   if (order.dryRun) return [];
@@ -48,27 +42,21 @@ export async function handBack(order: HandbackOrder, deps: HandbackDeps): Promis
   return asides;
 }
 
-/** Tasks may inherit the project's label from their image, but not `oneoff`. */
-function containersOf(project: string, { engine, signal }: HandbackDeps): Promise<readonly ProjectContainer[]> {
-  const filters = JSON.stringify({ label: [`${COMPOSE}.project=${project}`, `${COMPOSE}.oneoff=False`] });
-  return engine.call({ method: 'GET', path: '/containers/json', query: { all: true, filters } }, signal);
-}
-
-function standsFor({ Labels, Mounts }: ProjectContainer, { service, volumes }: Placeholder): boolean {
-  const isMounted = ([target, volume]: readonly [string, string]) =>
-    Mounts?.some(({ Name, Destination }) => Name === volume && Destination === posix.resolve('/', target));
-  return Labels[`${COMPOSE}.service`] === service && Object.entries(volumes).every(isMounted);
+function standsFor(container: ComposeContainer, { service, volumes }: Placeholder): boolean {
+  const isMounted = ([path, volume]: readonly [string, string]) =>
+    container.mounts.some(({ source, target }) => source === volume && target === posix.resolve('/', path));
+  return container.service === service && Object.entries(volumes).every(isMounted);
 }
 
 async function createPlaceholder(
   { service, volumes }: Placeholder,
   { project, directory }: HandbackOrder,
-  containers: readonly ProjectContainer[],
+  containers: readonly ComposeContainer[],
   { engine, emptyImage, signal }: HandbackDeps,
 ): Promise<void> {
   // A `docker compose up` beside the stack has left these, with other anonymous volumes, which stay.
-  for (const { Id } of containers.filter(({ Labels }) => Labels[`${COMPOSE}.service`] === service))
-    await engine.callIfPresent({ method: 'DELETE', path: containerPath(Id) }, signal);
+  for (const { id } of containers.filter((one) => one.service === service))
+    await engine.callIfPresent({ method: 'DELETE', path: containerPath(id) }, signal);
   const labels = {
     project,
     service,

@@ -3,8 +3,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { NodeContainers } from '../../../agent/exec/index.js';
 import { hasEnded, VolumeChecks, type PlainServer, type Task } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, reportBug, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
+import { errorText, reportBug, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import { unlessUnknown } from '../../leader-abilities.js';
 import { taskAsWriter } from '../model/index.js';
 import { PlainServerSearch } from './plain-servers.js';
 
@@ -32,7 +33,7 @@ export async function watchPlainServers(channel: RpcChannel, deps: WatchDeps, si
         deps.log.error({ container, service }, "a container is a second server on a service's database: stop it");
       }
       reported = undefined;
-      await leader.reportPlainServers({ servers }, { signal, timeoutMs: RPC_TIMEOUT_MS }).catch(unlessOlderLeader);
+      await leader.reportPlainServers({ servers }, { signal, timeoutMs: RPC_TIMEOUT_MS }).catch(unlessUnknown);
       reported = servers;
     } catch (error) {
       signal.throwIfAborted();
@@ -40,8 +41,4 @@ export async function watchPlainServers(channel: RpcChannel, deps: WatchDeps, si
       deps.log.debug({ error: errorText(error) }, 'cannot check for second database servers, will retry');
     }
   }
-}
-
-function unlessOlderLeader(error: unknown): void {
-  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
 }

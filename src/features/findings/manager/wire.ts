@@ -11,8 +11,9 @@ import {
   type ListFindingsResponse,
   type Operator,
 } from '../../../api/index.js';
-import { Code, isSwarmError, remedy } from '../../../base/index.js';
+import { remedy } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
+import { unlessUnknown } from '../../leader-abilities.js';
 
 /** Maximum number of findings in an answer. */
 const LISTED_MAX = 1_000;
@@ -50,12 +51,7 @@ export async function readFindings(
   call: CallOptions,
   fresh = false,
 ): Promise<readonly Finding[] | undefined> {
-  try {
-    return (await operator.listFindings({ fresh }, call)).findings.map(findingFrom);
-  } catch (error) {
-    if (isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
-    throw error;
-  }
+  return (await operator.listFindings({ fresh }, call).catch(unlessUnknown))?.findings.map(findingFrom);
 }
 
 export function findingFrom(listed: ListedFinding): Finding {
