@@ -24,12 +24,12 @@ import {
   isContainerRunning,
   isTaskContainer,
   type ContainerEntry,
+  type VolumeEntry,
 } from '../../features/inventory/model/index.js';
 import { DOT_ENV, VARIABLES_BYTES_MAX } from '../../features/variables/model/variables.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { treeAt } from '../../platform/local-files/tree.js';
 import { containerPath, networkPath, type Engine } from './engine.js';
-import type { EngineVolume } from './local-volumes.js';
 
 const PROJECT_LABEL = 'com.docker.compose.project';
 
@@ -104,7 +104,7 @@ export class EngineProjects implements ComposeProjects {
       Labels: { [DIRECTORY_LABEL]: ADOPTED_DIRECTORY },
       DriverOpts: { type: 'none', o: 'bind', device: directory },
     };
-    const { Options } = await this.engine.call<EngineVolume>({ method: 'POST', path: '/volumes/create', body }, signal);
+    const { Options } = await this.engine.call<VolumeEntry>({ method: 'POST', path: '/volumes/create', body }, signal);
     if (Options?.['device'] === directory) return;
     const remedy = `save what you need of it, and run ${commandLine(argv`docker volume rm ${volume}`)} there and ${commandLine(argv`swarmctl data forget ${volume}`)}`;
     throw refusal(`the volume ${volume} exists already, with other files than ${directory}: ${remedy}`);
