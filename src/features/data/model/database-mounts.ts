@@ -52,7 +52,7 @@ export function databaseIn(service: Pick<Service, 'id' | 'spec'>, volume: string
 
 /** A flag counts only for the database's own server, and a variable for any program. */
 function chosenDirectory({ env }: ContainerSpec, { commandLine, serves }: Program) {
-  const words = commandLine.split(/[\s'"=]+/);
+  const words = serves === undefined ? [] : commandLine.split(/[\s'"=]+/);
   for (const database of DATABASES) {
     const values = database.directorySettings.toReversed().map((setting) => {
       if (!setting.startsWith('-')) return env.findLast((one) => one.startsWith(`${setting}=`))?.split('=')[1];

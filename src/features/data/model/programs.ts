@@ -1,4 +1,5 @@
 import { isSwarmImage, type ContainerSpec } from '../../../api/index.js';
+import { cachedIfFrozen } from '../../../base/index.js';
 import { DATABASES, type Database } from './databases.js';
 
 /** What a container runs. */
@@ -21,7 +22,13 @@ const USER_SWITCHES = ['gosu', 'su-exec', 'su', 'setuidgid'];
 const QUESTION = /(^|\s)--(version|help)(\s|$)/;
 
 /** @param commandLine as the engine has put it together, with the entrypoint and the command of the image. */
-export function programOf({ image, command, args }: ContainerSpec, commandLine = ''): Program {
+export function programOf(container: ContainerSpec, commandLine = ''): Program {
+  return commandLine === '' ? declaredProgram(container) : readProgram(container, commandLine);
+}
+
+const declaredProgram = cachedIfFrozen(readProgram);
+
+function readProgram({ image, command, args }: ContainerSpec, commandLine = ''): Program {
   const repository = isSwarmImage(image) ? '' : image.replace(/@.*/, '').replace(/:[^/]*$/, '');
   const line = commandLine || [...command, ...args].join(' ');
   // The images of databases pass flags and the name of a settings file on to their server.

@@ -1,5 +1,5 @@
 import { labelError, type ServiceSpec } from '../../../api/index.js';
-import { errorText, isBug, readDurationMs } from '../../../base/index.js';
+import { cachedIfFrozen, errorText, isBug, readDurationMs } from '../../../base/index.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { countOf, wrongLabel } from '../feature.js';
 import { CRON_DEADLINE_LABEL, CRON_OVERLAP_LABEL, CRON_TASKS_LABEL, CRON_ZONE_LABEL } from '../model/labels.js';
@@ -35,9 +35,15 @@ const COMPANIONS = [CRON_ZONE_LABEL, CRON_OVERLAP_LABEL, CRON_TASKS_LABEL];
 
 /** The cron settings of a service; undefined if it is not a cron job. @throws SwarmError that names the label. */
 export function cronSettings(spec: ServiceSpec | undefined): CronSettings | undefined {
-  const labels = spec?.annotations?.labels ?? {};
+  return spec && settingsOf(spec);
+}
+
+const settingsOf = cachedIfFrozen(readSettings);
+
+function readSettings(spec: ServiceSpec): CronSettings | undefined {
+  const labels = spec.annotations?.labels ?? {};
   const expression = labels[CRON_LABEL];
-  if (spec === undefined || expression === undefined) {
+  if (expression === undefined) {
     const lonely = COMPANIONS.find((label) => labels[label] !== undefined);
     if (lonely === undefined) return undefined;
     throw wrongLabel(CRON_LABEL, '', `${lonely} needs it as its schedule`);
