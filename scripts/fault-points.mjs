@@ -1,4 +1,4 @@
-const FEATURE_FILE = /\/src\/features\/([^/]+\/(?:manager|agent)\/.*\.ts)$/;
+const FEATURE_FILE = /\/src\/features\/([^/]+\/(?:manager|agent|model)\/.*\.ts)$/;
 
 /**
  * A plugin for the bundler, which the simulator `bugs` needs. Each function and method of a feature first calls

@@ -120,7 +120,7 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
       const takers = [
         taker('usage', () => executor.usage && new UsageReports({ ...deps, log: logOf('usage') })),
         taker('images', () => executor.images && imageTaker(channel, { ...deps, cleaner })),
-        taker('inventory', () => inventoryTaker(channel, deps)),
+        taker('inventory', () => inventoryTaker(channel, { ...deps, log: logOf('inventory') })),
         taker('paths', () => probeTaker(channel, deps)),
         taker('proxy', () => urlTaker(channel, { worker, clock, log: logOf('proxy') })),
         taker('adoption', () => projects?.taker(channel)),

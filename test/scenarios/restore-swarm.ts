@@ -21,7 +21,9 @@ import type { RpcChannel } from '../../src/rpc/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import type { SimScript } from '../../src/sim/executor.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../src/sim/machine.js';
+import { isProxyTask } from '../../src/specs/labels.js';
 import { by } from '../../src/store/index.js';
+import { withoutFaults } from './bugs/faults.js';
 
 /** A snapshot as the simulated repository lists it. Without a host, it is of the stack `shop` in this swarm. */
 interface Stored {
@@ -68,7 +70,7 @@ export class RestoreSwarm {
   readonly loads: Record<string, readonly string[]>[] = [];
 
   constructor(seed: number) {
-    this.cluster = new SimCluster({ seed, script: (task) => this.#script(task) });
+    this.cluster = new SimCluster({ seed, script: (task) => withoutFaults(() => this.#script(task)) });
   }
 
   static async start(managers = 1, services = SHOP, swarm = new RestoreSwarm(1)): Promise<RestoreSwarm> {
@@ -173,7 +175,8 @@ export class RestoreSwarm {
   }
 
   machineOf(volume: string): SimMachine {
-    return this.cluster.machineOf(this.cluster.view((tx) => dataRecord(tx, volume))?.nodeId ?? '') as SimMachine;
+    const record = withoutFaults(() => this.cluster.view((tx) => dataRecord(tx, volume)));
+    return this.cluster.machineOf(record?.nodeId ?? '') as SimMachine;
   }
 
   files(volume: string, machine = this.machineOf(volume)): readonly string[] {
@@ -194,18 +197,20 @@ export class RestoreSwarm {
   }
 
   #script(task: Task): SimScript {
+    if (isProxyTask(task.spec)) return {};
     const [action, id = ''] = containerOfSpec(task.spec)?.args ?? [];
+    const volumes = localVolumesOf(task);
     const machine = () => this.cluster.machineOf(task.nodeId) as SimMachine;
     if (action !== undefined && !this.jobs.some((job) => job.id === task.id)) this.jobs.push(task);
     if (action === 'backup') return { runMs: this.backupMs };
-    const files = () => machine().executor.localVolumes.volumes.get(localVolumesOf(task)[0] ?? '')?.files ?? [];
+    const files = () => machine().executor.localVolumes.volumes.get(volumes[0] ?? '')?.files ?? [];
     // A simulated task writes a file even through a read-only mount.
     const onExit = () => void files().splice(0, Infinity, ...files().filter((name) => name.startsWith('snapshot-')));
     if (action === 'start') return { ...this.start, onExit };
     if (action === 'snapshots') return { runMs: 500, logs: [this.#listing()] };
     if (action === undefined) {
       const seen = (volume: string) => ({ volume, node: machine().name, files: this.files(volume, machine()) });
-      return { ...this.service, shutdownMs: 1_000, onStart: () => this.starts.push(...localVolumesOf(task).map(seen)) };
+      return { ...this.service, shutdownMs: 1_000, onStart: () => this.starts.push(...volumes.map(seen)) };
     }
     const stored = this.cluster.leader && this.cluster.view((tx) => tx.get('task', task.id));
     const mounts = containerOfSpec(scratchIn(stored?.spec))?.mounts;

@@ -11,7 +11,7 @@ import {
 } from '../../api/index.js';
 import { containBug, type Random, type Supervisor } from '../../base/index.js';
 import { claimData, DataPlaces } from '../../features/data/model/data-places.js';
-import { DATA_KIND, localVolumesOf, mountsLocalVolumes } from '../../features/data/model/index.js';
+import { DATA_KIND, localVolumeSources, mountsLocalVolumes } from '../../features/data/model/index.js';
 import { GroupPlaces } from '../../features/groups/model/group-places.js';
 import type { Group } from '../../features/groups/model/group.js';
 import { DEPLOYMENT_KIND, deploymentIn } from '../../features/stacks/model/deployment.js';
@@ -75,7 +75,8 @@ export class Affinities {
   /** What the filters must add to the task's own requirements. After an error, the task stays pending. */
   of(task: Task): Affinity | undefined {
     try {
-      if (this.#unread.size > 0 && this.#mayBeTied(task)) return UNKNOWN;
+      if (!this.#mayBeTied(task)) return undefined;
+      if (this.#unread.size > 0) return UNKNOWN;
       const data = this.data.of(task);
       return data === undefined ? this.#ofGroup(task) : { data };
     } catch (error) {
@@ -95,7 +96,8 @@ export class Affinities {
   }
 
   #mayBeTied(task: Task): boolean {
-    return this.#unread.has(task.serviceId) || localVolumesOf(task).length > 0 || !!this.groups.groupOf(task);
+    if (this.#unread.has(task.serviceId) || localVolumeSources(task.spec).length > 0) return true;
+    return !this.groups.isEmpty && this.groups.groupOf(task) !== undefined;
   }
 
   #ofGroup(task: Task): Affinity | undefined {
@@ -122,7 +124,7 @@ export class Affinities {
 
 /** Runs in the transaction that assigns the task. Returns whether the stored records still allow the node. */
 export function claimNode(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
-  return claimData(tx, task, nodeId, random);
+  return localVolumeSources(task.spec).length === 0 || claimData(tx, task, nodeId, random);
 }
 
 /** Whether more than a task's own spec decides about its node. */

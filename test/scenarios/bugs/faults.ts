@@ -9,6 +9,14 @@ const UNPROTECTED = [
   /start-order.ts (load|observe|holds|admitted|act|fail)$/,
   /agent\/tunnels.ts serve$/,
   /piped-controller.ts repeat$/,
+  /pull-logins.ts (isOver|toSend|awaited|forget|withLogins|mayPull)$/,
+  // SwarmKit's components read specs and labels with these, and fail fast, because no answer would be a safe guess.
+  /^ports\/model.* (privatePortsOf|needsClientIp|clientIpOf|keepsAddress|(fixed|reserved)AddressesOf|entriesOf)$/,
+  /^(devices|hooks)\/model.* (rightsOf|parse(Devices|Gpus|Privileged)|allowsPrivilegedHooks)$/,
+  /local-volumes.ts (mountsLocalVolumes|localVolumeSources|sourcesWith|sourcesWithOptions|volumeStorage|isPerSlot)$/,
+  /model.* (isDiskFull|isPatient|holdsSwarmKeys)$/,
+  // These only keep an index of the scheduler.
+  /^groups\/model.* (noteTask|forgetTask|has)$/,
 ];
 
 export interface Fault {
@@ -68,7 +76,7 @@ export class Faults implements Disposable {
 /** For the test's own use of features. */
 export function withoutFaults<T>(work: () => T): T {
   const point: unknown = Reflect.get(globalThis, 'faultPoint');
-  Reflect.deleteProperty(globalThis, 'faultPoint');
+  Reflect.set(globalThis, 'faultPoint', undefined);
   const result = work();
   Reflect.set(globalThis, 'faultPoint', point);
   return result;

@@ -6,7 +6,7 @@ import { HOST_RECORDS } from '../../../src/features/proxy/model/certificates.js'
 import { SeededRandom } from '../../../src/sim/random.js';
 import { by } from '../../../src/store/index.js';
 import { runSeed, type SeedOptions } from '../seed-run.test-helper.js';
-import { Faults, type Fault } from './faults.js';
+import { Faults, withoutFaults, type Fault } from './faults.js';
 import { Stage } from './stage.js';
 
 const ROUNDS = 2;
@@ -37,7 +37,10 @@ export function runBugs(options: SeedOptions): Promise<{ readonly trace: readonl
       }
       faults.end();
     }
-    await cluster.step(260_000);
+    // Back-offs end within a minute. The finding lasts five minutes by the wall clock, most of which can be skipped.
+    await cluster.step(30_000);
+    cluster.clock.jump(200_000);
+    await cluster.step(30_000);
     await checkAllWorks(stage);
     // Node.js reports a rejection without a handler only between turns of its event loop.
     await new Promise(setImmediate);
@@ -63,14 +66,16 @@ async function checkTasks(stage: Stage, faults: readonly Fault[]): Promise<void>
   stage.checkData();
   // A broken guard refuses to start tasks.
   if (breaks(faults, /agent\/.* (stepFor|serverStepFor|withBackupPipe)$/)) return;
-  assert.equal(stage.running('plain').length, 2, 'tasks were not replaced');
+  if (!isHeldByModel(stage, 'plain', faults)) assert.equal(stage.running('plain').length, 2, 'tasks were not replaced');
   if (!breaks(faults, /^data\/manager\/(keeper|claims|data-server|volume-work-queue)/)) {
-    for (const { volume, movingTo } of cluster.view(dataRecords)) assert(movingTo === '', `a move holds ${volume}`);
+    for (const { volume, movingTo } of withoutFaults(() => cluster.view(dataRecords)))
+      assert(movingTo === '', `a move holds ${volume}`);
   }
   if (breaks(faults, /^(data|tunnels)\/|^backups\/manager\/restore(r|-records)/)) return;
   // A restore holds its tasks back until it can finish, and tells the user why.
   if (faults.some(({ isLasting, text }) => isLasting && stage.output.includes(`waiting: ${text}`))) return;
-  for (const name of WITH_VOLUMES) assert.equal(stage.running(name).length, 1, `${name} does not run`);
+  for (const name of WITH_VOLUMES.filter((one) => !isHeldByModel(stage, one, faults)))
+    assert.equal(stage.running(name).length, 1, `${name} does not run`);
 }
 
 /** An error that keeps coming is a finding, or else the user sees it in the answer to a command or in a task. */
@@ -97,6 +102,13 @@ async function checkReports(stage: Stage, faults: readonly Fault[]): Promise<voi
   );
   const hidden = repeated.filter(({ timesMs }) => !timesMs.isSubsetOf(toldMs)).map(({ text }) => text);
   assert(hidden.length === 0, `hidden errors: ${hidden.join()}`);
+}
+
+/** Guards and affinities ask the models. While one is broken, a task may be held back, but it has to say so. */
+function isHeldByModel(stage: Stage, service: string, faults: readonly Fault[]): boolean {
+  const causes = faults.filter((one) => breaks([one], /\/model\//)).map(({ text }) => text);
+  if (causes.length > 0 && WITH_VOLUMES.includes(service)) causes.push('an internal error');
+  return stage.tasks(service).some(({ status }) => causes.some((cause) => status?.err.includes(cause)));
 }
 
 function breaks(faults: readonly Fault[], points: RegExp): boolean {

@@ -4,8 +4,10 @@ import type { Finding, Task } from '../../../src/api/index.js';
 import { NEVER, Supervisor } from '../../../src/base/index.js';
 import { ACCOUNTS } from '../../../src/features/proxy/model/certificates.js';
 import { SimAcmeCa } from '../../../src/sim/acme-ca.test-helper.js';
+import type { SimController } from '../../../src/sim/executor.js';
 import { PRESENT, type Program } from '../../../src/sim/machine.js';
 import { abilityLabels, CONTAINERS_ABILITY } from '../../../src/specs/abilities.js';
+import { isProxyTask } from '../../../src/specs/labels.js';
 import { by } from '../../../src/store/index.js';
 import { filesOf, RestoreSwarm, SHOP } from '../restore-swarm.js';
 import type { Note } from '../seed-run.test-helper.js';
@@ -38,10 +40,14 @@ export class Stage {
 
   async start(managers: number): Promise<void> {
     const { cluster } = this.swarm;
-    cluster.program = SUPERVISED;
+    // Docker's timing has a tenth of the Raft ticks, and no manager fails here.
+    cluster.program = (options, deps) => SUPERVISED({ ...options, timing: 'stock' }, deps);
     await RestoreSwarm.start(managers, SHOP, this.swarm);
     for (const { executor } of cluster.machines.values()) {
       Object.assign(executor.description.engine ?? {}, { labels: abilityLabels([CONTAINERS_ABILITY]) });
+      executor.intercept = (controller) => {
+        if (isProxyTask(controller.task.spec)) serveRoutes(controller);
+      };
     }
     await cluster.step(25_000);
     const { internet } = cluster.web;
@@ -89,11 +95,14 @@ export class Stage {
     return out === '' ? undefined : (JSON.parse(out) as { findings: Finding[] }).findings;
   }
 
+  tasks(name: string): readonly Task[] {
+    return this.swarm.cluster.view((tx) => tx.find('task', by.service(tx.find('service', by.name(name))[0]?.id ?? '')));
+  }
+
   /** The tasks of a service whose containers run. */
   running(name: string): readonly Task[] {
     const { cluster } = this.swarm;
-    const tasks = cluster.view((tx) => tx.find('task', by.service(tx.find('service', by.name(name))[0]?.id ?? '')));
-    return tasks.filter(({ id, nodeId }) => cluster.machineOf(nodeId)?.executor.running().includes(id));
+    return this.tasks(name).filter(({ id, nodeId }) => cluster.machineOf(nodeId)?.executor.running().includes(id));
   }
 
   /** Each task adds a file, so it must find all files of the one before it, or else exactly those of the backup. */
@@ -138,4 +147,16 @@ export class Stage {
     this.note?.(`${Math.round(cluster.clock.monotonicMs())} ${command}: ${result.code} ${result.err}`);
     return result;
   }
+}
+
+/** The proxy answers with the version of its routes, and finds that every site works. */
+function serveRoutes(controller: SimController): void {
+  let version = '';
+  Object.assign(controller, {
+    writeRoutes: async (text: string) => void (version = /"version":"(\w+)"/.exec(text)?.[1] ?? ''),
+    access: async function* ({ value }: { readonly value: { readonly command: readonly string[] } }) {
+      const sites = value.command.flatMap((word) => URL.parse(word)?.searchParams.getAll('url') ?? []);
+      yield { case: 'data', value: Buffer.from(sites.map((_url, at) => `${at} 200`).join('\n') || version) } as const;
+    },
+  });
 }

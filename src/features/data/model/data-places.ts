@@ -120,7 +120,6 @@ export class DataPlaces {
 /** Records the volumes of a task that stays with its data. Returns whether the records allow it on this node. */
 export function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
   const volumes = localVolumesOf(task);
-  if (volumes.length === 0) return true;
   const toRecord = staysWithData(tx.get('service', task.serviceId)?.spec) ? volumes : [];
   // Those with a history come first: a new volume must not get another node than they have.
   for (const volume of toRecord) recordVolume(tx, random, volume);

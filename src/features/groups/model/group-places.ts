@@ -21,6 +21,10 @@ export class GroupPlaces {
     this.#facts = { ...cluster, tasksOf: (member) => this.#tasksOf(member) };
   }
 
+  get isEmpty(): boolean {
+    return this.#groups.isEmpty;
+  }
+
   /** Returns whether the service is or was in a group. */
   updateService(service: Service, isGone: boolean): boolean {
     const wasMember = this.#groups.has(nameOf(service));
@@ -44,7 +48,6 @@ export class GroupPlaces {
 
   /** The runs of a cron job and one-off commands go where their service does. */
   groupOf(task: Task): Group | undefined {
-    if (this.#groups.isEmpty) return undefined;
     const { serviceAnnotations: service } = task;
     return this.#groups.of(service?.labels[CRON_OF_LABEL] ?? oneOffOf(service) ?? serviceNameOf(task));
   }

@@ -2,7 +2,7 @@ import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { Executor } from '../../../agent/exec/index.js';
 import type { RequestTaker } from '../../../agent/request-taker.js';
 import { create, Inventory, InventoryQuerySchema, type InventoryOrder } from '../../../api/index.js';
-import { errorText, within, type Clock, type Logger } from '../../../base/index.js';
+import { errorText, reportBug, within, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
 /** Ends the calls to an engine that hangs. The leader has stopped waiting by then. */
@@ -11,7 +11,7 @@ const WORK_MS = 10_000;
 interface InventoryDeps {
   readonly executor: Pick<Executor, 'inventory'>;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 export function inventoryTaker(channel: RpcChannel, { executor, clock, log }: InventoryDeps): RequestTaker {
@@ -19,7 +19,7 @@ export function inventoryTaker(channel: RpcChannel, { executor, clock, log }: In
     const inventory = await within(clock, WORK_MS, signal, async (limited) => {
       const found = await executor.inventory?.(query ?? create(InventoryQuerySchema), limited);
       return found ?? { unanswered: 'its executor cannot tell' };
-    }).catch((error: unknown) => ({ unanswered: errorText(error) }));
+    }).catch((error: unknown) => reportBug(log, error) ?? { unanswered: errorText(error) });
     await callWithin(clock, RPC_TIMEOUT_MS, signal, (call) =>
       createClient(Inventory, channel).reportInventory({ orderId: id, inventory }, call),
     ).catch((error: unknown) => log.debug({ error: errorText(error) }, 'cannot report the inventory'));

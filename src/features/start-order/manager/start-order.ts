@@ -7,7 +7,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '../../../api/index.js';
-import { containBug, type Instant, type Pace } from '../../../base/index.js';
+import { containBug, contained, type Instant, type Pace } from '../../../base/index.js';
 import type { StartGate, StartGateDeps } from '../../../manager/orchestrator/deps.js';
 import { jobIteration } from '../../../manager/orchestrator/mode.js';
 import { asCopyOf, startedState } from '../../../manager/orchestrator/task.js';
@@ -70,7 +70,8 @@ class StartOrder implements StartGate {
       }
     }
     for (const task of tasks) if (hasWaitLabel(task)) this.#due.add(task.serviceId);
-    for (const id of servicesWithImages(tx)) this.#due.add(id);
+    for (const id of contained(this.deps.supervisor, 'start-order', () => servicesWithImages(tx)) ?? [])
+      this.#due.add(id);
   }
 
   get isBusy(): boolean {
