@@ -1,3 +1,4 @@
+import type { Named } from '../../rpc/index.js';
 import { configSpecFromJson, configToJson, secretSpecFromJson, secretToJson } from '../convert/index.js';
 import {
   ApiError,
@@ -13,123 +14,86 @@ import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
 import { resolve } from './resolve.js';
 
+type Call = ReturnType<typeof managerCall>;
+
+/** What differs between secrets and configs. */
+interface Payloads<T, Spec> {
+  readonly filterKeys: readonly string[];
+  readonly specFromJson: (...body: Parameters<typeof secretSpecFromJson>) => Spec;
+  readonly toJson: (object: T) => ReturnType<typeof secretToJson>;
+  readonly list: (call: Call, filters: { names: string[] }) => Promise<readonly T[]>;
+  readonly create: (call: Call, spec: Spec) => Promise<T | undefined>;
+  readonly update: (call: Call, id: string, version: bigint, spec: Spec) => Promise<unknown>;
+  readonly remove: (call: Call, id: string) => Promise<unknown>;
+}
+
 export function secretRoutes(context: RouteContext): readonly Route[] {
-  return [
-    {
-      method: 'GET',
-      path: '/secrets',
-      handler: async (request) => {
-        const filters = Filters.parse(request.query, ['id', 'name', 'names', 'label']);
-        const { control, options } = managerCall(context, request);
-        const { secrets } = await control.listSecrets(
-          { filters: { ...commonFilters(filters), names: [...filters.get('names')] } },
-          options,
-        );
-        return jsonListResponse(secrets, secretToJson, context.clock);
-      },
-    },
-    {
-      method: 'POST',
-      path: '/secrets/create',
-      handler: async (request) => {
-        const body = await readJsonBody(request);
-        const { control, options } = managerCall(context, request);
-        const { secret } = await control.createSecret({ spec: secretSpecFromJson(body, request.version) }, options);
-        return jsonResponse(201, { ID: secret?.id ?? '' });
-      },
-    },
-    {
-      method: 'GET',
-      path: '/secrets/:id',
-      handler: async (request) => {
-        const { control, options } = managerCall(context, request);
-        return jsonResponse(200, secretToJson(await resolve(control, 'secret', idOf(request), options)));
-      },
-    },
-    {
-      method: 'POST',
-      path: '/secrets/:id/update',
-      handler: async (request) => {
-        const body = await readJsonBody(request);
-        const index = versionOf(request, 'invalid secret version');
-        const { control, options } = managerCall(context, request);
-        const spec = secretSpecFromJson(body, request.version);
-        const { id: secretId } = await resolve(control, 'secret', idOf(request), options);
-        await control.updateSecret({ secretId, secretVersion: { index }, spec }, options);
-        return { status: 200 };
-      },
-    },
-    {
-      method: 'DELETE',
-      path: '/secrets/:id',
-      handler: async (request) => {
-        const { control, options } = managerCall(context, request);
-        const { id: secretId } = await resolve(control, 'secret', idOf(request), options);
-        await control.removeSecret({ secretId }, options);
-        return { status: 204 };
-      },
-    },
-  ];
+  return payloadRoutes(context, 'secret', {
+    filterKeys: ['id', 'name', 'names', 'label'],
+    specFromJson: secretSpecFromJson,
+    toJson: secretToJson,
+    list: async ({ control, options }, filters) => (await control.listSecrets({ filters }, options)).secrets,
+    create: async ({ control, options }, spec) => (await control.createSecret({ spec }, options)).secret,
+    update: ({ control, options }, secretId, index, spec) =>
+      control.updateSecret({ secretId, secretVersion: { index }, spec }, options),
+    remove: ({ control, options }, secretId) => control.removeSecret({ secretId }, options),
+  });
 }
 
 export function configRoutes(context: RouteContext): readonly Route[] {
-  return [
-    {
-      method: 'GET',
-      path: '/configs',
-      handler: async (request) => {
-        const filters = Filters.parse(request.query, ['id', 'name', 'label']);
-        const { control, options } = managerCall(context, request);
-        const { configs } = await control.listConfigs({ filters: commonFilters(filters) }, options);
-        return jsonListResponse(configs, configToJson, context.clock);
-      },
-    },
-    {
-      method: 'POST',
-      path: '/configs/create',
-      handler: async (request) => {
-        const body = await readJsonBody(request);
-        const { control, options } = managerCall(context, request);
-        const { config } = await control.createConfig({ spec: configSpecFromJson(body, request.version) }, options);
-        return jsonResponse(201, { ID: config?.id ?? '' });
-      },
-    },
-    {
-      method: 'GET',
-      path: '/configs/:id',
-      handler: async (request) => {
-        const { control, options } = managerCall(context, request);
-        return jsonResponse(200, configToJson(await resolve(control, 'config', idOf(request), options)));
-      },
-    },
-    {
-      method: 'POST',
-      path: '/configs/:id/update',
-      handler: async (request) => {
-        const body = await readJsonBody(request);
-        const index = versionOf(request, 'invalid config version');
-        const { control, options } = managerCall(context, request);
-        const spec = configSpecFromJson(body, request.version);
-        const { id: configId } = await resolve(control, 'config', idOf(request), options);
-        await control.updateConfig({ configId, configVersion: { index }, spec }, options);
-        return { status: 200 };
-      },
-    },
-    {
-      method: 'DELETE',
-      path: '/configs/:id',
-      handler: async (request) => {
-        const { control, options } = managerCall(context, request);
-        const { id: configId } = await resolve(control, 'config', idOf(request), options);
-        await control.removeConfig({ configId }, options);
-        return { status: 204 };
-      },
-    },
-  ];
+  return payloadRoutes(context, 'config', {
+    filterKeys: ['id', 'name', 'label'],
+    specFromJson: configSpecFromJson,
+    toJson: configToJson,
+    list: async ({ control, options }, filters) => (await control.listConfigs({ filters }, options)).configs,
+    create: async ({ control, options }, spec) => (await control.createConfig({ spec }, options)).config,
+    update: ({ control, options }, configId, index, spec) =>
+      control.updateConfig({ configId, configVersion: { index }, spec }, options),
+    remove: ({ control, options }, configId) => control.removeConfig({ configId }, options),
+  });
 }
 
-function idOf(request: HttpRequest): string {
-  return request.params['id'] ?? '';
+function payloadRoutes<K extends 'secret' | 'config', Spec>(
+  context: RouteContext,
+  kind: K,
+  payloads: Payloads<Named[K], Spec>,
+): readonly Route[] {
+  const route = (method: Route['method'], below: string, handler: Route['handler']): Route => ({
+    method,
+    path: `/${kind}s${below}`,
+    handler,
+  });
+  const find = ({ control, options }: Call, { params }: HttpRequest) =>
+    resolve(control, kind, params['id'] ?? '', options);
+  return [
+    route('GET', '', async (request) => {
+      const filters = Filters.parse(request.query, payloads.filterKeys);
+      const call = managerCall(context, request);
+      const found = await payloads.list(call, { ...commonFilters(filters), names: [...filters.get('names')] });
+      return jsonListResponse(found, payloads.toJson, context.clock);
+    }),
+    route('POST', '/create', async (request) => {
+      const body = await readJsonBody(request);
+      const made = await payloads.create(managerCall(context, request), payloads.specFromJson(body, request.version));
+      return jsonResponse(201, { ID: made?.id ?? '' });
+    }),
+    route('GET', '/:id', async (request) =>
+      jsonResponse(200, payloads.toJson(await find(managerCall(context, request), request))),
+    ),
+    route('POST', '/:id/update', async (request) => {
+      const body = await readJsonBody(request);
+      const index = versionOf(request, `invalid ${kind} version`);
+      const call = managerCall(context, request);
+      const spec = payloads.specFromJson(body, request.version);
+      await payloads.update(call, (await find(call, request)).id, index, spec);
+      return { status: 200 };
+    }),
+    route('DELETE', '/:id', async (request) => {
+      const call = managerCall(context, request);
+      await payloads.remove(call, (await find(call, request)).id);
+      return { status: 204 };
+    }),
+  ];
 }
 
 /** As in Docker, the error for a bad version is shorter for secrets and configs. */

@@ -13,7 +13,7 @@ import {
   TaskStatusSchema,
   timestampFromMs,
 } from '../../api/index.js';
-import type { Component, Pace } from '../../base/index.js';
+import type { Pace } from '../../base/index.js';
 import { lackWords, meetsNeeds, needsOf } from '../../specs/needs.js';
 import { bindingSpec, DirtyCheck, sameConstraints } from '../../specs/task-dirty.js';
 import {
@@ -21,11 +21,10 @@ import {
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
-  runReconciler,
   type TableName,
   type WriteTransaction,
 } from '../../store/index.js';
-import type { OrchestratorDeps } from './deps.js';
+import { reconciling, type OrchestratorDeps } from './deps.js';
 import { createdAtMs } from './task.js';
 
 /**
@@ -35,13 +34,7 @@ import { createdAtMs } from './task.js';
  * A task that is kept under new constraints of its service adopts them. Any other stays bound to the ones that it has,
  * so that a wrong constraint stops nothing before the update has a replacement.
  */
-export class ConstraintEnforcer implements Component {
-  constructor(private readonly deps: OrchestratorDeps) {}
-
-  run(signal: AbortSignal): Promise<void> {
-    return runReconciler((tx) => new EnforcerWork(this.deps, tx), this.deps, signal);
-  }
-}
+export const constraintEnforcer = reconciling((deps, tx) => new EnforcerWork(deps, tx));
 
 class EnforcerWork implements Reconciler {
   readonly tables: readonly TableName[] = ['node', 'service'];

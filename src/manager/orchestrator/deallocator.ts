@@ -1,27 +1,14 @@
 import type { Network, Service } from '../../api/index.js';
-import type { Component, Pace } from '../../base/index.js';
-import {
-  by,
-  type ObjectEvent,
-  type ReadTransaction,
-  type Reconciler,
-  runReconciler,
-  type TableName,
-} from '../../store/index.js';
-import type { OrchestratorDeps } from './deps.js';
+import type { Pace } from '../../base/index.js';
+import { by, type ObjectEvent, type ReadTransaction, type Reconciler, type TableName } from '../../store/index.js';
+import { reconciling, type OrchestratorDeps } from './deps.js';
 
 /**
  * Deletes services and networks that are marked for deletion once they are unused. A service stays until its last task
  * is gone, so that its resources are not given to others while tasks are still stopping. A network stays until no
  * service and no task refers to it.
  */
-export class Deallocator implements Component {
-  constructor(private readonly deps: OrchestratorDeps) {}
-
-  run(signal: AbortSignal): Promise<void> {
-    return runReconciler((tx) => new DeallocatorWork(this.deps, tx), this.deps, signal);
-  }
-}
+export const deallocator = reconciling((deps, tx) => new DeallocatorWork(deps, tx));
 
 class DeallocatorWork implements Reconciler {
   readonly tables: readonly TableName[] = ['service', 'network', 'task'];

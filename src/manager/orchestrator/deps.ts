@@ -1,7 +1,14 @@
 import type { Service, Task } from '../../api/index.js';
-import type { Clock, Instant, Logger, Pace, Random, Supervisor } from '../../base/index.js';
+import type { Clock, Component, Instant, Logger, Pace, Random, Supervisor } from '../../base/index.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
-import type { Batch, ObjectEvent, ReadTransaction, Store } from '../../store/index.js';
+import {
+  runReconciler,
+  type Batch,
+  type ObjectEvent,
+  type ReadTransaction,
+  type Reconciler,
+  type Store,
+} from '../../store/index.js';
 import type { DelayedStarts } from './delayed-starts.js';
 
 export interface OrchestratorDeps {
@@ -12,6 +19,13 @@ export interface OrchestratorDeps {
   readonly supervisor?: Supervisor | undefined;
   /** Absent: no service waits for another. */
   readonly startGate?: (deps: StartGateDeps) => StartGate;
+}
+
+/** Defines a component that consists of one reconciler. */
+export function reconciling(begin: (deps: OrchestratorDeps, tx: ReadTransaction) => Reconciler) {
+  return (deps: OrchestratorDeps): Component => ({
+    run: (signal) => runReconciler((tx) => begin(deps, tx), deps, signal),
+  });
 }
 
 /** Extension point: holds back the update and the new tasks of a service. Each orchestrator has its own gate. */

@@ -17,7 +17,8 @@ import {
 } from '../../api/index.js';
 import { SimClock } from '../../sim/index.js';
 import { serviceSpec, TestCluster } from './cluster.test-helper.js';
-import { ConstraintEnforcer, VolumeEnforcer } from './index.js';
+import { constraintEnforcer } from './constraint-enforcer.js';
+import { volumeEnforcer } from './volume-enforcer.js';
 
 let cluster: TestCluster;
 
@@ -68,7 +69,7 @@ describe('constraint enforcer', () => {
   it('rejects tasks whose node no longer satisfies their constraints', async () => {
     await cluster.node('n1', node({ labels: { disk: 'ssd' } }));
     await task('t', ssd);
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual([]);
     await cluster.changeNode('n1', (old) => ({ ...old, ...node({}) }));
@@ -84,7 +85,7 @@ describe('constraint enforcer', () => {
   it('looks at all nodes at start', async () => {
     await cluster.node('n1', node({}));
     await task('t', ssd);
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual(['t']);
   });
@@ -94,7 +95,7 @@ describe('constraint enforcer', () => {
     await cluster.service('s', { ...spec, task: { ...create(TaskSpecSchema), ...spec.task, ...ssd.spec } });
     await cluster.node('n1', node({}));
     await task('t', { serviceId: 's' });
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual([]);
   });
@@ -105,7 +106,7 @@ describe('constraint enforcer', () => {
   ])('leaves %s nodes alone', async (_name, spec) => {
     await cluster.node('n1', { spec: create(NodeSchema, { spec }).spec });
     await task('t', ssd);
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual([]);
   });
@@ -118,7 +119,7 @@ describe('constraint enforcer', () => {
   ])('rejects only tasks that are to run: %s', async (_name, change, expected) => {
     await cluster.node('n1', node({}));
     await task('t', { ...ssd, ...change });
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual(expected ? ['t'] : []);
   });
@@ -129,7 +130,7 @@ describe('constraint enforcer', () => {
       await task(id, reserving(100n));
       await cluster.clock.advance(1_000);
     }
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual([]);
     await cluster.changeNode('n1', (old) => ({ ...old, ...node({ memoryBytes: 200n }) }));
@@ -141,7 +142,7 @@ describe('constraint enforcer', () => {
     await cluster.node('n1', node({ nanoCpus: 200n }));
     const spec = create(TaskSpecSchema, { resources: { reservations: { nanoCpus: 150n } } });
     for (const id of ['1', '2']) await task(id, { spec });
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual(['2']);
   });
@@ -150,7 +151,7 @@ describe('constraint enforcer', () => {
     await cluster.node('n1', node({ memoryBytes: 100n }));
     await task('done', { ...reserving(100n), status: create(TaskStatusSchema, { state: TaskState.COMPLETE }) });
     await task('t', reserving(100n));
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual([]);
   });
@@ -160,7 +161,7 @@ describe('constraint enforcer', () => {
     await task('1', { assignedGenericResources: [namedResource('gpu', 'a')] });
     await task('2', { assignedGenericResources: [namedResource('gpu', 'b')] });
     await task('3', ssd);
-    cluster.start(new ConstraintEnforcer(cluster.deps));
+    cluster.start(constraintEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual(['1', '3']);
   });
@@ -182,7 +183,7 @@ describe('volume enforcer', () => {
     await volume(VolumeSpec_VolumeAvailability.DRAIN);
     await task('t', { volumes });
     await task('done', { volumes, status: create(TaskStatusSchema, { state: TaskState.COMPLETE }) });
-    cluster.start(new VolumeEnforcer(cluster.deps));
+    cluster.start(volumeEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual(['t']);
   });
@@ -192,7 +193,7 @@ describe('volume enforcer', () => {
     await task('t', { volumes });
     await task('stopping', { volumes, desiredState: TaskState.SHUTDOWN });
     await task('other');
-    cluster.start(new VolumeEnforcer(cluster.deps));
+    cluster.start(volumeEnforcer(cluster.deps));
     await cluster.clock.settle();
     expect(rejected()).toEqual([]);
     await volume(VolumeSpec_VolumeAvailability.DRAIN);

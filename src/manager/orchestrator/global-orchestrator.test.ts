@@ -18,7 +18,7 @@ import {
 } from '../../api/index.js';
 import { SimClock } from '../../sim/index.js';
 import { GLOBAL_MODE, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
-import { GlobalOrchestrator } from './global-orchestrator.js';
+import { globalOrchestrator } from './global-orchestrator.js';
 
 const { ACTIVE, PAUSE, DRAIN } = NodeSpec_Availability;
 
@@ -41,7 +41,7 @@ function spec(change: Partial<ServiceSpec> = {}, constraints: readonly string[] 
 }
 
 async function running(service: ServiceSpec = spec()): Promise<void> {
-  cluster.start(new GlobalOrchestrator(cluster.deps));
+  cluster.start(globalOrchestrator(cluster.deps));
   await cluster.service('s', service);
   await cluster.settle();
 }
@@ -185,7 +185,7 @@ describe('placement', () => {
   });
 
   it('leaves global jobs alone', async () => {
-    cluster.start(new GlobalOrchestrator(cluster.deps));
+    cluster.start(globalOrchestrator(cluster.deps));
     await cluster.service('job', {
       ...serviceSpec('job'),
       mode: { case: 'globalJob', value: { $typeName: 'docker.swarmkit.v1.GlobalJob' } },
@@ -235,7 +235,7 @@ describe('restarts', () => {
     await cluster.setTask(next.id, TaskState.FAILED);
     await cluster.nodeState('n3', NodeStatus_State.DOWN);
     const controller = new AbortController();
-    const run = new GlobalOrchestrator(cluster.deps).run(controller.signal);
+    const run = globalOrchestrator(cluster.deps).run(controller.signal);
     await cluster.settle();
     expect(nodes()).toEqual(['n1', 'n2']);
     controller.abort(new Error('over'));

@@ -8,18 +8,11 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import type { Component, Pace } from '../../base/index.js';
+import type { Pace } from '../../base/index.js';
 import { isHalted } from '../../specs/stops.js';
 import { startsFirst } from '../../specs/update-order.js';
-import {
-  type Batch,
-  by,
-  type ObjectEvent,
-  type ReadTransaction,
-  runReconciler,
-  type WriteTransaction,
-} from '../../store/index.js';
-import type { OrchestratorDeps } from './deps.js';
+import { type Batch, by, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { reconciling, type OrchestratorDeps } from './deps.js';
 import { planGlobal, planNode, type NodePlan } from './global-plan.js';
 import { serviceMode } from './mode.js';
 import type { RestartContext } from './restart-supervisor.js';
@@ -31,15 +24,9 @@ import type { TaskFix } from './task-init.js';
 const MODE = 'global';
 
 /** Keeps one task of every global service on each eligible node. */
-export class GlobalOrchestrator implements Component {
-  constructor(private readonly deps: OrchestratorDeps) {}
-
-  run(signal: AbortSignal): Promise<void> {
-    const begin = (tx: ReadTransaction): ServiceWork =>
-      new ServiceWork(this.deps, tx, (work) => new GlobalRules(this.deps, work));
-    return runReconciler(begin, this.deps, signal);
-  }
-}
+export const globalOrchestrator = reconciling(
+  (deps, tx) => new ServiceWork(deps, tx, (work) => new GlobalRules(deps, work)),
+);
 
 class GlobalRules implements ServiceRules {
   readonly #nodes = new Map<string, Node>();

@@ -15,8 +15,8 @@ import {
 } from '../../api/index.js';
 import { SimClock } from '../../sim/index.js';
 import { GLOBAL_JOB_MODE, jobMode, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
-import { JobOrchestrator } from './job-orchestrator.js';
-import { TaskReaper } from './task-reaper.js';
+import { jobOrchestrator } from './job-orchestrator.js';
+import { taskReaper } from './task-reaper.js';
 
 const { NONE, ON_FAILURE } = RestartPolicy_RestartCondition;
 
@@ -32,7 +32,7 @@ afterEach(async () => {
 });
 
 function start(): void {
-  cluster.start(new JobOrchestrator(cluster.deps));
+  cluster.start(jobOrchestrator(cluster.deps));
 }
 
 function job(mode: ServiceSpec['mode'], restart: Partial<RestartPolicy> = {}, placement: readonly string[] = []) {
@@ -183,7 +183,7 @@ describe('a replicated job', () => {
   });
 
   it('is removed with all its tasks, completed ones too', async () => {
-    cluster.start(new JobOrchestrator(cluster.deps), new TaskReaper(cluster.deps));
+    cluster.start(jobOrchestrator(cluster.deps), taskReaper(cluster.deps));
     await cluster.service('s', job(jobMode(4, 2)));
     await cluster.settle();
     await end(cluster.running('s')[0], TaskState.COMPLETE);
@@ -206,7 +206,7 @@ describe('a replicated job', () => {
 
 describe('a new run of a job', () => {
   it('starts with every update, and removes unfinished tasks of the previous run', async () => {
-    cluster.start(new JobOrchestrator(cluster.deps), new TaskReaper(cluster.deps));
+    cluster.start(jobOrchestrator(cluster.deps), taskReaper(cluster.deps));
     await cluster.service('s', job(jobMode(4, 2)));
     await cluster.settle();
     await end(cluster.running('s')[0], TaskState.COMPLETE);
@@ -421,7 +421,7 @@ describe('a global job', () => {
   });
 
   it('runs again on every node with each update', async () => {
-    cluster.start(new JobOrchestrator(cluster.deps), new TaskReaper(cluster.deps));
+    cluster.start(jobOrchestrator(cluster.deps), taskReaper(cluster.deps));
     await cluster.service('s', job(GLOBAL_JOB_MODE));
     await cluster.settle();
     await completeAll();
@@ -433,7 +433,7 @@ describe('a global job', () => {
 });
 
 describe('a new leader', () => {
-  const takeOver = (): Promise<void> => cluster.takeOver(new JobOrchestrator(cluster.deps));
+  const takeOver = (): Promise<void> => cluster.takeOver(jobOrchestrator(cluster.deps));
 
   it('continues with a replicated job where it stands', async () => {
     start();

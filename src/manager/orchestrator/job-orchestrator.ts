@@ -12,17 +12,10 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import type { Component, Pace } from '../../base/index.js';
+import type { Pace } from '../../base/index.js';
 import { taskWait } from '../../specs/waits.js';
-import {
-  type Batch,
-  by,
-  type ObjectEvent,
-  type ReadTransaction,
-  runReconciler,
-  type WriteTransaction,
-} from '../../store/index.js';
-import type { OrchestratorDeps } from './deps.js';
+import { type Batch, by, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { reconciling, type OrchestratorDeps } from './deps.js';
 import { jobSlotState, JobProgress, needsRestart, newTasks } from './job-progress.js';
 import { isPerNode, jobIteration, serviceMode } from './mode.js';
 import { isLost, type RestartContext } from './restart-supervisor.js';
@@ -35,15 +28,7 @@ import { isInvalidNode, slotKey, type TaskPlace } from './task.js';
 const CREATED_PER_PASS_MAX = 20_000;
 
 /** Runs the tasks of replicated and global jobs until each has completed, once for every version of a job. */
-export class JobOrchestrator implements Component {
-  constructor(private readonly deps: OrchestratorDeps) {}
-
-  run(signal: AbortSignal): Promise<void> {
-    const begin = (tx: ReadTransaction): ServiceWork =>
-      new ServiceWork(this.deps, tx, (work) => new JobRules(this.deps, work));
-    return runReconciler(begin, this.deps, signal);
-  }
-}
+export const jobOrchestrator = reconciling((deps, tx) => new ServiceWork(deps, tx, (work) => new JobRules(deps, work)));
 
 class JobRules implements ServiceRules {
   readonly #nodes = new Map<string, Node>();

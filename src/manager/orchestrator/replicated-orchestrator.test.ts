@@ -20,7 +20,7 @@ import {
 import { SimClock } from '../../sim/index.js';
 import { MOVE_LABEL } from '../../specs/labels.js';
 import { replicatedMode, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
-import { ReplicatedOrchestrator } from './replicated-orchestrator.js';
+import { replicatedOrchestrator } from './replicated-orchestrator.js';
 
 let cluster: TestCluster;
 
@@ -34,7 +34,7 @@ afterEach(async () => {
 });
 
 function start(): void {
-  cluster.start(new ReplicatedOrchestrator(cluster.deps));
+  cluster.start(replicatedOrchestrator(cluster.deps));
 }
 
 function slots(tasks: readonly Task[]): readonly number[] {
@@ -574,7 +574,7 @@ describe('a new leader', () => {
     await cluster.pass(10_000, 1_000);
     expect(cluster.wanted('s')).toHaveLength(0);
     const before = cluster.tasks('s').map((task) => task.id);
-    await cluster.takeOver(new ReplicatedOrchestrator(cluster.deps));
+    await cluster.takeOver(replicatedOrchestrator(cluster.deps));
     await cluster.pass(10_000, 1_000);
     expect(cluster.tasks('s').map((task) => task.id)).toEqual(before);
   });

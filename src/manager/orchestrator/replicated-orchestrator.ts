@@ -1,15 +1,8 @@
 import { hasEnded, isOnNode, isRunnable, TaskState, type Node, type Service, type Task } from '../../api/index.js';
-import type { Component, Pace } from '../../base/index.js';
+import type { Pace } from '../../base/index.js';
 import { asksToStartFirst } from '../../specs/update-order.js';
-import {
-  type Batch,
-  by,
-  type ObjectEvent,
-  type ReadTransaction,
-  runReconciler,
-  type WriteTransaction,
-} from '../../store/index.js';
-import type { OrchestratorDeps } from './deps.js';
+import { type Batch, by, type ObjectEvent, type WriteTransaction } from '../../store/index.js';
+import { reconciling, type OrchestratorDeps } from './deps.js';
 import { serviceMode } from './mode.js';
 import { planReplicated, type ReplicatedPlan } from './replicated-plan.js';
 import { isLost, type RestartContext } from './restart-supervisor.js';
@@ -26,15 +19,9 @@ const MODE = 'replicated';
 const CREATED_PER_PASS_MAX = 20_000;
 
 /** Keeps every replicated service at its number of replicas, on usable nodes, and at its current version. */
-export class ReplicatedOrchestrator implements Component {
-  constructor(private readonly deps: OrchestratorDeps) {}
-
-  run(signal: AbortSignal): Promise<void> {
-    const begin = (tx: ReadTransaction): ServiceWork =>
-      new ServiceWork(this.deps, tx, (work) => new ReplicatedRules(this.deps, work));
-    return runReconciler(begin, this.deps, signal);
-  }
-}
+export const replicatedOrchestrator = reconciling(
+  (deps, tx) => new ServiceWork(deps, tx, (work) => new ReplicatedRules(deps, work)),
+);
 
 class ReplicatedRules implements ServiceRules {
   constructor(

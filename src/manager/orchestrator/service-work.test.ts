@@ -20,9 +20,9 @@ import {
   serviceSpec,
   TestCluster,
 } from './cluster.test-helper.js';
-import { GlobalOrchestrator } from './global-orchestrator.js';
-import { JobOrchestrator } from './job-orchestrator.js';
-import { ReplicatedOrchestrator } from './replicated-orchestrator.js';
+import { globalOrchestrator } from './global-orchestrator.js';
+import { jobOrchestrator } from './job-orchestrator.js';
+import { replicatedOrchestrator } from './replicated-orchestrator.js';
 import { ServiceWork, type ServiceRules } from './service-work.js';
 import { TaskFactory } from './task.js';
 
@@ -73,7 +73,7 @@ describe('a service that is changed before it has its first tasks', () => {
     onTestFinished(() => cluster.stop());
     for (const id of ['n1', 'n2']) await cluster.node(id);
     const { deps } = cluster;
-    cluster.start(new ReplicatedOrchestrator(deps), new GlobalOrchestrator(deps), new JobOrchestrator(deps));
+    cluster.start(replicatedOrchestrator(deps), globalOrchestrator(deps), jobOrchestrator(deps));
     await cluster.settle();
     return cluster;
   }

@@ -27,8 +27,11 @@ import {
   serviceSpec,
   TestCluster,
 } from './cluster.test-helper.js';
-import { GlobalOrchestrator, JobOrchestrator, ReplicatedOrchestrator, TaskReaper } from './index.js';
+import { globalOrchestrator } from './global-orchestrator.js';
+import { jobOrchestrator } from './job-orchestrator.js';
 import { planReap } from './reap-plan.js';
+import { replicatedOrchestrator } from './replicated-orchestrator.js';
+import { taskReaper } from './task-reaper.js';
 
 let cluster: TestCluster;
 
@@ -43,7 +46,7 @@ afterEach(async () => {
 
 function start(): void {
   const { deps } = cluster;
-  cluster.start(new ReplicatedOrchestrator(deps), new GlobalOrchestrator(deps), new TaskReaper(deps));
+  cluster.start(replicatedOrchestrator(deps), globalOrchestrator(deps), taskReaper(deps));
 }
 
 async function failTimes(serviceId: string, times: number): Promise<void> {
@@ -149,7 +152,7 @@ describe('history', () => {
 
   it('keeps a failed task until its orchestrator has seen it', async () => {
     await cluster.cluster(1);
-    cluster.start(new TaskReaper(cluster.deps), new ReplicatedOrchestrator(cluster.deps));
+    cluster.start(taskReaper(cluster.deps), replicatedOrchestrator(cluster.deps));
     await cluster.service('s', serviceSpec('web:1', { mode: replicatedMode(1) }));
     await cluster.settle();
     const [old] = cluster.running('s');
@@ -185,7 +188,7 @@ describe('history', () => {
     ['a global job', GLOBAL_JOB_MODE],
   ])('of %s is limited in each slot as long as its task fails', async (_, mode) => {
     await cluster.cluster(3);
-    cluster.start(new JobOrchestrator(cluster.deps));
+    cluster.start(jobOrchestrator(cluster.deps));
     start();
     await cluster.service('s', serviceSpec('job', { mode, task: failingTask(1_000) }));
     cluster.behaviour = () => 'fail';
@@ -200,7 +203,7 @@ describe('history', () => {
 
   it('of a replicated job is limited in each slot also over many runs', async () => {
     await cluster.cluster(3);
-    cluster.start(new JobOrchestrator(cluster.deps));
+    cluster.start(jobOrchestrator(cluster.deps));
     start();
     cluster.behaviour = () => 'complete';
     await cluster.service('s', serviceSpec('job', { mode: jobMode(2) }));
@@ -216,7 +219,7 @@ describe('history', () => {
 
   it.each([0, 1])('with a limit of %i keeps completed tasks and the last task in each slot of a job', async (limit) => {
     await cluster.cluster(limit);
-    cluster.start(new JobOrchestrator(cluster.deps));
+    cluster.start(jobOrchestrator(cluster.deps));
     start();
     const restart = { condition: RestartPolicy_RestartCondition.ANY, maxAttempts: 1n };
     await cluster.service('s', serviceSpec('job', { mode: jobMode(4, 2), task: failingTask(100, restart) }));
@@ -255,7 +258,7 @@ describe('tasks that are no longer wanted', () => {
     [TaskState.ORPHANED, true],
   ])('with desired state REMOVE in state %i: deleted %s', async (state, deleted) => {
     await cluster.service('s', serviceSpec('web', { mode: replicatedMode(0) }));
-    cluster.start(new TaskReaper(cluster.deps));
+    cluster.start(taskReaper(cluster.deps));
     await cluster.store.update((tx) => tx.create('task', task('t', { desiredState: TaskState.RUNNING }, state)));
     await cluster.setTask('t', state, { desiredState: TaskState.REMOVE });
     await cluster.clock.settle();
@@ -268,7 +271,7 @@ describe('tasks that are no longer wanted', () => {
     await cluster.store.update((tx) => tx.create('task', task('gone', removed, TaskState.SHUTDOWN)));
     await cluster.store.update((tx) => tx.create('task', task('stopping', removed, TaskState.RUNNING)));
     await cluster.store.update((tx) => tx.create('task', task('orphan', { serviceId: '' }, TaskState.ORPHANED)));
-    cluster.start(new TaskReaper(cluster.deps));
+    cluster.start(taskReaper(cluster.deps));
     await cluster.clock.settle();
     expect(cluster.tasks().map((each) => each.id)).toEqual(['stopping']);
     await cluster.setTask('stopping', TaskState.SHUTDOWN);
@@ -278,7 +281,7 @@ describe('tasks that are no longer wanted', () => {
 
   it('include orphans without a service, but not those with one', async () => {
     await cluster.service('s', serviceSpec('web', { mode: replicatedMode(0) }));
-    cluster.start(new TaskReaper(cluster.deps));
+    cluster.start(taskReaper(cluster.deps));
     await cluster.store.update((tx) => tx.create('task', task('free', { serviceId: '' }, TaskState.RUNNING)));
     await cluster.store.update((tx) => tx.create('task', task('owned', {}, TaskState.RUNNING)));
     await cluster.setTask('free', TaskState.ORPHANED);

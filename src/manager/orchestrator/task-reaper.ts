@@ -1,15 +1,14 @@
 import { hasEnded, isJob, type Cluster, type Task } from '../../api/index.js';
-import type { Component, Pace } from '../../base/index.js';
+import type { Pace } from '../../base/index.js';
 import {
   type Batch,
   by,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
-  runReconciler,
   type TableName,
 } from '../../store/index.js';
-import type { OrchestratorDeps } from './deps.js';
+import { reconciling, type OrchestratorDeps } from './deps.js';
 import {
   HISTORY_LIMIT_DEFAULT,
   historyLimit,
@@ -25,13 +24,7 @@ import { type TaskPlace } from './task.js';
  * Deletes tasks that are no longer needed: those over the history limit of their slot, stopped ones of slots that were
  * scaled away and of removed services, and orphaned ones without a service.
  */
-export class TaskReaper implements Component {
-  constructor(private readonly deps: OrchestratorDeps) {}
-
-  run(signal: AbortSignal): Promise<void> {
-    return runReconciler((tx) => new ReaperWork(this.deps, tx), this.deps, signal);
-  }
-}
+export const taskReaper = reconciling((deps, tx) => new ReaperWork(deps, tx));
 
 /** A slot whose history may be too long. */
 interface DirtySlot {

@@ -25,7 +25,7 @@ import {
 import { SimClock } from '../../sim/index.js';
 import { MOVE_LABEL } from '../../specs/labels.js';
 import { replicatedMode, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
-import { ReplicatedOrchestrator } from './replicated-orchestrator.js';
+import { replicatedOrchestrator } from './replicated-orchestrator.js';
 
 const { CONTINUE, ROLLBACK } = UpdateConfig_FailureAction;
 const { START_FIRST, STOP_FIRST } = UpdateConfig_UpdateOrder;
@@ -54,7 +54,7 @@ function config(change: Partial<UpdateConfig>): UpdateConfig {
 }
 
 async function running(replicas: number, change: Partial<ServiceSpec> = {}): Promise<void> {
-  cluster.start(new ReplicatedOrchestrator(cluster.deps));
+  cluster.start(replicatedOrchestrator(cluster.deps));
   await cluster.service('s', serviceSpec('web:1', { mode: replicatedMode(replicas), ...change }));
   await cluster.settle();
   expect(cluster.running('s')).toHaveLength(replicas);
@@ -661,7 +661,7 @@ describe('an update in progress', () => {
       });
     });
     await cluster.setTask('old', TaskState.RUNNING);
-    cluster.start(new ReplicatedOrchestrator(cluster.deps));
+    cluster.start(replicatedOrchestrator(cluster.deps));
     await cluster.pass(3_000);
     expect(runningImages()).toEqual(['web:2']);
     expect(status().state).toBe(State.COMPLETED);

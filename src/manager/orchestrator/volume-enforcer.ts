@@ -7,25 +7,12 @@ import {
   type Task,
   type Volume,
 } from '../../api/index.js';
-import type { Component, Pace } from '../../base/index.js';
-import {
-  by,
-  type ObjectEvent,
-  type ReadTransaction,
-  type Reconciler,
-  runReconciler,
-  type TableName,
-} from '../../store/index.js';
-import type { OrchestratorDeps } from './deps.js';
+import type { Pace } from '../../base/index.js';
+import { by, type ObjectEvent, type ReadTransaction, type Reconciler, type TableName } from '../../store/index.js';
+import { reconciling, type OrchestratorDeps } from './deps.js';
 
 /** Rejects tasks whose volume is being drained. Their orchestrator then replaces them. */
-export class VolumeEnforcer implements Component {
-  constructor(private readonly deps: OrchestratorDeps) {}
-
-  run(signal: AbortSignal): Promise<void> {
-    return runReconciler((tx) => new VolumeWork(this.deps, tx), this.deps, signal);
-  }
-}
+export const volumeEnforcer = reconciling((deps, tx) => new VolumeWork(deps, tx));
 
 class VolumeWork implements Reconciler {
   readonly tables: readonly TableName[] = ['volume'];

@@ -17,7 +17,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { SILENT_LOGGER, type Component } from '../../../base/index.js';
-import { ReplicatedOrchestrator } from '../../../manager/orchestrator/index.js';
+import { replicatedOrchestrator } from '../../../manager/orchestrator/replicated-orchestrator.js';
 import { Scheduler } from '../../../manager/scheduler/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
 import { DRAIN_LABEL } from '../../../specs/labels.js';
@@ -66,7 +66,7 @@ export class World implements AsyncDisposable {
     const deps = { store: this.store, clock: this.clock, random: this.#random, log: SILENT_LOGGER };
     const scheduler = new Scheduler(deps);
     const rebalancer = new Rebalancer({ ...deps, placement: scheduler });
-    const components: readonly Component[] = [new ReplicatedOrchestrator(deps), scheduler, rebalancer];
+    const components: readonly Component[] = [replicatedOrchestrator(deps), scheduler, rebalancer];
     this.#running = components.map((component) => component.run(this.#abort.signal));
     return [scheduler, rebalancer];
   }
