@@ -16,6 +16,7 @@ import { DEFAULT_HEARTBEAT, REQUIREMENTS } from '../support/traffic/runner.js';
 import { Traffic, type Conditions } from '../support/traffic/traffic.js';
 import { waitFor } from '../support/wait.js';
 import { GAUGES } from './gauges.js';
+import { describeLeaks } from './leaks.js';
 import { levelsOf, levelsOff } from './levels.js';
 import { Team } from './team.js';
 
@@ -80,6 +81,8 @@ requires({ ...REQUIREMENTS, newestEngine: true })(`${ROUNDS} deployments in ${MI
     expect(rising?.map((values) => values.join(' '))).toEqual([]);
   });
 });
+
+describeLeaks();
 
 /** With the default settings, the log would level off after hours, and images after a week. */
 async function startManagers(lab: Lab): Promise<Cluster> {
