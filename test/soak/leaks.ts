@@ -120,7 +120,9 @@ function leaksOf(name: string, slack: number): readonly string[] {
       .slice(0, 8)
       .join('; ')}\n`,
   );
-  return growth(before, after, (kind) => (kind === STORAGE_KIB ? STORAGE_SLACK_KIB : slack)).map((line) => `${name}: ${line}`);
+  return growth(before, after, (kind) => (kind === STORAGE_KIB ? STORAGE_SLACK_KIB : slack)).map(
+    (line) => `${name}: ${line}`,
+  );
 }
 
 function pathOf(name: string, moment: 'before' | 'after'): string {
