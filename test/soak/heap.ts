@@ -38,6 +38,7 @@ export function retainedObjects(path: string): Counts {
     const shape = properties.filter((one) => one !== '__proto__').slice(0, PROPERTIES_MAX);
     if (STORAGE.test(type)) add(STORAGE_KIB, field('self_size') / 1_024);
     else if (type === 'object') add(name === 'Object' ? `{${shape.join()}}` : name.replace(/ @\d+$/, ''), 1);
+    else if (type === 'string' && /^([\da-z]{25}|[\da-f]{64})$/.test(name)) add('ids', 1);
     else if (COUNTED.test(type)) add(type === 'closure' ? `${name}()` : type, 1);
   }
   return counts;

@@ -22,7 +22,8 @@ const REPLACEMENTS = Number(process.env['SOAK_REPLACEMENTS'] ?? 1_000);
 /** Only `web` has a published port, which doubles the engine's work for a task. */
 const REPLICAS = { web: 2, work: 18 };
 const WARM_UP_ROUNDS = 3;
-const STORAGE_SLACK_KIB = 1_024;
+/** These vary with the compiler's work, and with the entries that the Raft log holds at the moment. */
+const LEAST_SLACK = new Map(Object.entries({ [STORAGE_KIB]: 1_024, string: 300, Array: 90, '{}': 90, bigint: 90 }));
 /** It only ends the wait for something that never happens. */
 const STEP_MS_MAX = 300_000;
 /** Gossip keeps deleted entries for half an hour, as Docker does. */
@@ -45,6 +46,7 @@ export function describeLeaks(): void {
     const runs = JSON.parse(stdout) as { backups: number; reports: number };
     expect.soft(runs.backups).toBeGreaterThanOrEqual(60);
     expect.soft(runs.reports).toBeGreaterThanOrEqual(179);
+    // There are 96 deployments and 32 backups between the snapshots.
     expect(leaksOf('month', 30)).toEqual([]);
   });
 
@@ -120,9 +122,7 @@ function leaksOf(name: string, slack: number): readonly string[] {
       .slice(0, 8)
       .join('; ')}\n`,
   );
-  return growth(before, after, (kind) => (kind === STORAGE_KIB ? STORAGE_SLACK_KIB : slack)).map(
-    (line) => `${name}: ${line}`,
-  );
+  return growth(before, after, (kind) => Math.max(slack, LEAST_SLACK.get(kind) ?? 0)).map((line) => `${name}: ${line}`);
 }
 
 function pathOf(name: string, moment: 'before' | 'after'): string {

@@ -23,6 +23,7 @@ const { cluster } = swarm;
 
 async function runMonth(): Promise<void> {
   await stage.start(1);
+  stage.addHostName();
   await shortenLog();
   for (const volume of ['shop_pg', 'shop_uploads'])
     await swarm.succeed(`data backup ${volume} --secret keys --schedule @daily`);
@@ -35,7 +36,7 @@ async function runMonth(): Promise<void> {
     runs.backups += swarm.jobs.filter((job) => serviceNameOf(job).includes('-backup-20')).length;
     runs.reports += swarm.jobs.filter((job) => serviceNameOf(job).startsWith('blog_report-')).length;
     assert.deepEqual(cluster.errors, []);
-    forgetRecords();
+    await forgetRecords();
     await nextTurn();
     if (SNAPSHOTS.has(round)) writeHeapSnapshot(SNAPSHOTS.get(round));
   }
@@ -56,11 +57,13 @@ async function deploy(version: number): Promise<void> {
     name: `blog_${name}`,
     labels: { [NAMESPACE_LABEL]: 'blog', ...labels },
   });
+  // Tasks on one node share objects, so their number would vary with the placement.
+  const placement = { constraints: [`node.id==${swarm.spare.nodeId}`] };
   const service = (name: string, replicas: bigint, labels = {}, container = {}) => {
     const value = create(ServiceSpecSchema, {
       annotations: named(name, labels),
       mode: { case: 'replicated', value: { replicas } },
-      task: { runtime: { case: 'container', value: { image: `a.org/blog:${version}`, ...container } } },
+      task: { runtime: { case: 'container', value: { image: `a.org/blog:${version}`, ...container } }, placement },
     });
     return { object: { case: 'service', value } } as const;
   };
@@ -68,7 +71,7 @@ async function deploy(version: number): Promise<void> {
   const secrets = [{ secretName: 'blog_key', target: { case: 'file', value: { name: 'key', uid: '0', gid: '0' } } }];
   const items = [
     { object: { case: 'secret', value: key } } as const,
-    service('web', 2n, { 'com.swarmkit.host': 'blog.test' }, { secrets }),
+    service('web', 2n, { 'com.swarmkit.host': stage.hostName }, { secrets }),
     service('report', 0n, { 'com.swarmkit.cron': SCHEDULE }, { args: ['report'] }),
     service(`preview${version}`, 1n),
   ];
@@ -79,7 +82,11 @@ async function deploy(version: number): Promise<void> {
 }
 
 /** The simulator records these for other tests. */
-function forgetRecords(): void {
+async function forgetRecords(): Promise<void> {
+  for (const { database, executor } of cluster.machines.values()) {
+    await database.load();
+    for (const { files } of executor.localVolumes.volumes.values()) files.splice(1);
+  }
   for (const list of [cluster.trace.lines, cluster.web.posts, swarm.jobs, swarm.starts, swarm.loads]) list.length = 0;
 }
 

@@ -20,7 +20,7 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import type { Instant, Random } from '../../base/index.js';
+import type { Instant, Random, Supervisor } from '../../base/index.js';
 import { hasLostOwner } from '../../specs/groups.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { taskWait } from '../../specs/waits.js';
@@ -59,6 +59,7 @@ export class RestartSupervisor {
     private readonly check: DirtyCheck,
     readonly delays = new DelayedStarts(),
     private readonly gate?: StartGate,
+    private readonly features?: Supervisor,
   ) {}
 
   /** Updates the delayed starts. Only changes that may let a task start matter. */
@@ -176,10 +177,10 @@ export class RestartSupervisor {
     monotonicMs: number,
   ): void {
     if (hold.delayMs <= 0 && hold.waitsFor.length === 0) {
-      addTask(tx, awaitsOthers(task) ? task : { ...task, desiredState: startedState(task) });
+      addTask(tx, awaitsOthers(task) ? task : { ...task, desiredState: startedState(task) }, this.features);
       return;
     }
-    addTask(tx, { ...task, desiredState: TaskState.READY });
+    addTask(tx, { ...task, desiredState: TaskState.READY }, this.features);
     this.delays.hold(task.id, hold, monotonicMs);
   }
 

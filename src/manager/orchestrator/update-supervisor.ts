@@ -15,7 +15,7 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import type { Instant, Pace, Random } from '../../base/index.js';
+import type { Instant, Pace, Random, Supervisor } from '../../base/index.js';
 import { isOfPresentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
@@ -58,6 +58,7 @@ export class UpdateSupervisor {
     private readonly random: Random,
     private readonly check: DirtyCheck,
     private readonly restarts: RestartSupervisor,
+    private readonly features?: Supervisor,
   ) {}
 
   /**
@@ -287,7 +288,7 @@ export class UpdateSupervisor {
         tx,
         runnable.filter((task) => task !== incumbent && task !== standby),
       );
-      if (waiting === undefined) addTask(tx, standby);
+      if (waiting === undefined) addTask(tx, standby, this.features);
       if (replacesServer(run.service, tasks, standby.id)) run.mustRun(standby.id);
       return { kind: 'replaced', taskId: standby.id, startsFirst: false };
     }

@@ -72,11 +72,15 @@ export class Stage {
     }));
   }
 
+  addHostName(): void {
+    this.#rounds++;
+    this.swarm.cluster.web.internet.dns = new Map([[this.hostName, [ADDRESS]]]);
+  }
+
   /** Returns the commands that have failed. */
   async work(): Promise<readonly string[]> {
-    const { cluster, home, spare } = this.swarm;
-    this.#rounds++;
-    cluster.web.internet.dns = new Map([[this.hostName, [ADDRESS]]]);
+    const { home, spare } = this.swarm;
+    this.addHostName();
     await this.#changeLeader();
     return this.#runAll([
       'secret update key --file -',

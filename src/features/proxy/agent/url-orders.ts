@@ -2,7 +2,7 @@ import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { RequestTaker } from '../../../agent/request-taker.js';
 import type { Worker } from '../../../agent/worker.js';
 import { SwarmProxy, type UrlOrder } from '../../../api/index.js';
-import { cutAt, errorText, type Clock, type Logger } from '../../../base/index.js';
+import { cutAt, errorText, reportBug, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { checkPath } from '../model/traefik-monitoring.js';
 import { statusCommand } from '../model/traefik.js';
@@ -15,11 +15,12 @@ const COMMANDS_MAX = ORDERS_MAX.awaited + ORDERS_MAX.background;
 interface UrlOrderDeps {
   readonly worker: Pick<Worker, 'tasks'>;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly log: FeatureLog;
 }
 
 export function urlTaker(channel: RpcChannel, deps: UrlOrderDeps): RequestTaker {
   const note = (error: unknown): undefined => {
+    reportBug(deps.log, error);
     deps.log.debug({ error: errorText(error) }, 'cannot check URLs');
   };
   let commands = 0;
