@@ -11,7 +11,7 @@ const LEAKING = `
   class Dropped {}
   globalThis.kept = [];
   v8.writeHeapSnapshot('before');
-  for (let id = 0; id < 1000; id++) kept.push(new Kept(), { taskId: id }, function listener() {}) && new Dropped();
+  for (let id = 0; id < 1000; id++) kept.push(new Kept(), { taskId: 'a' }, function listener() {}) && new Dropped();
   kept.push(Buffer.alloc(2 ** 21));
   v8.writeHeapSnapshot('after');`;
 

@@ -55,10 +55,7 @@ export function describeLeaks(): void {
 
     it(`leak nothing in ${REPLACEMENTS} task replacements`, { timeout: 0 }, async () => {
       const cluster = await startEmptyCluster(lab, [SWARMD, SWARMD]);
-      // A heap snapshot stops its process for seconds.
-      await cluster.docker.ok(
-        words('swarm update --snapshot-interval 100 --task-history-limit 1 --dispatcher-heartbeat 1m'),
-      );
+      await configure(cluster);
       let version = 0;
       while (version < WARM_UP_ROUNDS) await replaceTasks(cluster, ++version);
       const pids = await writeHeaps(cluster, 'before');
@@ -68,6 +65,15 @@ export function describeLeaks(): void {
       expect([...pids.keys()].flatMap((name) => leaksOf(name, REPLACEMENTS / 2))).toEqual([]);
     });
   });
+}
+
+/** Short histories are full after the warm-up. The heartbeat is slow, because a heap snapshot stops its process. */
+async function configure({ docker }: Cluster): Promise<void> {
+  await docker.ok(words('swarm update --task-history-limit 1 --dispatcher-heartbeat 1m'));
+  type Swarm = { Version: { Index: number }; Spec: { Raft: object } };
+  const { Version, Spec } = await docker.engine.json<Swarm>('GET', '/swarm');
+  const Raft = { ...Spec.Raft, SnapshotInterval: 50, LogEntriesForSlowFollowers: 1 };
+  await docker.engine.json('POST', `/swarm/update?version=${Version.Index}`, { body: { ...Spec, Raft } });
 }
 
 async function replaceTasks({ docker }: Cluster, version: number): Promise<void> {
