@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 
 import { expect, it, onTestFinished } from 'vitest';
 
-import { growth, retainedObjects, STORAGE_KIB } from './heap.js';
+import { growth, retainedObjects, BUFFERS_KIB } from './heap.js';
 
 const LEAKING = `
   class Kept {}
@@ -21,7 +21,7 @@ it('names what a program retains, and not its garbage', () => {
   execFileSync(process.execPath, ['--eval', LEAKING], { cwd });
   const grown = growth(retainedObjects(`${cwd}/before`), retainedObjects(`${cwd}/after`), () => 900);
   expect(grown.map((line) => line.split(':')[0])).toEqual(
-    expect.arrayContaining([STORAGE_KIB, 'Kept', '{taskId}', 'listener()']),
+    expect.arrayContaining([BUFFERS_KIB, 'Kept', '{taskId}', 'listener()']),
   );
   expect(grown).toHaveLength(4);
 });

@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 const PROPERTIES_MAX = 3;
 /** What the compiler keeps has other types. */
 const COUNTED = /^(object|closure|regexp|bigint|.*string)$/;
-/** The storage of arrays, maps and buffers. It can grow while the number of objects stays the same. */
-const STORAGE = /^(array|native)$/;
-export const STORAGE_KIB = 'KiB in arrays, maps and buffers';
+/** These can grow while the number of objects stays the same. */
+export const ARRAYS_KIB = 'KiB in arrays and maps';
+export const BUFFERS_KIB = 'KiB in buffers';
 
 interface Snapshot {
   readonly snapshot: {
@@ -36,10 +36,11 @@ export function retainedObjects(path: string): Counts {
         properties.push(strings[edges[edge + 1] ?? 0] ?? '');
     }
     const shape = properties.filter((one) => one !== '__proto__').slice(0, PROPERTIES_MAX);
-    if (STORAGE.test(type)) add(STORAGE_KIB, field('self_size') / 1_024);
+    if (type === 'array' || type === 'native')
+      add(type === 'array' ? ARRAYS_KIB : BUFFERS_KIB, field('self_size') / 1_024);
     else if (type === 'object') add(name === 'Object' ? `{${shape.join()}}` : name.replace(/ @\d+$/, ''), 1);
     else if (type === 'string' && /^([\da-z]{25}|[\da-f]{64})$/.test(name)) add('ids', 1);
-    else if (COUNTED.test(type)) add(type === 'closure' ? `${name}()` : type, 1);
+    else if (COUNTED.test(type)) add(type === 'closure' ? `${name}()` : type.replace(/.* /, ''), 1);
   }
   return counts;
 }

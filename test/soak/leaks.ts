@@ -14,7 +14,7 @@ import { PUBLISHED_PORT, startEmptyCluster, type Cluster } from '../support/traf
 import type { Host } from '../support/traffic/host.js';
 import { REQUIREMENTS } from '../support/traffic/runner.js';
 import { waitFor } from '../support/wait.js';
-import { growth, retainedObjects, STORAGE_KIB } from './heap.js';
+import { ARRAYS_KIB, BUFFERS_KIB, growth, retainedObjects } from './heap.js';
 
 /** The snapshots stay here, for Chrome's developer tools. */
 const DIRECTORY = `${import.meta.dirname}/../../.tmp/heaps`;
@@ -23,7 +23,9 @@ const REPLACEMENTS = Number(process.env['SOAK_REPLACEMENTS'] ?? 1_000);
 const REPLICAS = { web: 2, work: 18 };
 const WARM_UP_ROUNDS = 3;
 /** These vary with the compiler's work, and with the entries that the Raft log holds at the moment. */
-const LEAST_SLACK = new Map(Object.entries({ [STORAGE_KIB]: 1_024, string: 300, Array: 90, '{}': 90, bigint: 90 }));
+const LEAST_SLACK = new Map(
+  Object.entries({ [ARRAYS_KIB]: 1_024, [BUFFERS_KIB]: 1_024, string: 300, Array: 90, '{}': 90, bigint: 90 }),
+);
 /** It only ends the wait for something that never happens. */
 const STEP_MS_MAX = 300_000;
 /** Gossip keeps deleted entries for half an hour, as Docker does. */
@@ -47,7 +49,8 @@ export function describeLeaks(): void {
     expect.soft(runs.backups).toBeGreaterThanOrEqual(60);
     expect.soft(runs.reports).toBeGreaterThanOrEqual(179);
     // There are 96 deployments and 32 backups between the snapshots.
-    expect(leaksOf('month', 30)).toEqual([]);
+    // The simulated disks are buffers too, so only the real processes are judged by the size of theirs.
+    expect(leaksOf('month', 30).filter((line) => !line.includes(BUFFERS_KIB))).toEqual([]);
   });
 
   requires(REQUIREMENTS)('a manager and a worker', () => {

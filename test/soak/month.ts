@@ -85,7 +85,8 @@ async function deploy(version: number): Promise<void> {
 async function forgetRecords(): Promise<void> {
   for (const { database, executor } of cluster.machines.values()) {
     await database.load();
-    for (const { files } of executor.localVolumes.volumes.values()) files.splice(1);
+    for (const { files, mounts } of executor.localVolumes.volumes.values())
+      for (const list of [files, mounts]) list.splice(1);
   }
   for (const list of [cluster.trace.lines, cluster.web.posts, swarm.jobs, swarm.starts, swarm.loads]) list.length = 0;
 }
