@@ -89,7 +89,9 @@ async function checkReports(stage: Stage, faults: readonly Fault[]): Promise<voi
   const isReported = ({ text }: Fault) => cluster.errors.some(({ fields }) => String(fields['error']).includes(text));
   const isShown = ({ text }: Fault) =>
     stage.output.includes(text) || tasks.some(({ status }) => status?.err.includes(text));
-  for (const fault of repeated) {
+  // The doctor checks the paths too, and ends with the error of that check.
+  const isDoctorBroken = findings === undefined && faults.some((one) => one.point.startsWith('paths/') && isShown(one));
+  for (const fault of isDoctorBroken ? [] : repeated) {
     if (isShown(fault) || !isReported(fault) || faults.some(({ point }) => /^(findings|operator)\//.test(point)))
       continue;
     assert(
