@@ -41,7 +41,7 @@ export class Stage {
   async start(managers: number): Promise<void> {
     const { cluster } = this.swarm;
     // Docker's timing has a tenth of the Raft ticks, and no manager fails here.
-    cluster.program = (options, deps) => SUPERVISED({ ...options, timing: 'stock' }, deps);
+    cluster.program = (options, deps) => SUPERVISED({ ...options, timing: { tickMs: 1_000 } }, deps);
     await RestoreSwarm.start(managers, SHOP, this.swarm);
     for (const { executor } of cluster.machines.values()) {
       Object.assign(executor.description.engine ?? {}, { labels: abilityLabels([CONTAINERS_ABILITY]) });

@@ -100,6 +100,7 @@ export class RouteKeeper {
         try {
           await this.#fileOf(controller).update(routes, signal);
         } catch (error) {
+          reportBug(log, error);
           signal.throwIfAborted();
           if (errorText(error) !== failure) log.warn({ error: errorText(error) }, "cannot write the proxy's routes");
           [failure, waitMs] = [errorText(error), RETRY_MS];
