@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
+import { NEEDS_LINUX, needsProgram } from '../../base/needs.test-helper.js';
 import { SeededRandom } from '../../sim/random.js';
 import { ChangedFiles } from './changed-files.js';
 import { Descriptor } from './descriptors.js';
@@ -59,7 +60,7 @@ function change(random: SeededRandom, count: number): void {
   }
 }
 
-describe.skipIf(process.platform !== 'linux')('the copies of changed files', () => {
+describe('the copies of changed files', NEEDS_LINUX, () => {
   beforeEach(() => {
     // The usual temporary directory may be in memory, where a flush does nothing.
     root = fs.mkdtempSync(`${process.env['COPY_TEST_DIR'] ?? '/var/tmp'}/changed-`);
@@ -99,7 +100,7 @@ describe.skipIf(process.platform !== 'linux')('the copies of changed files', () 
     expect(fs.statSync(`${scratch}/a`)).toMatchObject({ size: 2 ** 24, nlink: 2, blocks: 8 });
   });
 
-  it.skipIf(!fs.existsSync(PYTHON))('get extended attributes, and a second write to a mapped page', async () => {
+  it('get extended attributes, and a second write to a mapped page', needsProgram(PYTHON), async () => {
     using files = watch();
     fs.writeFileSync(`${source}/db`, '0');
     const program = `import mmap, os, sys\nf = open('db', 'r+b'); m = mmap.mmap(f.fileno(), 1); os.setxattr('db', 'user.a', b'b')

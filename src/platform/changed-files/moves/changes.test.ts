@@ -6,6 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 
+import { needs, NEEDS_PRIVILEGES, needsProgram } from '../../../base/needs.test-helper.js';
 import { SeededRandom } from '../../../sim/random.js';
 import { Descriptor } from '../descriptors.js';
 import { isOnReliableFileSystem } from '../holes.js';
@@ -114,7 +115,7 @@ function changeAtRandom(directory: string, random: SeededRandom): void {
   }
 }
 
-describe.runIf(loaded !== undefined)('the copy of a directory in use', () => {
+describe('the copy of a directory in use', needs('Koffi', loaded !== undefined), () => {
   it.each(Array.from({ length: 10 }, (_, seed) => seed))('is exact after random changes (seed %i)', async (seed) => {
     const [copy, random] = [new Copy(), new SeededRandom(seed)];
     const change = (count: number) => {
@@ -137,15 +138,19 @@ describe.runIf(loaded !== undefined)('the copy of a directory in use', () => {
     expect(copy.finish().sentBytes).toBe(32_768);
   });
 
-  it.runIf(isOnReliableFileSystem(PARENT))('reads a file again until its version is old enough', async () => {
-    const copy = new Copy();
-    copy.shell('echo row >table');
-    await copy.pass(0);
-    expect(await copy.pass()).toMatchObject({ readBytes: 4, sentBytes: 0 });
-    expect(copy.finish().readBytes).toBe(0);
-  });
+  it(
+    'reads a file again until its version is old enough',
+    needs('ext4, XFS or Btrfs in /var/tmp', isOnReliableFileSystem(PARENT)),
+    async () => {
+      const copy = new Copy();
+      copy.shell('echo row >table');
+      await copy.pass(0);
+      expect(await copy.pass()).toMatchObject({ readBytes: 4, sentBytes: 0 });
+      expect(copy.finish().readBytes).toBe(0);
+    },
+  );
 
-  it.runIf(fs.existsSync(PYTHON)).each([PARENT, '/dev/shm'])('has writes through mmap in %s', async (parent) => {
+  it.each([PARENT, '/dev/shm'])('has writes through mmap in %s', needsProgram(PYTHON), async (parent) => {
     const copy = new Copy(parent);
     fs.writeFileSync(`${copy.source}/table`, randomBytes(4_096));
     const script = `import mmap\nf=open('table','r+b');m=mmap.mmap(f.fileno(),0);m[0]=1;print(flush=True);input();m[0]=2`;
@@ -157,7 +162,7 @@ describe.runIf(loaded !== undefined)('the copy of a directory in use', () => {
     expect(copy.finish().sentBytes).toBe(4_096);
   });
 
-  it.runIf(process.getuid?.() === 0)('keeps owners, times, holes, special files and attributes', async () => {
+  it('keeps owners, times, holes, special files and attributes', NEEDS_PRIVILEGES, async () => {
     const copy = new Copy();
     copy.shell(`mkfifo pipe; mknod null c 1 3; ln pipe pipe2; ln -s ../outside/file soft; ln soft soft2; >$'a\\nb'
       truncate -s 9M sparse; echo end >>sparse; head -c 1M /dev/zero >zeros; echo x >tool
