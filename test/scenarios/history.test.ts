@@ -132,7 +132,7 @@ describe('the history', () => {
     expect(all.filter(({ what }) => what.includes('good')).map(({ author }) => author)).toEqual(['socket', 'socket']);
     expect(all.at(-1)).toMatchObject({ what: 'good was removed', author: 'socket' });
     expect((await run('cluster history --since 10s')).out).toMatch(/ongoing +loop does not run[^]*good was removed/);
-    for (const flags of ['--since 1h --until 2h', '--since 12', '--until soon'])
+    for (const flags of ['--since 1h --until 2h', '--until soon'])
       expect(await run(`cluster history ${flags}`)).toMatchObject({
         out: '',
         err: expect.stringMatching(/since|until/),

@@ -251,7 +251,6 @@ it('refuses bad input', async () => {
   const { run } = await begin();
   for (const [command, text] of Object.entries({
     'stack logs shop --since 8h --until 12h': 'since must be an earlier time than until',
-    'stack logs shop --since 12': 'such as 12m or 12h',
     'stack logs shop --until 1h --follow': '--follow',
     'stack logs shop --grep=': 'write the text',
     'stack logs shop wbe': 'has no service wbe',

@@ -5,9 +5,7 @@ import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { socketsOf } from '../../platform/listening-sockets.js';
 import { containerOptions } from './container-options.js';
 import { checkProcess } from './kill-exec.js';
-
-/** Under others, such as gVisor, the kernel does not have the container's sockets. */
-const PLAIN_RUNTIME = /runc|crun|nvidia/;
+import { PLAIN_RUNTIME } from './status.js';
 
 const ENGINE_RESOLVER = '127.0.0.11';
 

@@ -3,9 +3,7 @@ import { sleep } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { findFreezer } from '../../platform/freezer.js';
 import { containerPath, type Engine } from './engine.js';
-
-/** Other runtimes may keep the processes, and what they have written, in a virtual machine. */
-const PLAIN_RUNTIME = /runc|crun|nvidia/;
+import { PLAIN_RUNTIME } from './status.js';
 
 /** From the inspection of a container until it is frozen, and from the limit until it runs again. */
 const MARGIN_MS = 300;

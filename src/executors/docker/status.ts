@@ -83,3 +83,6 @@ export function healthOf({
   const retries = Config.Healthcheck?.Retries || HEALTH_DEFAULTS.retries;
   return Status === 'unhealthy' && FailingStreak < retries ? 'unknown' : Status;
 }
+
+/** Under other runtimes, such as gVisor, this kernel does not have a container's sockets and unwritten data. */
+export const PLAIN_RUNTIME = /runc|crun|nvidia/;

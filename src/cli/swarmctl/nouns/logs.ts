@@ -64,7 +64,7 @@ export function addLogsCommand(
       ],
     },
     async (session, operands, flags) => {
-      const asked = queryOf(flags, session.clock.nowMs());
+      const asked = await queryOf(session, flags);
       const query = { ...asked, ...(await command.targetOf(session, operands, isNarrowed(asked))) };
       const sources = new LogSources(session);
       const prefixOf = prefixes(session, sources);
@@ -76,8 +76,9 @@ export function addLogsCommand(
   );
 }
 
-function queryOf(flags: LogFlags, nowMs: number): Omit<LogQuery, keyof LogTarget> {
-  const { sinceMs, untilMs } = parsePeriod(flags, nowMs);
+async function queryOf(session: Session, flags: LogFlags): Promise<Omit<LogQuery, keyof LogTarget>> {
+  const { sinceMs, untilMs, warnings } = parsePeriod(flags, session.clock.nowMs());
+  await session.notes(warnings, 'Warning: ');
   if (flags.grep === '') throw badValue('--grep', '', 'write the text to search for');
   const tail = flags.tail === undefined || flags.tail === 'all' ? undefined : parseCount('--tail', flags.tail);
   return { follow: flags.follow === true, tail, sinceMs, untilMs, text: flags.grep ?? '' };

@@ -32,8 +32,6 @@ const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d)(:\d\d)?(:\d\d(?:\.\d+)?)?)?(Z|[+-]
  * date without a zone is in the user's time zone, even without a time.
  */
 export function parseSince(flag: string, text: string, nowMs: number): Timestamp {
-  // As seconds since 1970, such a number would select all or nothing.
-  if (/^[1-9]\d{0,5}(\.\d+)?$/.test(text)) throw badValue(flag, text, `add a unit, such as ${text}m or ${text}h`);
   if (/^\d{1,11}(\.\d{1,9})?$/.test(text)) return timestampFromMs(Number(text) * 1000);
   if (readDurationNs(text) !== undefined) return timestampFromMs(nowMs - parseMilliseconds(flag, text));
   const [match, day = '', hour = '00', minute = ':00', second = '', zone = ''] = DATE.exec(text) ?? [];
@@ -48,5 +46,8 @@ export function parsePeriod(flags: { readonly since?: string; readonly until?: s
   const [sinceMs, untilMs] = (['since', 'until'] as const).map((name) =>
     flags[name] === undefined ? undefined : msFromTimestamp(parseSince(`--${name}`, flags[name], nowMs)),
   );
-  return { sinceMs, untilMs };
+  const warnings = [flags.since, flags.until]
+    .filter((text = '') => /^[1-9]\d{0,5}$/.test(text))
+    .map((text) => `${text} is read as seconds since 1970; for a duration, add a unit, as in ${text}m or ${text}h`);
+  return { sinceMs, untilMs, warnings };
 }
