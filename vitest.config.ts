@@ -34,7 +34,6 @@ export default defineConfig({
           name: 'e2e',
           server: { deps: { external: [BUILT] } },
           include: [PATTERNS.e2e],
-          tags: [{ name: 'long' }],
           globalSetup: ['test/support/global-setup.ts'],
           testTimeout: 180_000,
           hookTimeout: 180_000,

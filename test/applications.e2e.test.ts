@@ -9,7 +9,6 @@ import { APPLICATIONS, type Application } from './support/applications/projects.
 import { DATABASE_IMAGES, importRecipe, type ImageRecipe } from './support/database-images.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { eventually } from './support/probes.js';
@@ -36,7 +35,7 @@ const CHOSEN = (process.env['APPLICATIONS']?.split(',') ?? Object.keys(APPLICATI
 const NEEDED = { ...MACHINES, newestClients: true, postgres: true, redis: true, etcd: true, restic: true, dumps: true };
 
 requires(NEEDED)('real applications', () => {
-  describe('whose node is destroyed', IN_FULL_RUN, () => {
+  describe('whose node is destroyed', () => {
     const lab = useLab();
     const home = lab.makeDirectory();
     const repositories = new Map<string, ResticServer>();

@@ -5,13 +5,12 @@ import { beforeAll, expect, it } from 'vitest';
 import { homeWith } from './support/compose-judge/project.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { COMPOSE_5, NEWEST_PLUGINS, requires } from './support/requirements.js';
 import { nodeIs } from './support/swarm.js';
 import { SWARMCTL } from './support/swarmctl.js';
 
-const LONG = { timeout: 300_000, ...IN_FULL_RUN };
+const LONG = { timeout: 300_000 };
 
 const APP = {
   image: 'busybox',

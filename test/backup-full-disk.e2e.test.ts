@@ -3,10 +3,9 @@ import { expect, it } from 'vitest';
 import { BUSY_DATABASES, busySqlite, startBackupHost } from './support/busy-databases.js';
 import { StateDisk } from './support/chaos/state-disk.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { requires } from './support/requirements.js';
 
-const LONG = { ...IN_FULL_RUN, timeout: 600_000 };
+const LONG = { timeout: 600_000 };
 
 requires(BUSY_DATABASES)('a node with a nearly full disk', () => {
   const lab = useLab();

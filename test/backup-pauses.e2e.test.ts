@@ -4,7 +4,6 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { BUSY_DATABASES, databaseOf, startBackupHost, type BackupHost } from './support/busy-databases.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { eventually } from './support/probes.js';
 import { requires, TRAEFIK } from './support/requirements.js';
 
@@ -45,7 +44,7 @@ function traefikOn(socket: string, port: number): object {
 }
 
 requires({ ...BUSY_DATABASES, https: true })("backups of a busy site behind its project's Traefik", () => {
-  describe('on one node', IN_FULL_RUN, () => {
+  describe('on one node', () => {
     const lab = useLab();
     let host: BackupHost;
 

@@ -9,7 +9,6 @@ import { BACKUP_FAILURES, parseSnapshots } from '../src/features/backups/model/i
 import { STATE_KEEP } from '../src/features/backups/model/swarm-series.js';
 import { runCommand, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { requires, RESTIC, SHELLCHECK } from './support/requirements.js';
 import { HEAVY } from './support/time-limits.js';
 
@@ -191,7 +190,7 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
     expect(existsSync(`${root}/restore${path}/.swarmkit-restoring`)).toBe(true);
   });
 
-  describe('in a repository of its own', IN_FULL_RUN, () => {
+  describe('in a repository of its own', () => {
     beforeEach(() => rm(`${root}/mounted/repository`, { recursive: true, force: true }));
 
     async function restored(more = {}): Promise<string> {

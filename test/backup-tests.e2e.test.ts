@@ -6,7 +6,6 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
 import { Program } from './support/program.js';
 import { BROWSER, requires } from './support/requirements.js';
@@ -23,7 +22,7 @@ const POLLING = { timeout: 360_000, interval: 5_000 };
 requires({ ...MACHINES, newestClients: true, postgres: true, redis: true, restic: true, dumps: true, browser: true })(
   'restore tests',
   () => {
-    describe('of PostgreSQL and uploads in an S3 server', IN_FULL_RUN, () => {
+    describe('of PostgreSQL and uploads in an S3 server', () => {
       const lab = useLab();
       let host: Host;
       let project: RestoreProject;

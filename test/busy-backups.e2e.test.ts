@@ -12,7 +12,6 @@ import {
   type BackupHost,
 } from './support/busy-databases.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { eventually } from './support/probes.js';
 import { requires } from './support/requirements.js';
 
@@ -84,7 +83,7 @@ requires(BUSY_DATABASES)('backups of databases that are being written to', () =>
     );
   });
 
-  describe('in other situations', IN_FULL_RUN, () => {
+  describe('in other situations', () => {
     it('makes only consistent backups of both, and expires all parts of each together', LONG, async () => {
       await host.deploy('post', postgresWith('old'), LABELS);
       await host.run(keepPostgresBusy('post', 5, 50));

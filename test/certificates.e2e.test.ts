@@ -8,7 +8,6 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Finding } from '../src/api/index.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab, type Lab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { curl, startPebble, type Pebble } from './support/pebble.js';
 import { eventually } from './support/probes.js';
 import { PROXY_LAB, ProxyLab } from './support/proxy-lab.js';
@@ -92,7 +91,7 @@ function without(lost: Host): readonly Host[] {
 }
 
 requires(PROXY_LAB)('certificates', () => {
-  describe('that survive', IN_FULL_RUN, () => {
+  describe('that survive', () => {
     const lab = useLab();
     let serial: string;
 
@@ -160,7 +159,7 @@ requires(PROXY_LAB)('certificates', () => {
     });
   });
 
-  describe('after mistakes', IN_FULL_RUN, () => {
+  describe('after mistakes', () => {
     const lab = useLab();
 
     beforeAll(() => begin(lab, ['manager', 'worker', 'worker']));

@@ -6,7 +6,6 @@ import { ManagerCluster } from './support/chaos/manager-cluster.js';
 import { chaosSettings, type ChaosSettings } from './support/chaos/settings.js';
 import { runningTask, startSteadyTask, type SteadyTask } from './support/chaos/undisturbed.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { requires } from './support/requirements.js';
 import { waitFor } from './support/wait.js';
 
@@ -36,7 +35,7 @@ const needs = { root: true, netns: true };
 
 if (settings === undefined) {
   requires(needs)('one manager under faults', () => {
-    describe('in short episodes', IN_FULL_RUN, () => shortEpisodes({ managers: 1, stock: 0 }, ONE_MANAGER));
+    describe('in short episodes', () => shortEpisodes({ managers: 1, stock: 0 }, ONE_MANAGER));
   });
   requires(needs)('three managers under faults', () => {
     shortEpisodes({ managers: 3, stock: 0 }, THREE_MANAGERS);

@@ -13,7 +13,6 @@ import { EngineClient } from './support/engine-client.js';
 import { olderFor, startEngines, type PlacedEngine } from './support/engines.js';
 import { etcdServer } from './support/key-stores.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { Program } from './support/program.js';
 import { buildKitCli, COMPOSE, installedClis, missing, REGISTRY, requires } from './support/requirements.js';
 import { waitFor } from './support/wait.js';
@@ -339,7 +338,7 @@ requires(NEEDS)('classic Swarm with two engines', () => {
 requires({ ...NEEDS, etcd: true, clusterStore: true })('classic Swarm with engines that share a store', () => {
   const lab = useLab(NO_FIREWALL);
 
-  it('connects containers on different engines through an overlay network', IN_FULL_RUN, async () => {
+  it('connects containers on different engines through an overlay network', async () => {
     const network = await lab.network();
     const store = await etcdServer(lab.makeDirectory(), 'v2', { host: network.address });
     onTestFinished(() => store.stop());

@@ -10,7 +10,6 @@ import { CryptoRandom } from '../src/platform/random.js';
 import type { Dockerd } from './support/dockerd.js';
 import { etcdServer, zookeeperServer, type KeyStoreServer } from './support/key-stores.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { ReplicatedManagers } from './support/replicated-managers.js';
 import { installedClis, missing, requires } from './support/requirements.js';
 import { waitFor } from './support/wait.js';
@@ -141,35 +140,31 @@ requires({ root: true, dockerd: true, netns: true })('a container with a resched
     ['etcd', 'etcd', { etcd: true }, (directory: string) => etcdServer(directory, 'v3')],
     ['ZooKeeper', 'zk', { zookeeper: true }, zookeeperServer],
   ] as const)('and three managers over %s', (name, scheme, requirements, create) => {
-    it.runIf(missing(requirements).length === 0)(
-      'keep their state when the leader is killed',
-      IN_FULL_RUN,
-      async () => {
-        const store = await create(lab.makeDirectory('store'));
-        onTestFinished(() => store.stop());
-        await store.start();
-        await using managers = await ReplicatedManagers.start(`${scheme}://${store.address}/${name}`, addrs, lab);
-        const [leader, replica, other] = await managers.inOrder();
-        const docker = lab.cli(installedClis()[0]?.path ?? '', replica);
-        const ps = ['ps', '--all', '--filter', `name=${scheme}-`, '--format', '{{.Names}}'];
-        await docker.ok(['run', '--detach', '--name', `${scheme}-before`, 'busybox', 'sleep', '1000']);
-        await docker.engine.json('POST', '/engines/first/pause');
+    it.runIf(missing(requirements).length === 0)('keep their state when the leader is killed', async () => {
+      const store = await create(lab.makeDirectory('store'));
+      onTestFinished(() => store.stop());
+      await store.start();
+      await using managers = await ReplicatedManagers.start(`${scheme}://${store.address}/${name}`, addrs, lab);
+      const [leader, replica, other] = await managers.inOrder();
+      const docker = lab.cli(installedClis()[0]?.path ?? '', replica);
+      const ps = ['ps', '--all', '--filter', `name=${scheme}-`, '--format', '{{.Names}}'];
+      await docker.ok(['run', '--detach', '--name', `${scheme}-before`, 'busybox', 'sleep', '1000']);
+      await docker.engine.json('POST', '/engines/first/pause');
 
-        await leader.program.kill();
-        // Until the other managers notice the failure, they report that the leader is unreachable.
-        await waitFor('the next leader', async () => {
-          const { code, stderr } = await docker.run(['run', '--name', `${scheme}-after`, 'busybox', 'true']);
-          if (code !== 0) expect(stderr).toMatch(/Unable to reach primary cluster manager/);
-          return code === 0;
-        });
-        const [next] = await managers.inOrder();
-        expect([replica, other]).toContain(next);
-        for (const manager of [replica, other]) {
-          const names = await lab.cli(installedClis()[0]?.path ?? '', manager).lines(ps);
-          expect(names).toEqual([`second/${scheme}-after`, expect.stringContaining(`/${scheme}-before`)]);
-        }
-        await docker.ok(['rm', '--force', `${scheme}-before`, `${scheme}-after`]);
-      },
-    );
+      await leader.program.kill();
+      // Until the other managers notice the failure, they report that the leader is unreachable.
+      await waitFor('the next leader', async () => {
+        const { code, stderr } = await docker.run(['run', '--name', `${scheme}-after`, 'busybox', 'true']);
+        if (code !== 0) expect(stderr).toMatch(/Unable to reach primary cluster manager/);
+        return code === 0;
+      });
+      const [next] = await managers.inOrder();
+      expect([replica, other]).toContain(next);
+      for (const manager of [replica, other]) {
+        const names = await lab.cli(installedClis()[0]?.path ?? '', manager).lines(ps);
+        expect(names).toEqual([`second/${scheme}-after`, expect.stringContaining(`/${scheme}-before`)]);
+      }
+      await docker.ok(['rm', '--force', `${scheme}-before`, `${scheme}-after`]);
+    });
   });
 });

@@ -9,7 +9,6 @@ import { homeWith } from './support/compose-judge/project.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { EngineStage } from './support/folder-stage.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { COMPOSE_5, requires } from './support/requirements.js';
@@ -18,7 +17,7 @@ import { SWARMCTL, swarmctl } from './support/swarmctl.js';
 import { installEarlier } from './support/traffic/builds.js';
 import { waitFor } from './support/wait.js';
 
-const LONG = { timeout: 300_000, ...IN_FULL_RUN };
+const LONG = { timeout: 300_000 };
 
 const QUICK = { stop_grace_period: '5s', deploy: { update_config: { monitor: '1ms' } } };
 

@@ -7,7 +7,6 @@ import type { Case } from './support/compose-judge/case.js';
 import { homeWith, TriedProject, type Setting } from './support/compose-judge/project.js';
 import { runCommand, words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, inside, joinWorker, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { eventually } from './support/probes.js';
 import { COMPOSE_5, requires, TRAEFIK } from './support/requirements.js';
@@ -47,7 +46,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true, https: true })('ser
   const nodeOf = async ({ setting }: TriedProject, name: string): Promise<string | undefined> =>
     (await converged(m1.docker, `${setting.name}_${name}`, 1, HEAVY))[0]?.Node;
 
-  describe('on two nodes, beside Compose', IN_FULL_RUN, () => {
+  describe('on two nodes, beside Compose', () => {
     beforeAll(async () => {
       const lan = await lab.network();
       const start = async (name: string) => addSwarmd(lab, await startMachine(lab, lan, name));

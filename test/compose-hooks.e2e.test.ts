@@ -4,7 +4,6 @@ import type { Case } from './support/compose-judge/case.js';
 import { homeWith, TriedProject } from './support/compose-judge/project.js';
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, inside, joinWorker, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { eventually, OUTSIDE } from './support/probes.js';
 import { COMPOSE_5, requires } from './support/requirements.js';
@@ -33,7 +32,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project with h
     return `${code}: ${stdout}${stderr}`;
   }
 
-  describe('on two nodes', IN_FULL_RUN, () => {
+  describe('on two nodes', () => {
     beforeAll(async () => {
       const lan = await lab.network();
       const start = async (name: string, flags?: string[]) => addSwarmd(lab, await startMachine(lab, lan, name), flags);

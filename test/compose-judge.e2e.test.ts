@@ -14,7 +14,6 @@ import { fileOf, homeWith, TriedProject, type Setting } from './support/compose-
 import { RIGHTS_CASES } from './support/compose-judge/rights-cases.js';
 import { words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { eventually } from './support/probes.js';
 import { COMPOSE_5, NEWEST_PLUGINS, requires } from './support/requirements.js';
@@ -55,7 +54,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
     await host.docker.ok(words(`swarm init --advertise-addr ${host.address}`));
   });
 
-  describe('with Compose of Debian', IN_FULL_RUN, () => compare(`${NEWEST_PLUGINS}/docker-compose`));
+  describe('with Compose of Debian', () => compare(`${NEWEST_PLUGINS}/docker-compose`));
   describe('with Compose 5', () => compare(COMPOSE_5));
 
   function compare(path: string): void {
@@ -94,7 +93,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
     });
 
     if (path === COMPOSE_5) {
-      it('shows the same folders through a context', { ...LONG, ...IN_FULL_RUN }, async () => {
+      it('shows the same folders through a context', LONG, async () => {
         const cases = Object.values(FOLDER_CASES);
         const remote = await projectOf('swarm', cases);
         outputOf(await remote.docker(`context create far --docker host=unix://${host.swarmd.socketPath}`), 0);

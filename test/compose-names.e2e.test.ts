@@ -5,7 +5,6 @@ import { inside as observation, type Case } from './support/compose-judge/case.j
 import { homeWith, TriedProject, type Setting } from './support/compose-judge/project.js';
 import { words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, inside, joinWorker, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { eventually, OUTSIDE } from './support/probes.js';
 import { importPrograms } from './support/programs-image.js';
@@ -88,7 +87,7 @@ const OWN_PAGE = ['sh', '-c', 'cat /proc/sys/kernel/random/uuid >/www/index.html
 requires({ ...MACHINES, newestClients: true, compose5: true, etcd: true, redis: true, nginx: true })(
   'names and addresses of a Compose project on two nodes',
   () => {
-    describe('with real programs', IN_FULL_RUN, () => {
+    describe('with real programs', () => {
       const lab = useLab();
       let [manager, worker] = [] as unknown as [OurMachine, OurMachine];
       let digits = 80;

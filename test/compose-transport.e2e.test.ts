@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { Laptop } from './support/laptop.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { eventually } from './support/probes.js';
 import { requires } from './support/requirements.js';
@@ -19,7 +18,7 @@ const IDLE = { command: ['sleep', '9999'], stop_signal: 'SIGKILL', deploy: { upd
 const ON_ALL = { ...IDLE, deploy: { ...IDLE.deploy, mode: 'global' } };
 
 requires({ ...MACHINES, newestClients: true, ssh: true, registry: true })('from a laptop', () => {
-  describe('a Compose project', IN_FULL_RUN, check);
+  describe('a Compose project', check);
 });
 
 function check(): void {

@@ -8,7 +8,6 @@ import { changeProjectWithVolumes } from './support/compose-volumes.js';
 import { runCommand, words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { Laptop } from './support/laptop.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { eventually } from './support/probes.js';
@@ -20,8 +19,6 @@ import { SWARMCTL, swarmctl } from './support/swarmctl.js';
 
 /** A deployment builds, copies and replaces tasks, beside other test files. */
 const LONG = { timeout: 420_000 };
-
-const LONG_IN_FULL_RUN = { ...LONG, ...IN_FULL_RUN };
 
 const LONG_CALL = { timeoutMs: LONG.timeout / 2 };
 
@@ -181,10 +178,8 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     return counts;
   }
 
-  it(
-    'comes after one that keeps its files through changes, and is refused one that would stop it',
-    LONG_IN_FULL_RUN,
-    () => changeProjectWithVolumes({ hosts, folder: lab.makeDirectory(), run: (args) => inProject(SWARMCTL, args) }),
+  it('comes after one that keeps its files through changes, and is refused one that would stop it', LONG, () =>
+    changeProjectWithVolumes({ hosts, folder: lab.makeDirectory(), run: (args) => inProject(SWARMCTL, args) }),
   );
 
   it('is refused while docker compose has it', LONG, async () => {
@@ -349,7 +344,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
   const control = (args: string): Promise<string> => swarmctl(hosts[0].swarmd, words(args), LONG_CALL);
   const doctor = async (): Promise<string> => (await inProject(SWARMCTL, 'cluster doctor')).stdout;
 
-  it('backs up its dump, and reports a wrong password until it is corrected', LONG_IN_FULL_RUN, async () => {
+  it('backs up its dump, and reports a wrong password until it is corrected', LONG, async () => {
     await importRestic(
       lab.makeDirectory(),
       hosts.map(({ engine }) => engine),
@@ -370,7 +365,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await eventually(async () => expect(await doctor()).not.toContain('backup of volume shop_pg'));
   });
 
-  it('has its rows again on another node, after theirs was destroyed', LONG_IN_FULL_RUN, async () => {
+  it('has its rows again on another node, after theirs was destroyed', LONG, async () => {
     await runCommand('ip', words(`-n ${hosts[2].name} link set eth0 down`));
     await Promise.all([hosts[2].swarmd.kill(), hosts[2].dockerd.kill()]);
     await hosts[0].docker.ok(words('node demote m3'));
@@ -385,7 +380,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await answers(hosts[0], `shop 2\n${ROWS}`);
   });
 
-  it('restores a chosen backup without the job, and schedules backups by command', LONG_IN_FULL_RUN, async () => {
+  it('restores a chosen backup without the job, and schedules backups by command', LONG, async () => {
     await hosts[0].docker.ok(words('service rm shop_pg-backup'));
     await expect(control('data snapshots shop_pg')).rejects.toThrow('add --secret NAME');
     expect(await inProject('docker', 'secret create keys restic.env')).toMatchObject({ code: 0 });

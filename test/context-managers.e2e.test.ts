@@ -8,7 +8,6 @@ import { openSsh } from '../src/platform/machines/ssh.js';
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { Laptop } from './support/laptop.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { eventually } from './support/probes.js';
 import { requires } from './support/requirements.js';
@@ -18,7 +17,7 @@ import { nodeIs } from './support/swarm.js';
 const IMAGE = '127.0.0.1:1/busybox';
 
 requires({ ...MACHINES, newestClients: true, ssh: true })('a laptop', () => {
-  describe('with a context for three managers', IN_FULL_RUN, () => {
+  describe('with a context for three managers', () => {
     const lab = useLab();
     let m1: OurMachine;
     let m2: OurMachine;

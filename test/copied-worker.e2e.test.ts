@@ -4,7 +4,6 @@ import { expect, it } from 'vitest';
 
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
 import { eventually } from './support/probes.js';
 import { requires } from './support/requirements.js';
@@ -21,7 +20,7 @@ const IMAGE = '127.0.0.1:1/busybox';
 requires(MACHINES)("a copy of a worker's machine", () => {
   const lab = useLab();
 
-  it('is refused, says why, and joins as a node of its own after it has left', IN_FULL_RUN, async () => {
+  it('is refused, says why, and joins as a node of its own after it has left', async () => {
     const network = await lab.network();
     const start = async (name: string) => Host.start(lab, name, await network.namespace(), SWARMD);
     const [manager, worker, copy] = await Promise.all([start('m1'), start('w1'), start('w2')]);

@@ -12,7 +12,6 @@ import { exchange, grpcCall, type Exchange } from './support/cut-connection.js';
 import { words } from './support/docker-cli.js';
 import { freePort } from './support/free-port.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { onSignal } from './support/preload.js';
 import { certificateIn } from './support/raw-call.js';
 import { swarmctl } from './support/swarmctl.js';
@@ -99,7 +98,7 @@ async function complete(one: Exchange): Promise<number> {
 
 it.for(Object.entries(LISTENERS))(
   '%s survives connections that are cut at random bytes, and frees what they held',
-  { ...IN_FULL_RUN, timeout: 600_000 },
+  { timeout: 600_000 },
   async ([, exchangesOf], { annotate }) => {
     const [random, exchanges] = [new SeededRandom(1), exchangesOf()];
     const sized = await Promise.all(exchanges.map(async (one) => ({ one, bytes: await complete(one) })));

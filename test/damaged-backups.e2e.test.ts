@@ -9,7 +9,6 @@ import {
   type BackupHost,
 } from './support/busy-databases.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { eventually } from './support/probes.js';
 import { requires } from './support/requirements.js';
 
@@ -35,7 +34,7 @@ const DAMAGES = [
 ] as const;
 
 requires(BUSY_DATABASES)('damaged backups', () => {
-  describe('get the same verdict from a test and from a restore', IN_FULL_RUN, () => {
+  describe('get the same verdict from a test and from a restore', () => {
     const lab = useLab();
     let host: BackupHost;
     let [origin, table] = ['', ''];

@@ -6,7 +6,6 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES, startMachine } from './support/machines.js';
 import { eventually } from './support/probes.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
@@ -27,8 +26,6 @@ const server = (first = 'true') => [
   '-c',
   `trap exit TERM; ${first} && touch /tmp/ready && { sleep 9999 & wait; }`,
 ];
-
-const LONG_IN_FULL_RUN = { ...LONG, ...IN_FULL_RUN };
 
 requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments with real programs', () => {
   const lab = useLab();
@@ -153,76 +150,61 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
     expect(history.at(-1)).toMatchObject({ deployment: 'succeeded', commit: commit.slice(0, 12) });
   });
 
-  it(
-    'writes a stack that exceeds one transaction, and none of it if its last service is wrong',
-    LONG_IN_FULL_RUN,
-    async () => {
-      const folder = lab.makeDirectory();
-      const write = (labels: object): Promise<void> => {
-        const idle = { image: 'busybox', network_mode: 'host', deploy: { replicas: 0 } };
-        const services = Object.fromEntries(Array.from({ length: 249 }, (_, at) => [`s${at}`, idle]));
-        const z = { ...idle, deploy: { replicas: 0, labels } };
-        return writeFile(`${folder}/compose.yaml`, JSON.stringify({ services: { ...services, z } }));
-      };
-      const count = async () =>
-        (await host.docker.ok(words('service ls --quiet --filter name=many_'))).match(/\S+/g)?.length ?? 0;
-      await write({ 'com.swarmkit.cron': 'never' });
-      expect(await start('stack deploy many --yes', folder).ends(1)).toContain('nothing was changed: service many_z');
-      expect(await count()).toBe(0);
-      await write({});
-      await start('stack deploy many --yes', folder).ends(0);
-      expect(await count()).toBe(250);
-    },
-  );
+  it('writes a stack that exceeds one transaction, and none of it if its last service is wrong', LONG, async () => {
+    const folder = lab.makeDirectory();
+    const write = (labels: object): Promise<void> => {
+      const idle = { image: 'busybox', network_mode: 'host', deploy: { replicas: 0 } };
+      const services = Object.fromEntries(Array.from({ length: 249 }, (_, at) => [`s${at}`, idle]));
+      const z = { ...idle, deploy: { replicas: 0, labels } };
+      return writeFile(`${folder}/compose.yaml`, JSON.stringify({ services: { ...services, z } }));
+    };
+    const count = async () =>
+      (await host.docker.ok(words('service ls --quiet --filter name=many_'))).match(/\S+/g)?.length ?? 0;
+    await write({ 'com.swarmkit.cron': 'never' });
+    expect(await start('stack deploy many --yes', folder).ends(1)).toContain('nothing was changed: service many_z');
+    expect(await count()).toBe(0);
+    await write({});
+    await start('stack deploy many --yes', folder).ends(0);
+    expect(await count()).toBe(250);
+  });
 
-  it(
-    'takes over a network of docker stack deploy, and refuses a change with a remedy that works',
-    LONG_IN_FULL_RUN,
-    async () => {
-      const folder = lab.makeDirectory();
-      const web = { image: 'busybox', command: server(), healthcheck: { ...HEALTH, retries: 30 }, networks: ['back'] };
-      const write = (back: object) =>
-        writeFile(`${folder}/compose.yaml`, JSON.stringify({ services: { web }, networks: { back } }));
-      const inspect = (name: string, format: string) =>
-        host.docker.ok(['network', 'inspect', name, '--format', format]);
-      await write({});
-      await start('stack deploy --detach -c compose.yaml nets', folder, { program: `${home}/docker` }).ends(0);
-      await write({ labels: { team: 'red' } });
-      expect(await start('stack deploy nets --yes', folder).ends(0)).toContain(
-        'network nets_back: changes: new labels',
-      );
-      expect(await inspect('nets_back', '{{.Labels.team}}')).toBe('red');
+  it('takes over a network of docker stack deploy, and refuses a change with a remedy that works', LONG, async () => {
+    const folder = lab.makeDirectory();
+    const web = { image: 'busybox', command: server(), healthcheck: { ...HEALTH, retries: 30 }, networks: ['back'] };
+    const write = (back: object) =>
+      writeFile(`${folder}/compose.yaml`, JSON.stringify({ services: { web }, networks: { back } }));
+    const inspect = (name: string, format: string) => host.docker.ok(['network', 'inspect', name, '--format', format]);
+    await write({});
+    await start('stack deploy --detach -c compose.yaml nets', folder, { program: `${home}/docker` }).ends(0);
+    await write({ labels: { team: 'red' } });
+    expect(await start('stack deploy nets --yes', folder).ends(0)).toContain('network nets_back: changes: new labels');
+    expect(await inspect('nets_back', '{{.Labels.team}}')).toBe('red');
 
-      await write({ internal: true });
-      const refusal = await start('stack deploy nets --yes', folder).ends(1);
-      expect(refusal).toContain('nothing was changed: network nets_back: internal is true in the file, but false');
-      const name = /"name: (\S+)"/.exec(refusal)?.[1] ?? '';
-      await write({ internal: true, name });
-      await start('stack deploy nets --yes', folder).ends(0);
-      expect(await inspect(name, '{{.Internal}}')).toBe('true');
-      expect(await start('task exec nets_web.1 ip route').ends(0)).not.toContain('default');
-    },
-  );
+    await write({ internal: true });
+    const refusal = await start('stack deploy nets --yes', folder).ends(1);
+    expect(refusal).toContain('nothing was changed: network nets_back: internal is true in the file, but false');
+    const name = /"name: (\S+)"/.exec(refusal)?.[1] ?? '';
+    await write({ internal: true, name });
+    await start('stack deploy nets --yes', folder).ends(0);
+    expect(await inspect(name, '{{.Internal}}')).toBe('true');
+    expect(await start('task exec nets_web.1 ip route').ends(0)).not.toContain('default');
+  });
 
-  it(
-    "gives a project's network the swarm's default options, and sees no difference in them",
-    LONG_IN_FULL_RUN,
-    async () => {
-      const folder = lab.makeDirectory();
-      const services = { idle: { image: 'busybox', deploy: { replicas: 0 } } };
-      await writeFile(`${folder}/compose.yaml`, JSON.stringify({ services }));
-      const network = () => host.docker.ok([...words('network inspect safe_default --format'), '{{.Id}} {{.Options}}']);
-      await start('cluster update --network-opt encrypted').ends(0);
-      await start('stack deploy safe --yes', folder).ends(0);
-      const created = await network();
-      expect(created).toContain('encrypted:');
-      expect(await start('stack deploy safe --plan', folder).ends(0)).toBe('service safe_idle: stays as it is\n');
-      await start('stack deploy safe --yes', folder).ends(0);
-      expect(await network()).toBe(created);
-    },
-  );
+  it("gives a project's network the swarm's default options, and sees no difference in them", LONG, async () => {
+    const folder = lab.makeDirectory();
+    const services = { idle: { image: 'busybox', deploy: { replicas: 0 } } };
+    await writeFile(`${folder}/compose.yaml`, JSON.stringify({ services }));
+    const network = () => host.docker.ok([...words('network inspect safe_default --format'), '{{.Id}} {{.Options}}']);
+    await start('cluster update --network-opt encrypted').ends(0);
+    await start('stack deploy safe --yes', folder).ends(0);
+    const created = await network();
+    expect(created).toContain('encrypted:');
+    expect(await start('stack deploy safe --plan', folder).ends(0)).toBe('service safe_idle: stays as it is\n');
+    await start('stack deploy safe --yes', folder).ends(0);
+    expect(await network()).toBe(created);
+  });
 
-  it('asks again if another deployment comes between the plan and the answer', LONG_IN_FULL_RUN, async () => {
+  it('asks again if another deployment comes between the plan and the answer', LONG, async () => {
     const idle = { image: 'busybox', network_mode: 'host', deploy: { replicas: 0 } };
     const [mine, theirs] = [lab.makeDirectory(), lab.makeDirectory()];
     await writeFile(`${mine}/compose.yaml`, JSON.stringify({ services: { web: idle } }));

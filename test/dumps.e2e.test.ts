@@ -6,7 +6,6 @@ import type { Snapshot } from '../src/features/backups/model/index.js';
 import { importDatabase } from './support/database-images.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { eventually } from './support/probes.js';
@@ -28,7 +27,7 @@ const BACKED_UP = {
 const NEEDED = { ...MACHINES, newestClients: true, postgres: true, redis: true, restic: true, dumps: true };
 
 requires(NEEDED)('dumps of databases, in an S3 server', () => {
-  describe('on one node', IN_FULL_RUN, () => {
+  describe('on one node', () => {
     const lab = useLab();
     const home = lab.makeDirectory();
     let host: OurMachine;

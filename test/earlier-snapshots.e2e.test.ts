@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import type { Snapshot } from '../src/features/backups/model/index.js';
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
 import { requires } from './support/requirements.js';
 import { startResticServer } from './support/restic-image.js';
@@ -14,7 +13,7 @@ import { installEarlier } from './support/traffic/builds.js';
 import { Host } from './support/traffic/host.js';
 
 requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('snapshots of earlier releases', () => {
-  describe('that 0.11.0 and 0.12.0 have taken under writes', IN_FULL_RUN, () => {
+  describe('that 0.11.0 and 0.12.0 have taken under writes', () => {
     const lab = useLab();
 
     it('are restored with every record', { timeout: 1_200_000 }, async () => {

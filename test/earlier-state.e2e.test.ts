@@ -4,7 +4,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 import { words, type DockerCli } from './support/docker-cli.js';
 import { useLab, type Lab } from './support/lab.js';
-import { IN_FULL_RUN, inFullRunIf } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { dump, dumpInside } from './support/rafttool.js';
@@ -197,7 +196,7 @@ const STACKS = { ...MACHINES, newestClients: true, https: true, restic: true, re
 
 requires(STACKS)('the stacks of an earlier release', () => {
   for (const release of releasesWithStacks()) {
-    describe(release, inFullRunIf(release !== releasesWithStacks().at(-1)), () => {
+    describe(release, () => {
       const lab = useLab();
       let machine: StackHost;
       let stored: StoredObjects;
@@ -244,7 +243,7 @@ requires(STACKS)('the stacks of an earlier release', () => {
         expect(await database()).toEqual([before]);
       });
 
-      it('can run their backup job', IN_FULL_RUN, async () => {
+      it('can run their backup job', async () => {
         await machine.swarmctl('data backup shop_uploads');
         expect(lost(stored, await machine.objects(), (name) => name === 'data shop_uploads')).toContain('backedUpAt');
       });
@@ -291,7 +290,7 @@ function testBlog(lab: Lab, machine: () => StackHost): void {
     expect([await containers(), await written()]).toEqual([before, WRITTEN]);
   });
 
-  it('take a changed setting and an earlier one, and keep what their services wrote', IN_FULL_RUN, async () => {
+  it('take a changed setting and an earlier one, and keep what their services wrote', async () => {
     writeFileSync(`${machine().directory}/blog/site/index.html`, 'third page\n');
     await machine().inBlog('stack deploy blog --yes');
     expect([await shell('blog_web', 'cat /site/index.html'), await written()]).toEqual(['third page', WRITTEN]);
@@ -299,7 +298,7 @@ function testBlog(lab: Lab, machine: () => StackHost): void {
     expect([await shell('blog_web', 'cat /site/index.html'), await written()]).toEqual(['first page', WRITTEN]);
   });
 
-  it("restore a folder and the dump of the user's own command, and dump again", IN_FULL_RUN, async () => {
+  it("restore a folder and the dump of the user's own command, and dump again", async () => {
     await shell('blog_web', 'rm /site/upload');
     await shell('blog_notes', 'echo later >/notes/all');
     await machine().inBlog('data restore blog_folder.site blog_notes --yes');
@@ -308,7 +307,7 @@ function testBlog(lab: Lab, machine: () => StackHost): void {
     expect((await machine().inBlog('data snapshots blog_notes')).match(/ dump /g)).toHaveLength(2);
   });
 
-  it('load the dump of a PostgreSQL whose volume is gone', IN_FULL_RUN, async () => {
+  it('load the dump of a PostgreSQL whose volume is gone', async () => {
     await importPostgres('postgres:17', lab.makeDirectory(), [machine().host.docker]);
     await machine().inBlog('stack deploy ledger --yes --file ledger.yaml');
     await machine().inBlog('data restore ledger_rows --yes');

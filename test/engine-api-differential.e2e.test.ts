@@ -29,7 +29,6 @@ import {
   SECOND_WORKS,
 } from './support/differential-two-managers.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { requires } from './support/requirements.js';
 
 /**
@@ -52,7 +51,7 @@ requires({ root: true, dockerd: true, netns: true })('the Engine API answers as 
       objects(comparison);
     });
   });
-  describe.concurrent('with two nodes', IN_FULL_RUN, () => {
+  describe.concurrent('with two nodes', () => {
     describe('in order', { concurrent: false }, () => twoNodes(useComparison(lab)));
   });
 });

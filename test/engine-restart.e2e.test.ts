@@ -5,7 +5,6 @@ import { beforeAll, expect, it } from 'vitest';
 import { words, type DockerCli } from './support/docker-cli.js';
 import type { Dockerd } from './support/dockerd.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { installedClis, requires } from './support/requirements.js';
 import { BRISK, containersOf, converged, nodeIs, SHORT_HEARTBEAT } from './support/swarm.js';
 import { waitFor } from './support/wait.js';
@@ -67,7 +66,7 @@ requires({ root: true, dockerd: true, cli: true })('an engine that keeps its con
 requires({ root: true, dockerd: true, cli: true })('an engine that stops its containers', () => {
   const lab = useLab();
 
-  it('gives each task its signal and its grace period', IN_FULL_RUN, async () => {
+  it('gives each task its signal and its grace period', async () => {
     const cliPath = installedClis()[0]?.path ?? '';
     const dockerd = await lab.dockerd('stopping');
     const ours = lab.swarmd('ours', { executor: 'docker', args: ['--engine-addr', `unix://${dockerd.socketPath}`] });

@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 
 import { runCommand } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { requires } from './support/requirements.js';
 
 const TIMEOUT_MS = 600_000;
@@ -14,7 +13,7 @@ truncate -s 1G $image && mkfs.$0 -q $image && mount -o loop $image $COPY_TEST_DI
 exec "$1" node_modules/vitest/vitest.mjs run --project unit --maxWorkers 1 src/platform/changed-files`;
 
 requires({ root: true })('the copies for backups and moves', () => {
-  describe('pass their unit tests', IN_FULL_RUN, () => {
+  describe('pass their unit tests', () => {
     const lab = useLab();
 
     it.for(['ext4', 'xfs', 'btrfs'])('on %s', { timeout: TIMEOUT_MS }, async (type, { skip }) => {

@@ -1,7 +1,6 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { ROOT } from './support/package.js';
 import { requires } from './support/requirements.js';
 import { SystemdMachine } from './support/systemd-machine.js';
@@ -15,7 +14,7 @@ while :; do sleep 1; done
 `;
 
 requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('a server', () => {
-  describe('under systemd', IN_FULL_RUN, () => {
+  describe('under systemd', () => {
     const machine = new SystemdMachine(useLab());
     const heard = (): Promise<string> => machine.ok('xargs </root/heard');
 

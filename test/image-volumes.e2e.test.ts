@@ -4,7 +4,6 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
 import { SWARMCTL } from './support/swarmctl.js';
@@ -85,7 +84,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
       await inTask('notes_old', `echo notes_old >${FILE}; head -c 40000000 /dev/zero >/stray`);
     }, HEAVY.timeoutMs);
 
-    it('is recorded after an upgrade and in a new service, and replaces no task', IN_FULL_RUN, async () => {
+    it('is recorded after an upgrade and in a new service, and replaces no task', async () => {
       const container = await containerOf('notes_old');
       for (const host of [w1, m1]) {
         await host.swarmd.stop();
@@ -101,7 +100,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
       expect((await control('data ls -q')).trim().split('\n')).toEqual(await volumes());
     });
 
-    it('leaves a service of the docker command as on stock', IN_FULL_RUN, async () => {
+    it('leaves a service of the docker command as on stock', async () => {
       await m1.docker.ok(words(`service create --name plain_db ${PLAIN} ${IMAGE} sleep 9999`));
       await inTask('plain_db', `touch ${FILE}`);
       await m1.docker.ok(words('service update -q --force plain_db'));
@@ -110,7 +109,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
       await waitFor('its volumes to go', async () => (await volumes()).length === SERVICES.length);
     });
 
-    it('is kept once a running service gets the label, and gets only one database server', IN_FULL_RUN, async () => {
+    it('is kept once a running service gets the label, and gets only one database server', async () => {
       await m1.docker.ok(
         words(`service create --name plain_pg ${PLAIN} --mount src=logs,dst=/logs ${IMAGE} sleep 9999`),
       );
@@ -128,12 +127,12 @@ requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
       await w1.docker.ok(words('volume rm logs'));
     });
 
-    it('has the doctor note the files outside it', IN_FULL_RUN, async () => {
+    it('has the doctor note the files outside it', async () => {
       const noted = async () => (await control('cluster doctor --json')).match(/\w+(?= collects files)/g) ?? false;
       expect(await waitFor('the note', noted, HEAVY)).toEqual(['notes_old']);
     });
 
-    it('survives the removal of its container, a prune, a deployment and a rollback', IN_FULL_RUN, async () => {
+    it('survives the removal of its container, a prune, a deployment and a rollback', async () => {
       await m1.docker.ok(words('service scale -d notes_old=0 notes_new=0'));
       await waitFor('the containers to go', async () => (await w1.docker.ok(words('ps -aq -f name=notes'))) === '');
       await w1.docker.ok(words('volume prune --force'));
@@ -143,7 +142,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
       expect(await files()).toEqual(SERVICES);
     });
 
-    it('makes the next task wait for its node, and survives the reboot', IN_FULL_RUN, async () => {
+    it('makes the next task wait for its node, and survives the reboot', async () => {
       await createImage(m1);
       await control('node activate m1');
       await w1.cutPower();
@@ -154,7 +153,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
       expect(await files()).toEqual(SERVICES);
     });
 
-    it('can be moved, outlasts its stack, and goes with stack rm --volumes', IN_FULL_RUN, async () => {
+    it('can be moved, outlasts its stack, and goes with stack rm --volumes', async () => {
       const format = '{{(index .Spec.TaskTemplate.ContainerSpec.Mounts 0).Source}}';
       await control(`data move ${await m1.docker.ok(['service', 'inspect', '-f', format, 'notes_old'])} --to m1`);
       await control('stack rm notes');

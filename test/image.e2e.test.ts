@@ -4,7 +4,6 @@ import { expect, it } from 'vitest';
 
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { NODE, packCheckout, ROOT } from './support/package.js';
 import { installedClis, requires } from './support/requirements.js';
 import { converged, runInside } from './support/swarm.js';
@@ -46,7 +45,6 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('the container i
 
   it('runs a node that uses the engine of its machine, with overlay networks', {
     ...LONG,
-    ...IN_FULL_RUN,
   }, async () => {
     const { name: netns, address } = await (await lab.network()).namespace();
     const dockerd = await lab.dockerd('machine', { netns, args: ['--storage-driver', 'vfs'] });

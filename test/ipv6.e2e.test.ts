@@ -8,7 +8,6 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { eventually, OUTSIDE } from './support/probes.js';
 import { Program } from './support/program.js';
@@ -40,7 +39,7 @@ const expectAnswers = (targets: readonly string[], answers: readonly unknown[]):
   eventually(async () => expect(await ask(targets), targets.join()).toEqual(answers), HEAVY);
 
 requires(MACHINES)('published ports over IPv6', () => {
-  describe('on two nodes', IN_FULL_RUN, () => {
+  describe('on two nodes', () => {
     const lab = useLab();
     let manager: OurMachine;
     let worker: OurMachine;

@@ -10,7 +10,6 @@ import { SystemClock } from '../src/platform/clock.js';
 import { dialControlSocket } from '../src/platform/rpc/index.js';
 import { createClient, disposable } from '../src/rpc/index.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { eventually } from './support/probes.js';
 import { ask } from './support/proxy-clients.js';
 import { PROXY_LAB, ProxyLab, SITE_IMAGE } from './support/proxy-lab.js';
@@ -141,7 +140,7 @@ exec unshare --mount --propagation unchanged sh -ec '
     await swarm.enable();
   });
 
-  it('is told by one command, and its logs by one more', { ...IN_FULL_RUN, timeout: ERRORS_MS + 600_000 }, async () => {
+  it('is told by one command, and its logs by one more', { timeout: ERRORS_MS + 600_000 }, async () => {
     const [manager, worker = manager] = swarm.hosts;
     const { host, received } = await startReceiver(() => 200, swarm.lan.address);
     for (const [name, flags] of Object.entries({ ops: '--min critical', pulse: '--heartbeat 10s' })) {

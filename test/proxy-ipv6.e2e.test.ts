@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
 
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { viewFrom } from './support/machines.js';
 import { curl, startPebble, type Pebble } from './support/pebble.js';
 import { eventually, OUTSIDE } from './support/probes.js';
@@ -18,7 +17,7 @@ const NODES = ['2001:db8::2', '2001:db8::3'];
 const SHOP = 'https://shop.test';
 
 requires(PROXY_LAB)('the proxy', () => {
-  describe('for a name that has only AAAA records', IN_FULL_RUN, () => {
+  describe('for a name that has only AAAA records', () => {
     const lab = useLab();
     let swarm: ProxyLab;
     let pebble: Pebble;

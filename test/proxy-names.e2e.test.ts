@@ -6,7 +6,6 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { eventually } from './support/probes.js';
 import { ask } from './support/proxy-clients.js';
 import { PROXY_LAB, ProxyLab, SITE_IMAGE } from './support/proxy-lab.js';
@@ -73,7 +72,7 @@ requires(PROXY_LAB)("names in the proxy's network", () => {
 
   afterAll(() => void dns.close());
 
-  it('stay within their stack', IN_FULL_RUN, async () => {
+  it('stay within their stack', async () => {
     for (const stack of ['prod', 'test']) {
       for (const name of ['api', 'far']) {
         const page = () => ask({ address: swarm.manager.namespace.address, ca: '' }, `http://${name}.${stack}.test/`);
@@ -83,27 +82,23 @@ requires(PROXY_LAB)("names in the proxy's network", () => {
     }
   });
 
-  it("lead to another stack's service only with the network's name", IN_FULL_RUN, async () => {
+  it("lead to another stack's service only with the network's name", async () => {
     expect(await answers('test_web', 'prod_api.swarm-proxy')).toBe('prod_api');
     for (const name of ['prod_api', 'api.swarm-proxy'])
       expect(await answers('test_web', name)).toContain('bad address');
   });
 
-  it('hide no public name from another stack', IN_FULL_RUN, async () => {
+  it('hide no public name from another stack', async () => {
     expect(await shell('test_web', `nslookup -type=a ${PUBLIC.name}`)).toContain(PUBLIC.data);
     expect(await answers('prod_api', PUBLIC.name)).toBe('prod_web');
   });
 
-  it(
-    'do not stand in for a service that has no task, even in the first instant of a container',
-    IN_FULL_RUN,
-    async () => {
-      await swarm.docker('service scale --detach prod_api=0 prod_far=0');
-      for (const name of ['api', 'far']) {
-        await eventually(async () => expect(await answers('prod_web', name)).toBe(`wget: bad address '${name}'`));
-      }
-      await swarm.swarmctl('service restart prod_web');
-      await eventually(async () => expect(await shell('prod_web', 'cat /first')).toBe("wget: bad address 'api'"));
-    },
-  );
+  it('do not stand in for a service that has no task, even in the first instant of a container', async () => {
+    await swarm.docker('service scale --detach prod_api=0 prod_far=0');
+    for (const name of ['api', 'far']) {
+      await eventually(async () => expect(await answers('prod_web', name)).toBe(`wget: bad address '${name}'`));
+    }
+    await swarm.swarmctl('service restart prod_web');
+    await eventually(async () => expect(await shell('prod_web', 'cat /first')).toBe("wget: bad address 'api'"));
+  });
 });

@@ -6,7 +6,6 @@ import { beforeAll, expect, onTestFinished } from 'vitest';
 
 import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { eventually } from './support/probes.js';
 import { ask, failedPosts, sharesOfTasks, type Door } from './support/proxy-clients.js';
 import { PROXY_LAB, ProxyLab, swarmdAsking } from './support/proxy-lab.js';
@@ -23,7 +22,7 @@ const CLIENTS = 20;
 
 requires(PROXY_LAB)('replicas behind the proxy on three nodes', () => {
   const lab = useLab();
-  const step = useSteps(IN_FULL_RUN);
+  const step = useSteps();
   let swarm: ProxyLab;
 
   const hostAt = (at: number) => swarm.hosts[at % swarm.hosts.length] as Host;

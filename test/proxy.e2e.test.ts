@@ -8,7 +8,6 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { curl, startPebble, type Pebble } from './support/pebble.js';
 import { eventually } from './support/probes.js';
 import { ask, Echo, failedPosts, open, seenBy, type Door } from './support/proxy-clients.js';
@@ -82,7 +81,7 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     await expectSite(SHOP, 'shop');
   });
 
-  it("shows the client's address through every node, and streams answers", IN_FULL_RUN, async () => {
+  it("shows the client's address through every node, and streams answers", async () => {
     const headers = { 'x-forwarded-for': '192.0.2.7' };
     for (const one of doors()) {
       expect(await seenBy(one, SHOP, { headers })).toMatchObject({ client: swarm.lan.address, scheme: 'https' });
@@ -94,7 +93,7 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     expect((await answer.setEncoding('utf8').toArray()) as string[]).toEqual(['first\n', 'last\n']);
   });
 
-  it('refuses a second copy with the same name, and a label in the wrong place', IN_FULL_RUN, async () => {
+  it('refuses a second copy with the same name, and a label in the wrong place', async () => {
     const taken = 'shop.test belongs to stack shop';
     const flags = await project('shop.test:8080');
     for (const how of ['--plan', '--yes']) {
@@ -111,7 +110,7 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     expect(await swarm.swarmctl(`stack deploy shop --plan ${await project('shop.test:8080')}`)).not.toContain('update');
   });
 
-  it("refuses ci another stack's name by create, update, rollback and a longer path", IN_FULL_RUN, async () => {
+  it("refuses ci another stack's name by create, update, rollback and a longer path", async () => {
     await swarm.swarmctl(`user add ci --role deploy --stack blog --host shop.test,old.test --out ${directory}/ci`);
     const env = {
       DOCKER_HOST: `tcp://${door().address}:2376`,
@@ -141,71 +140,60 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     await swarm.docker('service rm taker blog_web');
   });
 
-  it(
-    'loses nothing in thirty changes of routes and a renewal, and reports a wrong port meanwhile',
-    IN_FULL_RUN,
-    async () => {
-      const upload = open(door(), SHOP, { method: 'POST', headers: { 'content-length': '2' } });
-      const [uploaded, uploadEnd] = [once(upload, 'response'), sleep(UPLOAD_MS)];
-      upload.write('a');
-      const echoes = await openEchoes();
-      const flags = `-l com.docker.stack.namespace=shop -l ${HOST}=shop.test:81/api`;
-      await swarm.createSite('shop_api', flags);
-      await eventually(
-        async () => expect(await findings()).toContain('shop_api refuses connections to port 81'),
-        HEAVY,
-      );
-      const issued = pebble.issued();
-      const failures = await failuresDuring('thirty changes of routes and a renewal', async () => {
-        for (let change = 1; change <= 30; change++) {
-          await swarm.docker(
-            `service update -d --label-add ${HOST}=shop.test:8080/api,shop.test:8080/v${change} shop_api`,
-          );
-          await expectSite(`${SHOP}/v${change}`, 'shop_api');
-        }
-        await swarm.swarmctl('certificate renew shop.test');
-        await eventually(async () => expect(pebble.issued()).toBe(issued + 1));
-        await eventually(async () => expect(await swarm.swarmctl('proxy status')).toContain('Nodes: n1, n2, n3\n'));
-      });
-      expect(failures).toEqual([]);
-      expect(await Promise.all(echoes.map((echo) => echo.answers()))).toEqual(echoes.map(() => true));
-      for (const echo of echoes) echo.close();
-      await expectSite(`${SHOP}/api/a`, 'shop_api');
-      await expectSite(`${SHOP}/apiary`, 'shop');
-      expect(await findings()).not.toContain('refuses connections');
-      await swarm.docker('service rm shop_api');
-      await uploadEnd;
-      upload.end('b');
-      expect(await text(((await uploaded) as [IncomingMessage])[0])).toContain('"bytes":2');
-    },
-  );
+  it('loses nothing in thirty changes of routes and a renewal, and reports a wrong port meanwhile', async () => {
+    const upload = open(door(), SHOP, { method: 'POST', headers: { 'content-length': '2' } });
+    const [uploaded, uploadEnd] = [once(upload, 'response'), sleep(UPLOAD_MS)];
+    upload.write('a');
+    const echoes = await openEchoes();
+    const flags = `-l com.docker.stack.namespace=shop -l ${HOST}=shop.test:81/api`;
+    await swarm.createSite('shop_api', flags);
+    await eventually(async () => expect(await findings()).toContain('shop_api refuses connections to port 81'), HEAVY);
+    const issued = pebble.issued();
+    const failures = await failuresDuring('thirty changes of routes and a renewal', async () => {
+      for (let change = 1; change <= 30; change++) {
+        await swarm.docker(
+          `service update -d --label-add ${HOST}=shop.test:8080/api,shop.test:8080/v${change} shop_api`,
+        );
+        await expectSite(`${SHOP}/v${change}`, 'shop_api');
+      }
+      await swarm.swarmctl('certificate renew shop.test');
+      await eventually(async () => expect(pebble.issued()).toBe(issued + 1));
+      await eventually(async () => expect(await swarm.swarmctl('proxy status')).toContain('Nodes: n1, n2, n3\n'));
+    });
+    expect(failures).toEqual([]);
+    expect(await Promise.all(echoes.map((echo) => echo.answers()))).toEqual(echoes.map(() => true));
+    for (const echo of echoes) echo.close();
+    await expectSite(`${SHOP}/api/a`, 'shop_api');
+    await expectSite(`${SHOP}/apiary`, 'shop');
+    expect(await findings()).not.toContain('refuses connections');
+    await swarm.docker('service rm shop_api');
+    await uploadEnd;
+    upload.end('b');
+    expect(await text(((await uploaded) as [IncomingMessage])[0])).toContain('"bytes":2');
+  });
 
-  it(
-    'loses no request in an update of the service, and ends only the WebSockets of replaced tasks',
-    IN_FULL_RUN,
-    async () => {
-      await swarm.createSite('nas', `-l ${HOST}=*.lan.test:8080 -l ${HOST}.https=false`);
-      await expectSite('http://nas.lan.test', 'nas');
-      const [echoes, other] = [await openEchoes(), await Echo.open(door(), 'http://nas.lan.test')];
-      const update = () => swarm.swarmctl('service update shop_web --force');
-      expect(await failuresDuring('an update of the service', update)).toEqual([]);
-      await eventually(async () => {
-        expect(await Promise.all(echoes.map((echo) => echo.answers()))).toEqual(echoes.map(() => false));
-      });
-      expect(await other.answers()).toBe(true);
-      other.close();
-      await swarm.docker('service rm nas');
-    },
-  );
+  it('loses no request in an update of the service, and ends only the WebSockets of replaced tasks', async () => {
+    await swarm.createSite('nas', `-l ${HOST}=*.lan.test:8080 -l ${HOST}.https=false`);
+    await expectSite('http://nas.lan.test', 'nas');
+    const [echoes, other] = [await openEchoes(), await Echo.open(door(), 'http://nas.lan.test')];
+    const update = () => swarm.swarmctl('service update shop_web --force');
+    expect(await failuresDuring('an update of the service', update)).toEqual([]);
+    await eventually(async () => {
+      expect(await Promise.all(echoes.map((echo) => echo.answers()))).toEqual(echoes.map(() => false));
+    });
+    expect(await other.answers()).toBe(true);
+    other.close();
+    await swarm.docker('service rm nas');
+  });
 
-  it('loses no new connection in an update of the proxy, which then trusts a proxy in front', IN_FULL_RUN, async () => {
+  it('loses no new connection in an update of the proxy, which then trusts a proxy in front', async () => {
     const update = () => swarm.swarmctl(`proxy enable --trusted-proxies ${swarm.lan.address}/32`);
     expect((await failuresDuring('an update of the proxy', update)).filter(({ isKept }) => !isKept)).toEqual([]);
     const seen = await seenBy(door(), SHOP, { headers: { 'x-forwarded-for': '192.0.2.7' } });
     expect(seen).toMatchObject({ client: `192.0.2.7, ${swarm.lan.address}` });
   });
 
-  it('answers everything again after the leader has lost its power, with no new order', IN_FULL_RUN, async () => {
+  it('answers everything again after the leader has lost its power, with no new order', async () => {
     const leader = /(\S+) Leader/.exec(
       await swarm.manager.docker.ok(['node', 'ls', '--format', '{{.Hostname}} {{.ManagerStatus}}']),
     );
@@ -229,7 +217,7 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     expect(pebble.orders()).toBe(orders);
   });
 
-  it('keeps serving on the workers while no manager runs', IN_FULL_RUN, async () => {
+  it('keeps serving on the workers while no manager runs', async () => {
     const workers = swarm.hosts.filter((host) => host !== swarm.manager);
     for (const { name } of workers) {
       await swarm.docker(`node demote ${name}`);

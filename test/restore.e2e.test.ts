@@ -4,7 +4,6 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
 import type { TestNetwork } from './support/network.js';
 import { eventually } from './support/probes.js';
@@ -28,7 +27,7 @@ const ofStaging = (numbers: Numbers) =>
   Object.values(numbers).flatMap((list) => list.filter((n) => n >= STAGING_FIRST));
 
 requires(NEEDED)('restores from an S3 server', () => {
-  describe('that production and staging share', IN_FULL_RUN, () => {
+  describe('that production and staging share', () => {
     const lab = useLab();
     let [manager, home, staging] = [] as unknown as [Host, Host, Host];
     let [shop, small] = [] as unknown as [RestoreProject, RestoreProject];
@@ -120,7 +119,7 @@ requires(NEEDED)('restores from an S3 server', () => {
     });
   });
 
-  describe('of a database with a built image and a settings file', IN_FULL_RUN, () => {
+  describe('of a database with a built image and a settings file', () => {
     const lab = useLab();
     let [manager, home, fresh] = [] as unknown as [Host, Host, Host];
     let project: RestoreProject;
@@ -180,7 +179,7 @@ requires(NEEDED)('restores from an S3 server', () => {
     });
   });
 
-  describe("of a project's folder", IN_FULL_RUN, () => {
+  describe("of a project's folder", () => {
     const lab = useLab();
     let [network, s3, host] = [] as unknown as [TestNetwork, S3Server, Host];
 

@@ -5,7 +5,6 @@ import { beforeAll, expect, it } from 'vitest';
 import { NativeSockets } from '../src/platform/network/native-sockets.js';
 import { runCommand } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { ARCHITECTURE, NODE, ROOT } from './support/package.js';
 import { requires } from './support/requirements.js';
 
@@ -111,7 +110,7 @@ requires({ lintian: true })('the packages for servers', () => {
     expect(relations).not.toMatch(/docker|moby|containerd|runc|node|npm/);
   });
 
-  it('pass lintian without an error', IN_FULL_RUN, async () => {
+  it('pass lintian without an error', async () => {
     // Looking for typing mistakes in Node.js takes long, and never gives an error.
     const flags = '--allow-root --fail-on error --dont-check-part binaries/spelling';
     expect(await shell(`lintian ${flags} ${name}.deb`)).not.toMatch(/^E: /m);

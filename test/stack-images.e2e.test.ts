@@ -6,7 +6,6 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { homeWith } from './support/compose-judge/project.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { Program } from './support/program.js';
 import { COMPOSE_5, NEWEST_CLI, NEWEST_PLUGINS, REGISTRY, requires } from './support/requirements.js';
@@ -39,7 +38,7 @@ interface Run {
 
 requires({ ...MACHINES, newestClients: true, compose5: true, registry: true })('the images of a stack', () => {
   describe('in the classic store, with Compose 2', () => check('classic', COMPOSE_2, COMPOSE_5));
-  describe('in the containerd store, with Compose 5', IN_FULL_RUN, () => check('containerd', COMPOSE_5, COMPOSE_2));
+  describe('in the containerd store, with Compose 5', () => check('containerd', COMPOSE_5, COMPOSE_2));
 });
 
 function check(store: 'classic' | 'containerd', compose: string, otherCompose: string): void {
@@ -158,7 +157,7 @@ function check(store: 'classic' | 'containerd', compose: string, otherCompose: s
     );
   });
 
-  it('follow new content under a name that no registry has', { ...LONG, ...IN_FULL_RUN }, async () => {
+  it('follow new content under a name that no registry has', LONG, async () => {
     const image = `${HUB}/mine`;
     const folder = await checkout('', { web: { ...IDLE, image } });
     for (const version of ['old', 'new']) {

@@ -4,7 +4,6 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { startPebble } from './support/pebble.js';
 import { eventually } from './support/probes.js';
 import { ask, type Door } from './support/proxy-clients.js';
@@ -46,7 +45,7 @@ secrets: { users: { file: users.txt } }
 `;
 
 requires(PROXY_LAB)('a staging copy', () => {
-  describe('on two nodes', IN_FULL_RUN, () => {
+  describe('on two nodes', () => {
     const lab = useLab();
     const directory = lab.makeDirectory();
     let swarm: ProxyLab;

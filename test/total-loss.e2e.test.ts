@@ -2,7 +2,6 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { importDatabase } from './support/database-images.js';
 import { DockerCli } from './support/docker-cli.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { ROOT } from './support/package.js';
 import { importPostgres } from './support/postgres-image.js';
 import { CLIS, MINIO, NEWEST_PLUGINS, requires } from './support/requirements.js';
@@ -72,7 +71,7 @@ const SERVICES = Object.keys(ROWS) as readonly (keyof typeof ROWS)[];
 const SERVERS = { root: true, dockerd: true, netns: true, cli: true, systemd: true, ssh: true, sudo: true };
 const PROGRAMS = { newestClients: true, postgres: true, restic: true, redis: true, dumps: true };
 
-describe('the loss of all servers', IN_FULL_RUN, () => {
+describe('the loss of all servers', () => {
   requires({ ...SERVERS, ...PROGRAMS })('is survived', () => {
     const servers = useServers(2);
     const { lab, laptop } = servers;

@@ -4,14 +4,13 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { eventually } from './support/probes.js';
 import { ask } from './support/proxy-clients.js';
 import { PROXY_LAB, ProxyLab, SITE_IMAGE, TRAEFIK_IMAGE } from './support/proxy-lab.js';
 import { requires } from './support/requirements.js';
 
 requires(PROXY_LAB)("a user's own Traefik", () => {
-  describe('with two copies of a project', IN_FULL_RUN, () => {
+  describe('with two copies of a project', () => {
     const lab = useLab();
     let swarm: ProxyLab;
     beforeAll(async () => void (swarm = await ProxyLab.start(lab, ['manager'])));

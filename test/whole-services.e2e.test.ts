@@ -6,7 +6,6 @@ import { importRecipe } from './support/database-images.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { requires, RESTIC } from './support/requirements.js';
@@ -52,7 +51,7 @@ const FILE = {
 requires({ ...MACHINES, newestClients: true, postgres: true, restic: true, openldap: true })(
   'services with several volumes',
   () => {
-    describe('PostgreSQL with a separate WAL, PostgreSQL with a tablespace, and OpenLDAP', IN_FULL_RUN, () => {
+    describe('PostgreSQL with a separate WAL, PostgreSQL with a tablespace, and OpenLDAP', () => {
       const lab = useLab();
       const step = useSteps();
       let [manager, worker] = [] as unknown as [Host, Host];

@@ -5,7 +5,6 @@ import { describe, it } from 'vitest';
 
 import { DOCKERD, engineMajor, hasNewestEngine, NEWEST_ENGINE, versionOf } from './engine-programs.js';
 import { quickToStart } from './fixed-address.js';
-import { inFullRunIf } from './long-tests.js';
 import { canMakeNetworks, isPrivileged, PRIVILEGES } from './privileges.js';
 import { isAvailable, type Release } from './releases/commits.js';
 import { runDirectory } from './scratch.js';
@@ -257,8 +256,7 @@ export function requires(requirements: Requirements): (name: string, body: () =>
   const reason = reasons.join('; ');
   return (name, body) => {
     if (process.env['CI'] === 'true') {
-      // What only a full run installs must not fail a short one.
-      describe(name, inFullRunIf(requirements.dumps === true), () => {
+      describe(name, () => {
         it('finds what it needs', () => {
           throw new Error(reason);
         });

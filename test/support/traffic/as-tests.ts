@@ -1,6 +1,5 @@
 import { afterAll, expect, it } from 'vitest';
 
-import { inFullRunIf } from '../long-tests.js';
 import { requires } from '../requirements.js';
 import { describeFailures } from './requests.js';
 import { REQUIREMENTS, Runner } from './runner.js';
@@ -18,16 +17,13 @@ const CONDITIONS: Conditions = {
 /** A scenario may have to build 0.5.0 and start a cluster. Each of its waits has a shorter limit. */
 const TIMEOUT_MS = 600_000;
 
-/** One scenario of each kind. The others are left to the full run. */
-const SHORT_SET = new Set(['update', 'swarmd-kill', 'live-restore', 'container-end', 'power-cut', 'upgrade-later']);
-
 /** Declares a test for each scenario. */
 export function testScenarios(name: string, scenarios: readonly Scenario[]): void {
   requires(REQUIREMENTS)(name, () => {
     const runner = new Runner(CONDITIONS);
     afterAll(() => runner.dispose());
     for (const scenario of scenarios) {
-      const options = { timeout: TIMEOUT_MS, ...inFullRunIf(!SHORT_SET.has(scenario.name)) };
+      const options = { timeout: TIMEOUT_MS };
       it(`${scenario.name}: ${scenario.title}`, options, async ({ onTestFailed }) => {
         onTestFailed(() => runner.lab?.showLogs());
         const { counted, history } = await runner.run(scenario);
