@@ -247,8 +247,12 @@ it('reports a damaged file until it is deleted', async () => {
   expect(await after(85)).toEqual([]);
 });
 
-it('refuses bad input', async () => {
+it('refuses bad input, and warns of a number without a unit', async () => {
   const { run } = await begin();
+  expect(await run('stack logs shop --since 12')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('12m or 12h'),
+  });
   for (const [command, text] of Object.entries({
     'stack logs shop --since 8h --until 12h': 'since must be an earlier time than until',
     'stack logs shop --until 1h --follow': '--follow',

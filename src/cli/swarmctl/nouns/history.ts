@@ -31,8 +31,8 @@ export function addHistory(noun: Noun): void {
 
 async function history(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const nowMs = session.clock.nowMs();
-  const { untilMs = 0, sinceMs = (untilMs || nowMs) - DAY_MS, warnings } = parsePeriod(flags, nowMs);
-  await session.notes(warnings, 'Warning: ');
+  const { untilMs = 0, sinceMs = (untilMs || nowMs) - DAY_MS, warnings: doubts } = parsePeriod(flags, nowMs);
+  await session.notes(doubts, 'Warning: ');
   const request = { sinceMs, untilMs, stack: flags.stack ?? '' };
   const answer = await session.history.readTimeline(request, session.call).catch(unlessUnknown);
   if (answer === undefined)
