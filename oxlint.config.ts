@@ -49,7 +49,9 @@ function laterFeatures(from: string, later: readonly string[]): ForbiddenImport[
     return start + (name.endsWith('.ts') ? name.replace('.ts', '\\.js$') : `${name}/`);
   });
   const message = `${from} may import only what comes before it in the table of features: see docs/architecture.md`;
-  return [{ regex: `^(\\.\\.?/)+(${targets.join('|')})`, message }];
+  // Within a feature's folder, `./` leads only to its own subfolders.
+  const step = from.endsWith('.ts') ? '\\.\\.?/' : '\\.\\./';
+  return [{ regex: `^(${step})+(${targets.join('|')})`, message }];
 }
 
 /** A file gets only the last override that matches it, so each of these repeats the rules of its layer. */
