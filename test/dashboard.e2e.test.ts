@@ -465,6 +465,7 @@ async function serveLarge(): Promise<Server> {
   const server = createServer(({ url = '' }, response) => {
     const name = url === '/' ? 'index.html' : url.slice(1);
     if (url in data) response.end(data[url]);
+    else if (url.startsWith('/history?')) response.end(JSON.stringify({ rows: [], hasMore: false, notes: [] }));
     else if (/^\/(live|logs)\?/.test(url))
       response.writeHead(200, { 'Content-Type': 'text/event-stream' }).flushHeaders();
     else response.setHeader('Content-Type', TYPES[name] ?? 'text/plain').end(readFileSync(new URL(name, PAGE)));

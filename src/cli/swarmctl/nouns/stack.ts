@@ -81,7 +81,7 @@ export function addStackCommands(program: Program, world: World): void {
       options: [
         new Option(
           '--to <revision>',
-          'number of the revision; a new one that has run counts as good (default: the newest good one before the current one)',
+          'number of the revision; a new one that has run counts as good (default: the newest good one before the present)',
         ),
         new Option('--plan', 'only show what would change'),
         showValuesOption(),
