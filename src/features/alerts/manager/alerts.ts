@@ -134,7 +134,7 @@ export class Alerts implements Component {
     const { store, group } = this.#deps;
     const targets = store.view((tx) => (actsForLeader(tx, group.status()) ? targetsOf(tx) : []));
     for (const target of targets.filter(({ heartbeatMs }) => heartbeatMs > 0))
-      this.#start(target, this.#heartbeatOf(target).beatIfDue(signal), signal);
+      this.#start(target, () => this.#heartbeatOf(target).beatIfDue(signal), signal);
   }
 
   #show(to: keyof Couriers, findings: readonly Finding[], isSender: boolean, signal: AbortSignal): void {
@@ -143,13 +143,13 @@ export class Alerts implements Component {
     for (const id of this.#couriers.keys()) if (!targets.some((target) => target.id === id)) this.#couriers.delete(id);
     for (const target of targets) {
       const snapshot = store.view((tx) => snapshotOf(tx, target, findings, instantOf(clock)));
-      this.#start(target, this.#couriersOf(target)[to].reconcile(target, snapshot, isSender, signal), signal);
+      this.#start(target, () => this.#couriersOf(target)[to].reconcile(target, snapshot, isSender, signal), signal);
     }
   }
 
-  #start({ name }: StoredTarget, work: Promise<void>, signal: AbortSignal): void {
+  #start({ name }: StoredTarget, work: () => Promise<void>, signal: AbortSignal): void {
     const { log } = this.#deps;
-    const delivery: Promise<void> = work
+    const delivery: Promise<void> = work()
       .catch((error: unknown) => {
         reportBug(log, error);
         if (!signal.aborted) log.error({ alert: name, error: errorText(error) }, 'alert not prepared; trying again');

@@ -126,10 +126,10 @@ function withEntry(
       });
     }
     const answer = Promise.resolve(call());
-    answer.then(
+    const logged = answer.then(
       (reply) => end?.({ reply }),
       (error: unknown) => end?.({ error }),
     );
-    return answer;
+    return logged.then(() => answer);
   };
 }
