@@ -31,7 +31,7 @@ function planOf(args) {
   if (first === 'journeys') return { runs: { e2e: [...filesOf('e2e').filter(isJourney), ...rest] }, isShort: true };
   if (first === 'all') return { runs: { unit: rest, e2e: rest }, isQuiet: true };
   if (Object.hasOwn(PATTERNS, first)) return { runs: { [first]: rest } };
-  if (first === 'more' || first === 'plan') return budgetPlan(process.env.E2E_MINUTES || '12');
+  if (first === 'more' || first === 'plan') return budgetPlan(process.env.E2E_MINUTES || '9');
   return first === undefined ? defaultPlan() : { runs: { unit: args, e2e: args } };
 }
 
