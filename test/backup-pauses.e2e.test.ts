@@ -133,5 +133,19 @@ requires({ ...BUSY_DATABASES, https: true })("backups of a busy site behind its 
       );
       await eventually(async () => expect(await host.run('docker ps --quiet --filter name=shop_d')).toBe(container));
     });
+
+    it('are restored by one printed command if the service has two volumes', LONG, async () => {
+      const db = { volumes: ['more:/more'], environment: ['VERSION'] };
+      const file = JSON.stringify({ services: { db }, volumes: { more: { labels: LABELS } } });
+      const deploy = `DOCKER_HOST=unix://${host.swarmd.socketPath} swarmctl stack deploy shop --yes -f compose.yaml -f compose.override.yaml -f more.yaml`;
+      await host.run(`cd shop; echo '${file}' >more.yaml; VERSION=1 ${deploy}`);
+      await inSite('echo old | tee index.html /more/file');
+      await host.run(`cd shop; VERSION=2 ${deploy} --backup`);
+      await inSite('echo new | tee index.html /more/file');
+      const commands = (await host.run('swarmctl stack rollback shop')).match(/swarmctl data restore .*/g);
+      expect(commands).toHaveLength(1);
+      await host.run(`${commands?.[0]} --yes`);
+      expect(await inSite('cat index.html /more/file')).toBe('old\nold');
+    });
   });
 });

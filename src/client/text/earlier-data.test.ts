@@ -14,3 +14,14 @@ it('names the first backup after the revision to which a stack goes back', () =>
     '',
   ]);
 });
+
+it('restores volumes that were captured together with one command', () => {
+  const deployment = create(DeploymentSchema, {
+    revision: 2,
+    order: { snapshots: { pg: 'aa', files: 'bb', wal: 'aa' } },
+  });
+  expect(earlierDataLines([deployment], 1, 'swarmctl').slice(1)).toEqual([
+    '  swarmctl data restore pg wal --snapshot aa',
+    '  swarmctl data restore files --snapshot bb',
+  ]);
+});

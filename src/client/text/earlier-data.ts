@@ -12,8 +12,12 @@ export function earlierDataLines(deployments: readonly Deployment[], target: num
   );
   if (first?.order === undefined) return [];
   const before = `${first.revision === 0 ? 'a deployment' : `revision ${first.revision}`}, at ${minuteText(msFromTimestamp(first.startedAt))}`;
-  const commands = Object.entries(first.order.snapshots).map(([volume, id]) =>
-    id === '' ? argv`swarmctl data snapshots ${volume}` : argv`swarmctl data restore ${volume} --snapshot ${id}`,
+  const { snapshots } = first.order;
+  const commands = [...Map.groupBy(Object.keys(snapshots), (volume) => snapshots[volume] ?? '')].flatMap(
+    ([id, volumes]) =>
+      id === ''
+        ? volumes.map((volume) => argv`swarmctl data snapshots ${volume}`)
+        : [argv`swarmctl data restore ${volumes} --snapshot ${id}`],
   );
   return [
     `a rollback keeps the current data; afterwards, you can replace them with the backup from before ${before}:`,

@@ -1,5 +1,5 @@
 import { NAMESPACE_LABEL, type DeploymentOrder } from '../../../api/index.js';
-import { lastSnapshotId } from '../../../features/backups/client/last-snapshot.js';
+import { lastSnapshotIds } from '../../../features/backups/client/last-snapshot.js';
 import { backupsOfStack } from '../../../features/backups/client/stack-volumes.js';
 import { backUp } from '../nouns/data-backups.js';
 import type { Session } from '../session.js';
@@ -18,6 +18,5 @@ export async function backUpFirst(session: Session, stack: string): Promise<Depl
     throw error;
   });
   const { covered } = await backupsOfStack(session, stack);
-  const idOf = async (volume: string) => [volume, await lastSnapshotId(session, volume)] as const;
-  return Object.fromEntries(await Promise.all(covered.map(idOf)));
+  return lastSnapshotIds(session, covered);
 }

@@ -86,7 +86,7 @@ async function load({ job, taskId, order }: PipeEnds, scratch: ScratchServer, si
   if (order.script === '') {
     await runScript({ container: job, script: `${TAKE} :` }, signal);
     await scratch.staysUp(signal);
-    return `note: service ${order.serviceName} has started on these files, and stays up`;
+    return `note: a copy of service ${order.serviceName} has started on these files, and stays up`;
   }
   let said = '';
   const fromRestic = { container: job, script: `${TAKE} cat data` };

@@ -26,7 +26,9 @@ export function jobFor(jobs: readonly Service[], volume: string): Service | unde
 export function noJob(volume: string, jobs: readonly Service[], remedy: string): SwarmError {
   const others = jobs.map(backedUpBy).sort((a = '', b = '') => a.localeCompare(b));
   const known = others.length === 0 ? '' : ` (these have one: ${others.join(', ')})`;
-  return new SwarmError(Code.NOT_FOUND, `volume ${volume} has no backup job of swarmctl${known}: ${remedy}`);
+  const isStack = jobs.some(({ spec }) => stackOf(spec) === volume);
+  const advice = isStack ? `${volume} is a stack, so name its volumes` : remedy;
+  return new SwarmError(Code.NOT_FOUND, `volume ${volume} has no backup job of swarmctl${known}: ${advice}`);
 }
 
 /** @param volume empty if the user has named none. */

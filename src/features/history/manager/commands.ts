@@ -17,7 +17,7 @@ export function commandOf(
 ): Happening | undefined {
   const isSeen = SEEN_IN_STORE.test(action);
   if (!isSeen && !CHANGES.test(action)) return undefined;
-  const what = `${action} ${object}`.trim();
+  const what = `${action === 'restore start' ? 'start of a restore or a restore test of' : action} ${object}`.trim();
   return {
     topic: `command ${user} ${what}`,
     kind: 'command',

@@ -91,7 +91,8 @@ function ofRestore(tx: ReadTransaction, restore: Restore | undefined): Happening
   const volumes = restore.volumes.map((one) => placeOf(one).volume);
   const isDone = restore.state === Restore_State.DONE;
   const what = `${RESTORE_MODES.get(modeOf(restore)) ?? 'restore'} of ${listOf(volumes)} ${isDone ? 'succeeded' : 'failed'}`;
-  const [startMs, stack] = [msFromTimestamp(restore.endedAt), stackOf(servicesOf(tx, volumes)[0]?.spec) ?? ''];
+  const startMs = msFromTimestamp(restore.endedAt);
+  const [stack = ''] = servicesOf(tx, volumes).flatMap(({ spec }) => stackOf(spec) ?? []);
   return { topic: what, kind: 'backup', tone: isDone ? 'ok' : 'failed', startMs, what, stack };
 }
 

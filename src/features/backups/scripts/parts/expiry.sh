@@ -17,6 +17,7 @@ expire() {
   ids=$(sed 's/},{"time"/\n/g' "$work/all" | awk "$leftovers")
   # client/last-snapshot.ts reads this line. Only now is the id final, because each new tag changes it.
   sed 's/},{"time"/\n/g' "$work/all" | grep -F "\"$run_tag\"" |
-    sed -nE 's/.*"tags":[^]]*"(complete|instant)".*"id":"([0-9a-f]{8}).*/this backup is snapshot \2/p'
+    sed -E 's/.*"(together:[^"]*)".*/& with the tag \1/' |
+    sed -nE 's/.*"tags":[^]]*"(complete|instant)".*"id":"([0-9a-f]{8})[^ ]*/this backup is snapshot \2/p'
   [ -z "$ids" ] || locked forget --quiet $ids
 }
