@@ -136,7 +136,10 @@ requires({ ...BUSY_DATABASES, https: true })("backups of a busy site behind its 
 
     it('are restored by one printed command if the service has two volumes', LONG, async () => {
       const db = { volumes: ['more:/more'], environment: ['VERSION'] };
-      const file = JSON.stringify({ services: { db }, volumes: { more: { labels: LABELS } } });
+      const file = JSON.stringify({
+        services: { db },
+        volumes: { more: { labels: { ...LABELS, 'com.swarmkit.backup': '@yearly' } } },
+      });
       const deploy = `DOCKER_HOST=unix://${host.swarmd.socketPath} swarmctl stack deploy shop --yes -f compose.yaml -f compose.override.yaml -f more.yaml`;
       await host.run(`cd shop; echo '${file}' >more.yaml; VERSION=1 ${deploy}`);
       await inSite('echo old | tee index.html /more/file');

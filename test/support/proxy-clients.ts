@@ -49,6 +49,7 @@ export interface Post {
   readonly address: string;
   readonly isKept: boolean;
   readonly sentMs: number;
+  readonly answeredMs?: number;
   readonly error?: string;
 }
 
@@ -59,7 +60,8 @@ export function keepPosting(doors: readonly Door[], url: string): () => Promise<
   const post = async (door: Door, isKept: boolean): Promise<Post> => {
     const sent = { address: door.address, isKept, sentMs: Date.now() };
     return seenBy(door, url, { method: 'POST', agent: isKept && agent }).then(
-      ({ bytes }) => (bytes === BODY.length ? sent : { ...sent, error: 'the body was lost' }),
+      ({ bytes }) =>
+        bytes === BODY.length ? { ...sent, answeredMs: Date.now() } : { ...sent, error: 'the body was lost' },
       (error: unknown) => ({ ...sent, error: String(error) }),
     );
   };
