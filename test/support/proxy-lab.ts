@@ -132,7 +132,7 @@ export async function swarmdAsking(nameServer: string, directory: string, progra
 exec unshare --mount --propagation unchanged sh -ec '
   mount --make-slave "$(findmnt --noheadings --first-only --output TARGET --target /etc/resolv.conf)"
   mount --bind ${directory}/resolv.conf /etc/resolv.conf
-  exec "$0" "$@"' ${program} "$@"
+  exec "$0" "$@"' "${program}" "$@"
 `;
   await writeFile(`${directory}/swarmd`, script, { mode: 0o755 });
   return `${directory}/swarmd`;
