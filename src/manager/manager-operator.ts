@@ -26,6 +26,7 @@ import type { UsageServer } from '../features/usage/manager/index.js';
 import { unservedUsers } from '../features/users/manager/index.js';
 import { createClient, LocalChannel, type BoundService, type RpcNetwork } from '../rpc/index.js';
 import type { ReplicatedStore } from '../store/index.js';
+import { reportingBugs } from './feature-parts.js';
 
 export interface ManagerOperatorDeps extends Pick<OperatorDeps, 'lostAddress' | 'sourceHost'> {
   readonly supervisor?: Supervisor | undefined;
@@ -89,10 +90,11 @@ export function managerOperator(deps: ManagerOperatorDeps): {
       ? undefined
       : createClient(Tunnels, new LocalChannel(deps.localServices(), () => security.peer, { clock }));
   const supply = new ImageSupply({ store, clock, tunnels });
+  const findingsLog = featureLog(deps.supervisor, 'findings', log.child({ module: 'findings' }));
   const findings = new FindingsWatch({
     store,
     clock,
-    log: featureLog(deps.supervisor, 'findings', log.child({ module: 'findings' })),
+    log: findingsLog,
     rules: () => [
       examinationRule(async (signal) => {
         const [examined, ofImages] = await Promise.all([examineAll(operator, signal), supply.examine(signal)]);
@@ -111,7 +113,7 @@ export function managerOperator(deps: ManagerOperatorDeps): {
     ],
     standing: () => standingOf(group),
   });
-  return { service: operatorService(operator), findings };
+  return { service: reportingBugs(operatorService(operator), findingsLog), findings };
 }
 
 function standingOf(group: RaftGroup): string {
