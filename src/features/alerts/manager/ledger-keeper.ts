@@ -1,5 +1,5 @@
 import { AlertLedgerSchema, create, type AlertLedger, type Control, type Resource } from '../../../api/index.js';
-import { errorText, sameBytes, within, type Clock, type FeatureLog } from '../../../base/index.js';
+import { errorText, reportBug, sameBytes, within, type Clock, type FeatureLog } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { by, type Store } from '../../../store/index.js';
 import {
@@ -74,6 +74,7 @@ export class ResourceKeeper implements LedgerKeeper {
       this.#saved = ledger;
     } catch (error) {
       signal.throwIfAborted();
+      reportBug(log, error);
       log.debug({ alert: this.#target.name, error: errorText(error) }, 'sent alerts not recorded; trying again');
     }
   }
