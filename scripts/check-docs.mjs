@@ -17,6 +17,8 @@ const NAMERS = ['{bench,examples,proto,scripts,src,test}/**/*.{ts,tsx,mjs,sh,pro
 /** What follows their first operand is the command of another program. */
 const ENDS_WITH_COMMAND = ['swarmctl task exec', 'swarmctl stack exec', 'swarmctl stack run'];
 const UPGRADING = 'docs/operate/upgrade.md';
+/** Its figures name the release that was measured. */
+const PERFORMANCE = 'docs/internals/performance.md';
 const INDEX = 'docs/README.md';
 const FINDINGS = 'docs/reference/findings.md';
 const WITH_FINDINGS = /^src\/(features\/|dashboard\/(health|stand-in)|cli\/swarmctl\/nouns\/doctor)/;
@@ -124,7 +126,7 @@ export function findingProblems(page, sources) {
 
 function strayReleases(page, text) {
   const isManual = page === 'README.md' || page.startsWith('docs/');
-  const releases = isManual && page !== UPGRADING ? (text.match(RELEASE) ?? []) : [];
+  const releases = isManual && page !== UPGRADING && page !== PERFORMANCE ? (text.match(RELEASE) ?? []) : [];
   return releases.map((release) => `the release number ${release} belongs in ${UPGRADING}: write "an older release"`);
 }
 

@@ -18,7 +18,7 @@ const IS_LINUX = process.platform === 'linux';
 /** Their unit tests use the real machine, and what only Linux has. */
 const FOR_LINUX = ['src/executors', 'src/platform', 'src/cli/swarmd'];
 /** The minutes that the default set takes on two cores. */
-const EXPECTED_MINUTES = { unit: 4, journeys: 5 };
+const EXPECTED_MINUTES = { unit: 3, journeys: 5 };
 
 const plan = adaptToMachine(planOf(process.argv.slice(2)));
 process.stdout.write([...plan.forecast, ...plan.notes].map((note) => `${note}\n`).join(''));

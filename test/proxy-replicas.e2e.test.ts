@@ -1,3 +1,4 @@
+import { symlink } from 'node:fs/promises';
 import { Agent } from 'node:http';
 import { connect } from 'node:net';
 
@@ -20,7 +21,7 @@ const HOST = 'com.swarmkit.host';
 const SHOP = 'http://shop.test';
 const CLIENTS = 20;
 
-requires(PROXY_LAB)('replicas behind the proxy on three nodes', () => {
+requires({ ...PROXY_LAB, release: '0.12.0' })('replicas behind the proxy on three nodes', () => {
   const lab = useLab();
   const step = useSteps();
   let swarm: ProxyLab;
@@ -111,7 +112,10 @@ requires(PROXY_LAB)('replicas behind the proxy on three nodes', () => {
   });
 
   step('keep the sessions of Socket.IO clients that change nodes with every request', async () => {
-    const mount = `--mount type=bind,source=${REPOSITORY}/node_modules,target=/node_modules,readonly`;
+    // The path of the repository may contain a space.
+    const modules = `${lab.makeDirectory()}/modules`;
+    await symlink(`${REPOSITORY}/node_modules`, modules);
+    const mount = `--mount type=bind,source=${modules},target=/node_modules,readonly`;
     await swarm.createSite('chat', `${mount} -l ${HOST}=chat.test:8080 -l ${HOST}.https=false`, 3, 'chat');
     await swarm.swarmctl(`service update chat --label-add ${HOST}.sticky=true`);
     let turn = 0;
