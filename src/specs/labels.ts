@@ -30,6 +30,13 @@ export function isProxyTask(spec: TaskSpec | undefined): boolean {
   return containerLabelsOf(spec)[PROXY_LABEL] !== undefined;
 }
 
+/** Marks the containers of a preview. */
+export const PREVIEW_LABEL = 'com.swarmkit.preview';
+
+export function isPreviewTask(spec: TaskSpec | undefined): boolean {
+  return containerLabelsOf(spec)[PREVIEW_LABEL] !== undefined;
+}
+
 /** Whether the node's tasks are moved elsewhere before it is drained. */
 export function isDrainingSafely(node: Node | undefined): boolean {
   return (

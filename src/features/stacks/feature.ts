@@ -1,3 +1,4 @@
+import { PREVIEW_LABEL } from '../../specs/labels.js';
 import { labelChecks, type Feature } from '../feature.js';
 import * as labels from './model/labels.js';
 
@@ -11,6 +12,7 @@ export const stacks: Feature = {
       loss: 'a failed deployment may not be rolled back',
     },
     [labels.STACK_ROLLBACK_LABEL]: { deploy: 'checked', place: 'service', example: '4' },
+    [PREVIEW_LABEL]: { deploy: 'free', place: 'container' },
     // Managers write the rest.
     [labels.STACK_FROM_LABEL]: { deploy: 'admin' },
     [labels.STACK_NUMBER_LABEL]: { deploy: 'admin' },
