@@ -34,6 +34,8 @@ const END_TO_END_PACKAGES = [
   ['xfsprogs', '/sbin/mkfs.xfs'],
   ['btrfs-progs', '/sbin/mkfs.btrfs'],
   ['pebble', '/usr/bin/pebble'],
+  ['lego', '/usr/bin/lego'],
+  ['knot', '/usr/sbin/knotd'],
   ['golang-cfssl', '/usr/bin/cfssl'],
   ['docker-registry', '/usr/bin/docker-registry'],
   ['docker-compose', '/usr/bin/docker-compose'],

@@ -38,6 +38,7 @@ import { PathChecks } from '../features/paths/manager/index.js';
 import {
   CertificateKeeper,
   certificateService,
+  DnsOrders,
   NO_WEB,
   ProxyServer,
   type OutsideWeb,
@@ -242,6 +243,12 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
           ...baseOf('certificates'),
           web: deps.outsideWeb ?? NO_WEB,
           answersChallenges: (name) => proxy.answersChallenges(name),
+        }),
+        new DnsOrders({
+          ...baseOf('certificates'),
+          crypto: deps.crypto,
+          nodeId: security.peer.nodeId,
+          connectLogs: () => createClient(Logs, connect()),
         }),
       ],
     },

@@ -24,6 +24,14 @@ export interface Pebble {
   issued(): number;
 }
 
+interface PebbleOptions {
+  readonly env?: Readonly<Record<string, string>>;
+  /** Where its own name server listens. */
+  readonly dns?: string;
+  /** The name server that the CA asks instead. */
+  readonly resolver?: string;
+}
+
 /**
  * Starts the CA and a name server at `address`, and writes pebble.pem and root.pem into `folder`.
  * @param node where names lead until they are pointed elsewhere. Empty for nowhere.
@@ -33,7 +41,7 @@ export async function startPebble(
   folder: string,
   address: string,
   node: string,
-  { env = {}, dns = `${address}:53` }: { readonly env?: Readonly<Record<string, string>>; readonly dns?: string } = {},
+  { env = {}, dns = `${address}:53`, resolver = dns }: PebbleOptions = {},
 ): Promise<Pebble> {
   const { cert: certificate, key: privateKey } = await makeCertificate(folder, 'pebble', address);
   const listeners = { listenAddress: `${address}:14000`, managementListenAddress: `${address}:15000` };
@@ -50,7 +58,7 @@ export async function startPebble(
   };
   const onlyNames = `-http01= -https01= -tlsalpn01= -dns01=${dns} -management=127.0.0.1:8055`;
   const names = start(`${PEBBLE}-challtestsrv`, `${onlyNames} -defaultIPv4=${node} -defaultIPv6=`);
-  const program = start(PEBBLE, `-config ${folder}/pebble.json -dnsserver ${dns}`);
+  const program = start(PEBBLE, `-config ${folder}/pebble.json -dnsserver ${resolver}`);
   await names.waitForOutput(/Starting challenge servers/);
   const fetchRoot = () =>
     eventually(async () => {

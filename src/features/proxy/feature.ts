@@ -51,7 +51,11 @@ export const proxy: Feature = {
       reads: [SwarmProxy.method.readProxy, SwarmProxy.method.checkUrls],
       repeatable: [SwarmProxy.method.enableProxy, SwarmProxy.method.disableProxy],
     },
-    { service: SiteCertificates, reads: [SiteCertificates.method.listCertificates] },
+    {
+      service: SiteCertificates,
+      reads: [SiteCertificates.method.listCertificates],
+      repeatable: [SiteCertificates.method.orderCertificate],
+    },
   ],
 };
 

@@ -64,7 +64,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     ),
 
   'It needs a CA or its files. The tests in src/features/proxy/manager make the mistakes.': list(
-    'certificate add, certificate renew, certificate rm',
+    'certificate add, certificate order, certificate renew, certificate rm',
   ),
 
   'It changes only the way to services, and no data. proxy.test.ts makes its mistakes.':

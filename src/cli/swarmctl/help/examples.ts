@@ -91,6 +91,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
   },
   'node update': { 'Give a node a label for placement constraints': 'node2 --label-add disk=ssd' },
   'proxy enable': { 'Start the proxy; to give a service a domain, see swarmctl help labels': '' },
+  'certificate order': { 'Get a wildcard certificate': "'*.example.org' --dns cloudflare --env-file dns.env" },
   'secret create': { 'Store a file as a secret': 'db_password --file password.txt' },
   'registry login': {
     'Let the nodes pull private images; it asks for the password': 'registry.example.org/shop --username ci',

@@ -6,13 +6,13 @@ import {
   msFromTimestamp,
   type ListedCertificate,
 } from '../../../api/index.js';
-import { invalid } from '../../../base/index.js';
+import { decodeText, invalid } from '../../../base/index.js';
 import { forEach } from '../each.js';
-import type { Program } from '../program.js';
+import { repeatedOption, type Program } from '../program.js';
 import { ago, until } from '../render/human.js';
 import type { Column } from '../render/table.js';
 import type { Session } from '../session.js';
-import { UsageError } from '../usage-error.js';
+import { asUsage, UsageError } from '../usage-error.js';
 
 /** Space for a long chain in UTF-16. */
 const FILE_BYTES_MAX = 256 * 1024;
@@ -35,6 +35,23 @@ export function addCertificateCommands(program: Program): void {
     new Option('--key <file>', 'its private key, unless the other file holds it'),
   ];
   noun.command({ usage: 'add', description: 'Add or replace a certificate of your own', options }, add);
+  const ofDns = [
+    new Option('--dns <provider>', "lego's code for your DNS provider, such as cloudflare or rfc2136"),
+    new Option('--env-file <file>', "the provider's variables, with one NAME=value per line"),
+    repeatedOption(
+      '--resolver <address>',
+      "a name server that sees the public zone, if the nodes' own do not; may be repeated",
+    ),
+    new Option('--image <image>', 'another image of lego 4'),
+  ];
+  noun.command(
+    {
+      usage: 'order <name...>',
+      description: 'Order certificates through your DNS provider, for wildcards and private servers',
+      options: ofDns,
+    },
+    order,
+  );
   const quiet = new Option('-q, --quiet', 'only print ids');
   noun.command(
     { usage: 'ls', aliases: ['list'], description: 'List certificates, without keys', options: [quiet] },
@@ -74,6 +91,26 @@ async function add(
   await report(session, await session.certificates.addCertificate({ chain, key }, session.call).catch(explain));
 }
 
+async function order(
+  session: Session,
+  names: readonly string[],
+  flags: { readonly dns?: string; readonly envFile?: string; readonly resolver?: string[]; readonly image?: string },
+): Promise<void> {
+  const { dns: provider, envFile, resolver: resolvers = [], image = '' } = flags;
+  if (provider === undefined || envFile === undefined) {
+    throw new UsageError(
+      'give --dns PROVIDER and --env-file FILE; https://go-acme.github.io/lego/dns lists the providers and their variables',
+    );
+  }
+  const bytes = await session.terminal.readFile(envFile, FILE_BYTES_MAX);
+  const dns = { provider, resolvers, image, variables: asUsage(() => decodeText(bytes, `--env-file ${envFile}`)) };
+  const older = explainOlderLeader('order certificates through a DNS provider');
+  await forEach(session, names, async (name) => {
+    await report(session, await session.certificates.orderCertificate({ name, dns }, session.call).catch(older));
+    await session.note('The leader orders and renews it in the background; see swarmctl certificate ls');
+  });
+}
+
 async function report(
   session: Session,
   { id, warnings }: { readonly id: string; readonly warnings: readonly string[] },
@@ -92,13 +129,13 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
 }
 
 function rowOf(
-  { id, names, own, used, issuer, expiresAt, nextOrderAt, lastError }: ListedCertificate,
+  { id, names, own, used, issuer, expiresAt, nextOrderAt, lastError, dnsProvider }: ListedCertificate,
   nowMs: number,
 ): string[] {
   const [expiresMs, orderMs] = [msFromTimestamp(expiresAt), msFromTimestamp(nextOrderAt)];
   return [
     names.join(', '),
-    `${own ? `own ${id}` : 'ordered'}${used ? '' : ', unused'}`,
+    `${own ? `own ${id}` : 'ordered'}${dnsProvider && ` through ${dnsProvider}`}${used ? '' : ', unused'}`,
     issuer,
     expiresMs > nowMs ? until(expiresMs, nowMs) : ago(expiresAt, nowMs),
     orderMs > nowMs + 1000 ? until(orderMs, nowMs) : nextOrderAt ? 'now' : '',

@@ -3,9 +3,10 @@ import { oneLine } from '../../../base/index.js';
 import { startRun } from '../../jobs/client/cron.js';
 import type { JobEvent } from '../../jobs/client/job.js';
 import type { Connection, Report } from '../../connection.js';
+import { logOf } from '../../jobs/model/single-run.js';
 import { jobOfVolume, noJob } from '../model/index.js';
 import { notesIn } from '../model/pipe.js';
-import { failureOf, logOf } from '../model/reading-jobs.js';
+import { failureOf } from '../model/reading-jobs.js';
 import { partnersOf } from '../model/service-volumes.js';
 import { backupJobs } from './repository.js';
 

@@ -1,7 +1,7 @@
 import { isComplete, LogStream, statusMs } from '../../../api/index.js';
 import type { Connection } from '../../connection.js';
 import { readRuns } from '../../jobs/manager/index.js';
-import { logOf } from '../model/reading-jobs.js';
+import { logOf } from '../../jobs/model/single-run.js';
 import { backupJobOf } from './backup.js';
 
 /** By volume. Volumes that were captured together get the same id, by which one command restores them all. */

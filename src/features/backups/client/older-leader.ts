@@ -16,6 +16,7 @@ import { argv, Code, commandLine, errorText, isSwarmError, refusal, SwarmError }
 import { awaitTask, withJob, type JobEvent } from '../../jobs/client/job.js';
 import { withRetries, readCluster, type Connection, type Report } from '../../connection.js';
 import { nodeTrouble } from '../../data/model/index.js';
+import { logOf, singleRunOn } from '../../jobs/model/single-run.js';
 import {
   chooseSnapshot,
   hasOwnRepository,
@@ -30,7 +31,7 @@ import {
   type Snapshot,
   type SnapshotSelector,
 } from '../model/index.js';
-import { halfFilled, logOf, mayHaveWritten, readingJob } from '../model/reading-jobs.js';
+import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { resticTask } from '../model/restic-task.js';
 import { explainFailure, type ScriptEvent } from './backup.js';
 import { backupJobs, usesOf } from './repository.js';
@@ -120,7 +121,7 @@ function run<T>(
   report: Report<JobEvent>,
   use: (task: Task) => Promise<T>,
 ): Promise<T> {
-  const spec = readingJob(name, task, nodeId);
+  const spec = singleRunOn(name, task, nodeId);
   return withJob(connection, spec, report, async (id) => use(await awaitTask(connection, id))).catch(forAdmins);
 }
 

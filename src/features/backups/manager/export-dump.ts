@@ -2,11 +2,12 @@ import { taskState, TaskState, type ExportDumpRequest, type Task } from '../../.
 import { Handoff, newId, oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
+import { jobNode } from '../../jobs/manager/leader-jobs.js';
 import { chooseSnapshot, lineageOf, SECRET_FILE, type Snapshot } from '../model/index.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
 import { pathInVolume, readPath, untilMark, type ReadOutput } from './export-files.js';
 import { withLeaderJob } from './leader-job.js';
-import { ERROR_CHARACTERS_MAX, idleTask, sessionNode } from './repository-session.js';
+import { ERROR_CHARACTERS_MAX, idleTask } from './repository-session.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { sourceOf } from './restore-sources.js';
 
@@ -32,7 +33,7 @@ export async function* exportDump(
     method: path === undefined ? 'dump' : 'files',
   });
   yield { snapshot };
-  const usual = repository.placement === undefined ? store.view((tx) => sessionNode(tx, deps.nodeId)) : undefined;
+  const usual = repository.placement === undefined ? store.view((tx) => jobNode(tx, deps.nodeId)) : undefined;
   const task = idleTask(repository, EXPORT_MS);
   const job = { name: 'swarmctl-export', task, nodeId: nodeId || (usual?.id ?? ''), usesRunning: true };
   const parts = new Handoff<Uint8Array>();

@@ -25,6 +25,7 @@ import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../
 import { isHeld } from '../../automation/model/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { dataRecord, nodeTrouble } from '../../data/model/index.js';
+import type { LeaderJobDeps } from '../../jobs/manager/leader-jobs.js';
 import {
   backedUpBy,
   BACKUP_FAILURES,
@@ -39,7 +40,7 @@ import {
 import { isPrunedByLeader } from '../model/pruning.js';
 import { resticTask, type ResticAction } from '../model/restic-task.js';
 import { attemptsOf, lastAttemptMs, putAttempts, removeAttempts, STATE_SUBJECT, withAttempt } from './attempts.js';
-import { withLeaderJob, type LeaderJobDeps } from './leader-job.js';
+import { withLeaderJob } from './leader-job.js';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

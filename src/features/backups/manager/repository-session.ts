@@ -1,22 +1,13 @@
-import {
-  NodeRole,
-  NodeSpec_Availability,
-  NodeStatus_State,
-  taskState,
-  TaskState,
-  type Node,
-  type TaskSpec,
-} from '../../../api/index.js';
+import { taskState, TaskState, type TaskSpec } from '../../../api/index.js';
 import { oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
-import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
+import { jobNode, type LeaderJobDeps } from '../../jobs/manager/leader-jobs.js';
 import { SESSION_NAME } from '../model/index.js';
 import { IDLE_SCRIPT } from '../model/disk-use.js';
 import { withContainer } from '../model/restic-task.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
-import { withLeaderJob, type LeaderJobDeps } from './leader-job.js';
+import { withLeaderJob } from './leader-job.js';
 
 /** After this time the task ends by itself, also under a leader that does not know it. */
 export const SESSION_MS = 3 * 3_600_000;
@@ -39,7 +30,7 @@ export function withSession<T>(
   use: (session: RepositorySession) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
-  const node = deps.store.view((tx) => sessionNode(tx, deps.nodeId));
+  const node = deps.store.view((tx) => jobNode(tx, deps.nodeId));
   if (node === undefined) {
     throw refusal('no node can run restic: one must be active, and have this release of swarmd');
   }
@@ -60,21 +51,6 @@ export function idleTask(repository: TaskSpec, lifeMs: number): TaskSpec {
     command: ['sh', '-c', `${IDLE_SCRIPT} ${lifeMs / 1_000} & wait`],
     args: [],
   });
-}
-
-/** Of those that run containers, the leader's own node, or else another manager, or else a worker. */
-export function sessionNode(tx: ReadTransaction, leaderId: string): Node | undefined {
-  const rank = (node: Node): number =>
-    (hasAbility(node, CONTAINERS_ABILITY) ? 0 : 3) +
-    (node.id === leaderId ? 0 : node.role === NodeRole.MANAGER ? 1 : 2);
-  return tx
-    .find('node', by.all())
-    .filter(
-      ({ status, spec }) =>
-        status?.state === NodeStatus_State.READY && spec?.availability === NodeSpec_Availability.ACTIVE,
-    )
-    .filter((node) => hasAbility(node, SINCE_0_11))
-    .sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1))[0];
 }
 
 function sessionIn(tunnels: TunnelOpener, taskId: string, signal: AbortSignal): RepositorySession {

@@ -1,7 +1,7 @@
 import { create, RestoreRequestSchema, type Restore, type RestoredVolume } from '../../../api/index.js';
 import type { WriteTransaction } from '../../../store/index.js';
+import { createJob } from '../../jobs/manager/leader-jobs.js';
 import { serviceNameFor } from '../model/index.js';
-import { createJob } from './leader-job.js';
 import type { RestoreDeps } from './restore-jobs.js';
 import { placeOf, settingsFor } from './restore-records.js';
 import { fillTask } from './restore-sources.js';

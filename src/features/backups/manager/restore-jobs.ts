@@ -2,10 +2,11 @@ import { isComplete, LogStream, type Logs, type Task, type TaskSpec } from '../.
 import { Code, errorText, oneLine, SwarmError, type FeatureLog } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import type { Replacer } from '../../data/manager/index.js';
+import { logOf } from '../../jobs/model/single-run.js';
 import { parseSnapshots, type Snapshot } from '../model/index.js';
 import type { JudgeEntry } from '../model/job-author.js';
 import { notesIn, scratchIn } from '../model/pipe.js';
-import { failureOf, logOf } from '../model/reading-jobs.js';
+import { failureOf } from '../model/reading-jobs.js';
 import { resticTask } from '../model/restic-task.js';
 import { withLeaderJob } from './leader-job.js';
 import type { SessionDeps } from './repository-session.js';

@@ -28,9 +28,9 @@ import {
 } from '../../../store/index.js';
 import { finalRefusal, isFinalRefusal, isNodeLost, type Arrival } from '../../data/manager/index.js';
 import { isScratchName, nodeTrouble } from '../../data/model/index.js';
+import { endedTask, removeJob } from '../../jobs/manager/leader-jobs.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
-import { endedTask, removeJob } from './leader-job.js';
 import { PENDING_JOB, startFill } from './restore-fills.js';
 import { explain, notesOf, type RestoreDeps } from './restore-jobs.js';
 import {

@@ -14,7 +14,7 @@ import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords } from '../../data/model/index.js';
 import { nextTime, parseSchedule, scheduleProblem, TimeZone } from '../../jobs/manager/index.js';
-import { ACCOUNTS, HOST_RECORDS } from '../../proxy/model/certificates.js';
+import { ACCOUNTS, DNS_RECORDS, HOST_RECORDS, LEGO_SCRIPTS } from '../../proxy/model/certificates.js';
 import { PROXY_STATE_NAME } from '../../proxy/model/index.js';
 import { lastAttemptMs } from './attempts.js';
 
@@ -46,7 +46,8 @@ export function stateFingerprint(tx: ReadTransaction): string {
   const settings = tx
     .find('resource', by.all())
     .filter(({ kind, annotations }) => SETTINGS_KINDS.test(kind) && annotations?.name !== PROXY_STATE_NAME);
-  const secrets = tx.find('secret', by.all()).filter((one) => !HOST_RECORDS.holds(one) && !ACCOUNTS.holds(one));
+  const ofOrders = [ACCOUNTS, HOST_RECORDS, DNS_RECORDS, LEGO_SCRIPTS];
+  const secrets = tx.find('secret', by.all()).filter((one) => !ofOrders.some((kind) => kind.holds(one)));
   const versioned = [...tx.find('cluster', by.all()), ...secrets, ...settings];
   const parts = [
     ...declaredServices(tx).map(({ id, specVersion }) => `${id} ${specVersion?.index}`),
@@ -56,6 +57,7 @@ export function stateFingerprint(tx: ReadTransaction): string {
     ),
     ...ACCOUNTS.all(tx).map(({ thumbprint }) => thumbprint),
     ...HOST_RECORDS.all(tx).flatMap(({ ordered }) => ordered?.certificate?.chainPem ?? []),
+    ...DNS_RECORDS.all(tx).map(({ name, dns, ordered }) => JSON.stringify([name, dns, ordered?.certificate?.id])),
     ...dataRecords(tx).map(({ volume, nodeId }) => `${volume} ${nodeId}`),
   ];
   return createHash('sha256').update(parts.sort().join('\n')).digest('hex');

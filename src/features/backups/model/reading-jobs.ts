@@ -1,44 +1,11 @@
-import {
-  create,
-  LogStream,
-  PlacementSchema,
-  taskState,
-  TaskState,
-  type Logs,
-  type ServiceSpec,
-  type Task,
-  type TaskSpec,
-} from '../../../api/index.js';
+import { LogStream, taskState, TaskState, type Logs, type Task } from '../../../api/index.js';
 import { argv, commandLine, errorText, oneLine } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
-import { singleRun, whyNotComplete } from '../../jobs/model/single-run.js';
+import { logOf, whyNotComplete } from '../../jobs/model/single-run.js';
 import { BACKUP_FAILURES, backupFailureOf } from './backup-failures.js';
-
-const LOG_TIMEOUT_MS = 30_000;
 
 /** How many lines of a failed task's log are reported, and how much of each. */
 const REPORTED = { lines: 10, characters: 400 };
-
-/** @param nodeId replaces the task's own placement, unless it is empty. */
-export function readingJob(name: string, task: TaskSpec, nodeId: string): ServiceSpec {
-  const placement = nodeId === '' ? task.placement : create(PlacementSchema, { constraints: [`node.id==${nodeId}`] });
-  return singleRun(name, { ...task, placement });
-}
-
-/** What a task has printed. */
-export async function logOf(
-  logs: RpcClient<typeof Logs>,
-  taskId: string,
-  stream: LogStream,
-  signal: AbortSignal,
-): Promise<string> {
-  const request = { selector: { taskIds: [taskId] }, options: { follow: false, streams: [stream] } };
-  const parts: Uint8Array[] = [];
-  for await (const { messages } of logs.subscribeLogs(request, { signal, timeoutMs: LOG_TIMEOUT_MS })) {
-    parts.push(...messages.filter((message) => message.stream === stream).map(({ data }) => data));
-  }
-  return Buffer.concat(parts).toString();
-}
 
 /** Why a task of the backup program did not complete, with the remedy, and its last errors. */
 export async function failureOf(

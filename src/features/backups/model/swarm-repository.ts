@@ -14,6 +14,7 @@ import {
 import { imageSetting } from '../../../specs/default-image.js';
 import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { resourceKind, type ReadTransaction } from '../../../store/index.js';
+import { LEGO_SCRIPT_PREFIX } from '../../proxy/model/certificates.js';
 import { backedUpBy, ownSeries } from './backup-job.js';
 import { RESTIC_DEFAULTS, SECRET_FILE } from './job-settings.js';
 
@@ -21,6 +22,9 @@ export const SWARM_REPOSITORY_KIND = { name: 'com.swarmkit.backup.repository', d
 
 /** How the names of the internal secrets with the swarm's restic.env begin. No service of a user can mount one. */
 export const SWARM_KEYS_PREFIX = 'com.swarmkit.backup/keys-';
+
+/** The internal secrets that the leader's jobs get: the keys of the repository, and those of a DNS provider. */
+const KEY_PREFIXES = [SWARM_KEYS_PREFIX, LEGO_SCRIPT_PREFIX];
 
 /** How the name of the job begins in which the leader stores the swarm's state. */
 export const SESSION_NAME = 'swarmkit-backup';
@@ -66,11 +70,12 @@ export function hasOwnRepository(spec: ServiceSpec | undefined): boolean {
 }
 
 export function holdsSwarmKeys(secret: Secret): boolean {
-  return nameOf(secret).startsWith(SWARM_KEYS_PREFIX);
+  return KEY_PREFIXES.some((prefix) => nameOf(secret).startsWith(prefix));
 }
 
 export function usesSwarmKeys(task: TaskSpec | undefined): boolean {
-  return containerOfSpec(task)?.secrets.some(({ secretName }) => secretName.startsWith(SWARM_KEYS_PREFIX)) === true;
+  const secrets = containerOfSpec(task)?.secrets ?? [];
+  return secrets.some(({ secretName }) => KEY_PREFIXES.some((prefix) => secretName.startsWith(prefix)));
 }
 
 export function isSession(spec: ServiceSpec | undefined): boolean {

@@ -3,22 +3,28 @@ import {
   DriverSchema,
   isComplete,
   isTerminal,
+  PlacementSchema,
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
   ServiceSpecSchema,
   taskReason,
   taskState,
   TaskState,
+  type Logs,
+  type LogStream,
   type ServiceSpec,
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
+import type { RpcClient } from '../../../rpc/index.js';
 import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { ALERTS_LABEL } from '../../alerts/model/labels.js';
 import { filesText } from '../../data/model/index.js';
 
 /** A task that no node takes for this long will not get one by waiting. */
 export const UNPLACED_MS = 10_000;
+
+const LOG_TIMEOUT_MS = 30_000;
 
 /** The task of a job from `singleRun` that has ended, or will never start. */
 export function endOfRun(tasks: readonly Task[], waitedMs: number): Task | undefined {
@@ -53,4 +59,25 @@ export function singleRun(name: string, task: TaskSpec, labels: Readonly<Record<
       logDriver: create(DriverSchema, { name: 'json-file' }),
     },
   });
+}
+
+/** @param nodeId replaces the task's own placement, unless it is empty. */
+export function singleRunOn(name: string, task: TaskSpec, nodeId: string): ServiceSpec {
+  const placement = nodeId === '' ? task.placement : create(PlacementSchema, { constraints: [`node.id==${nodeId}`] });
+  return singleRun(name, { ...task, placement });
+}
+
+/** What a task has printed. */
+export async function logOf(
+  logs: RpcClient<typeof Logs>,
+  taskId: string,
+  stream: LogStream,
+  signal: AbortSignal,
+): Promise<string> {
+  const request = { selector: { taskIds: [taskId] }, options: { follow: false, streams: [stream] } };
+  const parts: Uint8Array[] = [];
+  for await (const { messages } of logs.subscribeLogs(request, { signal, timeoutMs: LOG_TIMEOUT_MS })) {
+    parts.push(...messages.filter((message) => message.stream === stream).map(({ data }) => data));
+  }
+  return Buffer.concat(parts).toString();
 }

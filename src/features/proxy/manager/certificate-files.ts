@@ -1,5 +1,5 @@
 import { create, SiteCertificateSchema, type SiteCertificate } from '../../../api/index.js';
-import { invalid, listOf } from '../../../base/index.js';
+import { errorText, invalid, listOf, refusal } from '../../../base/index.js';
 import {
   isIssuedBy,
   isMadeFor,
@@ -15,6 +15,7 @@ import {
   type WebCrypto,
 } from '../../../ca/index.js';
 import { hostName } from '../model/index.js';
+import { AcmeError } from './acme-client.js';
 
 const ID_LENGTH = 12;
 /** For the clocks of the CA and of the leader. */
@@ -60,8 +61,19 @@ export async function ownCertificateIn(
   return { certificate, warnings: lacksIssuer ? [warning] : [] };
 }
 
-/** Reads what a CA has issued. The id for Renewal Information is empty if the certificate lacks its parts. */
-export function issuedCertificateIn(pem: string, key: PrivateKey) {
+/** Reads what a CA has issued. A certificate that cannot be served ends its order. */
+export function issuedFor(name: string, pem: string, key: PrivateKey) {
+  try {
+    const issued = issuedCertificateIn(pem, key);
+    if (!issued.certificate.names.includes(name)) throw refusal('it is for another name');
+    return issued;
+  } catch (error) {
+    throw new AcmeError(`the CA's certificate cannot be used: ${errorText(error)}`, 'refused');
+  }
+}
+
+/** The id for Renewal Information is empty if the certificate lacks its parts. */
+function issuedCertificateIn(pem: string, key: PrivateKey) {
   const chain = chainFor(key, certificatesIn(pem, "the CA's answer"));
   const keyId = toX509(chain[0]).getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
   // DER puts a zero before a first byte that would make the number negative.

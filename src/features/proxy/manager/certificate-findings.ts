@@ -7,17 +7,31 @@ import {
   type ProxySettings,
   type SiteCertificate,
 } from '../../../api/index.js';
-import { argv, listOf, remedy } from '../../../base/index.js';
+import { argv, commandLine, listOf, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { HOST_RECORDS } from '../model/certificates.js';
-import { enabledProxy, HTTPS_LABEL } from '../model/index.js';
-import { DAY_MS, failureOf, isFromFormerCa, lastTenthMs, MINUTE_MS, proxyAnswers } from './certificate-rules.js';
+import { ACCOUNTS, DNS_RECORDS, HOST_RECORDS, orderCommand } from '../model/certificates.js';
+import { enabledProxy, HTTPS_LABEL, wildcardOf } from '../model/index.js';
+import { minuteText } from '../model/url-checks.js';
+import {
+  DAY_MS,
+  failureOf,
+  isFromFormerCa,
+  lastTenthMs,
+  MINUTE_MS,
+  PREVIEW_CERTIFICATES_MAX,
+  previewsWaitUntilMs,
+  proxyAnswers,
+} from './certificate-rules.js';
 import { noticeMs, OWN_NOTICE_MS, shadowedBy, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /** These cover a restart of a node or of the CA. */
 const ELSEWHERE_MS = 30_000;
 const FAILING_MS = MINUTE_MS;
 const MISSING_MS = 5 * MINUTE_MS;
+/** Some providers take a quarter of an hour to publish a record. */
+const MISSING_BY_DNS_MS = 20 * MINUTE_MS;
+
+const PREVIEW_LIMIT = `previews have used up their ${PREVIEW_CERTIFICATES_MAX} certificates of the last seven days`;
 
 const ADD = argv`swarmctl certificate add --cert FILE --key FILE`;
 
@@ -35,16 +49,84 @@ export function certificateFindings(tx: ReadTransaction, nowMs: number): readonl
   if (settings === undefined || !proxyAnswers(tx, settings)) return [];
   const sites = routedHostsOf(tx, nowMs);
   const problems = sites.flatMap((site) => {
+    if (site.dnsName !== undefined) return [];
     const record = HOST_RECORDS.get(tx, site.name);
     const dns = record && site.isProbed ? elsewhereProblem(site, record, nowMs) : undefined;
     const found =
       site.isOrdered && site.own === undefined
-        ? record && orderProblem(site, record, settings, nowMs)
+        ? record && (limitProblem(tx, site, record, nowMs) ?? orderProblem(site, record, settings, nowMs))
         : ownProblem(site, record, settings, nowMs);
     return [dns, found].filter((problem) => problem !== undefined);
   });
   const groups = Map.groupBy([...problems, ...ofShadowed(problems, sites, nowMs)], ({ id, cause }) => cause ?? id);
-  return [...groups.values()].flatMap(merged);
+  const byDns = settings.acmeDirectory === '' ? [] : DNS_RECORDS.all(tx);
+  return [
+    ...[...groups.values()].flatMap(merged),
+    ...byDns.flatMap((record) => dnsFinding(record, sites, settings, nowMs) ?? []),
+  ];
+}
+
+/** One finding stands for all names that wait for this certificate. */
+function dnsFinding(
+  record: HostRecord,
+  sites: readonly RoutedHost[],
+  settings: ProxySettings,
+  nowMs: number,
+): Finding | undefined {
+  const { name, ordered, order, dns } = record;
+  const failure = failureOf(record, settings);
+  const sinceMs = failure?.sinceMs ?? Math.max(record.sinceMs, ordered?.renewAtMs ?? 0);
+  if (!failure?.refused && nowMs - sinceMs < (failure ? FAILING_MS : MISSING_BY_DNS_MS)) return undefined;
+  const isLate = sites.some(
+    (site) => site.dnsName === name && site.certificate && nowMs >= lastTenthMs(site.certificate),
+  );
+  const certificate = ordered?.certificate;
+  const waiting = order
+    ? "lego's job has not ended yet"
+    : 'the order waits for its turn, or for a leader of this release';
+  return {
+    id: `certificate:${name}`,
+    subject: name,
+    severity: isLate ? 'critical' : 'warning',
+    code: certificate === undefined ? 'certificate-missing' : 'certificate-expires',
+    what:
+      certificate === undefined
+        ? `there is no certificate for ${name}`
+        : `the certificate for ${name} is not renewed, and ${expiryOf(certificate, nowMs)}`,
+    why: failure?.error ?? waiting,
+    ...remedy(
+      'the swarm retries automatically; to correct the provider, its keys, the resolvers or the image:',
+      orderCommand(name, dns),
+    ),
+    sinceMs,
+  };
+}
+
+/** Until when the limit for previews holds back the name's first order. Zero if it does not. */
+function limitedUntilMs(tx: ReadTransaction, site: RoutedHost, nowMs: number): number {
+  const waits = site.isPreview && site.isOrdered && !site.certificate && !HOST_RECORDS.get(tx, site.name)?.order;
+  return waits ? previewsWaitUntilMs(ACCOUNTS.get(tx, ''), nowMs) : 0;
+}
+
+function limitProblem(
+  tx: ReadTransaction,
+  site: RoutedHost,
+  { sinceMs }: HostRecord,
+  nowMs: number,
+): Problem | undefined {
+  const untilMs = limitedUntilMs(tx, site, nowMs);
+  if (untilMs === 0) return undefined;
+  return {
+    site,
+    id: `certificate:${site.name}`,
+    cause: `certificates:previews-${wildcardOf(site.name)}`,
+    severity: 'warning',
+    code: 'certificate-missing',
+    what: (names) => `there is no certificate for ${names}`,
+    why: `${PREVIEW_LIMIT}, and get the next one at ${minuteText(untilMs)}; the rest of the CA's limit is kept for production`,
+    ...remedy('order one wildcard for all previews:', orderCommand(wildcardOf(site.name))),
+    sinceMs,
+  };
 }
 
 /** A certificate that is about to expire also concerns the other names for which Traefik may choose it. */
@@ -59,18 +141,19 @@ function ofShadowed(problems: readonly Problem[], sites: readonly RoutedHost[], 
 }
 
 /** What keeps a browser from the name right now. Empty if nothing is known to. */
-export function siteProblem(
-  tx: ReadTransaction,
-  { name, isHttps, isOrdered, isProbed, certificate }: RoutedHost,
-  nowMs: number,
-): string {
+export function siteProblem(tx: ReadTransaction, site: RoutedHost, nowMs: number): string {
+  const { name, isHttps, isOrdered, isProbed, dnsName, certificate } = site;
   if (certificate && certificate.notAfterMs <= nowMs) return `its certificate ${expiryOf(certificate, nowMs)}`;
+  if (limitedUntilMs(tx, site, nowMs) > 0) {
+    const command = commandLine(orderCommand(wildcardOf(name)));
+    return `it has no certificate, because ${PREVIEW_LIMIT}; an admin can order a wildcard: ${command}`;
+  }
   const { elsewhere } = HOST_RECORDS.get(tx, name) ?? {};
   if (isProbed && elsewhere?.disproved === false) {
     return `DNS does not ${elsewhere.partly ? 'always ' : ''}point to this swarm`;
   }
   if (!isHttps || certificate !== undefined) return '';
-  return isOrdered ? 'it has no certificate yet' : 'it has no certificate';
+  return isOrdered || dnsName !== undefined ? 'it has no certificate yet' : 'it has no certificate';
 }
 
 function merged(problems: readonly Problem[]): readonly Finding[] {
@@ -191,17 +274,19 @@ function ownProblem(
 ): Problem | undefined {
   if (!site.isHttps) return undefined;
   const { certificate } = site;
-  const isWildcard = site.name.startsWith('*');
+  const needsDns = site.name.startsWith('*') && settings.acmeDirectory !== '';
+  const unordered = needsDns ? 'the swarm has no DNS provider for this wildcard' : 'the proxy is set to use no CA';
+  const order = needsDns && remedy('or order it:', orderCommand(site.name));
   if (certificate === undefined) {
     return {
       site,
       id: `certificate:${site.name}`,
-      cause: `certificates:${isWildcard ? 'wildcard' : 'no-ca'}`,
+      cause: `certificates:${needsDns ? 'wildcard' : 'no-ca'}`,
       severity: 'warning',
       code: 'certificate-missing',
       what: (names) => `there is no certificate for ${names}`,
-      why: isWildcard ? 'the swarm orders no wildcard certificates' : 'the proxy is set to use no CA',
-      ...remedy('add your own:', ADD, `or use plain HTTP with the label ${HTTPS_LABEL}=false`),
+      why: unordered,
+      ...remedy('add your own:', ADD, order, `or use plain HTTP with the label ${HTTPS_LABEL}=false`),
       sinceMs: nowMs,
     };
   }
@@ -213,7 +298,6 @@ function ownProblem(
   const hasSuccessor = (record?.ordered?.certificate?.notAfterMs ?? 0) > (failure ? notAfterMs : nowMs);
   const isOrdering = nowMs < notAfterMs && nowMs - Math.max(sinceMs, record?.sinceMs ?? 0) < MISSING_MS;
   if (site.isOrdered && (hasSuccessor || isOrdering)) return undefined;
-  const unordered = isWildcard ? 'the swarm orders no wildcard certificates' : 'the proxy is set to use no CA';
   const why = site.isOrdered ? `the CA has issued no replacement${failure ? `: ${failure.error}` : ' yet'}` : unordered;
   return {
     site,
@@ -226,6 +310,7 @@ function ownProblem(
     ...remedy(
       'add a new one:',
       ADD,
+      order,
       site.isOrdered && remedy('or fix what stops the order:', argv`swarmctl certificate ls`),
     ),
     sinceMs,

@@ -13,7 +13,6 @@ import {
   LinkedController,
   noteFailure,
   orAborted,
-  refusal,
   reportBug,
   sleep,
   WakeUp,
@@ -25,27 +24,30 @@ import {
 import { generateKey, keyPem, parsePrivateKey } from '../../../ca/index.js';
 import { isProxyTask } from '../../../specs/labels.js';
 import { runReconciler, type ObjectEvent, type ReconcilerDeps, type WriteTransaction } from '../../../store/index.js';
-import { ACCOUNTS, CERTIFICATE_RECORDS, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.js';
+import { ACCOUNTS, CERTIFICATE_RECORDS, DNS_RECORDS, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.js';
 import { enabledProxy, hasHostLabel, PROXY_KIND } from '../model/index.js';
 import { AcmeClient, AcmeError, thumbprintOf, type AcmeDeps } from './acme-client.js';
-import { issuedCertificateIn } from './certificate-files.js';
+import { issuedFor } from './certificate-files.js';
 import {
   afterAsking,
   afterFailure,
   afterIssue,
   afterOrder,
+  afterPreviewOrder,
   afterProbe,
   digestOf,
   keptUntilMs,
   MINUTE_MS,
   orderAtMs,
+  previewsWaitUntilMs,
   proxyAnswers,
+  withOwner,
 } from './certificate-rules.js';
 import { probeHost } from './host-probe.js';
 import { nextChangeMs, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /** Names that are probed or ordered at the same time. Let's Encrypt takes bursts of ten requests for a nonce. */
-const RECONCILES_MAX = 8;
+const RECONCILES_MAX = { production: 8, previews: 2 };
 
 /** Between two probes of a name that leads here. */
 const PROBE_MS = 5 * MINUTE_MS;
@@ -81,7 +83,7 @@ interface Setting {
 export class CertificateKeeper implements Component {
   readonly #deps: KeeperDeps;
   readonly #wakeUp = new WakeUp();
-  readonly #reconciles = new Map<string, Promise<void>>();
+  readonly #reconciles = new Map<string, { readonly isPreview: boolean; readonly done: Promise<void> }>();
   /** By name, on the monotonic clock: when the next reconcile is due, and before which time there is none. */
   readonly #next = new Map<string, Partial<Record<'probeAtMs' | 'restUntilMs' | 'failures', number>>>();
   /** The names whose last probe has failed. */
@@ -105,7 +107,8 @@ export class CertificateKeeper implements Component {
             tables: ['service', 'task', 'secret', 'resource'],
             filter: concernsCertificates,
             observe: (event) => {
-              if (event.table !== 'secret' || OWN_CERTIFICATES.holds(event.object)) this.#sites = undefined;
+              if (event.table !== 'secret' || OWN_CERTIFICATES.holds(event.object) || DNS_RECORDS.holds(event.object))
+                this.#sites = undefined;
               else if (HOST_RECORDS.holds(event.object)) this.#dueMs.delete(HOST_RECORDS.recordIn(event.object).name);
             },
             act: (_pace, isolation) => this.#act(isolation, reconciles.signal),
@@ -116,7 +119,7 @@ export class CertificateKeeper implements Component {
       );
     } finally {
       reconciles.abort(canceled('the orders of certificates'));
-      await Promise.all(this.#reconciles.values());
+      await Promise.all([...this.#reconciles.values()].map(({ done }) => done));
       this.#next.clear();
       this.#failing.clear();
       this.#client = undefined;
@@ -145,11 +148,13 @@ export class CertificateKeeper implements Component {
       else wakeAtMs = Math.min(wakeAtMs, atMs);
     }
     for (const { site } of due.sort((a, b) => a.atMs - b.atMs)) {
-      if (this.#reconciles.size >= RECONCILES_MAX) break;
+      const { name, isPreview } = site;
+      const running = [...this.#reconciles.values()].filter((other) => other.isPreview === isPreview);
+      if (running.length >= RECONCILES_MAX[isPreview ? 'previews' : 'production']) continue;
       // Other names may have used up the account's orders since.
       const atMs = this.#schedule(site, setting);
       if (atMs > clock.monotonicMs()) wakeAtMs = Math.min(wakeAtMs, atMs);
-      else this.#reconciles.set(site.name, this.#attempt(site, setting, signal));
+      else this.#reconciles.set(name, { isPreview, done: this.#attempt(site, setting, signal) });
     }
     return wakeAtMs;
   }
@@ -159,17 +164,17 @@ export class CertificateKeeper implements Component {
     if (this.#sites !== undefined && nowMs >= this.#sites.fromMs && nowMs < this.#sites.untilMs) return this.#sites;
     const routed = this.#deps.store.view((tx) => routedHostsOf(tx, nowMs));
     const all = routed.filter(({ isProbed }) => isProbed);
-    await this.#forgetAllBut(new Set(all.map(({ name }) => name)), signal);
+    await this.#forgetAllBut(routed, signal);
     this.#dueMs.clear();
     return (this.#sites = { all, fromMs: nowMs, untilMs: Math.min(Math.ceil(nextChangeMs(routed)), nowMs + PROBE_MS) });
   }
 
   /** Returns the time of the name's next reconcile, on the monotonic clock. */
-  #schedule({ name, isOrdered }: RoutedHost, { settings, account }: Setting): number {
+  #schedule({ name, isOrdered, isPreview }: RoutedHost, { settings, account }: Setting): number {
     const { clock } = this.#deps;
     const { probeAtMs = -Infinity, restUntilMs = -Infinity } = this.#next.get(name) ?? {};
     const nowMs = clock.nowMs();
-    const waitMs = isOrdered ? orderAtMs(this.#recordOf(name), account, settings, nowMs) - nowMs : Infinity;
+    const waitMs = isOrdered ? orderAtMs(this.#recordOf(name), account, settings, nowMs, isPreview) - nowMs : Infinity;
     const atMs = Math.max(Math.min(probeAtMs, clock.monotonicMs() + waitMs), restUntilMs);
     this.#dueMs.set(name, atMs);
     return atMs;
@@ -189,20 +194,27 @@ export class CertificateKeeper implements Component {
         this.#dueMs.delete(name);
         this.#next.set(name, next);
         this.#reconciles.delete(name);
+        // A preview that was removed in the meantime has left its record.
+        if (host.isPreview && !this.#sites?.all.includes(host)) this.#sites = undefined;
         this.#wakeUp.notify();
       });
   }
 
-  async #reconcile({ name, isOrdered }: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
+  async #reconcile(host: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
+    const { name, isOrdered, isPreview } = host;
     const { store, clock } = this.#deps;
     const result = await probeHost(name, setting.account.thumbprint, this.#deps, signal);
-    await this.#change(name, (record) => afterProbe(record, result, clock.nowMs()), signal);
+    await this.#change(
+      name,
+      (record) => afterProbe(withOwner(record, isPreview, clock.nowMs()), result, clock.nowMs()),
+      signal,
+    );
     if (!isOrdered) return;
     await this.#askForWindow(name, setting, signal);
     const account = store.view((tx) => ACCOUNTS.get(tx, ''));
     const nowMs = clock.nowMs();
-    if (orderAtMs(this.#recordOf(name), account, setting.settings, nowMs) <= nowMs)
-      await this.#order(name, setting, signal);
+    if (orderAtMs(this.#recordOf(name), account, setting.settings, nowMs, isPreview) <= nowMs)
+      await this.#order(host, setting, signal);
   }
 
   #probePeriodMs(name: string): number {
@@ -214,41 +226,61 @@ export class CertificateKeeper implements Component {
     return Math.min(Math.max(backOffMs, REPROBE_MS_MIN, this.#failing.size * REPROBE_MS_PER_NAME), PROBE_MS);
   }
 
-  async #order(name: string, setting: Setting, signal: AbortSignal): Promise<void> {
+  async #order(host: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
+    const { name } = host;
     const { clock, crypto, log } = this.#deps;
     const { settings, client } = setting;
     const directory = settings.acmeDirectory;
     try {
       const { order: begun } = this.#recordOf(name);
-      const order = begun?.directory === directory ? begun : await this.#begin(name, setting, signal);
+      const order = begun?.directory === directory ? begun : await this.#begin(host, setting, signal);
+      if (order === undefined) return;
       const key = await parsePrivateKey(crypto, order.keyPem, "the order's key");
       const endMs = clock.monotonicMs() + ROUTES_WAIT_MS_MAX;
       while (!this.#deps.answersChallenges(name) && clock.monotonicMs() < endMs)
         await sleep(clock, ROUTES_POLL_MS, signal);
       const chain = await client.finish(order.url, name, key, signal);
-      const issued = { directory, ...issuedFor(name, () => issuedCertificateIn(chain, key)) };
-      await this.#change(name, (record) => afterIssue(record, issued, clock.nowMs()), signal);
+      const issued = { directory, ...issuedFor(name, chain, key) };
+      await this.#endOrder(name, (record) => afterIssue(record, issued, clock.nowMs()), signal);
       log.info({ name }, 'got a certificate');
     } catch (error) {
       if (signal.aborted || !(error instanceof AcmeError)) throw error;
-      await this.#change(name, (record) => afterFailure(record, error, settings, clock.nowMs()), signal);
+      await this.#endOrder(name, (record) => afterFailure(record, error, settings, clock.nowMs()), signal);
       log.warn({ name, error: error.message }, 'cannot get a certificate, will retry');
     }
   }
 
-  /** The CA issues nothing before the order and its key are stored. */
-  async #begin(name: string, { settings, account, client }: Setting, signal: AbortSignal) {
+  /** Stores the result of an order, and corrects the count of the previews' certificates. */
+  #endOrder(name: string, end: (record: HostRecord) => HostRecord, signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#deps;
+    const change = (record: HostRecord, tx: WriteTransaction): HostRecord => {
+      const [ended, account, url = ''] = [end(record), ACCOUNTS.get(tx, ''), record.order?.url];
+      if (ended.order === undefined && account?.previewOrders[url] !== undefined)
+        ACCOUNTS.put(tx, random, afterPreviewOrder(account, url, ended.failure ? 'refused' : 'issued', clock.nowMs()));
+      return ended;
+    };
+    return this.#change(name, change, signal);
+  }
+
+  /**
+   * The CA issues nothing before the order and its key are stored. Returns no order if another preview has taken the
+   * week's last certificate in the meantime.
+   */
+  async #begin({ name, isPreview }: RoutedHost, { settings, account, client }: Setting, signal: AbortSignal) {
     const { clock, crypto, random } = this.#deps;
     const directory = settings.acmeDirectory;
     const { ordered } = this.#recordOf(name);
     const url = await client.begin(name, ordered?.directory === directory ? ordered.renewalId : '', signal);
     const order = create(AcmeOrderSchema, { directory, url, keyPem: keyPem(await generateKey(crypto)) });
     const change = (record: HostRecord, tx: WriteTransaction): HostRecord => {
-      ACCOUNTS.put(tx, random, afterOrder(ACCOUNTS.get(tx, '') ?? account, clock.nowMs()));
+      const nowMs = clock.nowMs();
+      const spent = afterOrder(ACCOUNTS.get(tx, '') ?? account, nowMs);
+      if (isPreview && previewsWaitUntilMs(spent, nowMs) > 0) return { ...record, order: undefined };
+      ACCOUNTS.put(tx, random, isPreview ? afterPreviewOrder(spent, url, 'begun', nowMs) : spent);
       return { ...record, order };
     };
     await this.#change(name, change, signal);
-    return order;
+    return this.#recordOf(name).order;
   }
 
   async #askForWindow(name: string, { settings, client }: Setting, signal: AbortSignal): Promise<void> {
@@ -278,14 +310,20 @@ export class CertificateKeeper implements Component {
     return account;
   }
 
-  async #forgetAllBut(names: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+  async #forgetAllBut(routed: readonly RoutedHost[], signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
+    const sites = new Map(routed.map((site) => [site.name, site]));
     for (const kept of [this.#next, this.#failing])
-      for (const name of kept.keys()) if (!names.has(name)) kept.delete(name);
+      for (const name of kept.keys()) if (!sites.get(name)?.isProbed) kept.delete(name);
     for (const record of store.view(HOST_RECORDS.all)) {
-      if (names.has(record.name) || this.#reconciles.has(record.name) || keptUntilMs(record) > clock.nowMs()) continue;
+      const { name, ofPreview } = record;
+      const site = sites.get(name);
+      if (ofPreview && site?.isPreview === false)
+        await this.#change(name, (stored) => ({ ...stored, ofPreview: false }), signal);
+      const isKept = (site !== undefined || !ofPreview) && keptUntilMs(record) > clock.nowMs();
+      if (site?.isProbed || this.#reconciles.has(name) || isKept) continue;
       await orAborted(
-        store.update((tx) => HOST_RECORDS.remove(tx, record.name)),
+        store.update((tx) => HOST_RECORDS.remove(tx, name)),
         signal,
       );
     }
@@ -329,15 +367,4 @@ function concernsCertificates(event: ObjectEvent): boolean {
   if (event.table === 'task') return isProxyTask(event.object.spec);
   if (event.table === 'resource') return event.object.kind === PROXY_KIND.name;
   return event.table === 'secret' && event.object.spec?.annotations?.name.startsWith(CERTIFICATE_RECORDS) === true;
-}
-
-/** A certificate that cannot be served ends its order. */
-function issuedFor(name: string, read: () => ReturnType<typeof issuedCertificateIn>) {
-  try {
-    const issued = read();
-    if (!issued.certificate.names.includes(name)) throw refusal('it is for another name');
-    return issued;
-  } catch (error) {
-    throw new AcmeError(`the CA's certificate cannot be used: ${errorText(error)}`, 'refused');
-  }
 }

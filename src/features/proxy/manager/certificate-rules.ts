@@ -33,10 +33,15 @@ const REFUSALS: Allowance = { burst: 4, periodMs: 15 * MINUTE_MS };
 /** It allows an account 300 orders, and one more every 36 seconds. */
 const ORDERS: Allowance = { burst: 250, periodMs: 40_000 };
 
+/** Previews leave production half of these orders, and half of the 50 certificates that a domain gets in a week. */
+const PREVIEW_ORDERS: Allowance = { ...ORDERS, burst: ORDERS.burst / 2 };
+export const PREVIEW_CERTIFICATES_MAX = 25;
+const WEEK_MS = 7 * DAY_MS;
+
 /** A name that seems to lead elsewhere is still ordered after this time, because NAT may hide a node from itself. */
 const BLIND_ORDER_MS = 2 * MINUTE_MS;
 /** The longest limit of Let's Encrypt lasts a week. */
-const RETRY_AFTER_MS_MAX = 7 * DAY_MS;
+const RETRY_AFTER_MS_MAX = WEEK_MS;
 /** Between two questions for Renewal Information, unless the CA names a time. Source: RFC 9773. */
 const ASK_MS = 6 * HOUR_MS;
 
@@ -53,6 +58,7 @@ export function orderAtMs(
   account: AcmeAccount | undefined,
   settings: ProxySettings,
   nowMs: number,
+  isPreview = false,
 ): number {
   const failure = failureOf(record, settings);
   // A clock that was ahead must not stop all orders.
@@ -64,13 +70,45 @@ export function orderAtMs(
     retryMs,
     elsewhere?.disproved === false && elsewhere.sinceMs <= nowMs ? elsewhere.sinceMs + BLIND_ORDER_MS : 0,
     allowedAtMs(REFUSALS, record.refusalsRefilledMs, nowMs),
-    allowedAtMs(ORDERS, account?.ordersRefilledMs ?? 0, nowMs),
+    allowedAtMs(isPreview ? PREVIEW_ORDERS : ORDERS, account?.ordersRefilledMs ?? 0, nowMs),
+    isPreview ? previewsWaitUntilMs(account, nowMs) : 0,
   );
+}
+
+/** Zero unless previews have used up their certificates of the last seven days. */
+export function previewsWaitUntilMs(account: AcmeAccount | undefined, nowMs: number): number {
+  const timesMs = recentPreviewOrders(account, nowMs).map(([, atMs]) => atMs);
+  return timesMs.length < PREVIEW_CERTIFICATES_MAX ? 0 : Math.min(...timesMs) + WEEK_MS;
+}
+
+/** An order counts from its start, and anew from its certificate. One that the CA has refused no longer counts. */
+export function afterPreviewOrder(
+  account: AcmeAccount,
+  url: string,
+  step: 'begun' | 'issued' | 'refused',
+  nowMs: number,
+): AcmeAccount {
+  const others = Object.fromEntries(recentPreviewOrders(account, nowMs).filter(([other]) => other !== url));
+  return { ...account, previewOrders: step === 'refused' ? others : { ...others, [url]: nowMs } };
+}
+
+function recentPreviewOrders(account: AcmeAccount | undefined, nowMs: number): readonly [string, number][] {
+  return Object.entries(account?.previewOrders ?? {}).filter(([, atMs]) => Math.abs(nowMs - atMs) < WEEK_MS);
+}
+
+/** What production has stored stays its own while a preview has the name. Returns the same record if nothing changes. */
+export function withOwner(record: HostRecord, isPreview: boolean, nowMs: number): HostRecord {
+  const ofPreview = isPreview && (record.ofPreview || keptUntilMs(record) <= nowMs);
+  return ofPreview === record.ofPreview ? record : { ...record, ofPreview };
 }
 
 /** A staging CA replaces no certificate before its time, because browsers do not trust it. */
 export function isFromFormerCa({ directory }: OrderedCertificate, { acmeDirectory }: ProxySettings): boolean {
-  return directory !== acmeDirectory && !acmeDirectory.includes('staging');
+  return directory !== acmeDirectory && !isStaging(acmeDirectory);
+}
+
+export function isStaging(directory: string): boolean {
+  return directory.includes('staging');
 }
 
 /** The last failure, unless the user has changed the settings since. */

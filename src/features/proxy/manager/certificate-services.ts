@@ -5,18 +5,20 @@ import {
   OrderedCertificateSchema,
   SiteCertificates,
   timestampFromMs,
+  type HostRecord,
   type ListedCertificate,
   type SiteCertificate,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, compareTexts, listOf, refusal, SwarmError } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
-import { ACCOUNTS, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.js';
-import { enabledProxy, hostName } from '../model/index.js';
+import { ACCOUNTS, DNS_RECORDS, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.js';
+import { coversName, enabledProxy, hostName } from '../model/index.js';
 import { ownCertificateIn } from './certificate-files.js';
 import type { KeeperDeps } from './certificate-keeper.js';
-import { failureOf, orderAtMs, withoutBackOff } from './certificate-rules.js';
-import { servedCertificates, shadowedBy, routedHostsOf } from './served-certificates.js';
+import { failureOf, orderAtMs, withoutBackOff, withOwner } from './certificate-rules.js';
+import { orderByDns } from './dns-settings.js';
+import { servedCertificates, shadowedBy, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /** Each routed name is compared with all of them. */
 const OWN_MAX = 500;
@@ -32,6 +34,7 @@ export function certificateService(deps: ServiceDeps): BoundService {
       const overlaps = store.view((tx) => overlapWarnings(tx, certificate, clock.nowMs()));
       return { id: certificate.id, warnings: [...warnings, ...overlaps] };
     },
+    orderCertificate: (request) => store.update((tx) => orderByDns(tx, request, deps)),
     removeCertificate: ({ name }) => store.update((tx) => remove(tx, hostName(name) ?? name, deps)),
     renewCertificate: ({ name }) => store.update((tx) => renew(tx, hostName(name) ?? name, deps)),
     listCertificates: async () => ({ certificates: store.view((tx) => listed(tx, clock.nowMs())) }),
@@ -67,41 +70,62 @@ function overlapWarnings(tx: ReadTransaction, added: SiteCertificate, nowMs: num
 function remove(tx: WriteTransaction, name: string, deps: ServiceDeps): { id: string; warnings: string[] } {
   const [own, ...others] = OWN_CERTIFICATES.all(tx).filter(({ id, names }) => id === name || names.includes(name));
   const nowMs = deps.clock.nowMs();
+  const byDns = DNS_RECORDS.get(tx, name);
+  if (byDns !== undefined) {
+    const warnings = withdraw(tx, byDns.ordered?.certificate, () => DNS_RECORDS.remove(tx, name), deps);
+    return { id: name, warnings };
+  }
   if (own === undefined) return removeOrdered(tx, name, nowMs);
   if (others.length > 0) {
     throw refusal(
       `several certificates have the name ${name}; give one id: ${listOf([own, ...others].map(({ id }) => id))}`,
     );
   }
-  const served = new Set(routedHostsOf(tx, nowMs).flatMap((site) => (site.own?.id === own.id ? site.name : [])));
-  OWN_CERTIFICATES.remove(tx, own.id);
+  return { id: own.id, warnings: withdraw(tx, own, () => OWN_CERTIFICATES.remove(tx, own.id), deps) };
+}
+
+/** Returns warnings about the names that are left without another certificate. */
+function withdraw(
+  tx: WriteTransaction,
+  certificate: SiteCertificate | undefined,
+  removeRecord: () => void,
+  deps: ServiceDeps,
+): string[] {
+  const nowMs = deps.clock.nowMs();
+  const served = new Set(
+    routedHostsOf(tx, nowMs).flatMap((site) => (site.certificate?.id === certificate?.id ? site.name : [])),
+  );
+  removeRecord();
+  if (certificate === undefined) return [];
+  const getsAnother = (site: RoutedHost): boolean => site.isOrdered || site.dnsName !== undefined;
   const bare = routedHostsOf(tx, nowMs).filter(
     (site) => served.has(site.name) && (site.certificate?.notAfterMs ?? 0) <= nowMs,
   );
-  for (const site of bare) if (site.isOrdered) handOver(tx, site.name, own, deps);
-  const warnings = [...Map.groupBy(bare, ({ isOrdered }) => isOrdered)].map(([isOrdered, same]) => {
+  for (const site of bare) if (getsAnother(site)) handOver(tx, site, certificate, deps);
+  return [...Map.groupBy(bare, getsAnother)].map(([isOrdered, same]) => {
     const names = listOf(same.map((site) => site.name));
     return isOrdered
       ? `it is served for ${names} until the CA has issued a certificate`
       : `add another certificate for ${names}`;
   });
-  return { id: own.id, warnings };
 }
 
 /** The name keeps a certificate while the first one is ordered. */
 function handOver(
   tx: WriteTransaction,
-  name: string,
+  { name, isPreview }: RoutedHost,
   certificate: SiteCertificate,
   { clock, random }: ServiceDeps,
 ): void {
-  const record = HOST_RECORDS.get(tx, name) ?? create(HostRecordSchema, { name });
+  const record = withOwner(HOST_RECORDS.get(tx, name) ?? create(HostRecordSchema, { name }), isPreview, clock.nowMs());
   const ordered = create(OrderedCertificateSchema, { certificate, renewAtMs: clock.nowMs() });
   HOST_RECORDS.put(tx, random, { ...withoutBackOff(record, clock.nowMs()), ordered });
 }
 
 function removeOrdered(tx: WriteTransaction, name: string, nowMs: number): { id: string; warnings: string[] } {
-  if (routedHostsOf(tx, nowMs).some((site) => site.name === name && site.isOrdered)) {
+  const needsIt = ({ isOrdered, dnsName }: RoutedHost): boolean =>
+    isOrdered || (dnsName !== undefined && DNS_RECORDS.get(tx, dnsName)?.ordered === undefined);
+  if (routedHostsOf(tx, nowMs).some((site) => site.name === name && needsIt(site))) {
     const command = commandLine(argv`swarmctl certificate renew ${name}`);
     throw refusal(
       `a route needs the certificate for ${name}; remove the name from its label, or get a new one: ${command}`,
@@ -118,19 +142,21 @@ function removeOrdered(tx: WriteTransaction, name: string, nowMs: number): { id:
 }
 
 function renew(tx: WriteTransaction, name: string, { clock, random }: ServiceDeps): { id: string } {
-  if (!routedHostsOf(tx, clock.nowMs()).some((site) => site.name === name && site.isOrdered)) {
+  const site = routedHostsOf(tx, clock.nowMs()).find((each) => each.name === name);
+  const byDns = enabledProxy(tx)?.acmeDirectory ? DNS_RECORDS.get(tx, site?.dnsName ?? name) : undefined;
+  if (byDns === undefined && !site?.isOrdered) {
     const text = `the swarm orders no certificate for ${JSON.stringify(name)}: that needs a route with HTTPS, a CA, and no own certificate for the name; see swarmctl certificate ls`;
     throw refusal(text);
   }
-  const record = HOST_RECORDS.get(tx, name);
+  const record = byDns ?? HOST_RECORDS.get(tx, name);
   if (record !== undefined) {
     const ordered = record.ordered && {
       ...record.ordered,
       renewAtMs: Math.min(record.ordered.renewAtMs, clock.nowMs()),
     };
-    HOST_RECORDS.put(tx, random, { ...withoutBackOff(record, clock.nowMs()), ordered });
+    (byDns ? DNS_RECORDS : HOST_RECORDS).put(tx, random, { ...withoutBackOff(record, clock.nowMs()), ordered });
   }
-  return { id: name };
+  return { id: byDns?.name ?? name };
 }
 
 function listed(tx: ReadTransaction, nowMs: number): ListedCertificate[] {
@@ -140,20 +166,43 @@ function listed(tx: ReadTransaction, nowMs: number): ListedCertificate[] {
     const { id, names } = certificate;
     return { id, names, own: true, used: routed.some((site) => site.own?.id === id), ...factsOf(certificate) };
   });
-  const wanted = new Set(routed.flatMap(({ name, isOrdered }) => (isOrdered ? name : [])));
-  const served = new Set(routed.flatMap((site) => (site.isHttps && !site.own ? site.name : [])));
+  const progressOf = (record: HostRecord | undefined, isPreview = false) => {
+    if (record === undefined || !settings?.acmeDirectory) return undefined;
+    const atMs = orderAtMs(record, ACCOUNTS.get(tx, ''), settings, nowMs, isPreview);
+    const dns = record.elsewhere?.disproved === false ? 'DNS for this name does not point to this swarm' : '';
+    return {
+      nextOrderAt: timestampFromMs(Math.ceil(Math.max(nowMs, atMs))),
+      lastError: failureOf(record, settings)?.error ?? dns,
+    };
+  };
+  const sites = new Map(routed.map((site) => [site.name, site]));
+  const wanted = routed.flatMap(({ name, isOrdered }) => (isOrdered ? name : []));
   const kept = HOST_RECORDS.all(tx).flatMap(({ name, ordered }) => (ordered === undefined ? [] : name));
-  const ordered = [...new Set([...wanted, ...kept])].map((name) => {
-    const record = HOST_RECORDS.get(tx, name);
-    const known = { id: name, names: [name], used: served.has(name), ...factsOf(record?.ordered?.certificate) };
-    if (record === undefined || settings === undefined || !wanted.has(name)) return known;
-    const nextOrderAt = timestampFromMs(
-      Math.ceil(Math.max(nowMs, orderAtMs(record, ACCOUNTS.get(tx, ''), settings, nowMs))),
-    );
-    const dns = record.elsewhere?.disproved === false ? 'DNS for this name does not point to this swarm' : undefined;
-    return { ...known, nextOrderAt, lastError: failureOf(record, settings)?.error ?? dns ?? '' };
+  const byHttp = [...new Set([...wanted, ...kept])].map((name) => {
+    const [record, site] = [HOST_RECORDS.get(tx, name), sites.get(name)];
+    const certificate = record?.ordered?.certificate;
+    const used = site?.isHttps === true && site.certificate === certificate;
+    return {
+      id: name,
+      names: [name],
+      used,
+      ...factsOf(certificate),
+      ...(site?.isOrdered && progressOf(record, site.isPreview)),
+    };
   });
-  return [...own, ...ordered]
+  const byDns = DNS_RECORDS.all(tx).map((record) => {
+    const { name, dns, ordered } = record;
+    const used = routed.some((site) => site.isHttps && !site.own && coversName(name, site.name));
+    return {
+      id: name,
+      names: [name],
+      used,
+      dnsProvider: dns?.provider ?? '',
+      ...factsOf(ordered?.certificate),
+      ...progressOf(record),
+    };
+  });
+  return [...own, ...byHttp, ...byDns]
     .map((fields) => create(ListedCertificateSchema, fields))
     .sort((a, b) => compareTexts(a.names.join(), b.names.join()));
 }

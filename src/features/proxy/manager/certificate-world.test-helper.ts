@@ -15,7 +15,7 @@ import { SimAcmeCa } from '../../../sim/acme-ca.test-helper.js';
 import { SIM_CRYPTO } from '../../../sim/crypto.js';
 import { SeededRandom } from '../../../sim/index.js';
 import { SimInternet } from '../../../sim/internet.js';
-import { PROXY_LABEL } from '../../../specs/labels.js';
+import { PREVIEW_LABEL, PROXY_LABEL } from '../../../specs/labels.js';
 import { ACCOUNTS } from '../model/certificates.js';
 import { HOST_LABEL, putSettings } from '../model/index.js';
 import { certificateFindings } from './certificate-findings.js';
@@ -84,10 +84,11 @@ export class CertificateWorld extends TestWorld {
     );
   }
 
-  route(hosts: string, name = 'web', labels: Record<string, string> = {}): Promise<void> {
+  route(hosts: string, name = 'web', labels: Record<string, string> = {}, isPreview = false): Promise<void> {
+    const runtime = { case: 'container', value: { labels: { [PREVIEW_LABEL]: '' } } } as const;
     const spec = {
       annotations: { name, labels: { [HOST_LABEL]: hosts, ...labels } },
-      task: { networks: [{ target: 'network' }] },
+      task: { networks: [{ target: 'network' }], ...(isPreview && { runtime }) },
     };
     return this.put('service', create(ServiceSchema, { id: name, spec }));
   }

@@ -1,5 +1,6 @@
 export { CertificateKeeper } from './certificate-keeper.js';
 export { certificateService } from './certificate-services.js';
+export { DnsOrders } from './dns-orders.js';
 export type { RecentChanges } from './outages.js';
 export { NO_WEB, type OutsideWeb, type WebAnswer, type WebRequest } from './outside-web.js';
 export { ProxyServer } from './proxy-server.js';

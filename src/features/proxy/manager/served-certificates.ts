@@ -1,8 +1,9 @@
-import type { Service, SiteCertificate } from '../../../api/index.js';
+import type { HostRecord, Service, SiteCertificate } from '../../../api/index.js';
+import { isPreviewTask } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { bestFor, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.js';
+import { bestFor, dnsRecordsFor, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.js';
 import { coversName, enabledProxy, routesOf, wildcardOf, type Route } from '../model/index.js';
-import { DAY_MS, lastTenthMs } from './certificate-rules.js';
+import { DAY_MS, isStaging, lastTenthMs } from './certificate-rules.js';
 
 /** How long before its end a user's certificate needs a successor. */
 export const OWN_NOTICE_MS = 30 * DAY_MS;
@@ -16,6 +17,10 @@ export interface RoutedHost {
   readonly certificate: SiteCertificate | undefined;
   /** The same, if it is the user's. */
   readonly own: SiteCertificate | undefined;
+  readonly isPreview: boolean;
+  /** The name or wildcard that covers it, if the swarm orders that by the DNS challenge. */
+  readonly dnsName: string | undefined;
+  /** By the HTTP challenge. */
   readonly isOrdered: boolean;
   readonly isProbed: boolean;
   /** When time alone changes any of this, or expires the certificate. May be infinite. */
@@ -33,17 +38,38 @@ export function routedHostsOf(
     const route = routes.find(({ isHttps }) => isHttps) ?? routes[0];
     if (route === undefined || settings === undefined) return [];
     const { service, isHttps } = route;
-    const [best, ordered] = isHttps ? [bestFor(added, name), HOST_RECORDS.get(tx, name)?.ordered?.certificate] : [];
+    const isPreview = routes.every((each) => isPreviewTask(each.service.spec?.task));
+    const byDns = isHttps ? dnsRecordsFor(tx, name) : [];
+    const dnsName = settings.acmeDirectory === '' ? undefined : byDns[0]?.name;
+    const [best, ordered] = isHttps
+      ? [bestFor(added, name), bestOrdered([...byDns, HOST_RECORDS.get(tx, name)], name, nowMs)]
+      : [];
     const [orderMs, switchMs] = best ? [noticeMs(best), Math.max(lastTenthMs(best), best.notAfterMs - DAY_MS)] : [0, 0];
     const own = best && ordered && nowMs >= switchMs && ordered.notAfterMs > best.notAfterMs ? undefined : best;
     const certificate = own ?? ordered;
-    const isSingle = !name.startsWith('*');
-    const isOrdered = isSingle && isHttps && nowMs >= orderMs && settings.acmeDirectory !== '';
+    const isByHttp = !name.startsWith('*') && dnsName === undefined;
+    const isOrdered = isByHttp && isHttps && nowMs >= orderMs && settings.acmeDirectory !== '';
     // A CA asks at port 80, wherever the proxy listens.
-    const isProbed = isOrdered || (isSingle && settings.httpPort === 80);
+    const isProbed = isOrdered || (isByHttp && settings.httpPort === 80);
     const changesAtMs = Math.min(...[orderMs, switchMs, certificate?.notAfterMs ?? 0].filter((ms) => ms > nowMs));
-    return { name, service, isHttps, certificate, own, isOrdered, isProbed, changesAtMs };
+    return { name, service, isHttps, certificate, own, isPreview, dnsName, isOrdered, isProbed, changesAtMs };
   });
+}
+
+/** A wildcard from a staging CA must not replace certificates that browsers trust. */
+function bestOrdered(
+  records: readonly (HostRecord | undefined)[],
+  name: string,
+  nowMs: number,
+): SiteCertificate | undefined {
+  const all = records.flatMap((record) => record?.ordered ?? []);
+  const trusted = all.filter(
+    ({ directory, certificate }) => !isStaging(directory) && (certificate?.notAfterMs ?? 0) > nowMs,
+  );
+  return bestFor(
+    (trusted.length > 0 ? trusted : all).flatMap(({ certificate }) => certificate ?? []),
+    name,
+  );
 }
 
 export function nextChangeMs(sites: readonly RoutedHost[]): number {

@@ -6,10 +6,13 @@ import {
   HostRecordSchema,
   SiteCertificateSchema,
   toBinary,
+  type DnsChallenge,
+  type HostRecord,
   type SiteCertificate,
 } from '../../../api/index.js';
-import type { Random } from '../../../base/index.js';
+import { argv, type Random } from '../../../base/index.js';
 import { secretKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { wildcardOf } from './labels.js';
 
 /** The names of all internal secrets about certificates begin with this. */
 export const CERTIFICATE_RECORDS = 'com.swarmkit.certificates/';
@@ -30,6 +33,28 @@ export const OWN_CERTIFICATES = messageKind(
   () => SiteCertificateSchema,
   ({ id }) => id,
 );
+
+/** The names that an admin has ordered by the DNS challenge. They need no route. */
+export const DNS_RECORDS = messageKind(
+  'dns',
+  () => HostRecordSchema,
+  ({ name }) => name,
+);
+
+export const LEGO_SCRIPT_PREFIX = `${CERTIFICATE_RECORDS}lego/`;
+/** Each holds the keys for one job of lego. */
+export const LEGO_SCRIPTS = secretKind(LEGO_SCRIPT_PREFIX, ({ id }) => id);
+
+/** The records of the name itself and of its wildcard. */
+export function dnsRecordsFor(tx: ReadTransaction, name: string): readonly HostRecord[] {
+  return [...new Set([name, wildcardOf(name)])].flatMap((key) => DNS_RECORDS.get(tx, key) ?? []);
+}
+
+export function orderCommand(name: string, dns?: DnsChallenge) {
+  const resolvers = dns?.resolvers.flatMap((resolver) => ['--resolver', resolver]) ?? [];
+  const flags = [...resolvers, ...(dns?.image ? ['--image', dns.image] : [])];
+  return argv`swarmctl certificate order ${name} --dns ${dns?.provider ?? 'PROVIDER'} --env-file FILE ${flags}`;
+}
 
 /** The user's certificate for a name, which may be a wildcard. */
 export function ownCertificateFor(tx: ReadTransaction, name: string): SiteCertificate | undefined {

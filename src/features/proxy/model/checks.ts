@@ -9,7 +9,7 @@ import {
 import { argv, commandLine } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { authObstacle, authSecretName, basicAuthOf } from './basic-auth.js';
-import { ownCertificateFor } from './certificates.js';
+import { DNS_RECORDS, orderCommand, ownCertificateFor } from './certificates.js';
 import { AUTH_LABEL, hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, labelOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
 import { Claims } from './routes.js';
@@ -41,9 +41,15 @@ export function checkHosts(
     if (enabledProxy(tx) === undefined) {
       return `the swarm has no proxy: an admin can run: ${commandLine(argv`swarmctl proxy enable`)}`;
     }
-    const bare = hosts.find(({ name, isHttps }) => isHttps && name.startsWith('*') && !ownCertificateFor(tx, name));
+    const bare = hosts.find(
+      ({ name, isHttps }) =>
+        isHttps && name.startsWith('*') && !ownCertificateFor(tx, name) && !DNS_RECORDS.get(tx, name),
+    );
     const add = commandLine(argv`swarmctl certificate add --cert FILE --key FILE`);
-    return bare && `the swarm orders no certificate for a wildcard: run ${add}, or add the label ${HTTPS_LABEL}=false`;
+    return (
+      bare &&
+      `a wildcard needs a certificate first: run ${commandLine(orderCommand(bare.name))} or ${add}, or add the label ${HTTPS_LABEL}=false`
+    );
   }
 }
 

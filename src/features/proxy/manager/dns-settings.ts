@@ -1,0 +1,94 @@
+import { isIP } from 'node:net';
+
+import { equals } from '@bufbuild/protobuf';
+
+import {
+  create,
+  DnsChallengeSchema,
+  HostRecordSchema,
+  nodeName,
+  NodeRole,
+  parseImageReference,
+  type DnsChallenge,
+  type OrderCertificateRequest,
+} from '../../../api/index.js';
+import { argv, commandLine, invalid, listOf, refusal, type Clock, type Random } from '../../../base/index.js';
+import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
+import { by, type WriteTransaction } from '../../../store/index.js';
+import { DNS_RECORDS } from '../model/certificates.js';
+import { enabledProxy, hostName } from '../model/index.js';
+import { withoutBackOff } from './certificate-rules.js';
+
+/** They are ordered one at a time. */
+const NAMES_MAX = 100;
+const VARIABLES_BYTES_MAX = 32 * 1024;
+
+const ASSIGNMENT = /^(?:export\s+)?([A-Z_][A-Z\d_]*|(?:https?|no)_proxy)\s*=(.*)$/;
+const QUOTED = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\.)*)")\s*(?:#.*)?$/;
+
+/** Stores how a name is ordered. Its certificate stays, but an order with other settings is given up. */
+export function orderByDns(
+  tx: WriteTransaction,
+  { name: given, dns = create(DnsChallengeSchema) }: OrderCertificateRequest,
+  { clock, random }: { readonly clock: Clock; readonly random: Random },
+): { id: string; warnings: string[] } {
+  const name = hostName(given);
+  if (name === undefined)
+    throw invalid(`${JSON.stringify(given)} is not a host name: write shop.example.org or '*.example.org'`);
+  checkChallenge(dns);
+  const settings = enabledProxy(tx);
+  if (settings === undefined) throw refusal('the swarm has no proxy: run swarmctl proxy enable');
+  if (settings.acmeDirectory === '')
+    throw refusal('the proxy is set to use no CA: run swarmctl proxy enable --acme-directory URL');
+  const old = DNS_RECORDS.get(tx, name) ?? create(HostRecordSchema, { name });
+  if (old.dns === undefined && DNS_RECORDS.all(tx).length >= NAMES_MAX) {
+    throw refusal(
+      `at most ${NAMES_MAX} names can be ordered through DNS providers; remove one: swarmctl certificate rm NAME`,
+    );
+  }
+  const isSame = old.dns !== undefined && equals(DnsChallengeSchema, old.dns, dns);
+  DNS_RECORDS.put(tx, random, { ...withoutBackOff(old, clock.nowMs()), dns, order: isSame ? old.order : undefined });
+  const older = tx
+    .find('node', by.all())
+    .filter((node) => node.role === NodeRole.MANAGER && !hasAbility(node, SINCE_0_13));
+  const warnings: string[] = [];
+  if (older.length > 0)
+    warnings.push(
+      `an older or stock leader neither serves nor renews this certificate: upgrade ${listOf(older.map(nodeName))}`,
+    );
+  if (!isSame && (old.ordered?.renewAtMs ?? 0) > clock.nowMs()) {
+    warnings.push(
+      `the new settings are first used at the next renewal; to try them now: ${commandLine(argv`swarmctl certificate renew ${name}`)}`,
+    );
+  }
+  return { id: name, warnings };
+}
+
+/** Reads a file by the rules of restic.env. An error never quotes a line, which may hold a key. */
+export function providerVariables(text: string): readonly (readonly [name: string, value: string])[] {
+  return text.split('\n').flatMap((line, at) => {
+    if (/^\s*(#|$)/.test(line)) return [];
+    const [, name, rest = ''] = ASSIGNMENT.exec(line.trim()) ?? [];
+    if (name === undefined) throw invalid(`--env-file: line ${at + 1} is not NAME=value with a name in capitals`);
+    if (name === 'PATH') throw invalid(`--env-file: line ${at + 1} sets PATH: remove it`);
+    if (!/^\s*['"]/.test(rest)) return [[name, rest.replace(/\s#.*/, '').trim()] as const];
+    const [, single, double] = QUOTED.exec(rest) ?? [];
+    const value = single ?? double?.replaceAll(/\\(["\\$])/g, '$1');
+    if (value === undefined) throw invalid(`--env-file: the quotes in line ${at + 1} do not enclose the value`);
+    return [[name, value] as const];
+  });
+}
+
+function checkChallenge({ provider, variables, resolvers, image }: DnsChallenge): void {
+  if (!/^[a-z][a-z\d-]{1,30}$/.test(provider))
+    throw invalid("--dns: write lego's code for the provider in lower case, such as cloudflare");
+  if (provider === 'manual')
+    throw invalid('--dns: nobody can answer the provider manual in a job; choose one with an API');
+  if (Buffer.byteLength(variables) > VARIABLES_BYTES_MAX)
+    throw invalid(`--env-file: must be at most ${VARIABLES_BYTES_MAX} bytes`);
+  if (providerVariables(variables).length === 0)
+    throw invalid("--env-file: write the provider's variables into it, with one NAME=value per line");
+  const wrong = resolvers.find((one) => isIP(one) === 0 && !/^([\w.-]+(:\d+)?|\[[\da-f:]+\]:\d+)$/i.test(one));
+  if (wrong !== undefined) throw invalid(`--resolver ${JSON.stringify(wrong)}: write one HOST or HOST:PORT`);
+  if (image !== '') parseImageReference(image);
+}

@@ -1,0 +1,95 @@
+import { createPrivateKey } from 'node:crypto';
+
+import { create, TaskSpecSchema, type DnsChallenge, type ProxySettings, type TaskSpec } from '../../../api/index.js';
+import { shellQuoted } from '../../../base/index.js';
+import { AcmeError } from './acme-client.js';
+import { providerVariables } from './dns-settings.js';
+
+/** lego 5 has other flags and paths. */
+const LEGO_IMAGE = 'goacme/lego:v4.35.2';
+/** What lego calls an account without an address. */
+const NO_EMAIL = 'noemail@example.com';
+/** Shorter values, such as `true` or `120`, are no keys, and occur in other text. */
+const HIDDEN_LENGTH_MIN = 6;
+const LOG_TIME = /^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d /m;
+
+interface LegoOrder {
+  readonly name: string;
+  readonly dns: DnsChallenge;
+  readonly csrPem: string;
+  readonly accountKeyPem: string;
+}
+
+/** The secret holds the script, so the spec shows nothing about the order. */
+export function legoTask({ image }: DnsChallenge, secretId: string, secretName: string): TaskSpec {
+  const target = { case: 'file', value: { name: 'lego', uid: '0', gid: '0', mode: 0o444 } } as const;
+  const value = {
+    image: image || LEGO_IMAGE,
+    command: ['sh', '/run/secrets/lego'],
+    secrets: [{ secretId, secretName, target }],
+  };
+  return create(TaskSpecSchema, { runtime: { case: 'container', value } });
+}
+
+/** Prints lego's log and then the chain, or fails. It keeps its files in memory. */
+export function legoScript(
+  { name, dns, csrPem, accountKeyPem }: LegoOrder,
+  { acmeDirectory, acmeRoot, email }: ProxySettings,
+): string {
+  const variables = providerVariables(dns.variables);
+  const [server, user] = [new URL(acmeDirectory), email || NO_EMAIL];
+  const keys = `accounts/${server.host.replaceAll(':', '_')}/${user}/keys`;
+  const files = {
+    // With this key, lego gets the swarm's account from the CA. Older releases read only SEC 1.
+    [`${keys}/${user}.key`]: createPrivateKey(accountKeyPem).export({ type: 'sec1', format: 'pem' }).toString(),
+    'csr.pem': csrPem,
+    'root.pem': acmeRoot,
+    'hide.sed': hidingCommands(variables),
+  };
+  const flags = [
+    `--server=${server.href}`,
+    `--email=${email}`,
+    `--dns=${dns.provider}`,
+    ...dns.resolvers.map((resolver) => `--dns.resolvers=${resolver}`),
+  ];
+  return [
+    'set -e; exec 2>&1; trap "exit 143" TERM; cd /dev/shm; PATH=$PATH:/',
+    'case $(lego --version) in *version\\ [5-9].*|*version\\ v[5-9].*) echo "the image must have lego 4"; exit 1; esac',
+    `mkdir -p ${shellQuoted(keys)}`,
+    ...Object.entries(files).map(([path, text]) => `printf %s ${shellQuoted(text)} >${shellQuoted(path)}`),
+    ...variables.map(([key, value]) => `export ${key}=${shellQuoted(value)}`),
+    ...(acmeRoot === '' ? [] : ['export LEGO_CA_CERTIFICATES=root.pem']),
+    `lego --accept-tos --path=. --csr=csr.pem ${flags.map(shellQuoted).join(' ')} run 2>&1 | sed -f hide.sed & wait`,
+    `cat ${shellQuoted(`certificates/${name.replace('*', '_')}.crt`)} 2>/dev/null`,
+  ].join('\n');
+}
+
+/** The last entry of the log has the reason, unless lego was killed. Only the CA's refusals count against its limits. */
+export function legoFailure(log: string): AcmeError | undefined {
+  const last = log.split(LOG_TIME).at(-1) ?? '';
+  const reason = last
+    .replace(/^[^]*one or more domains had a problem:/, '')
+    .replaceAll(/\s+/g, ' ')
+    .trim();
+  if (reason === '' || reason.startsWith('[INFO]')) return undefined;
+  return new AcmeError(`lego says: ${reason}`, reason.includes('urn:ietf:params:acme:error') ? 'refused' : 'limited');
+}
+
+/** Some providers quote their key in errors, for example in a URL. sed puts the variable's name in its place. */
+function hidingCommands(variables: ReturnType<typeof providerVariables>): string {
+  return variables
+    .flatMap(([name, value]) => {
+      // A value may be a list such as `zone:token,zone:token`, or a URL with a password.
+      const parts = [value, ...value.split(/[:,@]/)].filter(({ length }) => length >= HIDDEN_LENGTH_MIN);
+      const texts = parts.flatMap((part) => [part, queryEscaped(part), JSON.stringify(part).slice(1, -1)]);
+      return [...new Set(texts)].map((text) => ({ name, text }));
+    })
+    .sort((a, b) => b.text.length - a.text.length)
+    .map(({ name, text }) => `s/${text.replaceAll(/[$*./[\\^]/g, '\\$&')}/<${name}>/g\n`)
+    .join('');
+}
+
+/** As Go's url.QueryEscape does it. */
+function queryEscaped(text: string): string {
+  return new URLSearchParams({ '': text }).toString().slice(1).replaceAll('*', '%2A').replaceAll('%7E', '~');
+}
