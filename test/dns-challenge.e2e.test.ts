@@ -84,7 +84,6 @@ requires(DNS_LAB)('a certificate by the DNS challenge', () => {
       await swarm.swarmctl('certificate ls --json'),
       JSON.stringify(swarm.manager.swarmd.logged(/./)),
     ].join();
-    console.log(shown.slice(0, 4000)); // DEBUG
     for (const secret of [dns.key, btoa('a wrong key'), 'PRIVATE KEY']) expect(shown).not.toContain(secret);
   });
 });

@@ -1,42 +1,15 @@
-import { X509Certificate } from 'node:crypto';
-
 import { assert, describe, expect, it } from 'vitest';
 
 import { Control, SiteCertificates } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { userFindings } from '../../src/features/users/manager/user-findings.js';
-import { Node } from '../../src/node/index.js';
-import { createClient, LocalChannel } from '../../src/rpc/index.js';
-import type { SimCluster } from '../../src/sim/cluster.js';
+import { createClient } from '../../src/rpc/index.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../src/sim/machine.js';
 import { by } from '../../src/store/index.js';
 import { earlierProgram } from './earlier-program.js';
 import { swarm } from './operated-swarm.js';
-
-/** swarmctl with one home directory. */
-function admin(cluster: SimCluster) {
-  const shell = new TestWorld();
-  const run = async (command: string, at = cluster.manager) => {
-    shell.channel = cluster.network.host(at.host).dialSocket(CONTROL_SOCKET);
-    // Making a key takes real time, so virtual time waits for the first call.
-    const [called, unary] = [Promise.withResolvers<void>(), shell.channel.unary.bind(shell.channel)];
-    shell.channel.unary = (...call) => {
-      called.resolve();
-      return unary(...call);
-    };
-    const outcome = shell.run(command);
-    await Promise.race([outcome, called.promise]);
-    return cluster.wait(outcome);
-  };
-  const fingerprint = async () => new X509Certificate(await shell.disk.readFile('/home/ci/cert.pem')).fingerprint256;
-  return { run, fingerprint };
-}
-
-function admit({ life }: SimMachine, fingerprint?: string) {
-  assert(life?.node instanceof Node);
-  return life.node.users()?.passes.admit('ci', fingerprint);
-}
+import { admin, admit, channelOf } from './user-access.js';
 
 it('refuses wrong users with the remedy, and changes nothing then', async () => {
   const { cluster } = await swarm();
@@ -120,14 +93,6 @@ it('removes a user while an earlier release leads', async () => {
   expect(pass?.signal.aborted).toBe(true);
   expect((await run('audit', ours)).err).toContain('keeps no audit log');
 });
-
-/** The control connection of the user ci. */
-function channelOf(machine: SimMachine): LocalChannel {
-  const node = machine.life?.node;
-  const offer = node?.users()?.controlFor({ pass: admit(machine), address: '192.0.2.9' });
-  assert(offer);
-  return new LocalChannel(offer.services, () => offer.peer);
-}
 
 async function withStack(grant: string) {
   const { cluster } = await swarm();
