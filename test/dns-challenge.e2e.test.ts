@@ -84,6 +84,7 @@ requires(DNS_LAB)('a certificate by the DNS challenge', () => {
       await swarm.swarmctl('certificate ls --json'),
       JSON.stringify(swarm.manager.swarmd.logged(/./)),
     ].join();
+    expect(shown).toContain(`certificate order ${WILDCARD}`);
     for (const secret of [dns.key, btoa('a wrong key'), 'PRIVATE KEY']) expect(shown).not.toContain(secret);
   });
 });

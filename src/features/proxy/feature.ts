@@ -51,11 +51,7 @@ export const proxy: Feature = {
       reads: [SwarmProxy.method.readProxy, SwarmProxy.method.checkUrls],
       repeatable: [SwarmProxy.method.enableProxy, SwarmProxy.method.disableProxy],
     },
-    {
-      service: SiteCertificates,
-      reads: [SiteCertificates.method.listCertificates],
-      repeatable: [SiteCertificates.method.orderCertificate],
-    },
+    { service: SiteCertificates, reads: [SiteCertificates.method.listCertificates] },
   ],
 };
 

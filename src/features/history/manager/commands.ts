@@ -7,7 +7,7 @@ const SEEN_IN_STORE =
 
 /** Among the other actions of the audit log are execs, copies and the steps of a deployment. */
 const CHANGES =
-  /^(?!container|resource|extension).* (create|update|remove|add|set|renew|mute|move|assign|forget|prune|enable|disable|cancel|resolve|rebalance|run|dismiss|(stop|start|restart)(-stack)?)$/;
+  /^(?!container|resource|extension).* (create|update|remove|add|set|order|renew|mute|move|assign|forget|prune|enable|disable|cancel|resolve|rebalance|run|dismiss|(stop|start|restart)(-stack)?)$/;
 
 /** The entry of a request that has succeeded; undefined if it changes nothing in the swarm. */
 export function commandOf(
