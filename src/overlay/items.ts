@@ -28,6 +28,11 @@ type NetworkItem =
   | Named<'tunnel', { vni: number; port: number; source: string; mtu: number; isEncrypted: boolean }>
   /** Fits TCP through the tunnels to a link that is narrower than the network. `mtu`: what the link has space for. */
   | Named<'clamp', { mtu: number }>
+  /** Lets the tasks of previews exchange packets only with those of the proxy, and with the name servers. */
+  | Named<
+      'isolation',
+      { previews: readonly BridgedTask[]; proxies: readonly BridgedTask[]; gateways: readonly string[] }
+    >
   /** A tunnel answers ARP requests for an endpoint on another node. Named `ADDRESS dev TUNNEL`. */
   | Named<'neighbour', { tunnel: string; mac: string }>
   /** A tunnel sends frames to another node. Named `MAC dev TUNNEL`. */
@@ -94,11 +99,19 @@ type ContainerItem =
 /** Keeps a container's new TCP connections away from an address and port. */
 export interface Diversion {
   readonly address: string;
-  readonly port: number;
+  /** If it is absent, all ports are diverted, and `to` has none either. */
+  readonly port?: number;
   /** `ADDRESS:PORT`. If it is absent, they are refused. */
   readonly to?: string;
   /** Its open connections are reset too. */
   readonly isGone: boolean;
+}
+
+/** A task, with the cable or tunnel that leads to it from the bridge. */
+export interface BridgedTask {
+  readonly device: string;
+  readonly address: string;
+  readonly mac: string;
 }
 
 /** The bridge of a node in the ingress network. */

@@ -18,8 +18,9 @@ import {
   listensOnHostname,
   privatePortsOf,
 } from '../features/ports/model/index.js';
-import { isAddedNetwork } from '../features/proxy/model/attachment.js';
+import { hasProxyName, isAddedNetwork } from '../features/proxy/model/attachment.js';
 import { PROXY_NAME } from '../features/proxy/model/records.js';
+import { isPreviewTask, isProxyTask } from '../specs/labels.js';
 import type { LocalTask, Port, TaskAttachment } from './node-spec.js';
 import { version4Of } from './plan.js';
 
@@ -38,6 +39,10 @@ const PROTOCOLS: Readonly<Record<PortConfig_Protocol, Port['protocol']>> = {
 
 export function overlaysOf({ networks }: Task): readonly Network[] {
   return networks.flatMap(({ network }) => (network?.spec !== undefined && isOverlayNetwork(network) ? [network] : []));
+}
+
+export function joinsProxyNetwork(task: Task): boolean {
+  return overlaysOf(task).some(hasProxyName);
 }
 
 export function localTask(task: Task, state: LocalTask['state'], seen?: SeenContainer): LocalTask {
@@ -65,6 +70,7 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
         ports: isIngressNetwork(network) ? ingressPortsOf(task) : [],
         ...endpoints?.[network.id],
         ...(isAddedNetwork(task, network) && { ownAliases: [], added: { shortNames } }),
+        ...(hasProxyName(network) && roleOf(task)),
       },
     ];
   });
@@ -78,6 +84,11 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
     // Agents up to 0.11.0 stored their tasks without the creation time.
     ...(keepsAddress(task.spec) ? { heirSinceMs: Math.floor(createdMs(task) || statusMs(task)) } : {}),
   };
+}
+
+function roleOf({ spec }: Task): Pick<TaskAttachment, 'role'> {
+  if (isPreviewTask(spec)) return { role: 'preview' };
+  return isProxyTask(spec) ? { role: 'proxy' } : {};
 }
 
 function portLabelsOf({ spec, endpoint }: Task): Pick<LocalTask, 'keepsClientIp' | 'privatePorts' | 'hostnamePorts'> {

@@ -99,6 +99,8 @@ export interface TaskAttachment {
    * and only these services without the network's name as a suffix.
    */
   readonly added?: { readonly shortNames: readonly string[] | 'all' };
+  /** Only in the proxy's network, where the tasks of previews exchange packets with those of the proxy alone. */
+  readonly role?: 'proxy' | 'preview';
   readonly ports: readonly (IngressPort & { readonly name: string; readonly ipv6?: Ipv6Relay })[];
   /** Absent unless the container runs. */
   readonly endpoint?: Pick<Endpoint, 'id' | 'mac' | 'cable'>;

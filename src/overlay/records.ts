@@ -36,6 +36,8 @@ export interface Peer extends Origin {
   readonly host: string;
   /** 0 unless the address passes from task to task. */
   readonly heirSinceMs: number;
+  /** See {@link TaskAttachment.role}. Empty for other endpoints. */
+  readonly role: string;
 }
 
 /** The key for a node's load balancing address. */
@@ -44,12 +46,13 @@ export function balancerKey(address: string): string {
 }
 
 /** Encodes the location of an endpoint. `address` includes the prefix length. */
-export function peerEntry(address: string, mac: string, host: string, heirSinceMs = 0): Uint8Array {
+export function peerEntry(address: string, mac: string, host: string, heirSinceMs = 0, role = ''): Uint8Array {
   const record = create(gossip.PeerRecordSchema, {
     endpointIp: address,
     endpointMac: mac,
     tunnelEndpointIp: host,
     heirSinceMs: BigInt(heirSinceMs),
+    role,
   });
   return toBinary(gossip.PeerRecordSchema, record);
 }
@@ -85,12 +88,20 @@ export function endpointEntry(
 /** The valid locations. Tunnels support only hosts with the same IP version as this one. */
 export function peersOf(entries: ReadonlyMap<string, TableEntry>, ownHost: string): readonly Peer[] {
   return readable(gossip.PeerRecordSchema, entries).flatMap(({ key, node, record }) => {
-    const { endpointIp, endpointMac: mac, tunnelEndpointIp } = record;
+    const { endpointIp, endpointMac: mac, tunnelEndpointIp, role } = record;
     const address = virtualAddressOf(withoutPrefixLength(endpointIp));
     const host = parseIp(tunnelEndpointIp);
     if (address === undefined || !MAC.test(mac) || host?.version !== versionOf(ownHost)) return [];
     return [
-      { key, node, address, mac: mac.toLowerCase(), host: formatIp(host), heirSinceMs: Number(record.heirSinceMs) },
+      {
+        key,
+        node,
+        address,
+        mac: mac.toLowerCase(),
+        host: formatIp(host),
+        heirSinceMs: Number(record.heirSinceMs),
+        role,
+      },
     ];
   });
 }

@@ -1,6 +1,6 @@
 import type { gossip } from '../api/index.js';
 import type { TableEntry } from '../gossip/index.js';
-import type { Balancing, EntryNode, Item } from './items.js';
+import type { BalancedService, Balancing, BridgedTask, EntryNode, Item } from './items.js';
 import { NetworkNames } from './names.js';
 import { subnetWith, version6Of, type OverlayPlan } from './plan.js';
 import { balancedServices, balancerKey, endpointRecords, peersOf, publishedPorts, type Peer } from './records.js';
@@ -29,6 +29,10 @@ export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'end
   readonly routes: readonly Item[];
   /** By address: when the youngest task on another node that has taken it over was created. */
   readonly heirs: ReadonlyMap<string, number>;
+  /** The proxy's tasks on other nodes. */
+  readonly proxies: readonly BridgedTask[];
+  /** The services with a task that only the proxy can reach. */
+  readonly previews: readonly BalancedService[];
 }
 
 export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): NetworkView {
@@ -36,10 +40,12 @@ export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): Networ
   const remote = peers.filter(({ host }) => host !== ownHost);
   const records = usableRecords(heard, new Set(peers.map(({ key }) => key)));
   const endpoints = new Set(peers.map(({ address }) => address));
+  const services = plan.isIngress ? [] : balancedServices(records);
+  const isolated = new Set(peers.filter(({ role }) => role === 'preview').map(({ address }) => address));
   return {
     isSynced: heard.isSynced,
     names: new NetworkNames(plan.name, plan.isIngress ? [] : records, endpoints),
-    services: plan.isIngress ? [] : balancedServices(records),
+    services,
     ports: plan.isIngress ? publishedPorts(records) : [],
     endpoints: [...endpoints].sort(),
     serviceIds: new Map([
@@ -52,6 +58,10 @@ export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): Networ
     entries: plan.isIngress ? entryNodes(peers) : [],
     routes: remote.flatMap((peer) => routesTo(plan, peer)),
     heirs: new Map(remote.flatMap(({ address, heirSinceMs }) => (heirSinceMs > 0 ? [[address, heirSinceMs]] : []))),
+    proxies: remote
+      .filter(({ role }) => role === 'proxy')
+      .map(({ address, mac }) => ({ device: subnetWith(plan, address).tunnel, address, mac })),
+    previews: services.filter(({ backends }) => backends.some((address) => isolated.has(address))),
   };
 }
 

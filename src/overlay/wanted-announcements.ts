@@ -33,7 +33,13 @@ export function announcementsOf(
   }: Pick<LocalEndpoint, 'id' | 'address' | 'mac' | 'owner'>): Announcement => ({
     table: PEERS,
     key,
-    value: peerEntry(withPrefixLength(plan, address), mac, node.dataHost, plan.isIngress ? 0 : owner?.task.heirSinceMs),
+    value: peerEntry(
+      withPrefixLength(plan, address),
+      mac,
+      node.dataHost,
+      plan.isIngress ? 0 : owner?.task.heirSinceMs,
+      owner?.attachment.role,
+    ),
   });
   return [
     location({ id: balancerKey(balancer), address: balancer, mac: bridgeMac(network, present) }),

@@ -2,7 +2,7 @@ import type { Facts, LocalEndpoint, WantedPlace } from './facts.js';
 import type { Diversion, Item } from './items.js';
 import type { Container, GatewayBridge, LocalTask, TaskAttachment } from './node-spec.js';
 import { subnetWith, type OverlayPlan } from './plan.js';
-import { diversionsOf } from './upstreams.js';
+import { diversionsOf, withPreviews } from './upstreams.js';
 import { returnRoutesOf } from './wanted-clients.js';
 
 /** A container as its name server sees it. */
@@ -107,10 +107,10 @@ function diversionsIn(own: readonly Plugged[], views: Facts['views']): readonly 
   const diversions: Diversion[] = [];
   for (const { networkId, owner } of own) {
     const upstreams = owner?.task.upstreams?.filter((one) => one.networkId === networkId) ?? [];
-    if (upstreams.length === 0) continue;
+    if (upstreams.length === 0 && owner?.attachment.role !== 'proxy') continue;
     const view = views.get(networkId);
     if (view?.isSynced !== true) return undefined;
-    diversions.push(...diversionsOf(upstreams, view));
+    diversions.push(...withPreviews(diversionsOf(upstreams, view), view));
   }
   return diversions;
 }

@@ -6,6 +6,7 @@ import { ENCRYPTION, networkPlace } from './machine.js';
 import type { LocalNetwork, OwnNode, GatewayBridge } from './node-spec.js';
 import { innerMtu, MAC_PREFIX, macOf, MACVLAN_CABLE, versionOf, type OverlayPlan } from './plan.js';
 import { keptAtBalancer } from './wanted-clients.js';
+import { withIsolation } from './wanted-isolation.js';
 
 /** The items in a network's namespace. Undefined while too little is known. */
 export function wantedNetwork(
@@ -37,12 +38,13 @@ export function wantedNetwork(
   const kept = namesOf(found, 'cable').filter(
     (name) => name === MACVLAN_CABLE || !(spec.isComplete || known.has(name)),
   );
-  const cables = new Set([...kept, ...endpoints.map(({ cable }) => cable)]);
+  const names = new Set([...kept, ...endpoints.map(({ cable }) => cable)]);
+  const cables = [...names].map((name): Item => ({ kind: 'cable', name, mtu }));
   const items: FoundItem[] = [
     { kind: 'bridge', name: '', mac: bridgeMac(network, found) },
     { kind: 'tuning', name: '' },
     ...[...addresses].map((name): Item => ({ kind: 'address', name })),
-    ...[...cables].map((name): Item => ({ kind: 'cable', name, mtu })),
+    ...withIsolation(cables, { plan, view, endpoints, found }),
     ...clampOf(plan, source, facts.linkMtu),
     ...(maySend(facts, plan)
       ? [...tunnelsOf(plan, spec.node, source, mtu), ...view.routes]

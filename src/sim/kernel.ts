@@ -10,6 +10,7 @@ export const RULES: ReadonlySet<Item['kind']> = new Set([
   'entrance',
   'fence',
   'guard',
+  'isolation',
   'shield',
   'delivery',
   'names',

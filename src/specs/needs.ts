@@ -5,6 +5,7 @@ import { allowsPrivilegedHooks, POST_START_LABEL } from '../features/hooks/model
 import { needsClientIp, privatePortsOf } from '../features/ports/model/index.js';
 import {
   SINCE_0_11,
+  SINCE_0_13,
   CONTAINERS_ABILITY,
   deviceAbility,
   GPUS_ABILITY,
@@ -15,7 +16,7 @@ import {
   type Ability,
 } from './abilities.js';
 import { networkModeOf } from './groups.js';
-import { FOLDERS_LABEL, isProxyTask } from './labels.js';
+import { FOLDERS_LABEL, isPreviewTask, isProxyTask } from './labels.js';
 
 /** An ability that a task needs of its node. */
 export interface Need<Kind extends Ability = Ability> {
@@ -34,6 +35,7 @@ const NEEDS: readonly ((spec: TaskSpec) => readonly Need[])[] = [
   networkModeNeeds,
   folderNeeds,
   proxyNeeds,
+  previewNeeds,
 ];
 
 const NONE: readonly Need[] = [];
@@ -102,6 +104,11 @@ function folderNeeds(spec: TaskSpec): readonly Need[] {
 
 function proxyNeeds(spec: TaskSpec): readonly Need[] {
   return isProxyTask(spec) ? [{ ability: SINCE_0_11, lack: 'cannot run the proxy', remedy: 'upgrade swarmd' }] : NONE;
+}
+
+function previewNeeds(spec: TaskSpec): readonly Need[] {
+  if (!isPreviewTask(spec)) return NONE;
+  return [{ ability: SINCE_0_13, lack: 'cannot isolate a preview', remedy: 'upgrade swarmd' }];
 }
 
 function portNeeds(spec: TaskSpec): readonly Need[] {

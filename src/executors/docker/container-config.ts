@@ -20,6 +20,7 @@ import {
 } from '../../api/index.js';
 import type { HealthSettings } from '../../platform/docker-client/index.js';
 import { oneOffOf } from '../../specs/job-kinds.js';
+import { isPreviewTask } from '../../specs/labels.js';
 import { containerOptions } from './container-options.js';
 import { withEarlyProbes } from './first-start.js';
 import type { PortBinding } from '../../platform/docker-client/index.js';
@@ -157,7 +158,8 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
     Isolation: ISOLATIONS[container.isolation],
     Sysctls: container.sysctls,
     ...filled('CapAdd', container.capabilityAdd),
-    ...filled('CapDrop', container.capabilityDrop),
+    // With forged ARP packets, a preview could attract the traffic of others on the gateway bridge.
+    ...filled('CapDrop', [...container.capabilityDrop, ...(isPreviewTask(task.spec) ? ['CAP_NET_RAW'] : [])]),
     OomScoreAdj: Number(container.oomScoreAdj),
     ...filled('SecurityOpt', securityOptions(container.privileges)),
     ...filled('ExtraHosts', container.hosts.flatMap(extraHost)),

@@ -5,6 +5,7 @@ import {
   NEVER,
   orAborted,
   parseSubnet,
+  refusal,
   subnetContains,
   SwarmError,
   WakeUp,
@@ -21,6 +22,7 @@ import { networkPath, type Engine } from './engine.js';
 const NAME = 'docker_gwbridge';
 const BRIDGE_OPTION = 'com.docker.network.bridge.name';
 const MASQUERADE_OPTION = 'com.docker.network.bridge.enable_ip_masquerade';
+const ICC_OPTION = 'com.docker.network.bridge.enable_icc';
 const MODE_OPTION = 'com.docker.network.bridge.gateway_mode_ipv4';
 
 const CHECK_PERIOD_MS = 60_000;
@@ -32,7 +34,7 @@ const CREATE = {
   Driver: 'bridge',
   Options: {
     [BRIDGE_OPTION]: NAME,
-    'com.docker.network.bridge.enable_icc': 'false',
+    [ICC_OPTION]: 'false',
     [MASQUERADE_OPTION]: 'true',
   },
 };
@@ -93,6 +95,19 @@ export function checkOverlap({ name, subnets, isInternal }: OverlayPlan, bridge:
   }
 }
 
+/** Throws if the operator has created the bridge so that its containers can reach each other. */
+export async function checkBridgeIsolates(engine: Engine, signal: AbortSignal): Promise<void> {
+  const network = await engine.find<NetworkJson>(networkPath(NAME), signal);
+  if (network === undefined || isOff(network.Options?.[ICC_OPTION])) return;
+  throw refusal(
+    `this node cannot isolate a preview, because ${NAME} connects its containers: create that network with --opt ${ICC_OPTION}=false`,
+  );
+}
+
+function isOff(option = ''): boolean {
+  return /^[0f]/i.test(option);
+}
+
 async function gatewayBridge(engine: Engine, signal: AbortSignal): Promise<GatewayBridge> {
   const path = networkPath(NAME);
   let network = await engine.find<NetworkJson>(path, signal);
@@ -113,7 +128,7 @@ async function gatewayBridge(engine: Engine, signal: AbortSignal): Promise<Gatew
   if (config === undefined || gateway === undefined) {
     throw new SwarmError(Code.FAILED_PRECONDITION, `network ${NAME} of the Docker Engine has no IPv4 gateway`);
   }
-  const isRouted = /^[0f]/i.test(Options?.[MASQUERADE_OPTION] ?? '') || Options?.[MODE_OPTION] === 'routed';
+  const isRouted = isOff(Options?.[MASQUERADE_OPTION]) || Options?.[MODE_OPTION] === 'routed';
   const found = { id: Id, bridge, subnet: config.Subnet, gateway: withoutPrefixLength(gateway) };
   return isRouted ? { ...found, isRouted } : found;
 }

@@ -1,12 +1,15 @@
 import { TemporaryError, type Controller } from '../../agent/exec/index.js';
 import { isIngressNetwork, type Task } from '../../api/index.js';
-import { errorText, type WakeUp } from '../../base/index.js';
-import type { OverlayNetworks } from '../../overlay/index.js';
+import { errorText, refusal, type WakeUp } from '../../base/index.js';
+import { joinsProxyNetwork, type OverlayNetworks } from '../../overlay/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import { checkIsolationRules } from '../../platform/network/isolation.js';
+import { isPreviewTask } from '../../specs/labels.js';
 import type { NodePort } from './container-config.js';
 import { containerOptions } from './container-options.js';
 import type { EngineNetworks } from './engine-networks.js';
 import type { Engine } from './engine.js';
+import { checkBridgeIsolates } from './gateway-bridge.js';
 import { networkUses, type NetworkUse } from './networks.js';
 import { configuredAddress, endpointIn } from './overlay-copy.js';
 import { hostnameAddressIn, ownHostsOf, startWithOwnHosts } from './own-hosts.js';
@@ -70,6 +73,7 @@ export class TaskNetworks {
 
   /** Sets the networks up, and keeps them until {@link withdraw}. */
   async make(signal: AbortSignal): Promise<void> {
+    if (isPreviewTask(this.task.spec)) await this.#checkIsolation(signal);
     this.keep();
     await this.untilConnected(signal);
     for (const use of this.#uses) await this.networks.make(use, signal);
@@ -134,6 +138,17 @@ export class TaskNetworks {
 
   async removeUnused(signal: AbortSignal): Promise<void> {
     for (const use of this.#uses) await this.networks.removeUnused(use, signal);
+  }
+
+  async #checkIsolation(signal: AbortSignal): Promise<void> {
+    await checkBridgeIsolates(this.engine, signal);
+    if (!joinsProxyNetwork(this.task)) return;
+    if (this.#overlay === undefined) {
+      throw refusal(
+        'this node cannot isolate a preview, because it takes no part in overlay networks: its log says why',
+      );
+    }
+    await checkIsolationRules();
   }
 
   #findHostnameAddress({ Id, State, Config }: ContainerInspect): string | undefined {

@@ -1,6 +1,6 @@
 import { errorText, type Logger } from '../../base/index.js';
 import { namesOf, TUNNEL_PREFIX, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
-import { chain, Table, type Rules } from './tables.js';
+import { chain, RareTable, type Rules } from './tables.js';
 
 /** The headers of IP and TCP, which a maximum segment size leaves out. Source: RFC 6691. */
 const HEAD_BYTES = { ip: 40, ip6: 60 } as const;
@@ -10,23 +10,18 @@ const HEAD_BYTES = { ip: 40, ip6: 60 } as const;
  * lower one, they would silently drop what other nodes and running containers send.
  */
 export class Clamp {
-  readonly #table = new Table('clamp', 'bridge swarmkit-ts-clamp', clampRules);
-  /** Most networks never have this table, and each check starts a process. */
-  #mayExist = true;
+  readonly #table = new RareTable('clamp', 'bridge swarmkit-ts-clamp', clampRules);
   #hasWarned = false;
 
   constructor(private readonly log: Logger) {}
 
-  async read(namespace: string): Promise<readonly FoundItem[]> {
-    const found = this.#mayExist ? await this.#table.read(namespace) : [];
-    this.#mayExist = found.length > 0;
-    return found;
+  read(namespace: string): Promise<readonly FoundItem[]> {
+    return this.#table.read(namespace);
   }
 
   /** Never rejects: not every kernel has tables for bridges, and the network works without. The next read tells. */
   async apply(namespace: string, changes: Changes): Promise<void> {
     const isPut = namesOf(changes.put, 'clamp').length > 0;
-    this.#mayExist ||= isPut;
     await this.#table.apply(namespace, changes).catch((error: unknown) => {
       if (this.#hasWarned || !isPut) return;
       this.#hasWarned = true;

@@ -11,6 +11,7 @@ import {
 } from '../../overlay/index.js';
 import { Clamp } from './clamp.js';
 import { neighbourRemoval, putTunnel, putUplink } from './devices.js';
+import { Isolation } from './isolation.js';
 import { BRIDGE, listLinks, OUT } from './links.js';
 import { DNS_PORT } from './name-clients.js';
 import { NameListener } from './name-listener.js';
@@ -30,6 +31,7 @@ export class NetworkNamespace {
   readonly #namespace: string;
   readonly #balancer = new Table('balancer', TABLE, balancerRules);
   readonly #clamp: Clamp;
+  readonly #isolation = new Isolation();
   /** The last MAC address of each remote address, also of those that are gone. */
   readonly #macs = new Map<string, string>();
   /** The addresses of containers, as the balancer last knew them. */
@@ -57,10 +59,18 @@ export class NetworkNamespace {
     const devices = await readDevices(namespace, this.key);
     const balancer = await this.#balancer.read(namespace);
     const clamp = await this.#clamp.read(namespace);
+    const isolation = await this.#isolation.read(namespace);
     const tuned = await isTuned(namespace);
     this.#noteMacs(devices);
     const servers = [...this.nameServers.keys()].map((name): Item => ({ kind: 'name-server', name }));
-    return [...devices, ...balancer, ...clamp, ...(tuned ? [{ kind: 'tuning', name: '' } as const] : []), ...servers];
+    return [
+      ...devices,
+      ...balancer,
+      ...clamp,
+      ...isolation,
+      ...(tuned ? [{ kind: 'tuning', name: '' } as const] : []),
+      ...servers,
+    ];
   }
 
   /** New tasks are reachable before the rules send to them, and old ones until the rules have stopped. */
@@ -70,9 +80,10 @@ export class NetworkNamespace {
     for (const { mac } of itemsOf(put, 'bridge')) await this.#putBridge(mac);
     await runAll([
       () => this.#clamp.apply(namespace, changes),
+      () => this.#isolation.apply(namespace, changes),
       ...itemsOf(put, 'tunnel').map((tunnel) => () => putTunnel(this.key, tunnel)),
       () => runBatch(namespace, 'bridge', forwardAdditions(changes)),
-      () => runBatch(namespace, 'ip', additions(changes)),
+      () => runBatch(namespace, 'ip', additions(this.#isolation.withoutOpenCables(changes))),
       async () => this.#noteMacs(put),
       async () => this.#noteTakeovers(put),
       ...namesOf(put, 'name-server').map((address) => () => this.#serveNames(address)),

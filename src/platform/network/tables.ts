@@ -40,7 +40,7 @@ export class Table<Kind extends Item['kind']> {
   #written: { readonly item: Item; readonly stamp: string; readonly count: number } | undefined;
 
   constructor(
-    private readonly kind: Kind,
+    protected readonly kind: Kind,
     /** Family and name. */
     private readonly table: string,
     private readonly rulesOf: (item: ItemOf<Kind>) => Rules,
@@ -69,5 +69,21 @@ export class Table<Kind extends Item['kind']> {
     } else if (namesOf(remove, this.kind).length > 0) {
       await runTool(namespace, ['nft', '-f', '-'], `table ${this.table} {}\ndelete table ${this.table}\n`);
     }
+  }
+}
+
+/** A table that most places never have. It is read only while it may exist, because each check starts a process. */
+export class RareTable<Kind extends Item['kind']> extends Table<Kind> {
+  #mayExist = true;
+
+  override async read(namespace: Namespace): Promise<readonly FoundItem[]> {
+    const found = this.#mayExist ? await super.read(namespace) : [];
+    this.#mayExist = found.length > 0;
+    return found;
+  }
+
+  override apply(namespace: Namespace, changes: Changes): Promise<void> {
+    this.#mayExist ||= namesOf(changes.put, this.kind).length > 0;
+    return super.apply(namespace, changes);
   }
 }

@@ -31,7 +31,11 @@ export function withProxyNetwork(tx: ReadTransaction, spec: ServiceSpec): Servic
 /** Whether `withProxyNetwork` has added this network. Nodes lack the settings, and a user's network may have that name. */
 export function isAddedNetwork({ spec, serviceAnnotations: annotations }: Task, network: Network): boolean {
   const isLast = spec?.networks.at(-1)?.target === network.id;
-  return isLast && hasHostLabel({ annotations }) && nameOf(network).replace(/-\d+$/, '') === PROXY_NAME;
+  return isLast && hasHostLabel({ annotations }) && hasProxyName(network);
+}
+
+export function hasProxyName(network: Network): boolean {
+  return nameOf(network).replace(/-\d+$/, '') === PROXY_NAME;
 }
 
 export function isProxyNetwork(settings: ProxySettings | undefined, id: string): boolean {
