@@ -15,6 +15,7 @@ const PROGRAMS = [
   { name: 'nginx', version: '1', tests: 'the test of names in Compose projects' },
   { name: 'docker-compose', version: '5', tests: 'the comparison with Compose' },
   { name: 'shellcheck', version: '0.11', tests: 'the check of the backup scripts' },
+  { name: 'actionlint', version: '1', tests: 'the check of the workflows' },
 ];
 
 const FULL_RUN_PROGRAMS = [

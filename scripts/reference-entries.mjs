@@ -287,6 +287,7 @@ export const LABELS = {
     '`swarmctl stack deploy`',
     "marks a volume that was created for an [image's `VOLUME`](compose.md#volumes-of-images)",
   ],
+  preview: ['container, volume', MANAGERS, 'it is part of a [preview](previews.md)'],
   'stack.number': ['revision', MANAGERS, 'its number'],
   'stack.state': ['revision', MANAGERS, '`new`, `good` or `failed`'],
   'stack.from': ['revision', MANAGERS, 'the revision that it restored'],
@@ -365,7 +366,7 @@ export const TASK_VARIABLES = {
 /** The pages with the rules behind the commands of swarmctl. */
 export const PAGES_OF_NOUNS = {
   stack:
-    '[Compose keys](compose.md), [deployments](deployments.md), [takeovers](takeovers.md), [stop and start](stops.md), and [exec and cp](exec.md)',
+    '[Compose keys](compose.md), [deployments](deployments.md), [previews](previews.md), [takeovers](takeovers.md), [stop and start](stops.md), and [exec and cp](exec.md)',
   service: '[updates, logs and plans](swarmctl.md#service), and [cron jobs](automation.md#cron-jobs)',
   data: '[local volumes](volumes.md), [their backups](volume-backups.md) and [restores](restores.md)',
   proxy: '[the proxy](proxy.md)',

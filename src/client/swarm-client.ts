@@ -191,13 +191,14 @@ export class SwarmClient implements Client {
     const { stack, prune = false } = source;
     if (!stack) throw new ClientError('refused', 'stack: give the name of the stack');
     if ('stackFiles' in source) {
+      if ('previewMs' in source) throw new ClientError('refused', 'previewMs: a preview needs composeFiles');
       const agree = (isFirst: boolean) => this.#planFiles(source, review, isFirst);
       return submit === undefined
         ? void (await agree(true))
         : submit({ order: await newOrder(connection, machine), agree });
     }
     const { composeFiles: file = [], profiles: profile = [], envFiles: envFile = [] } = source;
-    const flags = { file, profile, envFile, prune, plan: submit === undefined };
+    const flags = { file, profile, envFile, prune, previewMs: source.previewMs, plan: submit === undefined };
     using toolchain = await openToolchain({
       connection,
       manager: this.#manager,

@@ -38,6 +38,8 @@ export interface ComposeProject {
   readonly envFiles?: readonly string[];
   /** Removes the services that the files lack. */
   readonly prune?: boolean;
+  /** Deploys a preview, which expires after this time. */
+  readonly previewMs?: number;
 }
 
 /** As for `docker stack deploy`. */

@@ -19,12 +19,12 @@ import {
   wholeHistory,
   type Stack,
 } from '../features/deployments/manager/index.js';
+import { readPreviews } from '../features/previews/client/previews.js';
 import { deployedBy, stackSettings, witnessOf, type StackRevision } from '../features/stacks/model/index.js';
-import { hasHostLabel, PROXY_NAME } from '../features/proxy/model/index.js';
 import { upstreamOf } from '../features/start-order/model/index.js';
 import { hiddenDeployment } from '../features/users/manager/index.js';
 import { changesLine, serviceWords, type ServiceWords } from './change-words.js';
-import { linksOf } from './links.js';
+import { linksOf, proxiesFor } from './links.js';
 import { callOf, isLeaderOurs } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { DeployedRow, DeploymentRow, ListedDeployment, StackDetail } from './model/inventory.js';
@@ -93,12 +93,10 @@ export async function stackDetail(
       const kept = revision && { number: revision.number, state: revision.state, isPresent: revision === present };
       return { ...row, ...changesOf(stack, row, isFirst ? revision : undefined), ...(isLast && kept && { kept }) };
     });
-    const isRouted = stack.services.some(({ spec }) => hasHostLabel(spec));
-    const proxies = isRouted
-      ? (await control.listServices({ filters: { names: [PROXY_NAME] } }, access.call)).services
-      : [];
+    const preview = (await readPreviews(access)).get(name);
     return {
-      links: linksOf(stack.services, swarm, proxies),
+      links: linksOf(stack.services, swarm, await proxiesFor(stack.services, access)),
+      ...(preview && { expiresMs: preview.expiresMs }),
       deployments: deployments.reverse(),
       ...(note && { note }),
     };

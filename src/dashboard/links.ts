@@ -1,6 +1,8 @@
 import { masked, PortConfig_Protocol, stackOf, type PortConfig, type Service } from '../api/index.js';
 import { joinHostPort, parseIp, within, type Clock } from '../base/index.js';
+import type { ControlAccess } from '../features/automation/manager/index.js';
 import { privateAddressOf } from '../features/ports/model/index.js';
+import { hasHostLabel, PROXY_NAME } from '../features/proxy/model/index.js';
 import { hostsOf, urlOf } from '../features/proxy/model/labels.js';
 import { isProxyTask } from '../specs/labels.js';
 import type { Link, LinkFault } from './model/inventory.js';
@@ -61,6 +63,15 @@ export function linksOf(services: readonly Service[], swarm: Swarm, all = servic
   // Of two links with the same name, that with https comes last and stays.
   const byName = new Map(urls.toSorted().map((href) => [href.replace(/^https?:\/\/|\/$/g, ''), href]));
   return [...byName].map(([name, href]) => ({ name, href }));
+}
+
+/** The proxy's service, whose ports are part of the links of routed services. */
+export async function proxiesFor(
+  services: readonly Service[],
+  { control, call }: ControlAccess,
+): Promise<readonly Service[]> {
+  if (!services.some(({ spec }) => hasHostLabel(spec))) return [];
+  return (await control.listServices({ filters: { names: [PROXY_NAME] } }, call)).services;
 }
 
 function domainUrls({ spec }: Service, all: readonly Service[]): readonly string[] {

@@ -2,6 +2,7 @@ import { invalid, type Clock, type Logger } from '../base/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
 import { dismiss, readFindings } from '../features/findings/manager/index.js';
 import { checkPaths } from '../features/paths/manager/index.js';
+import { granted } from '../features/users/model/index.js';
 import type { ActionContext } from './action-context.js';
 import { ACTION_TARGETS, parseAction, perform, planAction } from './actions.js';
 import { snapshotRows } from './backups.js';
@@ -54,7 +55,7 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['GET /service', { role: 'view', answer: aboutOne(serviceDetail) }],
   ['GET /task', { role: 'view', answer: task }],
   ['GET /networks', { role: 'view', answer: aboutAll(networksDetail) }],
-  ['GET /stacks', { role: 'view', answer: aboutAll(stackRows) }],
+  ['GET /stacks', { role: 'view', answer: allStacks }],
   ['GET /stack', { role: 'view', answer: stack }],
   ['GET /links', { role: 'view', answer: links }],
   ['GET /requests', { role: 'view', answer: aboutOne(stackRequests) }],
@@ -78,7 +79,7 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
 ]);
 
 function viewer({ session: { name, role, pass }, options: { version, socket } }: Asked): HttpResponse {
-  const stacks = pass?.user.grant?.stacks;
+  const stacks = pass && granted(pass.user, 'stacks');
   return json({
     name,
     role,
@@ -112,6 +113,10 @@ function aboutAll(question: (manager: MaskedManager, signal: AbortSignal) => Pro
 
 async function task({ request: { query, signal }, manager, options }: Asked): Promise<HttpResponse> {
   return json(await taskDetail(manager(), query.get('id') ?? '', signal, options.socket));
+}
+
+async function allStacks({ request: { signal }, manager, feed }: Asked): Promise<HttpResponse> {
+  return json(await stackRows(manager(), feed.swarm, signal));
 }
 
 async function stack({ request: { query, signal }, manager, feed }: Asked): Promise<HttpResponse> {

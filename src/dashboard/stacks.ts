@@ -4,15 +4,18 @@ import { nameOf, stackOf, type Service } from '../api/index.js';
 import { refusal, shellWord } from '../base/index.js';
 import { presentRevision, readStack, readStacks } from '../features/deployments/manager/index.js';
 import { orderOf, planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
+import { readPreviews } from '../features/previews/client/previews.js';
 import { deployedBy, isFinished, servicesIn } from '../features/stacks/model/index.js';
 import { stoppedExcept } from '../specs/stops.js';
 import { sameProgram } from '../specs/task-dirty.js';
 import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';
 import { serviceWords } from './change-words.js';
+import { linksOf, proxiesFor } from './links.js';
 import { callOf, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
 import type { StackRow } from './model/inventory.js';
+import type { Swarm } from './model/swarm.js';
 import { withSocket } from './model/text.js';
 import { shortened } from './plan-steps.js';
 import { asksTheSame } from './real-specs.js';
@@ -25,17 +28,24 @@ const STEPS_MAX = 400;
 /** The account of an order has 128 characters, and ends with " (dashboard)". */
 const ACTOR_LENGTH_MAX = 116;
 
-export function stackRows(manager: MaskedManager, signal: AbortSignal): Promise<readonly StackRow[]> {
-  return manager.unmasked(async ({ control }) =>
-    (await readStacks({ control, call: callOf({ signal }) })).map((stack) => {
-      const present = presentRevision(stack);
+export function stackRows(manager: MaskedManager, swarm: Swarm, signal: AbortSignal): Promise<readonly StackRow[]> {
+  return manager.unmasked(async ({ control }) => {
+    const access = { control, call: callOf({ signal }) };
+    const [stacks, previews] = await Promise.all([readStacks(access), readPreviews(access)]);
+    const proxies = await proxiesFor(
+      stacks.flatMap(({ name, services }) => (previews.has(name) ? services : [])),
+      access,
+    );
+    return stacks.map((stack) => {
+      const [present, preview] = [presentRevision(stack), previews.get(stack.name)];
       return {
         name: stack.name,
         revisions: stack.revisions.length,
         ...(present && { present: { number: present.number, state: present.state } }),
+        ...(preview && { preview: { expiresMs: preview.expiresMs, links: linksOf(stack.services, swarm, proxies) } }),
       };
-    }),
-  );
+    });
+  });
 }
 
 export async function planStackRollback(action: Rollback, context: ActionContext): Promise<Plan> {

@@ -21,6 +21,7 @@ import { alertReadings, managerAlerts } from '../features/alerts/manager/index.j
 import { RestoreServer, SwarmBackupServer } from '../features/backups/manager/index.js';
 import { lastBackups, usesSwarmKeys } from '../features/backups/model/index.js';
 import { scratchIn } from '../features/backups/model/pipe.js';
+import { PreviewExpiry } from '../features/previews/manager/expiry.js';
 import { rememberedServices } from '../features/stacks/model/index.js';
 import { DataServer } from '../features/data/manager/index.js';
 import { DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
@@ -191,6 +192,11 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'secret-versions', services: [], onLeader: [automation.rollout(baseOf('secret-versions').log)] },
     { name: 'adoption', services: [takeovers.service(), handbackService(data.shared)], onLeader: [takeovers] },
     { name: 'variables', services: [variablesService(deps)] },
+    {
+      name: 'previews',
+      services: [],
+      onLeader: [new PreviewExpiry({ ...data.shared.deps, ...baseOf('previews'), connect })],
+    },
     { name: 'stops', services: [], onLeader: [new StopOrder(baseOf('stops'))] },
     { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
     { name: 'inventory', services: [inventory.service()], onLeader: [ports] },

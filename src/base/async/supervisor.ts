@@ -23,8 +23,8 @@ export const WHOLE_PROCESS = 'swarmd';
 export type FeatureName =
   | 'adoption' | 'alerts' | 'automation' | 'backups' | 'certificates' | 'data' | 'deployments' | 'disks' | 'explain'
   | 'findings' | 'folders' | 'history' | 'images' | 'inventory' | 'jobs' | 'logins' | 'logs' | 'paths' | 'placement'
-  | 'proxy' | 'rebalance' | 'restores' | 'secret-versions' | 'sites' | 'start-order' | 'stops' | 'tunnels' | 'usage'
-  | 'users' | 'variables';
+  | 'previews' | 'proxy' | 'rebalance' | 'restores' | 'secret-versions' | 'sites' | 'start-order' | 'stops' | 'tunnels'
+  | 'usage' | 'users' | 'variables';
 
 type Part = (signal: AbortSignal) => Promise<void>;
 

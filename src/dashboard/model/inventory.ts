@@ -5,6 +5,7 @@ export interface StackRow {
   readonly revisions: number;
   /** The revision that equals the stack as it is now. */
   readonly present?: RevisionRow;
+  readonly preview?: { readonly expiresMs: number; readonly links: readonly Link[] };
 }
 
 export interface RevisionRow {
@@ -25,6 +26,8 @@ export interface LinkFault {
 
 export interface StackDetail {
   readonly links: readonly Link[];
+  /** For a preview. */
+  readonly expiresMs?: number;
   /** Newest first. */
   readonly deployments: readonly ListedDeployment[];
   /** Why there are no revisions, or no new ones. */

@@ -7,7 +7,7 @@ import type { LinkFault, StackRow } from '../model/inventory.js';
 import { stackHref } from '../model/route.js';
 import type { ServiceRow } from '../model/rows.js';
 import { listedServices, runsOf, serviceKind } from '../model/service-state.js';
-import { count } from '../model/text.js';
+import { count, duration } from '../model/text.js';
 import { taskLabel, type OpenFinding } from '../model/verdict.js';
 import { Asked } from './asked.js';
 import { Deployments, useStackDetail } from './deployments.js';
@@ -74,7 +74,16 @@ export function Stacks(props: ViewProps & { readonly filter: string }): JSX.Elem
     {
       title: 'Services',
       class: 'grow',
-      cell: ({ services }) => <ServiceLinks names={services.map(({ name }) => name)} />,
+      cell: ({ services, preview }) => (
+        <>
+          <ServiceLinks names={services.map(({ name }) => name)} />
+          {preview && (
+            <div>
+              <span class="quiet">{previewText(preview.expiresMs, nowMs)}</span> <Links links={preview.links} none="" />
+            </div>
+          )}
+        </>
+      ),
     },
     { title: 'Revision', cell: revisionText },
     {
@@ -100,6 +109,10 @@ export function Stacks(props: ViewProps & { readonly filter: string }): JSX.Elem
 function revisionText({ present, revisions }: StackRow): string {
   if (present !== undefined) return `${present.number} (${present.state})`;
   return revisions === 0 ? 'none' : 'not recorded yet';
+}
+
+function previewText(expiresMs: number, nowMs: number): string {
+  return `a preview that ${expiresMs > nowMs ? `expires in ${duration(expiresMs - nowMs)}` : 'has expired'}`;
 }
 
 export function Stack(props: ObjectProps): JSX.Element {
@@ -135,7 +148,7 @@ function PresentStack(props: ObjectProps & Standing): JSX.Element {
   const { swarm, nowMs, name, canAct, services, problems, tone } = props;
   const stamp = services.map(({ version }) => version).join();
   const detail = useStackDetail(name, stamp);
-  const links = typeof detail === 'object' ? detail.links : [];
+  const { links = [], expiresMs } = typeof detail === 'object' ? detail : {};
   const path = links.length === 0 ? undefined : `/links?id=${encodeURIComponent(name)}`;
   const faults = usePolled<readonly LinkFault[]>(path, { periodMs: LINKS_MS, stamp }, () => []);
   return (
@@ -144,6 +157,7 @@ function PresentStack(props: ObjectProps & Standing): JSX.Element {
         <Mark tone={tone} />
         <h1 tabIndex={-1}>{breakable(name)}</h1>
         <p>a stack of {count(services.length, 'service')}</p>
+        {expiresMs !== undefined && <p>{previewText(expiresMs, nowMs)}</p>}
         {links.length > 0 && (
           <p>
             <Links links={links} none="" />

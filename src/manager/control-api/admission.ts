@@ -4,6 +4,7 @@ import { asByPerson } from '../../features/automation/model/index.js';
 import { checkVolumeOwners, withKeptVolumes } from '../../features/data/model/index.js';
 import { checkOneNodePerVolume, checkSafeDrain, withDataPin } from '../../features/data/model/local-data.js';
 import { withDefaultOptions } from '../../features/encryption/model/cluster-options.js';
+import { checkPreviews, withPreviewMarks } from '../../features/previews/model/admission.js';
 import { checkHosts } from '../../features/proxy/model/checks.js';
 import { withProxyNetwork } from '../../features/proxy/model/index.js';
 import { checkOrder } from '../../features/start-order/model/service-order.js';
@@ -12,7 +13,8 @@ import type { ServiceDraft, WriteContext } from './deps.js';
 
 /** The spec to store for one that a user has sent or rolls back to. */
 export function admitServiceSpec(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
-  return withDataPin(tx, withKeptVolumes(tx, withProxyNetwork(tx, asByPerson(spec)), old?.spec), old);
+  const marked = withPreviewMarks(tx, asByPerson(spec));
+  return withDataPin(tx, withKeptVolumes(tx, withProxyNetwork(tx, marked), old?.spec), old);
 }
 
 export function admitService(
@@ -20,6 +22,7 @@ export function admitService(
   { successorOf, stackBefore }: WriteContext,
   { before, after, spec, isRollback }: ServiceDraft,
 ): void {
+  checkPreviews(tx, after.spec ?? spec);
   checkHosts(tx, after, before?.spec, successorOf);
   checkVolumeOwners(tx, after, stackBefore);
   // The user cannot correct the labels of an earlier spec.

@@ -8,6 +8,7 @@ import { isOfStack } from '../../../features/deployments/client/index.js';
 import { runCommand, type CommandEvent } from '../../../features/jobs/client/run-command.js';
 import { cronRun } from '../../../features/jobs/manager/index.js';
 import type { LogTarget } from '../../../features/logs/client/query.js';
+import { readPreview } from '../../../features/previews/client/previews.js';
 import { runOf } from '../../../specs/job-kinds.js';
 import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
 import { forEach } from '../each.js';
@@ -17,6 +18,7 @@ import { eventText, type EventTexts } from '../render/events.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { composeDeps } from '../stack/compose-deps.js';
+import { removePreview } from '../stack/previews.js';
 import { mentionWayBack, removeToCompose } from '../stack/remove-to-compose.js';
 import { removeWithVolumes } from '../stack/remove-volumes.js';
 import { removeAndTell } from '../stack/remove.js';
@@ -66,7 +68,8 @@ export function addDailyCommands(noun: Noun, world: World): void {
     {
       usage: 'remove <stacks...>',
       aliases: ['rm'],
-      description: 'Remove the services, networks, secrets and configs of stacks, and by default keep their volumes',
+      description:
+        'Remove the services, networks, secrets and configs of stacks, and by default keep their volumes, except those of previews',
       options: [
         new Option(
           '--volumes',
@@ -84,6 +87,11 @@ export function addDailyCommands(noun: Noun, world: World): void {
       const timeoutMs = timeoutOf(flags);
       stacks.forEach(checkName);
       return forEach(session, stacks, async (stack) => {
+        if ((await readPreview(session, stack)) !== undefined) {
+          if (flags.toCompose === true)
+            throw new UsageError(`--to-compose: ${stack} is a preview, whose data go with it`);
+          return removePreview(session, stack, timeoutMs);
+        }
         if (flags.volumes === true) return removeWithVolumes(session, stack, timeoutMs, flags.yes === true);
         if (flags.toCompose === true) return removeToCompose(session, stack, timeoutMs, flags.yes === true);
         await removeAndTell(session, stack, timeoutMs);

@@ -5,8 +5,10 @@ import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import type { Session } from '../session.js';
 import type { DeployFlags } from '../stack/deploy.js';
 import { UsageError } from '../usage-error.js';
+import { parseMilliseconds } from '../values/duration.js';
 
 interface Flags extends DeployFlags {
+  readonly preview?: string;
   readonly composeFile?: readonly string[];
 }
 
@@ -25,6 +27,10 @@ export function addDeployCommand(noun: Noun, world: World): void {
           'take over the running Compose project with its data; start it again if the stack fails',
         ).conflicts(['print', 'composeFile']),
         new Option('--backup', "first back up the stack's volumes, and stop if that fails").conflicts('adopt'),
+        new Option(
+          '--preview <duration>',
+          'deploy an isolated copy that is deleted with its data after this time, such as 3d',
+        ).conflicts(['adopt', 'backup', 'composeFile']),
         new Option('--pull', 'build with the newest base images'),
         new Option('--no-cache', 'build without the cache'),
         new Option('--prune', 'remove services that are no longer in the project'),
@@ -52,8 +58,9 @@ export function addDeployCommand(noun: Noun, world: World): void {
         );
       }
       if (flags.composeFile !== undefined) return planStackFiles(session, stack, flags, world);
+      const previewMs = flags.preview === undefined ? undefined : parseMilliseconds('--preview', flags.preview);
       const { deployProject } = await import('../stack/deploy.js');
-      return deployProject(session, stack, { ...flags, services }, world);
+      return deployProject(session, stack, { ...flags, services, previewMs }, world);
     },
   );
 }

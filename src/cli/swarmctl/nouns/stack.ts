@@ -32,6 +32,7 @@ import type { Session } from '../session.js';
 import { conflictsCommand, type ConflictFlags } from '../stack/conflicts.js';
 import { followStack } from '../stack/follow-stack.js';
 import { followAdoption } from '../stack/follow-takeover.js';
+import { expiryText, listPreviews } from '../stack/previews.js';
 import { rollBack, type RollbackFlags } from '../stack/rollback.js';
 import { parseCount } from '../values/amounts.js';
 import { addStackAccessCommands } from './stack-access.js';
@@ -98,16 +99,31 @@ export function addStackCommands(program: Program, world: World): void {
 }
 
 async function list(session: Session): Promise<void> {
-  const stacks = await readStacks(session);
+  const [deployed, previews] = await Promise.all([readStacks(session), listPreviews(session)]);
+  const emptied = [...previews.keys()].filter((stack) => deployed.every(({ name }) => name !== stack));
+  const stacks = [
+    ...deployed,
+    ...emptied.sort().map((name) => ({ name, services: [], revisions: [], deployments: [] })),
+  ];
   const facts = stacks.map((stack) => ({
     name: stack.name,
     services: stack.services.length,
     stopped: stack.services.filter(isStopped).length || undefined,
     revisions: hidesRevisions(session, stack) ? undefined : stack.revisions.length,
     present: presentRevision(stack),
+    preview: previews.get(stack.name),
   }));
   if (session.flags.json) {
-    const rows = facts.map(({ present, ...rest }) => ({ ...rest, revision: present?.number, state: present?.state }));
+    const rows = facts.map(({ present, preview, ...rest }) => ({
+      ...rest,
+      revision: present?.number,
+      state: present?.state,
+      preview: preview && {
+        expires: new Date(preview.expiresMs).toISOString(),
+        removing: preview.isRemoving,
+        urls: preview.urls,
+      },
+    }));
     return session.print(renderJson(rows));
   }
   const columns = [
@@ -115,12 +131,14 @@ async function list(session: Session): Promise<void> {
     { title: 'Services', weight: 2 },
     { title: 'Revisions', weight: 1 },
     { title: 'Current', weight: 3 },
+    ...(previews.size === 0 ? [] : ['Expires', 'URL'].map((title) => ({ title, weight: 3.5 }))),
   ];
-  const rows = facts.map(({ name, services, stopped, revisions, present }) => [
+  const rows = facts.map(({ name, services, stopped, revisions, present, preview }) => [
     name,
     stopped === undefined ? String(services) : `${services} (${stopped} stopped)`,
     String(revisions ?? HIDDEN),
     present === undefined ? '' : `${present.number} (${present.state})`,
+    ...(preview === undefined ? [] : [expiryText(preview, session.clock.nowMs()), preview.urls[0] ?? '']),
   ]);
   await session.print(session.table(columns, rows));
 }

@@ -25,6 +25,7 @@ const MEANINGS: Readonly<Record<GrantList, string>> = {
   configs: 'configs outside its stacks that it may use',
   volumes: 'volumes outside its stacks that it may mount',
   hosts: 'host names that it may use, such as shop.example.org,*.shop.example.org',
+  previews: 'previews that it may create and remove, such as shop-pr-*',
 };
 
 const COLUMNS: readonly Column[] = [

@@ -13,12 +13,14 @@ import { examineFailure, followDeployment, type Following } from '../../../featu
 import { standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { CHECK_ADVICE, failedUrls } from '../../../features/proxy/model/url-checks.js';
+import { isPreviewTask } from '../../../specs/labels.js';
 import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { showRoutes } from '../routes.js';
 import { ProgressView } from '../service/progress-view.js';
 import type { Session } from '../session.js';
 import { portLines } from './port-lines.js';
+import { tellExpiry } from './previews.js';
 
 /** Shows the progress of a deployment until it has ended. Unless it has succeeded, tells what runs now, and throws. */
 export function followStack(
@@ -90,6 +92,7 @@ async function conclude(session: Session, deployment: Deployment): Promise<void>
   await session.note([result, ...(await portLines(session, services))].join('\n'));
   if (services.some(({ spec }) => hasHostLabel(spec)))
     await showRoutes(session, (route) => route.stack === stack, deployment.urls);
+  if (services.some(({ spec }) => isPreviewTask(spec?.task))) await tellExpiry(session, stack);
 }
 
 async function tellFailure(session: Session, deployment: Deployment): Promise<void> {

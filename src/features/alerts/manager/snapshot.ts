@@ -1,6 +1,7 @@
 import { msFromTimestamp, type Finding } from '../../../api/index.js';
 import { argv, remedy, type Instant } from '../../../base/index.js';
-import type { ReadTransaction } from '../../../store/index.js';
+import { isPreviewTask } from '../../../specs/labels.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../model/index.js';
 import type { FindingsSnapshot } from './decide.js';
 import { ledgerOf, mutedUntilMs, targetsOf } from './records.js';
@@ -15,14 +16,21 @@ export function snapshotOf(
 ): FindingsSnapshot {
   const problems = findings.filter(({ id, severity }) => severity !== 'note' && id !== failureId(target));
   const isSevere = ({ severity }: Finding): boolean => severity === 'critical' || target.minSeverity !== 'critical';
-  const isExempt = ({ serviceId = '' }: Finding): boolean =>
-    wantsAlerts(tx.get('service', serviceId)?.spec?.annotations?.labels[ALERTS_LABEL]) === false;
   return {
-    wanted: problems.filter((finding) => isSevere(finding) && !isExempt(finding)),
+    wanted: problems.filter((finding) => isSevere(finding) && !isExempt(tx, finding)),
     present: new Set(problems.flatMap(({ id, covers = [] }) => [id, ...covers])),
     isMuted: mutedUntilMs(tx, at.nowMs) !== undefined,
     at,
   };
+}
+
+function isExempt(tx: ReadTransaction, { serviceId = '', stack }: Finding): boolean {
+  const spec = tx.get('service', serviceId)?.spec;
+  if (spec !== undefined)
+    return isPreviewTask(spec.task) || wantsAlerts(spec.annotations?.labels[ALERTS_LABEL]) === false;
+  return (
+    stack !== undefined && tx.find('service', by.namePrefix(`${stack}_`)).some((one) => isPreviewTask(one.spec?.task))
+  );
 }
 
 export function deliveryFindings(tx: ReadTransaction): readonly Finding[] {

@@ -93,6 +93,7 @@ export interface ProjectDeps extends Toolchain {
   /** Only a caller that continues to `bindFolders` may set it. Otherwise a manager's folders stay bind mounts. */
   readonly mayBindFolders?: boolean;
   readonly wantsNewDefaults?: boolean;
+  readonly isPreview?: boolean;
   /** Takes over the Compose project of this name, or with `true` the one that has the stack's or the files' name. */
   readonly adopt?: string | true | undefined;
   /** Asks the user whether to take over a project that may be this one. */

@@ -18,6 +18,8 @@ import {
 } from '../../deployments/client/index.js';
 import type { PlanView } from '../../deployments/client/plan-view.js';
 import { newOrder } from '../../deployments/client/submit.js';
+import { readPreview } from '../../previews/client/previews.js';
+import { checkPreviewFlag } from '../../previews/model/renewal.js';
 import type { Images } from '../model/builds.js';
 import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
@@ -52,6 +54,8 @@ export interface ProjectOptions extends ProjectFlags, BuildFlags {
   readonly newDefaults?: boolean;
   readonly withRegistryAuth?: boolean;
   readonly adopt?: string | true;
+  /** Makes the stack a preview, which expires after this time. */
+  readonly previewMs?: number | undefined;
   /** How long a stack that takes over a project may take to start. */
   readonly timeoutMs?: number | undefined;
 }
@@ -87,20 +91,20 @@ interface ReadyProject extends Pick<Submission, 'order' | 'agree'> {
   readonly adopts: () => boolean;
 }
 
-/** Reads and builds a Compose project, so that it can be submitted. Undefined after a preview. */
+/** Reads and builds a Compose project, so that it can be submitted. Undefined if it is only shown. */
 export async function readyProject(
   toolchain: Toolchain,
   { stack, flags, review, offerTakeover }: ProjectRequest,
 ): Promise<ReadyProject | undefined> {
-  const { connection, machine, isAdmin } = toolchain;
-  // An empty plan is refused for a stack that is not the user's, and so before the build.
-  if (!isAdmin && flags.print !== true) await planDeployment(connection, emptyStack(stack), machine.files.random);
+  const { connection, machine } = toolchain;
+  await checkStack(toolchain, stack, flags);
   const compose = await ComposeCli.open(toolchain, { ...flags, stack });
   const services = flags.services?.length ? flags.services.map(swarmName) : undefined;
   const tools = {
     ...toolchain,
     compose,
     wantsNewDefaults: flags.newDefaults === true,
+    isPreview: flags.previewMs !== undefined,
     mayBindFolders: flags.print !== true,
     adopt: flags.adopt,
     offerTakeover: services === undefined ? offerTakeover : undefined,
@@ -109,7 +113,7 @@ export async function readyProject(
   const first = await prepare(tools);
   const spared = await sparedBy(compose, first, flags);
   if (isOnlyShown(flags)) {
-    await preview(tools, { ...first, flags, spared }, review);
+    await showOnly(tools, { ...first, flags, spared }, review);
     return undefined;
   }
   if (first.conflict !== undefined) throw refusal(first.conflict);
@@ -144,6 +148,17 @@ export async function readyProject(
   return { order, agree, adopts: () => adopts };
 }
 
+/** An empty plan is refused, and so before the build, if the stack is not the user's, or not of the kind that is asked for. */
+async function checkStack(
+  { connection, machine, isAdmin }: Toolchain,
+  stack: string,
+  { previewMs, print }: ProjectOptions,
+) {
+  if (previewMs !== undefined) checkPreviewFlag(stack, previewMs);
+  if (print === true || (isAdmin && previewMs === undefined && !(await readPreview(connection, stack)))) return;
+  await planDeployment(connection, emptyStack(stack, previewMs), machine.files.random);
+}
+
 /** Has the plan reviewed, and then delivers the images. */
 async function agreeOn(
   tools: ProjectDeps,
@@ -153,7 +168,7 @@ async function agreeOn(
   const { report, docker } = tools;
   const { project, flags, site, claims, directories, conflict, opened } = translated;
   if (conflict !== undefined) throw refusal(conflict);
-  const finder = new ImageFinder(tools, translated, { ...flags, built: images, isPreview: false });
+  const finder = new ImageFinder(tools, translated, { ...flags, built: images, isPlan: false });
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
   const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
   const shown = await plan(tools, translated, finder);
@@ -214,7 +229,7 @@ export function isOnlyShown({ plan: isPlan, print }: ProjectOptions): boolean {
   return isPlan === true || print === true;
 }
 
-async function preview(tools: ProjectDeps, prepared: TranslatedProject, review: Review): Promise<void> {
+async function showOnly(tools: ProjectDeps, prepared: TranslatedProject, review: Review): Promise<void> {
   const { report } = tools;
   const images = unbuiltImages(prepared);
   if (images.size > 0) await report({ kind: 'not-built', services: [...images.keys()] });
@@ -222,7 +237,7 @@ async function preview(tools: ProjectDeps, prepared: TranslatedProject, review: 
   if (prepared.flags.print === true) {
     return report({ kind: 'stack-file', text: stackText(prepared.file, images), messages: printNotes(prepared.file) });
   }
-  const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPreview: true });
+  const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPlan: true });
   const { planned, messages } = await plan(tools, { ...prepared, file: withImages(prepared.file, images) }, finder);
   await reportData(tools, prepared);
   await review(planned.plan, [...messages, ...(await pushNotes(images, finder))], viewOf(prepared), true);
@@ -239,7 +254,7 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
   const { declared, notes } = declare(items, translated, flags.prune === true ? translated.spared : undefined);
   const wanted = {
     stack,
-    declared,
+    declared: { ...declared, previewMs: flags.previewMs ?? 0 },
     claims: Object.fromEntries(claims),
     adoption: takeoverRequest(translated, flags.timeoutMs),
     variableSources: { files: translated.opened.envFiles },

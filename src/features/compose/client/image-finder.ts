@@ -20,7 +20,7 @@ const UNASKED: RegistryAnswer = { kind: 'unasked' };
 
 interface Options {
   readonly built: Images;
-  readonly isPreview: boolean;
+  readonly isPlan: boolean;
   /** Whether the services get this machine's logins. */
   readonly withRegistryAuth?: boolean;
 }
@@ -73,21 +73,21 @@ export class ImageFinder {
 
   async #examine(use: ImageUse, registryAuth: string): Promise<ImageFacts> {
     const { name } = use;
-    const { isPreview } = this.#options;
+    const { isPlan } = this.#options;
     const follower = this.#followers.get(name);
     const policy = this.#built.has(name) ? 'built' : follower === undefined ? 'keep' : 'follow';
-    const isNeeded = !isPreview && (policy === 'follow' || !isSettled(use));
+    const isNeeded = !isPlan && (policy === 'follow' || !isSettled(use));
     if (isSwarmImage(name) || name.startsWith('sha256:') || referenceIn(name) === undefined)
       return { policy, answer: UNASKED };
     if (policy === 'built' && !this.#pushed.has(name)) {
-      const answer = isPreview || isNeeded ? UNASKED : await this.#ask(name, registryAuth, false);
+      const answer = isPlan || isNeeded ? UNASKED : await this.#ask(name, registryAuth, false);
       return { policy, answer: answer.kind === 'found' ? answer : UNASKED };
     }
     const answer = await this.#ask(name, registryAuth, isNeeded);
     const digest = this.#runningDigest(name, answer);
     if (digest !== undefined) return { policy, answer: { platforms: [], ...answer, kind: 'found', digest } };
     if (answer.kind === 'found' || policy === 'built') return { policy, answer };
-    if (follower !== undefined && !isPreview) return { policy, answer: (await this.#pull(name, follower)) ?? answer };
+    if (follower !== undefined && !isPlan) return { policy, answer: (await this.#pull(name, follower)) ?? answer };
     return { policy, answer, local: await this.#onManager(name) };
   }
 

@@ -107,7 +107,7 @@ async function tagByContent(
   const { repository, users } = local;
   const tag = contentTag(built);
   const [plain, ofStack] = [`${repository}:${tag}`, inStack(`${repository}:${tag}`, compose.invocation.stack)];
-  const fresh = isAdmin || !isSwarmImage(plain) ? plain : ofStack;
+  const fresh = (isAdmin && site.isPreview !== true) || !isSwarmImage(plain) ? plain : ofStack;
   const sameContent = [plain, ofStack, ...earlierTags(built).map((one) => `${repository}:${one}`)];
   const give = async (name: string, { Id }: ImageInspect): Promise<string> => {
     const { code, err } = await docker.run(['tag', Id, name], {}, connection.signal);

@@ -3,6 +3,7 @@ import { Code, isSwarmError, shellWord } from '../../../base/index.js';
 import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { engineVolumeOf } from '../../inventory/model/index.js';
+import { containersOfStack } from '../model/folder-roots.js';
 import type { WithFolders } from '../model/folders.js';
 import { checkExpected, rivalsOf, VolumeHolders, volumesToClaim, type EngineInventory } from '../model/local-data.js';
 import { homeIdOf, type DeployTarget } from '../model/placement.js';
@@ -44,6 +45,12 @@ export async function findData(
         create(NodeInventorySchema, { nodeId, hostname, unanswered: asked ? '' : 'a manager is stock or older' })),
   );
   const holders = new VolumeHolders(nodes, new Map(bound.map(({ volume }) => [volume, homeIdOf(site)])));
+  if (site.isPreview === true) {
+    const isFirst = containersOfStack(project.name, site).length === 0;
+    for (const name of isFirst ? volumes.filter((one) => holders.of(one).length > 0) : [])
+      remarks.refuse('--preview', `a node has the volume ${name} already: choose another name for the preview`);
+    return { holders, claims: new Map(), conflict: undefined };
+  }
   const mayHaveRun = nodes.some((node) =>
     node.volumes.some(({ name, key }) => (project.volumes?.[key]?.name ?? name) !== name),
   );

@@ -2,11 +2,14 @@ import { posix } from 'node:path';
 
 import type { AdoptedProject, NodeInventory, StackVariable, UsedEnvFile } from '../../../api/index.js';
 import { argv, commandLine, refusal } from '../../../base/index.js';
+import { SINCE_0_13 } from '../../../specs/abilities.js';
 import { longCall } from '../../connection.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { swarmctlFor } from '../../manager-address.js';
 import { withAdopted } from '../model/adopted.js';
 import { adoptionOf, runningDigest, twinsOf, type Twin } from '../model/adoption.js';
+import { asPreview } from '../model/as-preview.js';
+import { managersHave } from '../model/defaults.js';
 import { containersOfStack, type ProjectPaths } from '../model/folder-roots.js';
 import { folderSettingsOf } from '../model/folder-settings.js';
 import {
@@ -28,7 +31,7 @@ import { checkEnvFiles, noteOverrides } from './variable-checks.js';
 /** The project of the files, joined with what Compose has made of it on the nodes. */
 export interface OpenedProject {
   readonly project: Project;
-  readonly target: Pick<DeployTarget, 'homeId' | 'isRemote' | 'inventory' | 'leaving' | 'adopted'>;
+  readonly target: Pick<DeployTarget, 'homeId' | 'isRemote' | 'isPreview' | 'inventory' | 'leaving' | 'adopted'>;
   /** Set if this deployment takes a project over. */
   readonly takeover?: { readonly found: FoundProject; readonly twins: readonly Twin[] };
   /** Otherwise, the running projects that may be this one. */
@@ -42,6 +45,7 @@ export interface OpenedProject {
 export async function openProject(tools: ProjectDeps, site: DeployTarget, remarks: Remarks): Promise<OpenedProject> {
   const { connection, compose, isAdmin } = tools;
   const isFirst = containersOfStack(compose.invocation.stack, site).length === 0;
+  if (tools.isPreview === true) return openPreview(tools, site, isFirst, remarks);
   // It may fail for lack of variables that a takeover brings.
   const reading = read(tools);
   const [early, inventory] = await Promise.all([
@@ -61,6 +65,22 @@ export async function openProject(tools: ProjectDeps, site: DeployTarget, remark
   const target = { ...opened.target, inventory };
   checkExternalBridges(project, { ...site, ...target }, remarks);
   return { ...opened, target, variables, envFiles };
+}
+
+/** A preview gets copies of the project's files, as from another machine, and nothing of what Compose has run. */
+async function openPreview(
+  tools: ProjectDeps,
+  site: DeployTarget,
+  isFirst: boolean,
+  remarks: Remarks,
+): Promise<OpenedProject> {
+  if (!managersHave(SINCE_0_13, site))
+    throw refusal('--preview: a manager runs stock Docker or an older swarmd: upgrade or demote it');
+  const { project, said } = await read(tools);
+  remarks.add(said);
+  const envFiles = await checkEnvFiles(tools, project, isFirst, remarks);
+  const target = { isPreview: true, isRemote: true, adopted: undefined };
+  return { project: asPreview(project, remarks), target, candidates: [], variables: [], envFiles };
 }
 
 async function read(tools: ProjectDeps): Promise<{ readonly project: Project; readonly said: Remarks }> {

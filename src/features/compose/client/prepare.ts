@@ -1,3 +1,4 @@
+import { checkHostPaths } from '../model/as-preview.js';
 import type { BuiltImages } from '../model/builds.js';
 import { describeProject } from '../model/found-projects.js';
 import { checkLeader, checkUsersImages } from '../model/leader.js';
@@ -70,6 +71,7 @@ export async function prepare(
   };
   const project = withProjectFiles(mounted, { ...folders, site, docker: folders.checkout }, remarks);
   if (site.isRemote !== true) await noteEditedFiles(tools, project, site, remarks);
+  if (site.isPreview === true) checkHostPaths(project, remarks);
   const whole = translate(project, site, remarks);
   const file = tools.services === undefined ? whole : withNamedServices(whole, tools.services, remarks);
   // The specs are made after the build, but wrong values are refused before it.

@@ -1,7 +1,8 @@
 import { Code, isSwarmError, refusal } from '../../../base/index.js';
 import { DIRECTORY_LABEL } from '../../data/model/index.js';
+import { checkFoldersUnused } from '../model/as-preview.js';
 import type { Checkout } from '../model/checkout.js';
-import { containersOfStack, knownFolders, type FolderFacts } from '../model/folder-roots.js';
+import { bindsOf, containersOfStack, knownFolders, type FolderFacts } from '../model/folder-roots.js';
 import { folderSettingsOf } from '../model/folder-settings.js';
 import { withFolders, type BoundFolder, type WithFolders } from '../model/folders.js';
 import type { EngineInventory } from '../model/local-data.js';
@@ -32,6 +33,8 @@ export async function readFolders(
   const relativePaths = isUnclear ? await compose.relativePaths(project) : new Map<string, string>();
   const where = { directory: site.directory, home: machine.environment['HOME'] ?? '/' };
   const facts = { ...where, site, relativePaths, settings: folderSettingsOf(project, where, remarks) };
+  if (site.isPreview === true && engine !== undefined && tools.manager.context === undefined)
+    checkFoldersUnused(bindsOf(project, facts), engine, remarks);
   const checkout = await openCheckout(connection, project, { ...facts, docker });
   const folders = withFolders(project, { ...facts, docker: checkout, engine, mayBindFolders }, remarks);
   return { ...folders, relativePaths, checkout };

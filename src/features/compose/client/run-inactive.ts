@@ -12,6 +12,7 @@ import {
 } from '../../../api/index.js';
 import { NEVER, newId, refusal } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
+import { readPreview } from '../../previews/client/previews.js';
 import { withCopied } from '../model/builds.js';
 import { withImages } from '../model/stack-file.js';
 import { swarmName } from '../model/swarm-names.js';
@@ -60,7 +61,7 @@ export async function openInactive(
   if (!all.includes(swarmName(name)) || !deployed.some((one) => all.includes(nameOf(one).slice(stack.length + 1))))
     return undefined;
   await report({ kind: 'inactive-service', service: `${stack}_${name}`, directory: compose.invocation.directory });
-  const tools = { ...toolchain, compose, only: name };
+  const tools = { ...toolchain, compose, only: name, isPreview: (await readPreview(connection, stack)) !== undefined };
   const first = await prepare(tools);
   if (first.conflict !== undefined) throw refusal(first.conflict);
   // No plan names a push here, so there is none while copies serve.
@@ -70,7 +71,7 @@ export async function openInactive(
   const prepared = built.size > 0 ? await prepare(tools, source, built) : first;
   const { site, claims, directories } = prepared;
   const images = namesOf(built);
-  const finder = new ImageFinder(tools, prepared, { built: images, isPreview: false });
+  const finder = new ImageFinder(tools, prepared, { built: images, isPlan: false });
   await deliverImages(tools, { stack, images, steps: [], site }, finder);
   const file = withImages(prepared.file, images);
   const { items } = await projectItems(tools, { stack, file, site, find: finder.find, loginFor: undefined });

@@ -26,6 +26,7 @@ export interface Place {
 /** Where the data of a folder without a volume are. Undefined if no node has any. */
 export function placeOf(project: Project, root: Root, facts: FolderFacts, remarks: Remarks): Place | undefined {
   const { site, docker, settings } = facts;
+  if (site.isPreview === true) return undefined;
   const { from } = settings.get(root.source) ?? {};
   if (from !== undefined && from !== HERE) return { directory: from, nodeId: homeIdOf(site) };
   if (site.leaving !== undefined && site.isRemote === true) {

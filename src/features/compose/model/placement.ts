@@ -32,6 +32,8 @@ export interface DeployTarget {
   readonly homeId?: string;
   /** Whether the services cannot mount this folder: the manager is reached through a context, or Compose used another. */
   readonly isRemote?: boolean;
+  /** Whether the stack is a preview, or becomes one. */
+  readonly isPreview?: boolean;
   /** What the stack takes over from a Compose project, or has taken over. */
   readonly adopted?: AdoptedProject | undefined;
   /** The containers that this deployment takes over. */

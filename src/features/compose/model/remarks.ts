@@ -37,6 +37,7 @@ export type NoteKind =
   | 'outer-folder'
   | 'overriding-variable'
   | 'present-volume'
+  | 'preview'
   | 'private-file'
   | 'project-files'
   | 'published-image'

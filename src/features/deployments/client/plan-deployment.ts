@@ -57,7 +57,7 @@ export async function planDeployment(
     const { basis } = plan;
     const planned: PlannedDeployment = {
       plan,
-      isOutdated: async () => (await askForPlan(connection, emptyStack(stack))).basis !== basis,
+      isOutdated: async () => (await askForPlan(connection, emptyStack(stack, declared.previewMs))).basis !== basis,
       deploy: async (order, takeOver) => {
         const head = { stack, order, takeOver, basis, adoption, variableSources };
         // The leader limits how long Compose's containers may take to stop.
@@ -75,8 +75,8 @@ export async function planDeployment(
   }
 }
 
-export function emptyStack(stack: string): StackToPlan {
-  return { stack, declared: create(DeclaredStackSchema), claims: {} };
+export function emptyStack(stack: string, previewMs = 0): StackToPlan {
+  return { stack, declared: create(DeclaredStackSchema, { previewMs }), claims: {} };
 }
 
 function askForPlan(connection: Connection, { stack, declared, claims }: StackToPlan): Promise<StackPlan> {

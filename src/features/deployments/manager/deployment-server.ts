@@ -126,6 +126,8 @@ export class DeploymentServer implements Component {
   async #deploy(request: DeployStackRequest & DesiredStack, signal: AbortSignal): Promise<IntakeResult> {
     const { store, readBarrier, permitsOf, around } = this.#deps;
     checkOrder(request.order);
+    if (request.adoption !== undefined && request.declared.previewMs !== 0)
+      throw invalid('adoption: a preview cannot take over a Compose project');
     await readBarrier(signal);
     if (request.adoption !== undefined && store.view((tx) => permitsOf(tx, request.user, request.stack)) !== undefined)
       throw new SwarmError(Code.PERMISSION_DENIED, 'taking over a Compose project needs the role admin');

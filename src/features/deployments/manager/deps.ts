@@ -21,6 +21,7 @@ export interface Permits {
   signed(spec: ServiceSpec, old: Service | undefined): ServiceSpec;
   removal(serviceId: string): void;
   rollback(revision: number): void;
+  deployment(isPreview: boolean): void;
 }
 
 /** Undefined if everything is allowed. Throws if the user may not deploy the stack at all. */

@@ -34,6 +34,7 @@ import { goBack } from './history/stack-requests.js';
 import { itemsToWrite, removalOf, undeclared } from './items.js';
 import { checkTakeOver } from './left-waiting.js';
 import { splitIntoParts, storePart, writeItems, type WriteDeps } from './parts.js';
+import { writePreview } from './write-preview.js';
 
 const { CREATED, UPDATED, UNCHANGED } = DeployedService_Change;
 const { DEPLOY, ROLLBACK } = Deployment_Origin;
@@ -201,7 +202,14 @@ export class Intake {
     const decided = store.update((tx): IntakeResult => {
       const known = this.knownAnswer(tx, request);
       if (known !== undefined) return known;
-      if (request.declared !== undefined) checkTakeOver(tx, stack, request.declared);
+      if (request.declared !== undefined) {
+        checkTakeOver(tx, stack, request.declared);
+        writePreview(tx, request.declared, {
+          stack,
+          context: this.deps,
+          permits: this.deps.permitsOf(tx, user, stack),
+        });
+      }
       if (request.variableSources !== undefined) putUsedFiles(tx, random, stack, request.variableSources.files);
       const begun = startWriting(tx, { stack, origin, user, order }, { random, nowMs: clock.nowMs() });
       return { case: 'accepted', value: write(tx, begun) };

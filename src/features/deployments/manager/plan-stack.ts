@@ -27,6 +27,7 @@ import { rivalWriters } from './renames.js';
 import { withStranded } from './stranded.js';
 import { withTraefikClashes } from './traefik-names.js';
 import { writeItem } from './write-item.js';
+import { writePreview } from './write-preview.js';
 import { desiredServiceOf } from './write-service.js';
 
 const { SERVICE, NETWORK, SECRET, CONFIG } = PlannedStep_Kind;
@@ -51,7 +52,7 @@ export async function planStack(
   const rehearsal = await rehearse(withClaims(swarm, claims), successorsIn(declared.items));
   const { store, context } = rehearsal;
   const writerIn = (tx: ReadTransaction): Writer => ({ stack, context, permits: permitsOf(tx, user, stack) });
-  store.view(writerIn);
+  await store.update((tx) => writePreview(tx, declared, writerIn(tx)));
   const items = store.view((tx) => itemsToWrite(tx, stack, declared));
   foreseeGroups(rehearsal, items);
   const steps: PlannedStep[] = [];

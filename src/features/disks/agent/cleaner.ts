@@ -17,7 +17,7 @@ import {
 import { errorText, reportBug, WakeUp, within } from '../../../base/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../../../rpc/index.js';
 import { ImageNames } from '../model/index.js';
-import { graceMs, planCleanup, type Removal, type Survey } from './decide.js';
+import { graceMs, planCleanup, previewRemovals, type Removal, type Survey } from './decide.js';
 import { DISK_PERIOD_MS, measureImages, type DiskWatchDeps } from './disk-watch.js';
 import { Ledger, type LedgerDeps } from './ledger.js';
 
@@ -147,12 +147,15 @@ export class Cleaner implements RequestTaker {
     Object.assign(result, { recent, foreign });
     if (order === undefined) this.#ledger.noteIdle(idle);
     const needsSpace = await this.#usesMore(USED_HIGH, signal);
-    for (const removal of removals) {
+    for (const removal of order?.preview ? previewRemovals(survey, order.preview) : removals) {
       if (order === undefined) {
         if (isOff || this.#keepMs === 0) return;
         if (!removal.isDue && !(needsSpace && (await this.#usesMore(USED_LOW, signal)))) return;
       }
-      if (removal.image !== undefined && !(await this.#isStillIdle(removal.image, survey, signal))) continue;
+      if (removal.image !== undefined && !(await this.#isStillIdle(removal.image, survey, signal))) {
+        if (order?.preview) result.errors.push(`the image ${removal.image.names[0]} is still in use`);
+        continue;
+      }
       await this.#remove(removal, round, signal).catch((error: unknown) => {
         signal.throwIfAborted();
         result.errors.push(errorText(error));

@@ -1,5 +1,6 @@
 import type { StoredContainer, StoredImage } from '../../../agent/exec/index.js';
 import { hasEnded, isSwarmImage, statusMs, taskName, type Task } from '../../../api/index.js';
+import { stackOfImage } from '../../images/model/stack-image.js';
 import type { ImageRecord } from './ledger.js';
 
 const HOUR_MS = 3_600_000;
@@ -63,6 +64,16 @@ export function planCleanup(survey: Survey, takesForeign: boolean): CleanupPlan 
     recent: ours.length - ofImages.length,
     foreign: idle.length - ours.length,
   };
+}
+
+/** The images that were built for a preview, unless another stack or a name of somebody else holds them. */
+export function previewRemovals({ images, kept }: Survey, stack: string): readonly Removal[] {
+  const isBuilt = (name: string): boolean => stackOfImage(name) === stack;
+  // The engine that has built it also has it under Compose's name, and some engines list a digest for each name.
+  const isOwn = (name: string): boolean => isBuilt(name) || name.startsWith(`${stack}-`) || name.includes('@');
+  return images
+    .filter(({ id, names }) => !kept.has(id) && names.some(isBuilt) && names.every(isOwn))
+    .map((image) => ({ image, containers: [], isDue: true }));
 }
 
 /** An image can often be pulled again. The log of a container is lost. */

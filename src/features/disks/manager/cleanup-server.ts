@@ -112,14 +112,14 @@ export class CleanupServer implements Component {
     ]);
   }
 
-  async #prune({ nodeId, dryRun, foreign }: PruneNodeRequest, signal: AbortSignal): Promise<PruneResult> {
+  async #prune({ nodeId, dryRun, foreign, preview }: PruneNodeRequest, signal: AbortSignal): Promise<PruneResult> {
     const { store, clock, random, agents } = this.deps;
     const node = store.view((tx) => tx.get('node', nodeId));
     if (node === undefined) throw new SwarmError(Code.NOT_FOUND, `node ${nodeId} not found`);
     const listener = agents.listener(nodeId, 'cleansUp');
     if (listener === undefined) return notAsked(node);
     const id = newId(random);
-    const value = create(CleanupOrderSchema, { order: { case: 'prune', value: { id, dryRun, foreign } } });
+    const value = create(CleanupOrderSchema, { order: { case: 'prune', value: { id, dryRun, foreign, preview } } });
     const canStillCome = (): boolean => this.#isUp(nodeId) && agents.listener(nodeId, 'cleansUp') === listener;
     const question = { id, request: { case: 'cleanupOrder', value }, timeoutMs: PRUNE_MS, canStillCome } as const;
     const result = await this.#results.ask(listener, question, clock, signal);

@@ -1,7 +1,8 @@
 import { isSwarmImage, parseImageReference, unlessWrong } from '../../../api/index.js';
 
 // A deployment tags the images that it copies to the nodes with a hash of their content. A user with the role deploy
-// adds the stack, as in `swarmkit.invalid/shop-web:4bbed0b8cc58-shop`, and can give no name without it.
+// adds the stack, as in `swarmkit.invalid/shop-web:4bbed0b8cc58-shop`, and can give no name without it. The images of a
+// preview have it too, so that nodes know which to remove with it.
 
 /** As many as docker shows of an id. */
 export const TAG_DIGITS = 12;

@@ -1,14 +1,16 @@
 import { nameOf, NAMESPACE_LABEL, type Annotations, type TaskSpec } from '../../../api/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
+import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { CONTAINER_NAME_LABEL } from './labels.js';
 
 /**
  * Whether a service had this `container_name` under Compose, which every release has turned into a network alias. Each
  * service of a stack also has its short name as an alias. That one does not count, or `docker inspect redis` would no
- * longer show the image.
+ * longer show the image. A preview leaves the name to production.
  */
 export function hasContainerName(service: Annotations | undefined, task: TaskSpec | undefined, name: string): boolean {
+  if (isPreviewTask(task)) return false;
   const { [CONTAINER_NAME_LABEL]: stated, [NAMESPACE_LABEL]: stack } = service?.labels ?? {};
   if (stated !== undefined) return stated === name;
   if (stack === undefined || service?.name === `${stack}_${name}`) return false;

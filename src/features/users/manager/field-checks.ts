@@ -17,6 +17,7 @@ import {
 import { networkModeOf, parseNetworkMode } from '../../../specs/groups.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { NETWORK_MODE_LABEL } from '../../../specs/labels.js';
+import { isTimeZoneFile } from '../../../specs/time-zone-files.js';
 import { allowsPrivilegedHooks, POST_START_LABEL } from '../../hooks/model/index.js';
 import {
   ADDRESS_LABEL,
@@ -51,8 +52,6 @@ const ANY_HOST_PORT = '32768-60999';
 /** Templates that yield only the characters of a name. Others can compute any text. */
 const PLAIN_TEMPLATE = /\{\{\s*\.(?:Task\.(?:Slot|ID)|Service\.ID|Node\.(?:ID|Hostname))\s*\}\}/g;
 const NAME_TEMPLATE = /\{\{\s*\.(?:Service|Task)\.Name\s*\}\}/g;
-
-const TIME_ZONE_FILES = ['/etc/localtime', '/etc/timezone'];
 
 interface Drivers {
   readonly names: readonly string[];
@@ -91,7 +90,7 @@ export function driverProblem(driver: Driver | undefined, { names, options }: Dr
 }
 
 export function mountTypeProblem({ type, source, readonly }: Mount): Objection {
-  if (type === Mount_Type.BIND && TIME_ZONE_FILES.includes(source))
+  if (type === Mount_Type.BIND && isTimeZoneFile(source))
     return readonly
       ? undefined
       : `a writable bind mount is only for the role admin; mount ${source} read-only, with :ro`;

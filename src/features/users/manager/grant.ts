@@ -14,6 +14,7 @@ import {
 
 const USER_NAME = /^[a-z0-9][\w.@-]{0,63}$/i;
 export const OBJECT_NAME = /^[a-z0-9][\w.-]{0,254}$/i;
+export const PREVIEWS = /^[a-z0-9][a-z0-9-]{0,38}\*$/;
 const PORT_MAX = 65_535;
 
 /** Each request of the user searches these lists. */
@@ -42,7 +43,7 @@ export function changedUser(old: User, change: Pick<UpdateUserRequest, 'role' | 
       throw invalid(`${flag}: only for --role deploy; the role ${role} covers the whole swarm`);
     if (grant[list].length > LIST_LENGTH_MAX) throw invalid(`${flag}: at most ${LIST_LENGTH_MAX} are allowed`);
   }
-  if (role === 'deploy' && grant.stacks.length === 0) {
+  if (role === 'deploy' && grant.stacks.length + grant.previews.length === 0) {
     throw invalid(
       `the role deploy needs a stack: add --stack${old.role === '' ? '' : '-add'} NAME, or use --role view`,
     );
@@ -62,6 +63,10 @@ function itemOf(list: GrantList, given: string): string {
     const name = hostName(text);
     if (name !== undefined) return name;
     throw invalid(`${where}: must be a host name without port and path, or all below one, such as *.example.org`);
+  }
+  if (list === 'previews') {
+    if (PREVIEWS.test(text)) return text;
+    throw invalid(`${where}: must be lowercase letters, digits and "-" with a star at the end, such as 'shop-pr-*'`);
   }
   if (!OBJECT_NAME.test(text)) throw invalid(`${where}: must be a full name, of letters, digits and . _ -`);
   if (list === 'networks' && ['host', 'bridge'].includes(text)) {
@@ -100,6 +105,7 @@ export function checkApart(stacks: readonly string[], others: readonly string[])
 /** Whether the same certificate may still do all that it could. */
 export function keepsRights(before: User, now: User): boolean {
   if (now.fingerprint !== before.fingerprint || !hasRole(now, before.role as UserRole)) return false;
-  const isKept = (list: GrantList): boolean => granted(before, list).every((item) => granted(now, list).includes(item));
+  const isKept = (list: GrantList): boolean =>
+    (before.grant?.[list] ?? []).every((item) => granted(now, list).includes(item));
   return now.role === 'admin' || GRANT_LISTS.every(isKept);
 }

@@ -6,6 +6,7 @@ import { granted, hasRole } from '../model/index.js';
 import { judgeStored, judgeTask } from './judge.js';
 import { factsIn, isOwn, ownerOf, type Asker, type Facts, type JudgedTable, type NamedTable } from './ownership.js';
 import type { Pass } from './passes.js';
+import { mayDeploy } from './preview-grants.js';
 import { needsRole, notGranted, refusal } from './refusal.js';
 
 interface Swarm {
@@ -46,8 +47,12 @@ export class Guard {
     signal.throwIfAborted();
   }
 
+  mayDeploy(stack: string): boolean {
+    return this.swarm.store.view((tx) => mayDeploy(tx, this.user, stack));
+  }
+
   allowStack(name: string): void {
-    if (!granted(this.user, 'stacks').includes(name)) throw refusal(this.user, notGranted(this.user, 'stacks', name));
+    if (!this.mayDeploy(name)) throw refusal(this.user, notGranted(this.user, 'stacks', name));
   }
 
   allowService(id: string, call: CallOptions): Promise<void> {

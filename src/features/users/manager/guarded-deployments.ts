@@ -6,7 +6,8 @@ import { mapHandlers, type BoundService, type RpcClient } from '../../../rpc/ind
 import { hasRole } from '../model/index.js';
 import type { Guard } from './guard.js';
 import { withStoredLogins } from './hidden-logins.js';
-import { needsRole } from './refusal.js';
+import { hasPreviewGrant } from './preview-grants.js';
+import { needsRole, previewNotGranted } from './refusal.js';
 
 type Client = RpcClient<typeof Deployments>;
 
@@ -74,8 +75,11 @@ const PARTS_MAX = 64;
 async function checked<T extends Part>(requests: AsyncIterable<T>, guard: Guard): Promise<readonly T[]> {
   const all: T[] = [];
   for await (const request of requests) {
+    const { stack = '' } = request;
+    if (request.declared?.previewMs && guard.user.role === 'deploy' && !hasPreviewGrant(guard.user, stack))
+      throw previewNotGranted(guard.user, stack);
     // Only the first message has to name the stack.
-    if (all.length === 0 || request.stack) allowDeploying(guard, request.stack);
+    if (all.length === 0 || stack !== '') allowDeploying(guard, stack);
     if (all.length === PARTS_MAX) throw needsRole(guard.user, `a stack in more than ${PARTS_MAX} parts`, 'admin');
     const declared = withStoredLogins(guard, create(DeclaredStackSchema, request.declared));
     all.push({ ...request, declared, user: guard.user.name });

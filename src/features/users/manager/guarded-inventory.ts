@@ -1,5 +1,6 @@
 import { create, ListInventoryResponseSchema, type Inventory } from '../../../api/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
+import { prefixOf } from '../../previews/model/records.js';
 import { granted, hasRole } from '../model/index.js';
 import { hasPorts } from './grant.js';
 import type { Guard } from './guard.js';
@@ -14,8 +15,10 @@ export function guardedInventory(client: Client, guard: Guard): Partial<Client> 
     listInventory: async ({ ports = [], volumes = [], nodeIds = [] }, options) => {
       const { user, swarm } = guard;
       if (!hasRole(user, 'deploy')) throw needsRole(user, 'asking the nodes for ports and volumes', 'deploy');
+      const isOfNewPreview = (stack: string): boolean => !guard.ownsStack(stack) && guard.mayDeploy(stack);
       const mayMount = (name: string): boolean =>
         granted(user, 'volumes').includes(name) ||
+        isOfNewPreview(prefixOf(name) ?? '') ||
         swarm.store.view((tx) => isOwnName({ user, facts: factsIn(tx) }, name));
       const allowed = {
         ports: ports.filter(({ port }) => hasPorts(user, `${port}`)),

@@ -3,7 +3,7 @@ import type { RpcClient } from '../../../rpc/index.js';
 import { DOT_ENV } from '../../variables/model/variables.js';
 import type { Guard } from './guard.js';
 import { allowDeploying } from './guarded-deployments.js';
-import { needsRole } from './refusal.js';
+import { needsRole, refusal } from './refusal.js';
 
 type Client = RpcClient<typeof Variables>;
 
@@ -19,6 +19,7 @@ export function guardedVariables(client: Client, guard: Guard): Client {
     },
     updateVariables: async (request, options) => {
       allowDeploying(guard, request.stack, 'changing the variables of');
+      if (!guard.ownsStack(request.stack)) throw refusal(guard.user, `deploy the preview ${request.stack} first`);
       const steering = request.set?.find(({ file, name = '' }) => file === DOT_ENV && STEERING.test(name));
       if (steering !== undefined) throw needsRole(guard.user, `storing ${steering.name}`, 'admin');
       return client.updateVariables(request, options);

@@ -3,6 +3,7 @@ import { Code, SwarmError, type Clock, type Timer } from '../../../base/index.js
 import type { RaftGroup } from '../../../consensus/group/index.js';
 import type { Store } from '../../../store/index.js';
 import { keepsRights } from './grant.js';
+import { actingUser } from './preview-grants.js';
 import { userNamed } from './records.js';
 import { refusal } from './refusal.js';
 import { StartedCommands } from './started-commands.js';
@@ -95,7 +96,7 @@ export class Passes implements Disposable {
         'this manager has had no leader for a minute, and cannot check users: use another manager, or its socket';
       return new SwarmError(Code.UNAVAILABLE, text);
     }
-    const user = this.#deps.store.view((tx) => userNamed(tx, name));
+    const user = this.#deps.store.view((tx) => actingUser(tx, name));
     if (user === undefined) {
       return new SwarmError(
         Code.PERMISSION_DENIED,

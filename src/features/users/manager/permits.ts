@@ -2,20 +2,20 @@ import { create, UpdateServiceRequestSchema, type Service, type ServiceSpec } fr
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Objects, ReadTransaction } from '../../../store/index.js';
 import { writtenBy } from '../../backups/model/job-author.js';
-import { granted, hasRole } from '../model/index.js';
+import { hasRole } from '../model/index.js';
 import { judgeNew, judgePayloadUpdate, judgeRollbackTo, judgeServiceUpdate, judgeStored } from './judge.js';
 import { factsIn, type NamedTable } from './ownership.js';
-import { userNamed } from './records.js';
+import { actingUser, judgePreview, mayDeploy } from './preview-grants.js';
 import { needsRole, notGranted, refusal } from './refusal.js';
 
 /** Judges the changes of a user's deployment within its transaction. Undefined for the sockets and for admins. */
 export function permitsOf(tx: ReadTransaction, name: string, stack: string) {
   if (name === '') return undefined;
-  const user = userNamed(tx, name);
+  const user = actingUser(tx, name);
   if (user === undefined) throw new SwarmError(Code.PERMISSION_DENIED, `user ${name} has been removed`);
   if (hasRole(user, 'admin')) return undefined;
   if (!hasRole(user, 'deploy')) throw needsRole(user, 'a deployment', 'deploy');
-  if (!granted(user, 'stacks').includes(stack)) throw refusal(user, notGranted(user, 'stacks', stack));
+  if (!mayDeploy(tx, user, stack)) throw refusal(user, notGranted(user, 'stacks', stack));
   const asker = { user, facts: factsIn(tx) };
   return {
     change<T extends NamedTable>(table: T, old: Objects[T] | undefined, spec: Objects[T]['spec']): void {
@@ -24,6 +24,7 @@ export function permitsOf(tx: ReadTransaction, name: string, stack: string) {
       const request = create(UpdateServiceRequestSchema, { serviceId: old.id });
       judgeServiceUpdate(asker, { ...request, spec: spec as Service['spec'] });
     },
+    deployment: (isPreview: boolean): void => judgePreview(tx, user, stack, isPreview),
     signed: (spec: ServiceSpec, old: Service | undefined): ServiceSpec => writtenBy(name, spec, old?.spec),
     removal: (serviceId: string): void => void judgeStored(asker, 'service', serviceId),
     rollback: (revision: number): void => judgeRollbackTo(asker, stack, String(revision)),

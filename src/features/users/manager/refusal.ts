@@ -1,7 +1,7 @@
 import type { User } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { GRANT_FLAGS, type GrantList, type UserRole } from '../model/index.js';
-import { OBJECT_NAME } from './grant.js';
+import { OBJECT_NAME, PREVIEWS } from './grant.js';
 
 export const FOR_ADMINS = 'only for the role admin; leave it out, or let an admin deploy this';
 
@@ -19,6 +19,12 @@ export function notGranted(user: User, list: GrantList, item: string): string {
   const flag = GRANT_FLAGS[list];
   const flags = `--${flag}-add ${OBJECT_NAME.test(item) ? item : 'NAME'}`;
   return `${list.slice(0, -1)} ${item} is not granted; ${remedy(user, flags)}`;
+}
+
+export function previewNotGranted(user: User, stack: string): SwarmError {
+  const pattern = stack.replace(/-[^-]+$/, '-*');
+  const flags = `--previews-add '${PREVIEWS.test(pattern) ? pattern : 'PREFIX-*'}'`;
+  return refusal(user, `the preview ${stack} is not granted; ${remedy(user, flags)}`);
 }
 
 function remedy({ name }: User, flags: string): string {

@@ -12,6 +12,7 @@ import { by } from '../../../store/index.js';
 import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
 import { DATA_KIND } from '../../data/model/index.js';
 import { CRON_RECORD_KIND } from '../../jobs/manager/index.js';
+import { PREVIEW_KIND } from '../../previews/model/records.js';
 import { deploymentIn, deploymentResource, REVISION_KIND } from '../../stacks/model/index.js';
 import { variableSources } from '../../variables/model/records.js';
 import type { Guard } from './guard.js';
@@ -19,7 +20,7 @@ import type { Guard } from './guard.js';
 /** A resource as a user with the role view or deploy may see it. Undefined for all kinds that are not named here. */
 export function shownResource(guard: Guard, resource: Resource): Resource | undefined {
   const { kind, annotations } = resource;
-  if (kind === DATA_KIND || kind === CRON_RECORD_KIND) return resource;
+  if (kind === DATA_KIND || kind === CRON_RECORD_KIND || kind === PREVIEW_KIND) return resource;
   // A revision holds specs, with the values of their variables.
   if (kind === REVISION_KIND) return guard.ownsStack(annotations?.labels[NAMESPACE_LABEL]) ? resource : undefined;
   const record = adoptedProjects.recordIn(resource) ?? variableSources.recordIn(resource);

@@ -14,7 +14,8 @@ import { by, runReconciler, type ReadTransaction, type Reconciler, type Reconcil
 import { ONE_OFF_BY_LABEL } from '../../jobs/model/labels.js';
 import { hasRole } from '../model/index.js';
 import { factsIn, isOwn, ownerOf } from './ownership.js';
-import { USER_KIND, userNamed } from './records.js';
+import { actingUser } from './preview-grants.js';
+import { USER_KIND } from './records.js';
 
 /** Enough of a fingerprint to tell the certificates of one user apart: eight bytes, with their colons. */
 const FINGERPRINT_CHARS = 23;
@@ -70,7 +71,7 @@ export class UsersOneOffs implements Component {
 function mayGoOn(tx: ReadTransaction, job: Service): boolean {
   const mark = markIn(job);
   if (mark === undefined) return true;
-  const user = userNamed(tx, cutAt(mark, ' ')[0]);
+  const user = actingUser(tx, cutAt(mark, ' ')[0]);
   if (user === undefined || markOf(user) !== mark) return false;
   return hasRole(user, 'admin') || isOwn(user, ownerOf(factsIn(tx), job.spec?.annotations));
 }

@@ -14,6 +14,7 @@ export const GRANT_FLAGS = {
   configs: 'config',
   volumes: 'volume',
   hosts: 'host',
+  previews: 'previews',
 } as const;
 
 export type GrantList = keyof typeof GRANT_FLAGS;
@@ -25,6 +26,10 @@ export function hasRole({ role }: User, needed: UserRole): boolean {
   return USER_ROLES.indexOf(role as UserRole) >= USER_ROLES.indexOf(needed);
 }
 
-export function granted({ grant }: User, list: GrantList): readonly string[] {
-  return grant?.[list] ?? [];
+/** The previews that exist under a user's grant count as its stacks. They are not stored with the user. */
+export type ActingUser = User & { readonly previews?: readonly string[] };
+
+export function granted({ grant, previews }: ActingUser, list: GrantList): readonly string[] {
+  const stored = grant?.[list] ?? [];
+  return list === 'stacks' && previews !== undefined ? [...stored, ...previews] : stored;
 }

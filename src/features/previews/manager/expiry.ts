@@ -1,0 +1,99 @@
+import { Deployment_State, type Preview } from '../../../api/index.js';
+import { errorText, RetryByKey, runTogether, type Component, type Isolation } from '../../../base/index.js';
+import { by, runReconciler, type ObjectEvent, type ReadTransaction, type Reconciler } from '../../../store/index.js';
+import { isHeld } from '../../automation/model/index.js';
+import { deploymentsOf, servicesOfStack } from '../../stacks/model/index.js';
+import { PREVIEW_KIND, previewNamed, previews } from '../model/records.js';
+import { removePreview, type RemovalDeps } from './removal.js';
+
+const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 300_000, perLaneMax: 4 };
+
+/** The first attempts may fail only because a node is still deleting containers. */
+const QUIET_FAILURES = 3;
+
+/** The wall clock may be set meanwhile. */
+const SLEEP_MS_MAX = 60_000;
+
+/** Removes the previews that have expired, or whose services somebody has removed. */
+export class PreviewExpiry implements Component {
+  constructor(private readonly deps: RemovalDeps) {}
+
+  async run(signal: AbortSignal): Promise<void> {
+    /** By stack, for the removals that have begun. */
+    const failures = new Map<string, number>();
+    const removals = new RetryByKey(RETRIES, {
+      ...this.deps,
+      laneOf: () => '',
+      work: async (stack, inner) => {
+        await this.#remove(stack, failures.get(stack) ?? 0, inner);
+        failures.delete(stack);
+      },
+      onFailure: (stack, attempts) => failures.set(stack, attempts),
+    });
+    const reconciler: Reconciler = {
+      tables: ['resource', 'service', 'cluster', 'node'],
+      filter: isRelevant,
+      observe: ({ table }) => table === 'node' && failures.forEach((_, stack) => removals.push(stack)),
+      act: (_pace, isolation) => this.#endDue(isolation, (stack) => removals.push(stack)),
+    };
+    const begin = (tx: ReadTransaction): Reconciler => {
+      for (const { stack, isRemoving } of previews.all(tx)) if (isRemoving) removals.push(stack);
+      return reconciler;
+    };
+    await runTogether(signal, [
+      (inner) => removals.run(inner),
+      (inner) => runReconciler(begin, this.deps, inner),
+    ]).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+  }
+
+  /** From the transaction that marks a preview, nothing can renew or change it. */
+  async #endDue(isolation: Isolation, remove: (stack: string) => void): Promise<number | undefined> {
+    const { store, clock, random } = this.deps;
+    const startMs = clock.nowMs();
+    const live = store.view(previews.all).filter(({ isRemoving }) => !isRemoving);
+    for (const { stack } of live) {
+      const isEnded = await isolation.run(stack, () =>
+        store.update((tx) => {
+          const preview = previewNamed(tx, stack);
+          if (preview === undefined || !isDue(tx, preview, clock.nowMs())) return false;
+          previews.put(tx, random, { ...preview, isRemoving: true });
+          return true;
+        }),
+      );
+      if (isEnded === true) remove(stack);
+    }
+    const waitsMs = live.flatMap(({ expiresMs }) => (expiresMs > startMs ? expiresMs - clock.nowMs() : []));
+    return live.length === 0 ? undefined : clock.monotonicMs() + Math.min(SLEEP_MS_MAX, ...waitsMs);
+  }
+
+  async #remove(stack: string, failures: number, signal: AbortSignal): Promise<void> {
+    const { store, random, log } = this.deps;
+    try {
+      await removePreview(stack, this.deps, signal);
+    } catch (error) {
+      if (signal.aborted || failures < QUIET_FAILURES) throw error;
+      const problem = errorText(error);
+      await store.update((tx) => {
+        const preview = previewNamed(tx, stack);
+        if (preview?.isRemoving !== true || preview.problem === problem) return;
+        log.warn({ stack, problem }, 'cannot finish the removal of a preview, will retry');
+        previews.put(tx, random, { ...preview, problem });
+      });
+      throw error;
+    }
+  }
+}
+
+function isDue(tx: ReadTransaction, { stack, expiresMs }: Preview, nowMs: number): boolean {
+  if (deploymentsOf(tx, stack).at(-1)?.state === Deployment_State.WRITING) return false;
+  return servicesOfStack(tx, stack).length === 0 || (nowMs >= expiresMs && !isHeld(tx.find('cluster', by.all())[0]));
+}
+
+function isRelevant(event: ObjectEvent): boolean {
+  if (event.table === 'resource') return event.object.kind === PREVIEW_KIND;
+  if (event.table === 'service') return event.kind === 'remove';
+  if (event.table !== 'node' || event.kind !== 'update') return true;
+  return event.object.status?.state !== event.oldObject.status?.state;
+}

@@ -1,0 +1,22 @@
+import { PreviewSchema, type Preview } from '../../../api/index.js';
+import { cutAt } from '../../../base/index.js';
+import { resourceKind, type ReadTransaction } from '../../../store/index.js';
+
+export const PREVIEW_KIND = 'com.swarmkit.preview';
+
+export const previews = resourceKind(
+  { name: PREVIEW_KIND, description: 'Stacks that expire' },
+  PreviewSchema,
+  ({ stack }) => stack,
+);
+
+/** The store ignores the case of names, but stacks do not. */
+export function previewNamed(tx: ReadTransaction, stack: string | undefined): Preview | undefined {
+  const preview = stack === undefined ? undefined : previews.get(tx, stack);
+  return preview?.stack === stack ? preview : undefined;
+}
+
+/** The name of a preview has no underscore, so the names of its objects tell whose they are. */
+export function prefixOf(name: string): string | undefined {
+  return name.includes('_') ? cutAt(name, '_')[0] : undefined;
+}
