@@ -46,6 +46,7 @@ export interface Requirements {
   /** The server of PostgreSQL. */
   readonly postgres?: boolean;
   readonly shellcheck?: boolean;
+  readonly actionlint?: boolean;
   /** The backup program restic. */
   readonly restic?: boolean;
   /** The S3 server MinIO, and the databases MariaDB and MongoDB. Only a full run installs them. */
@@ -99,6 +100,7 @@ export const ETCD = '/usr/bin/etcd';
 export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
 export const TRAEFIK = '/var/cache/swarmkit-ts/traefik/bin/traefik';
 export const SHELLCHECK = '/var/cache/swarmkit-ts/shellcheck/bin/shellcheck';
+export const ACTIONLINT = '/var/cache/swarmkit-ts/actionlint/bin/actionlint';
 export const RESTIC = '/var/cache/swarmkit-ts/restic/bin/restic';
 export const REDIS = '/var/cache/swarmkit-ts/redis-server/bin';
 export const MINIO = '/var/cache/swarmkit-ts/minio-server/bin/minio';
@@ -220,6 +222,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.postgres === true && !existsSync(POSTGRES)) reasons.push('needs PostgreSQL (Debian: postgresql)');
   if (requirements.shellcheck === true && !isExecutable(SHELLCHECK))
     reasons.push(`needs ${SHELLCHECK} (npm test installs it if micromamba exists)`);
+  if (requirements.actionlint === true && !isExecutable(ACTIONLINT))
+    reasons.push(`needs ${ACTIONLINT} (npm test installs it if micromamba exists)`);
   if (requirements.restic === true && !isExecutable(RESTIC))
     reasons.push(`needs ${RESTIC} (npm test installs it if micromamba exists)`);
   if (requirements.dumps === true && ![MINIO, MONGODB, MONGOSH, MARIADB].every((path) => existsSync(path)))
