@@ -16,7 +16,7 @@ export default class Reporter {
     const tests = [...module.children.allTests()].map((test) => ({
       name: test.fullName,
       state: test.result().state,
-      reason: test.meta().reason,
+      reason: test.meta().reason ?? test.result().note,
       error: test.result().errors?.[0]?.message,
     }));
     const seconds = module.diagnostic().duration / 1000;
