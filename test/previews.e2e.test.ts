@@ -159,14 +159,13 @@ requires({ ...DNS_LAB, postgres: true })('examples/shop with the workflow of exa
       const run = await pullRequest(number, 'opened');
       assert(run);
       asCi = run.shell;
-      console.log(run.log); // DEBUG
       expect(run.outputs).toBe(`url=https://shop-pr-${number}.${DOMAIN}\n`);
       expect(await page(`shop-pr-${number}.${DOMAIN}`, `--data row${number}`)).toBe(
         `shop ${number + 1}\nrow${number}\n`,
       );
     }
     expect(await asCi('swarmctl stack ls')).toMatch(/^shop-pr-1 .* in [23] days +https:\/\/shop-pr-1\./m);
-    expect(await asCi('swarmctl stack run shop-pr-2 web printenv PGPASSWORD')).toMatch(/^test$/m);
+    expect(await asCi('swarmctl stack run shop-pr-2 web busybox env')).toMatch(/^PGPASSWORD=test$/m);
     console.log(await swarm.trySwarmctl('cluster doctor')); // DEBUG
     expect(dns.pebble.issued()).toBe(2);
   });

@@ -46,7 +46,7 @@ function itemsOf(
     networks: [{ target: network ?? `${stack}_default` }],
   };
   const mode = { case: 'replicated' as const, value: { replicas: 1n } };
-  const annotations = named('db', { 'com.swarmkit.data': 'stay', ...labels });
+  const annotations = named('db', { ...(container === undefined && { 'com.swarmkit.data': 'stay' }), ...labels });
   return [
     { object: { case: 'network', value: { annotations: named('default'), driverConfig: { name: 'overlay' } } } },
     { object: { case: 'secret', value: { annotations: named('key'), data: Uint8Array.of(1) } } },
@@ -113,11 +113,14 @@ it('is renewed by a deployment, waits for the end of a hold, and expires under a
   expect(await run('stack ls')).toMatch(/^shop-pr-1 +1 .* expired/m);
   await deploy('shop-pr-1', 1);
   await run('cluster release');
-  cluster.crash(cluster.manager, 'machine');
+  const leader = cluster.manager;
+  cluster.crash(leader, 'machine');
   await cluster.step(45_000);
   expect(volumes()).toEqual(['shop-pr-1_pg', 'shop_pg']);
   await cluster.step(MINUTE_MS);
   expect(volumes()).toEqual(['shop_pg']);
+  cluster.start(leader);
+  await cluster.step(20_000);
   expect(objects()).toEqual(before);
 });
 
@@ -183,7 +186,7 @@ it('refuses whatever ties a preview to production, and changes nothing then', as
   const bound = { driverConfig: { name: 'local', options: { o: 'bind', device: '/srv' } } };
   for (const [wish, text] of [
     [{ container: { mounts: [volume('shop_pg')] } }, 'the volume shop_pg'],
-    [{ container: { mounts: [volume('shop{{.Task.Slot}}_pg')] } }, 'not its own'],
+    [{ container: { mounts: [volume('{{"shop"}}_pg')] } }, 'not its own'],
     [{ container: { mounts: [{ ...volume('/srv'), type: Mount_Type.BIND }] } }, 'a host path'],
     [{ container: { mounts: [{ ...volume('shop-pr-2_pg'), volumeOptions: bound }] } }, 'a host path'],
     [{ container: { secrets: [secret('shop_key')] } }, 'the secret shop_key'],
@@ -197,6 +200,8 @@ it('refuses whatever ties a preview to production, and changes nothing then', as
     [{ ports: [{ targetPort: 80 }] }, 'published ports'],
   ] satisfies [Wish, string][])
     await expect(deploy('shop-pr-2', 60, wish)).rejects.toThrow(text);
+  const create = `service create --name shop-pr-1_a --image a --label ${NAMESPACE_LABEL}=shop-pr-1`;
+  expect(await run(create, 1)).toContain('without a network');
   await expect(deploy('shop', 60)).rejects.toThrow('ordinary stack with the service shop_db');
   await expect(deploy('blog', 60)).rejects.toThrow('stored variables');
   await expect(deploy('shop_pr', 60)).rejects.toThrow('lowercase letters');

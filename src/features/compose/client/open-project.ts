@@ -1,8 +1,14 @@
 import { posix } from 'node:path';
 
-import type { AdoptedProject, NodeInventory, StackVariable, UsedEnvFile } from '../../../api/index.js';
+import {
+  nodeName,
+  type AdoptedProject,
+  type NodeInventory,
+  type StackVariable,
+  type UsedEnvFile,
+} from '../../../api/index.js';
 import { argv, commandLine, refusal } from '../../../base/index.js';
-import { SINCE_0_13 } from '../../../specs/abilities.js';
+import { hasAbility, SINCE_0_11, SINCE_0_13 } from '../../../specs/abilities.js';
 import { longCall } from '../../connection.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { swarmctlFor } from '../../manager-address.js';
@@ -76,6 +82,10 @@ async function openPreview(
 ): Promise<OpenedProject> {
   if (!managersHave(SINCE_0_13, site))
     throw refusal('--preview: a manager runs stock Docker or an older swarmd: upgrade or demote it');
+  for (const node of site.nodes.filter((one) => hasAbility(one, SINCE_0_11) && !hasAbility(one, SINCE_0_13))) {
+    const text = 'requests to a preview fail if they pass a proxy on';
+    remarks.note('older-node', '--preview', text, { about: nodeName(node), remedy: 'upgrade swarmd there' });
+  }
   const { project, said } = await read(tools);
   remarks.add(said);
   const envFiles = await checkEnvFiles(tools, project, isFirst, remarks);

@@ -75,6 +75,8 @@ function* excessesOf(tx: ReadTransaction, spec: ServiceSpec, stack: string): Gen
   const container = containerOfSpec(spec.task);
   if (container === undefined) return yield 'a service without containers';
   if (spec.endpoint?.ports.length) yield 'published ports';
+  if (serviceNetworks(spec).length === 0 && networkModeOf(spec.task) === undefined)
+    yield "a service without a network, which would join the engine's bridge";
   if (rightsNeeds(spec.task).length > 0) yield 'devices, GPUs or privileges';
   for (const name of container.capabilityAdd) if (!DEFAULT_CAPABILITY.test(name)) yield `the capability ${name}`;
   for (const label of Object.keys({ ...spec.annotations?.labels, ...containerLabelsOf(spec.task) }))

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 
 import {
+  minuteText,
   stackOf,
   type Finding,
   type HostRecord,
@@ -11,7 +12,6 @@ import { argv, commandLine, listOf, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { ACCOUNTS, DNS_RECORDS, HOST_RECORDS, orderCommand } from '../model/certificates.js';
 import { enabledProxy, HTTPS_LABEL, wildcardOf } from '../model/index.js';
-import { minuteText } from '../model/url-checks.js';
 import {
   DAY_MS,
   failureOf,

@@ -1,4 +1,5 @@
 import {
+  minuteText,
   msFromTimestamp,
   nameOf,
   nodeName,
@@ -13,7 +14,7 @@ import { argv, counted, listOf, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { CHECK_LABEL, enabledProxy, hostsOf, PROXY_NAME, proxyState, urlOf, type Route } from '../model/index.js';
 import { isMonitored, routeId, siteStates } from '../model/site-states.js';
-import { answerText, minuteText, statusText } from '../model/url-checks.js';
+import { answerText, statusText } from '../model/url-checks.js';
 
 const BAD_GATEWAY = 502;
 

@@ -1,5 +1,6 @@
 import {
   create,
+  minuteText,
   msFromTimestamp,
   nameOf,
   UrlCheck_State,
@@ -11,7 +12,7 @@ import type { Clock } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { enabledProxy, hasHostLabel, routesOf } from '../model/index.js';
 import { isMonitored, siteStates } from '../model/site-states.js';
-import { MAINTENANCE_STATUS, minuteText } from '../model/url-checks.js';
+import { MAINTENANCE_STATUS } from '../model/url-checks.js';
 import { checkState } from './site-rules.js';
 import { watchedSites } from './watched-site.js';
 import { runningTasks } from './table.js';

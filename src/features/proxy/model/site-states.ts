@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import {
   containerOfSpec,
   create,
+  minuteText,
   msFromTimestamp,
   SiteStatesSchema,
   type Service,
@@ -13,7 +14,6 @@ import { resourceKind, type ReadTransaction } from '../../../store/index.js';
 import { hostsOf, routeKey, urlOf, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
 import { MONITORING_FLAGS } from './traefik-monitoring.js';
-import { minuteText } from './url-checks.js';
 
 export const SITES_KIND = { name: 'com.swarmkit.sites', description: 'which sites behind the proxy work' };
 const STATES = resourceKind(SITES_KIND, SiteStatesSchema, () => 'states');

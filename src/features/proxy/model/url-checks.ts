@@ -27,10 +27,6 @@ export function statusText(status: number): string {
   return status === NO_ANSWER ? `does not answer within ${ANSWER_TIMEOUT_MS / 1_000} s` : `answers ${status}`;
 }
 
-export function minuteText(ms: number): string {
-  return `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-}
-
 export function failedUrls(urls: readonly UrlCheck[], service?: string): readonly UrlCheck[] {
   return urls.filter((one) => one.state === UrlCheck_State.FAILED && (service ?? one.service) === one.service);
 }
