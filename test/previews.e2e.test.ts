@@ -166,7 +166,6 @@ requires({ ...DNS_LAB, postgres: true })('examples/shop with the workflow of exa
     }
     expect(await asCi('swarmctl stack ls')).toMatch(/^shop-pr-1 .* in [23] days +https:\/\/shop-pr-1\./m);
     expect(await asCi('swarmctl stack run shop-pr-2 web busybox env')).toMatch(/^PGPASSWORD=test$/m);
-    console.log(await swarm.trySwarmctl('cluster doctor')); // DEBUG
     expect(dns.pebble.issued()).toBe(2);
   });
 
