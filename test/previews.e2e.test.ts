@@ -151,9 +151,8 @@ requires({ ...DNS_LAB, postgres: true })('examples/shop with the workflow of exa
     }, HEAVY);
   });
 
-  step('gives two pull requests their own addresses and databases, under one certificate', async () => {
-    expect(await pullRequest(3, 'opened', 'somebody/shop')).toBeUndefined();
-    for (const number of [1, 2]) {
+  for (const number of [1, 2]) {
+    step(`gives pull request ${number} its own address and database`, async () => {
       await activate((host) => (host === leader) === (number === 1));
       await shell(`sed -i 's/shop [0-9]/shop ${number + 1}/' ${checkout}/app/www/cgi-bin/index.cgi`);
       const run = await pullRequest(number, 'opened');
@@ -163,11 +162,18 @@ requires({ ...DNS_LAB, postgres: true })('examples/shop with the workflow of exa
       expect(await page(`shop-pr-${number}.${DOMAIN}`, `--data row${number}`)).toBe(
         `shop ${number + 1}\nrow${number}\n`,
       );
-    }
-    expect(await asCi('swarmctl stack ls')).toMatch(/^shop-pr-1 .* in [23] days +https:\/\/shop-pr-1\./m);
-    expect(await asCi('swarmctl stack run shop-pr-2 web busybox env')).toMatch(/^PGPASSWORD=test$/m);
-    expect(dns.pebble.issued()).toBe(2);
-  });
+    });
+  }
+
+  step(
+    "lists them, serves them under one certificate and without production's variables, and skips a fork",
+    async () => {
+      expect(await pullRequest(3, 'opened', 'somebody/shop')).toBeUndefined();
+      expect(await asCi('swarmctl stack ls')).toMatch(/^shop-pr-1 .* UTC +https:\/\/shop-pr-1\./m);
+      expect(await asCi('swarmctl stack run shop-pr-2 web busybox env')).toMatch(/^PGPASSWORD=test$/m);
+      expect(dns.pebble.issued()).toBe(2);
+    },
+  );
 
   step('refuses the key of previews everything else, and an admin a preview of production', async () => {
     for (const command of [
@@ -203,6 +209,7 @@ requires({ ...DNS_LAB, postgres: true })('examples/shop with the workflow of exa
     await eventually(async () => expect(await swarm.swarmctl('stack ls')).not.toContain('shop-pr-1'), EXPIRY);
     expect((await objects()).join()).not.toContain('shop-pr-1');
     expect((await logs()).stdout).toBe('');
+    expect(await swarm.swarmctl('cluster history')).toContain('the preview shop-pr-1 expired');
     expect(await page(`shop-pr-2.${DOMAIN}`)).toBe('shop 3\nrow2\n');
   });
 

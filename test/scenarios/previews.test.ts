@@ -107,7 +107,7 @@ it('is renewed by a deployment, waits for the end of a hold, and expires under a
   await cluster.step(40_000);
   await deploy('shop-pr-1', 1);
   await cluster.step(40_000);
-  expect(await run('stack ls')).toMatch(/^shop-pr-1 +1 .* in 1\d seconds/m);
+  expect(await run('stack ls')).toMatch(/^shop-pr-1 +1 .* UTC/m);
   await run('cluster hold');
   await cluster.step(MINUTE_MS);
   expect(await run('stack ls')).toMatch(/^shop-pr-1 +1 .* expired/m);
@@ -163,7 +163,7 @@ it('can be deployed again while a node without its volumes is down', async () =>
   cluster.start(other);
   await cluster.step(MINUTE_MS);
   expect(volumes()).toEqual(['shop-pr-1_pg', 'shop_pg']);
-  expect(await run('stack ls')).toMatch(/^shop-pr-1 +1 .* in 58 minutes/m);
+  expect(await run('stack ls')).toMatch(/^shop-pr-1 +1 .* UTC/m);
 });
 
 it('keeps volumes that it has not created, even one that it has mounted', async () => {
@@ -228,7 +228,9 @@ it('lets a grant create and remove ten previews, and nothing else', async () => 
   await deploy('shop-pr-stays', 0);
   const pass = admit(cluster.manager);
   await expect(deploy('shop-pr-1', 0, {}, asCi())).rejects.toThrow('only as a preview: add --preview');
-  await expect(deploy('blog-pr-1', 60, {}, asCi())).rejects.toThrow("--previews-add 'blog-pr-*'");
+  await expect(deploy('blog-pr-1', 60, {}, asCi())).rejects.toThrow(
+    /only names like shop-pr-\*.*--previews-add 'blog-pr-\*'/,
+  );
   for (const stack of ['shop', 'shop-pr-stays', 'shop-pr-1_x']) {
     for (const minutes of [0, 60]) await expect(deploy(stack, minutes, {}, asCi())).rejects.toThrow('not granted');
     expect(await run(`stack env ls ${stack}`, 1, asCi())).toContain('not granted');

@@ -1,6 +1,6 @@
 import type { ListedRoute, UrlCheck } from '../../api/index.js';
 import { awaitRoutes } from '../../features/proxy/client/routes.js';
-import { answerText, statusText, urlWarnings } from '../../features/proxy/model/url-checks.js';
+import { answerText, currentProblem, statusText, urlWarnings } from '../../features/proxy/model/url-checks.js';
 import type { Session } from './session.js';
 
 /** Waits until the proxies serve the routes, and prints the URLs of the chosen ones. */
@@ -11,7 +11,8 @@ export async function showRoutes(
 ): Promise<void> {
   const { routes, warnings } = await awaitRoutes(session);
   for (const route of routes.filter(isChosen)) {
-    const { url, service, port, problem } = route;
+    const { url, service, port } = route;
+    const problem = currentProblem(route, checks);
     await session.note(
       `  ${url} -> ${targetOf(route, `${service}:${port}`)}${answerAt(url, checks)}${problem === '' ? '' : ` (${problem})`}`,
     );

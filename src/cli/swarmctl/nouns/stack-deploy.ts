@@ -1,11 +1,11 @@
 import { Option } from 'commander';
 
+import { readDurationMs } from '../../../base/index.js';
 import { repeatedOption, type Noun, type World } from '../program.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import type { Session } from '../session.js';
 import type { DeployFlags } from '../stack/deploy.js';
 import { UsageError } from '../usage-error.js';
-import { parseMilliseconds } from '../values/duration.js';
 
 interface Flags extends DeployFlags {
   readonly preview?: string;
@@ -58,7 +58,7 @@ export function addDeployCommand(noun: Noun, world: World): void {
         );
       }
       if (flags.composeFile !== undefined) return planStackFiles(session, stack, flags, world);
-      const previewMs = flags.preview === undefined ? undefined : parseMilliseconds('--preview', flags.preview);
+      const previewMs = flags.preview === undefined ? undefined : (readDurationMs(flags.preview) ?? NaN);
       const { deployProject } = await import('../stack/deploy.js');
       return deployProject(session, stack, { ...flags, services, previewMs }, world);
     },

@@ -2,7 +2,6 @@ import { minuteText, type Preview } from '../../../api/index.js';
 import { oneLine } from '../../../base/index.js';
 import { awaitRemoval, readPreview, readPreviews } from '../../../features/previews/client/previews.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
-import { until } from '../render/human.js';
 import type { Session } from '../session.js';
 import { removeAndTell } from './remove.js';
 
@@ -20,7 +19,7 @@ export async function listPreviews(session: Session): Promise<ReadonlyMap<string
 
 export function expiryText({ expiresMs, isRemoving, problem }: Preview, nowMs: number): string {
   if (isRemoving) return oneLine(`being removed${problem && `: ${problem}`}`);
-  return expiresMs > nowMs ? until(expiresMs, nowMs) : 'expired';
+  return expiresMs > nowMs ? minuteText(expiresMs) : 'expired';
 }
 
 export async function tellExpiry(session: Session, stack: string): Promise<void> {

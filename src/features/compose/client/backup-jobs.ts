@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 
-import { LABEL_PREFIX } from '../../../api/index.js';
+import { LABEL_PREFIX, nameOf } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
 import { testScheduleProblem } from '../../backups/client/schedule.js';
@@ -60,7 +60,7 @@ const LABELS: readonly string[] = [
 /** The key under which the stack file declares the secret. */
 const SECRET_KEY = 'swarmkit-restic';
 
-/** {@link withBackupJobs}, with the file restic.env of the project, or else the secret STACK-restic, or else the swarm's repository. */
+/** {@link withBackupJobs}, with the file restic.env of the project, or else a repository that the swarm knows. */
 export async function withBackups(
   { connection, machine, docker, compose }: ProjectDeps,
   project: Project,
@@ -78,10 +78,18 @@ export async function withBackups(
     if (cut !== undefined) remarks.note('misread-file', SECRET_FILE, cut);
     return withBackupJobs(project, { name: `${project.name}_${SECRET_KEY}`, file }, remarks);
   }
-  const name = `${project.name}-restic`;
-  const found = isWanted && (await connection.control.listSecrets({ filters: { names: [name] } }, connection.call));
-  if (found && found.secrets.length > 0) return withBackupJobs(project, { name, external: true }, remarks);
-  return withBackupJobs(project, isWanted && (await hasSwarmRepository(connection)) ? 'swarm' : undefined, remarks);
+  return withBackupJobs(project, isWanted ? await storedRepository(connection, project.name) : undefined, remarks);
+}
+
+/** The last choice is the restic.env of an earlier deployment, which a clone lacks, as in CI. */
+async function storedRepository(
+  connection: ProjectDeps['connection'],
+  stack: string,
+): Promise<Payload | 'swarm' | undefined> {
+  const [given, earlier] = [`${stack}-restic`, `${stack}_${SECRET_KEY}`];
+  const { secrets } = await connection.control.listSecrets({ filters: { names: [given, earlier] } }, connection.call);
+  const find = (name: string) => (secrets.some((one) => nameOf(one) === name) ? { name, external: true } : undefined);
+  return find(given) ?? ((await hasSwarmRepository(connection)) ? 'swarm' : find(earlier));
 }
 
 /**

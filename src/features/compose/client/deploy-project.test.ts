@@ -512,3 +512,17 @@ describe('a volume with driver options', () => {
     expect([stays, err]).toEqual([false, expect.stringContaining('the leader is stock or older')]);
   });
 });
+
+it('keeps the repository of the last deployment in a checkout that lacks restic.env', async () => {
+  answers['config'] = config(
+    { db: { image: 'db', volumes: [{ type: 'volume', source: 'pg', target: '/data' }] } },
+    { pg: { name: 'shop_pg', labels: { 'com.swarmkit.backup': '@daily' } } },
+  );
+  expect((await world.run('stack deploy shop --print')).err).toContain('its backups need a repository');
+  world.terminal.input = 'RESTIC_PASSWORD=sesame';
+  await world.run('secret create shop_swarmkit-restic');
+  expect(await world.run('stack deploy shop --print')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('shop_swarmkit-restic'),
+  });
+});

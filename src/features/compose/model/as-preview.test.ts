@@ -17,8 +17,9 @@ it.each([
   ['pr-12.p.test', 'pr-1.pr-12.p.test'],
   ['', ''],
 ])('gives the host label "%s" names of its own', (written, expected) => {
-  const { project } = preview({ services: { web: { deploy: { labels: { 'com.swarmkit.host': written } } } } });
+  const { project, remarks } = preview({ services: { web: { deploy: { labels: { 'com.swarmkit.host': written } } } } });
   expect(project.services['web']?.deploy?.labels).toEqual({ 'com.swarmkit.host': expected });
+  expect(remarks.notes).toHaveLength(written === expected ? 0 : 1);
 });
 
 it('leaves out what would collide with production, and says so', () => {

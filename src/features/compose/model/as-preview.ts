@@ -103,9 +103,12 @@ function previewService(member: NamedService, remarks: Remarks): ProjectService 
   const key = `services.${member.name}`;
   const { ports, labels, deploy, networks, ...rest } = withOwnImage(member);
   if (ports?.length) noteLeftOut(`${key}.ports`, remarks);
-  const hosts = deploy?.labels?.[HOST_LABEL]?.replaceAll(/(?<=^|[\s,])[^\s,:/]+/g, (name) =>
-    previewHost(name, member.project.name),
-  );
+  const hosts = deploy?.labels?.[HOST_LABEL]?.replaceAll(/(?<=^|[\s,])[^\s,:/]+/g, (name) => {
+    const about = previewHost(name, member.project.name);
+    const text = "a host name must have the preview's name in it, so it gets";
+    if (about !== name) remarks.note('preview-host', key, text, { about });
+    return about;
+  });
   return {
     ...rest,
     ...(networks && { networks: mapValues(networks, (one) => picked(one, ['aliases'])) }),

@@ -38,6 +38,7 @@ export type NoteKind =
   | 'overriding-variable'
   | 'present-volume'
   | 'preview'
+  | 'preview-host'
   | 'private-file'
   | 'project-files'
   | 'published-image'

@@ -12,6 +12,7 @@ import {
   unpacked,
   type BackupAttempts,
   type Deployment,
+  type Preview,
   type Resource,
   type Restore,
 } from '../../../api/index.js';
@@ -20,6 +21,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { ATTEMPTS_KIND, STATE_SUBJECT } from '../../backups/manager/attempts.js';
 import { modeOf, placeOf, RESTORE_KIND } from '../../backups/manager/restore-records.js';
 import { servicesOf } from '../../data/model/index.js';
+import { PREVIEW_KIND, previews } from '../../previews/model/records.js';
 import { cameWhole, deployedBy, DEPLOYMENT_KIND, deploymentIn, isFinished } from '../../stacks/model/index.js';
 import type { Happening } from './timeline.js';
 
@@ -47,11 +49,19 @@ export function specVersionKey(serviceId: string, version: bigint | undefined): 
   return `${serviceId} ${version ?? 'removed'}`;
 }
 
-/** What the record of a deployment, a restore or the swarm's backups tells. */
+/** What the record of a deployment, a preview, a restore or the swarm's backups tells. */
 export function recordHappening(tx: ReadTransaction, resource: Resource): Happening | undefined {
   if (resource.kind === DEPLOYMENT_KIND) return ofDeployment(deploymentIn(resource));
+  if (resource.kind === PREVIEW_KIND) return ofPreview(previews.recordIn(resource));
   if (resource.kind === RESTORE_KIND.name) return ofRestore(tx, unpacked(RestoreSchema, resource));
   return resource.kind === ATTEMPTS_KIND.name ? ofSwarmBackup(unpacked(BackupAttemptsSchema, resource)) : undefined;
+}
+
+function ofPreview(preview: Preview | undefined): Happening | undefined {
+  if (preview?.hasExpired !== true) return undefined;
+  const { stack, expiresMs: startMs } = preview;
+  const what = `the preview ${stack} expired`;
+  return { topic: `change ${what}`, kind: 'change', tone: 'note', stack, startMs, what, author: 'the swarm' };
 }
 
 /** The change of a single service says more in its own words. The reason of a failure is left out: it quotes logs. */

@@ -58,7 +58,7 @@ export class PreviewExpiry implements Component {
         store.update((tx) => {
           const preview = previewNamed(tx, stack);
           if (preview === undefined || !isDue(tx, preview, clock.nowMs())) return false;
-          previews.put(tx, random, { ...preview, isRemoving: true });
+          previews.put(tx, random, { ...preview, isRemoving: true, hasExpired: servicesOfStack(tx, stack).length > 0 });
           return true;
         }),
       );

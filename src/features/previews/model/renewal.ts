@@ -12,7 +12,7 @@ const NAME = /^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$/;
 
 export function checkPreviewFlag(stack: string, lifetimeMs: number): void {
   if (!(lifetimeMs >= LIFETIME_MS_MIN && lifetimeMs <= LIFETIME_MS_MAX))
-    throw invalid('--preview: must be from 1m to 90d, such as 3d');
+    throw invalid('--preview: must be a duration from 1m to 90d, such as 3d');
   if (!NAME.test(stack))
     throw invalid(`${stack}: the name of a preview has up to 40 lowercase letters, digits and "-", such as shop-pr-12`);
 }

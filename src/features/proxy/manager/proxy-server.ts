@@ -45,6 +45,7 @@ import {
 } from '../model/index.js';
 import { SITES_KIND } from '../model/site-states.js';
 import { serviceKey } from '../model/traefik-balancers.js';
+import { refusedPortText } from '../model/url-checks.js';
 import { siteProblem } from './certificate-findings.js';
 import { checkProxyPorts, disableProxy, enableProxy, requestedSettings } from './enable.js';
 import { resolveImage, type ImageDeps } from './proxy-image.js';
@@ -224,7 +225,7 @@ export class ProxyServer implements Component {
       routedHostsOf(tx, nowMs, table.routes).map((site) => [site.name, siteProblem(tx, site, nowMs)]),
     );
     const ofPort = ({ backend, port }: Route): string =>
-      this.#sinceMs.refusing.has(backend) ? `the service refuses connections to port ${port}` : '';
+      this.#sinceMs.refusing.has(backend) ? refusedPortText(port) : '';
     const routes = table.routes.map((route) => ({
       url: urlOf(route, settings),
       service: nameOf(route.service),

@@ -1,4 +1,4 @@
-import { UrlCheck_State, type UrlCheck } from '../../../api/index.js';
+import { UrlCheck_State, type ListedRoute, type UrlCheck } from '../../../api/index.js';
 import { CHECK_LABEL, CHECK_TIMEOUT_LABEL } from './labels.js';
 
 export const ANSWER_TIMEOUT_MS = 10_000;
@@ -54,4 +54,14 @@ export function urlWarnings(urls: readonly UrlCheck[]): readonly string[] {
     return check.state === UrlCheck_State.NEVER_WORKED ? `${answerText(check)}, and has never worked: ${logs}` : [];
   });
   return [...new Set(warnings)];
+}
+
+export function refusedPortText(port: number): string {
+  return `the service refuses connections to port ${port}`;
+}
+
+/** The check of a port may be 15 s old, so an answer of the service since then outdates its result. */
+export function currentProblem({ url, port, problem }: ListedRoute, checks: readonly UrlCheck[]): string {
+  const hasAnswered = checks.some(({ route, status }) => route === url && status > 0 && status < 500);
+  return hasAnswered && problem === refusedPortText(port) ? '' : problem;
 }

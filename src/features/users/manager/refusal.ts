@@ -1,6 +1,6 @@
 import type { User } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { GRANT_FLAGS, type GrantList, type UserRole } from '../model/index.js';
+import { GRANT_FLAGS, granted, type GrantList, type UserRole } from '../model/index.js';
 import { OBJECT_NAME, PREVIEWS } from './grant.js';
 
 export const FOR_ADMINS = 'only for the role admin; leave it out, or let an admin deploy this';
@@ -24,7 +24,11 @@ export function notGranted(user: User, list: GrantList, item: string): string {
 export function previewNotGranted(user: User, stack: string): SwarmError {
   const pattern = stack.replace(/-[^-]+$/, '-*');
   const flags = `--previews-add '${PREVIEWS.test(pattern) ? pattern : 'PREFIX-*'}'`;
-  return refusal(user, `the preview ${stack} is not granted; ${remedy(user, flags)}`);
+  const own = granted(user, 'previews').join(', ');
+  return refusal(
+    user,
+    `the preview ${stack} is not granted${own && `, only names like ${own}`}; ${remedy(user, flags)}`,
+  );
 }
 
 function remedy({ name }: User, flags: string): string {
