@@ -231,7 +231,7 @@ requires({ ...DNS_LAB, postgres: true })('examples/shop with the workflow of exa
     await expect(deploy()).rejects.toThrow('from another checkout');
     await swarm.docker('rm user');
     expect(await deploy()).toContain(`https://demo.${DOMAIN}`);
-    await swarm.swarmctl('stack exec demo web mv /www/data/index.html /www/data/moved');
+    await swarm.swarmctl('stack exec demo web busybox mv /www/data/index.html /www/data/moved');
     expect(await page(`demo.${DOMAIN}/data/moved`)).toBe('data');
     expect(await readFile(`${small}/data/index.html`, 'utf8')).toBe('data');
     await swarm.docker('stack rm demo');
