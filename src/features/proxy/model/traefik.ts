@@ -16,7 +16,7 @@ export function statusCommand(path: string): string[] {
 }
 
 /** How long a routed task serves on before it stops, so that the proxies have closed their kept connections to it. */
-export const UNPOOL_MS = 1_000;
+export const UNPOOL_MS = 2_000;
 
 export const PLUGIN_NAME = 'answers';
 export const PLUGIN_MODULE = `swarmkit/${PLUGIN_NAME}`;
