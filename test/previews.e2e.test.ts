@@ -1,3 +1,4 @@
+// E2E_PREVIEWS=5 creates only that many previews at the end.
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 
 import { assert, beforeAll, expect } from 'vitest';

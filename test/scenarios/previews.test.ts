@@ -221,6 +221,17 @@ it('refuses whatever ties a preview to production, and changes nothing then', as
   await expect(deploy('shop', 60)).rejects.toThrow('ordinary stack with the volume shop_pg');
 });
 
+it('does not inherit the revisions of a removed stack, to which it could roll back', async () => {
+  const { cluster, run, deploy } = await begin();
+  await deploy('blog', 0, { container: { mounts: [] } });
+  await run('cluster hold');
+  await run('stack rm blog');
+  await expect(deploy('blog', 60)).rejects.toThrow('with revisions');
+  await run('cluster release');
+  await cluster.step(MINUTE_MS);
+  await deploy('blog', 60);
+});
+
 it('lets a grant create and remove ten previews, and nothing else', async () => {
   const { cluster, asCi, run, deploy, volumes } = await begin();
   expect((await admin(cluster).run('user add ci --role deploy --previews * --out ci')).err).toContain("'shop-pr-*'");

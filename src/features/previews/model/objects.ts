@@ -1,6 +1,7 @@
 import { nameOf, stackOf, type DataRecord } from '../../../api/index.js';
 import { by, type Objects, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords } from '../../data/model/index.js';
+import { revisionsOf } from '../../stacks/model/index.js';
 import { variableSources } from '../../variables/model/records.js';
 import { prefixOf } from './records.js';
 
@@ -27,5 +28,6 @@ export function traceOf(tx: ReadTransaction, stack: string): string | undefined 
   }
   const [record] = volumeRecordsOf(tx, stack);
   if (record !== undefined) return `the volume ${record.volume}`;
+  if (revisionsOf(tx, stack).length > 0) return 'revisions';
   return variableSources.get(tx, stack)?.hasStored === true ? 'stored variables' : undefined;
 }
