@@ -22,6 +22,7 @@ import { RestoreServer, SwarmBackupServer } from '../features/backups/manager/in
 import { lastBackups, usesSwarmKeys } from '../features/backups/model/index.js';
 import { scratchIn } from '../features/backups/model/pipe.js';
 import { PreviewExpiry } from '../features/previews/manager/expiry.js';
+import { isPreview } from '../features/previews/model/records.js';
 import { rememberedServices } from '../features/stacks/model/index.js';
 import { DataServer } from '../features/data/manager/index.js';
 import { DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
@@ -65,7 +66,7 @@ import { createPlanning } from './planning.js';
 import { rehearse } from './rehearsal.js';
 import { StackChanges } from './stack-changes.js';
 
-export type FeatureDeps = Omit<Parameters<typeof managerAlerts>[0], 'log'> &
+export type FeatureDeps = Omit<Parameters<typeof managerAlerts>[0], 'log' | 'isPreview'> &
   Parameters<typeof registryServices>[0] &
   Omit<ManagerUsersDeps, 'connect' | 'offered'> & {
     readonly store: MemoryStore;
@@ -146,7 +147,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     changes: new StackChanges(clock),
     connectLogs: () => createClient(Logs, connect()),
   });
-  const alerts = managerAlerts({ ...deps, ...baseOf('alerts') }, local);
+  const alerts = managerAlerts({ ...deps, ...baseOf('alerts'), isPreview }, local);
   const connect = (): LocalChannel => new LocalChannel(local(), () => security.peer, { clock });
   const takeovers = new TakeoverServer({ ...baseOf('adoption'), agents, connect, tunnels: tunnels.opener, loginFor });
   const restores = new RestoreServer({

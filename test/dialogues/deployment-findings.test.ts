@@ -6,6 +6,7 @@ import { snapshotOf } from '../../src/features/alerts/manager/snapshot.js';
 import type { Target } from '../../src/features/alerts/manager/target.js';
 import { findingsResponse, FindingsWatch, listedWith } from '../../src/features/findings/manager/index.js';
 import { findingFrom } from '../../src/features/findings/manager/wire.js';
+import { isPreview } from '../../src/features/previews/model/records.js';
 import { deployShop, type Images } from './deployments.test-helper.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
@@ -45,7 +46,7 @@ async function codes(): Promise<readonly string[]> {
 function alertSnapshot(found: readonly Finding[]) {
   const { store, clock } = dialogue.world;
   const at = { nowMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
-  return store.view((tx) => snapshotOf(tx, { name: 'ops', minSeverity: 'warning' } as Target, found, at));
+  return store.view((tx) => snapshotOf(tx, { name: 'ops', minSeverity: 'warning' } as Target, found, at, isPreview));
 }
 
 it('names the migration that hangs', async () => {

@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest';
 
+import { create, NAMESPACE_LABEL, PreviewSchema } from '../../../api/index.js';
 import { remedy } from '../../../base/index.js';
+import { SeededRandom } from '../../../sim/index.js';
+import { PREVIEW_LABEL } from '../../../specs/labels.js';
 import { by } from '../../../store/index.js';
 import { labelFindings } from '../../labels/manager/index.js';
+import { previews } from '../../previews/model/records.js';
 import { AlertWorld, HOOK, problem, withTarget } from './world.test-helper.js';
 
 const WEB = problem('web');
@@ -68,6 +72,18 @@ describe('when alerts are sent', () => {
     await world.run(`service create --detach --name web --image web --label com.swarmkit.alerts=${value}`);
     expect(await world.pass(100, [{ ...WEB, serviceId: world.service().id }])).toEqual(sent);
     expect(labelFindings(world.service())).toHaveLength(sent.length);
+  });
+
+  it.each([
+    ['a preview', 'shop', []],
+    ['an ordinary stack whose container has the label of previews', 'other', ['firing deployment, firing web']],
+  ])('for %s', async (_name, stack, sent) => {
+    const world = await withTarget();
+    const labels = `--label ${NAMESPACE_LABEL}=shop --container-label ${PREVIEW_LABEL}=true`;
+    await world.run(`service create --detach --name shop_web --image web ${labels}`);
+    await world.store.update((tx) => previews.put(tx, new SeededRandom(1), create(PreviewSchema, { stack })));
+    const findings = [problem('deployment', { stack: 'shop' }), { ...WEB, serviceId: world.service().id }];
+    expect(await world.pass(100, findings)).toEqual(sent);
   });
 
   it.each(['time', 'unmute'])('after a mute that ends by %s, for what still matters', async (end) => {

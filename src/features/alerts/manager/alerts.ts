@@ -18,7 +18,7 @@ import { memoryKeeper, ResourceKeeper, type KeeperDeps } from './ledger-keeper.j
 import { mutedUntilMs, targetsOf, type StoredTarget } from './records.js';
 import { SenderChoice, type ChoiceDeps } from './sender-choice.js';
 import { alertServices } from './services.js';
-import { deliveryFindings, leaderlessFinding, snapshotOf } from './snapshot.js';
+import { deliveryFindings, leaderlessFinding, snapshotOf, type IsPreview } from './snapshot.js';
 import { actsForLeader } from './stand-in.js';
 
 const POLL_PERIOD_MS = 5_000;
@@ -32,6 +32,7 @@ const LEADERLESS_MS = 30_000;
 export interface AlertsDeps extends CourierDeps, KeeperDeps, ChoiceDeps {
   readonly random: Random;
   readonly findings: (signal: AbortSignal) => Promise<readonly Finding[]>;
+  readonly isPreview: IsPreview;
 }
 
 /** Of one target: for the problems of the swarm, and for what this manager says about itself. */
@@ -142,7 +143,7 @@ export class Alerts implements Component {
     const targets = this.#messageTargets();
     for (const id of this.#couriers.keys()) if (!targets.some((target) => target.id === id)) this.#couriers.delete(id);
     for (const target of targets) {
-      const snapshot = store.view((tx) => snapshotOf(tx, target, findings, instantOf(clock)));
+      const snapshot = store.view((tx) => snapshotOf(tx, target, findings, instantOf(clock), this.#deps.isPreview));
       this.#start(target, () => this.#couriersOf(target)[to].reconcile(target, snapshot, isSender, signal), signal);
     }
   }

@@ -1,11 +1,12 @@
-import { msFromTimestamp, type Finding } from '../../../api/index.js';
+import { msFromTimestamp, stackOf, type Finding } from '../../../api/index.js';
 import { argv, remedy, type Instant } from '../../../base/index.js';
-import { isPreviewTask } from '../../../specs/labels.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../model/index.js';
 import type { FindingsSnapshot } from './decide.js';
 import { ledgerOf, mutedUntilMs, targetsOf } from './records.js';
 import { hostOf, type Target } from './target.js';
+
+export type IsPreview = (tx: ReadTransaction, stack: string | undefined) => boolean;
 
 /** A target hears of the failures of other targets, but not of its own. */
 export function snapshotOf(
@@ -13,24 +14,21 @@ export function snapshotOf(
   target: Target,
   findings: readonly Finding[],
   at: Instant,
+  isPreview: IsPreview,
 ): FindingsSnapshot {
   const problems = findings.filter(({ id, severity }) => severity !== 'note' && id !== failureId(target));
   const isSevere = ({ severity }: Finding): boolean => severity === 'critical' || target.minSeverity !== 'critical';
   return {
-    wanted: problems.filter((finding) => isSevere(finding) && !isExempt(tx, finding)),
+    wanted: problems.filter((finding) => isSevere(finding) && !isExempt(tx, finding, isPreview)),
     present: new Set(problems.flatMap(({ id, covers = [] }) => [id, ...covers])),
     isMuted: mutedUntilMs(tx, at.nowMs) !== undefined,
     at,
   };
 }
 
-function isExempt(tx: ReadTransaction, { serviceId = '', stack }: Finding): boolean {
+function isExempt(tx: ReadTransaction, { serviceId = '', stack }: Finding, isPreview: IsPreview): boolean {
   const spec = tx.get('service', serviceId)?.spec;
-  if (spec !== undefined)
-    return isPreviewTask(spec.task) || wantsAlerts(spec.annotations?.labels[ALERTS_LABEL]) === false;
-  return (
-    stack !== undefined && tx.find('service', by.namePrefix(`${stack}_`)).some((one) => isPreviewTask(one.spec?.task))
-  );
+  return isPreview(tx, stack ?? stackOf(spec)) || wantsAlerts(spec?.annotations?.labels[ALERTS_LABEL]) === false;
 }
 
 export function deliveryFindings(tx: ReadTransaction): readonly Finding[] {

@@ -7,6 +7,7 @@ import { LONE_LEADER_STATUS } from '../../../consensus/group/index.js';
 import { createClient } from '../../../rpc/index.js';
 import { SeededRandom } from '../../../sim/index.js';
 import { SimWeb } from '../../../sim/web.js';
+import { isPreview } from '../../previews/model/records.js';
 import { Alerts, type AlertsDeps } from './alerts.js';
 
 export const HOOK = 'https://ann:MARKER@hooks.example.org/MARKER?key=MARKER';
@@ -41,6 +42,7 @@ export class AlertWorld extends TestWorld {
       nodeId: 'node1',
       clusterId: 'cluster1',
       group: { status: () => LONE_LEADER_STATUS },
+      isPreview,
       poster: this.receivers.posterOf('m1'),
       control: () => ({
         ...createClient(Control, this.connect()),

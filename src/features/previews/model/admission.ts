@@ -24,7 +24,7 @@ import { withContainer } from '../../backups/model/restic-task.js';
 import { dataRecord, volumeStorage } from '../../data/model/index.js';
 import { hostsOf, isProxyNetwork, storedSettings } from '../../proxy/model/index.js';
 import { isLeftOutLabel, previewHost } from './limits.js';
-import { prefixOf, previewNamed } from './records.js';
+import { isPreview, prefixOf, previewNamed } from './records.js';
 
 /** Projects drop all capabilities, and add some of these back. Source: Docker Engine. */
 const DEFAULT_CAPABILITY =
@@ -54,7 +54,7 @@ export function withPreviewMarks(tx: ReadTransaction, spec: ServiceSpec): Servic
 export function checkPreviews(tx: ReadTransaction, spec: ServiceSpec): void {
   const preview = previewOf(tx, spec);
   if (preview === undefined) {
-    const used = usesOf(tx, spec).find(({ stack }) => previewNamed(tx, stack) !== undefined);
+    const used = usesOf(tx, spec).find(({ stack }) => isPreview(tx, stack));
     if (used === undefined) return;
     throw refusal(`${used.what} is deleted when the preview ${used.stack} expires: use another`);
   }

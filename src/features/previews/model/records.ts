@@ -16,6 +16,10 @@ export function previewNamed(tx: ReadTransaction, stack: string | undefined): Pr
   return preview?.stack === stack ? preview : undefined;
 }
 
+export function isPreview(tx: ReadTransaction, stack: string | undefined): boolean {
+  return previewNamed(tx, stack) !== undefined;
+}
+
 /** The name of a preview has no underscore, so the names of its objects tell whose they are. */
 export function prefixOf(name: string): string | undefined {
   return name.includes('_') ? cutAt(name, '_')[0] : undefined;

@@ -2,7 +2,7 @@ import { create, PreviewSchema } from '../../../api/index.js';
 import { invalid, refusal, type Random } from '../../../base/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
 import { traceOf } from './objects.js';
-import { previewNamed, previews } from './records.js';
+import { isPreview, previewNamed, previews } from './records.js';
 
 const LIFETIME_MS_MIN = 60_000;
 const LIFETIME_MS_MAX = 90 * 86_400_000;
@@ -19,7 +19,7 @@ export function checkPreviewFlag(stack: string, lifetimeMs: number): void {
 
 /** Whether the stack is a preview, or could become one. */
 export function mayBePreview(tx: ReadTransaction, stack: string): boolean {
-  return previewNamed(tx, stack) !== undefined || (NAME.test(stack) && traceOf(tx, stack) === undefined);
+  return isPreview(tx, stack) || (NAME.test(stack) && traceOf(tx, stack) === undefined);
 }
 
 /**

@@ -106,6 +106,6 @@ export function checkApart(stacks: readonly string[], others: readonly string[])
 export function keepsRights(before: User, now: User): boolean {
   if (now.fingerprint !== before.fingerprint || !hasRole(now, before.role as UserRole)) return false;
   const isKept = (list: GrantList): boolean =>
-    (before.grant?.[list] ?? []).every((item) => granted(now, list).includes(item));
+    (before.grant?.[list] ?? []).every((item) => now.grant?.[list].includes(item));
   return now.role === 'admin' || GRANT_LISTS.every(isKept);
 }
