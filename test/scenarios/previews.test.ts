@@ -247,6 +247,11 @@ it('lets a grant create and remove ten previews, and nothing else', async () => 
     expect(await run(`stack env ls ${stack}`, 1, asCi())).toContain('not granted');
   }
   expect(await run('stack rm shop-pr-stays', 1, asCi())).toContain('not granted');
+  for (const command of ['stack env ls shop', 'user ls']) {
+    const refused = await run(command, 1, asCi());
+    expect(refused).toContain('only for previews with unused names like shop-pr-*');
+    expect(refused).not.toContain('swarmctl user update');
+  }
   expect(await run('stack env set shop-pr-1 A=1', 1, asCi())).toContain('deploy the preview');
   const spec = {
     annotations: { name: 'shop-pr-1_a', labels: { [NAMESPACE_LABEL]: 'shop-pr-1' } },

@@ -11,14 +11,14 @@ export function refusal({ name, role }: User, problem: string): SwarmError {
 
 export function needsRole(user: User, what: string, role: UserRole): SwarmError {
   const flags = `--role ${role}${role === 'deploy' ? ' --stack-add STACK' : ''}`;
-  return refusal(user, `${what} needs the role ${role}; ${remedy(user, flags)}`);
+  return refusal(user, `${what} needs the role ${role}; ${remedyBeyondPreviews(user, flags)}`);
 }
 
 /** An admin will paste the command, so it quotes nothing but a plain name. */
 export function notGranted(user: User, list: GrantList, item: string): string {
   const flag = GRANT_FLAGS[list];
   const flags = `--${flag}-add ${OBJECT_NAME.test(item) ? item : 'NAME'}`;
-  return `${list.slice(0, -1)} ${item} is not granted; ${remedy(user, flags)}`;
+  return `${list.slice(0, -1)} ${item} is not granted; ${(list === 'hosts' ? remedy : remedyBeyondPreviews)(user, flags)}`;
 }
 
 export function previewNotGranted(user: User, stack: string): SwarmError {
@@ -29,6 +29,13 @@ export function previewNotGranted(user: User, stack: string): SwarmError {
     user,
     `the preview ${stack} is not granted${own && `, only names like ${own}`}; ${remedy(user, flags)}`,
   );
+}
+
+/** Every pull request can read the key of a user for previews, so no message suggests giving it more. */
+function remedyBeyondPreviews(user: User, flags: string): string {
+  const { stacks = [], previews = [] } = user.grant ?? {};
+  if (stacks.length > 0 || previews.length === 0) return remedy(user, flags);
+  return `this user is only for previews with unused names like ${previews.join(', ')}: use another user for this`;
 }
 
 function remedy({ name }: User, flags: string): string {
