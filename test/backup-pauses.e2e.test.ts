@@ -39,6 +39,8 @@ function traefikOn(socket: string, port: number): object {
     command: `/traefik --providers.docker.exposedByDefault=false --providers.providersThrottleDuration=10ms --global.checkNewVersion=false`,
     volumes: [...loader, `${TRAEFIK}:/traefik:ro`, `${socket}:/var/run/docker.sock`],
     ports: [`${port}:80`],
+    // Traefik misses a container that becomes healthy between its first list and its subscription to events.
+    depends_on: { db: { condition: 'service_healthy' } },
     stop_signal: 'SIGKILL',
   };
 }

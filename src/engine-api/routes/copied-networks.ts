@@ -133,10 +133,9 @@ function withoutOwnOptions(endpoint: Endpoint | null): Endpoint | null {
 export async function* eventsOfMachine(
   machine: MachineEngine,
   lines: AsyncIterable<string>,
-  known: CopiedNetworks,
   signal: AbortSignal,
 ): AsyncIterable<string> {
-  let networks = known;
+  let networks = await CopiedNetworks.of(machine, signal);
   for await (const line of lines) {
     if (!line.includes('"Type":"network"')) {
       yield line;

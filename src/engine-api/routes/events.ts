@@ -31,7 +31,7 @@ async function streamEvents(context: RouteContext, log: EventLog, request: HttpR
     throw new ApiError('invalid-parameter', `\`since\` time (${since}) cannot be after \`until\` time (${until})`);
   }
   const filters = Filters.parse(request.query);
-  const wanted = { filters, sinceNs, untilNs };
+  const wanted = { filters, sinceNs, untilNs, earlier: new Set(log.history()) };
   const lines =
     context.machine === undefined
       ? eventChunks(context, log, wanted, request.signal)
@@ -45,7 +45,10 @@ function timeOf(request: HttpRequest, name: string): bigint | undefined {
   return given === '' ? undefined : unixNanoseconds(given);
 }
 
-/** Adds the events of this machine's engine, which applies the same query. */
+/**
+ * Adds the events of this machine's engine, which applies the same query. It subscribes as early as it can, because
+ * clients such as Traefik list the containers first, and never learn of a change between the list and the subscription.
+ */
 async function withMachine(
   context: RouteContext,
   log: EventLog,
@@ -54,9 +57,9 @@ async function withMachine(
   machine: MachineEngine,
 ): Promise<AsyncIterable<string>> {
   const ending = new LinkedController(signal);
-  const networks = await CopiedNetworks.of(machine, signal);
-  const call = { method: 'GET', path: '/events', query: networks.query(query), version, isMerged: true } as const;
-  const events = eventsOfMachine(machine, await machine.stream(call, ending.signal), networks, ending.signal);
+  const translated = wanted.filters.has('network') ? (await CopiedNetworks.of(machine, signal)).query(query) : query;
+  const call = { method: 'GET', path: '/events', query: translated, version, isMerged: true } as const;
+  const events = eventsOfMachine(machine, await machine.stream(call, ending.signal), ending.signal);
   const lines = mergedLines([eventChunks(context, log, wanted, ending.signal), ended(events)], ending);
   const isPast = wanted.untilNs !== undefined && wanted.untilNs <= nanoseconds(context.clock);
   return isPast ? inOrder(lines) : lines;
@@ -74,21 +77,23 @@ interface Wanted {
   readonly filters: Filters;
   readonly sinceNs: bigint | undefined;
   readonly untilNs: bigint | undefined;
+  /** The swarm's events from before the request. Later ones may come while the engine is being asked. */
+  readonly earlier: ReadonlySet<EngineEvent>;
 }
 
 async function* eventChunks(
   context: RouteContext,
   log: EventLog,
-  { filters, sinceNs, untilNs }: Wanted,
+  { filters, sinceNs, untilNs, earlier }: Wanted,
   signal: AbortSignal,
 ): AsyncIterable<string> {
   const nowNs = nanoseconds(context.clock);
   using subscription = log.subscribe();
   const inTime = (event: EngineEvent): boolean => untilNs === undefined || event.timeNano <= untilNs;
-  if (sinceNs !== undefined || untilNs !== undefined) {
-    for (const event of log.history()) {
-      if (event.timeNano >= (sinceNs ?? 0n) && inTime(event) && matches(event, filters)) yield line(event);
-    }
+  const wantsEarlier = sinceNs !== undefined || untilNs !== undefined;
+  for (const event of log.history()) {
+    const isWanted = wantsEarlier ? event.timeNano >= (sinceNs ?? 0n) && inTime(event) : !earlier.has(event);
+    if (isWanted && matches(event, filters)) yield line(event);
   }
   if (untilNs !== undefined && untilNs <= nowNs) return;
   using ending = new LinkedController(signal);

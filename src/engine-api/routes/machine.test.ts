@@ -439,9 +439,36 @@ describe('the engine itself', () => {
       'n1',
       'late',
     ]);
-    expect(engine.calls.at(-1)).toBe(`GET /events?since=0&until=${until}`);
+    expect(engine.calls).toContain(`GET /events?since=0&until=${until}`);
     ended.abort();
     await running;
+  });
+
+  test('gets a subscription before any other request, and delays no subscription to the swarm', async () => {
+    const engine = new FakeEngine({ 'GET /events': [] });
+    const world = await new RoutesWorld(engine).withCluster();
+    const ended = new AbortController();
+    const running = world.events.run(ended.signal);
+    const create = async (name: string): Promise<void> => {
+      await world.fixture.put('network', network(name, { annotations: { name } }));
+      await world.clock.settle();
+    };
+    await create('before');
+    const stream = engine.stream.bind(engine);
+    engine.stream = (call, signal) => create('meanwhile').then(() => stream(call, signal));
+    const answer = world.get('/events', ended.signal);
+    await expect.poll(() => engine.calls).toHaveLength(2);
+    await create('after');
+    ended.abort();
+    expect(engine.calls[0]).toBe('GET /events');
+    expect(String(Buffer.from((await answer).bytes)).match(/(?<="ID":")\w+/g)).toEqual(['meanwhile', 'after']);
+    await running;
+  });
+
+  test('gets a filter for events with its own ids of networks', async () => {
+    const [world, engine] = await withNetworks({ 'GET /events': [] });
+    await world.get('/events?until=0&filters={"network":["blue"]}');
+    expect(engine.calls).toContain('GET /events?until=0&filters={"network":["blue","aa33"]}');
   });
 });
 

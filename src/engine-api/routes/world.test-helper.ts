@@ -179,7 +179,7 @@ export class RoutesWorld {
     if (isPassOn(response)) {
       return { status: 0, headers: {}, body: undefined, bytes: new Uint8Array(), ...response };
     }
-    return { status: response.status, headers: response.headers ?? {}, ...(await wholeBody(response.body)) };
+    return { status: response.status, headers: response.headers ?? {}, ...(await wholeBody(response.body, rest.signal)) };
   }
 
   #localSwarm(): LocalSwarm {
@@ -222,13 +222,21 @@ export class RoutesWorld {
 
 export async function wholeBody(
   body: string | Uint8Array | AsyncIterable<string | Uint8Array> | undefined,
+  signal?: AbortSignal,
 ): Promise<{ body: unknown; bytes: Uint8Array }> {
   const chunks: Uint8Array[] = [];
   const add = (chunk: string | Uint8Array): void => {
     chunks.push(typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk);
   };
   if (typeof body === 'string' || body instanceof Uint8Array) add(body);
-  else if (body !== undefined) for await (const chunk of body) add(chunk);
+  else {
+    try {
+      for await (const chunk of body ?? []) add(chunk);
+    } catch (error) {
+      // A client that hangs up keeps what it has read.
+      if (!signal?.aborted) throw error;
+    }
+  }
   const bytes = Buffer.concat(chunks);
   const text = bytes.toString('utf8');
   try {
