@@ -70,7 +70,7 @@ try {
     const PATH = `${home}:${process.env['PATH']}`;
     const env = { PATH, DOCKER_CONFIG: home, DOCKER_HOST: `unix://${socket}`, SWARM_SOCKET: swarmd.controlSocket };
     const startMs = performance.now();
-    const { code, stderr } = await runCommand('bash', ['-eo', 'pipefail', '-c', script], {
+    const { code, stderr } = await runCommand('bash', ['--norc', '-eo', 'pipefail', '-c', script], {
       cwd,
       env,
       timeoutMs: 1_800_000,

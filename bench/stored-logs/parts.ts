@@ -162,7 +162,7 @@ function runs(worker: Host, count: number): Promise<unknown> {
 /** `$0` is swarmctl. */
 async function shell({ manager }: Swarm, command: string) {
   const env = { SWARM_SOCKET: manager.swarmd.controlSocket };
-  const result = await runCommand('bash', ['-o', 'pipefail', '-c', command, SWARMCTL], { env, ...HEAVY });
+  const result = await runCommand('bash', ['--norc', '-o', 'pipefail', '-c', command, SWARMCTL], { env, ...HEAVY });
   if (result.code !== 0) throw new Error(`${command} has failed: ${result.stderr}`);
   return result;
 }

@@ -52,7 +52,7 @@ export async function startBackupHost(lab: Lab, machine?: MachineOptions): Promi
   };
   const run: BackupHost['run'] = async (script, exitCode = 0) => {
     const options = { cwd, env, timeoutMs: 1_800_000 };
-    const { code, stdout, stderr } = await runCommand('bash', ['-eo', 'pipefail', '-c', script], options);
+    const { code, stdout, stderr } = await runCommand('bash', ['--norc', '-eo', 'pipefail', '-c', script], options);
     if (code !== exitCode) throw new Error(`${script} has ended with ${code}: ${stdout}${stderr}`);
     return (stdout + stderr).trim();
   };

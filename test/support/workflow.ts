@@ -46,7 +46,7 @@ export async function runWorkflow(path: string, { github, vars, secrets, checkou
       env: { ...machine, ...files, ...variablesOf(job), ...more },
       timeoutMs: STEP_TIMEOUT_MS,
     };
-    const { code, stdout, stderr } = await runCommand('bash', ['-ec', script], options);
+    const { code, stdout, stderr } = await runCommand('bash', ['--norc', '-ec', script], options);
     if (code !== 0) throw new Error(`${script}: exit code ${code}\n${stdout}${stderr}`);
     return stdout + stderr;
   };

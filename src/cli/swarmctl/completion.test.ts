@@ -18,7 +18,9 @@ beforeAll(async () => {
 function offered(line: string): readonly string[] {
   const words = line.split(' ').map((word) => `'${word}'`);
   const asked = `COMP_WORDS=(${words.join(' ')}); COMP_CWORD=${words.length - 1}; _swarmctl; printf '%s\\n' "\${COMPREPLY[@]}"`;
-  const { stdout, stderr } = spawnSync('bash', ['-c', `${script}\n${SWARMCTL}\n${asked}`], { encoding: 'utf8' });
+  const { stdout, stderr } = spawnSync('bash', ['--norc', '-c', `${script}\n${SWARMCTL}\n${asked}`], {
+    encoding: 'utf8',
+  });
   expect(stderr).toBe('');
   return stdout.trim().split('\n');
 }

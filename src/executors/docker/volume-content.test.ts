@@ -29,6 +29,6 @@ it.each([
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   using database = new DatabaseSync(`${cwd}/real`);
   database.exec('PRAGMA journal_mode = WAL; CREATE TABLE notes (text)');
-  execFileSync('bash', ['-ec', `mkdir volume; cd volume; ${script}`], { cwd });
+  execFileSync('bash', ['--norc', '-ec', `mkdir volume; cd volume; ${script}`], { cwd });
   expect(await classifyFiles({ name, root: `${cwd}/volume` }, `${cwd}/volume/state`, NEVER)).toBe(content);
 });

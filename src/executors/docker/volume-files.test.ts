@@ -10,7 +10,7 @@ import { measureFiles, walkFiles } from './volume-files.js';
 function volumeWith(script: string): string {
   const root = mkdtempSync(`${tmpdir()}/volume-`);
   onTestFinished(() => void execFileSync('rm', ['-rf', root]));
-  execFileSync('bash', ['-ec', script], { cwd: root });
+  execFileSync('bash', ['--norc', '-ec', script], { cwd: root });
   return root;
 }
 
