@@ -98,7 +98,8 @@ async function complete(one: Exchange): Promise<number> {
 
 it.for(Object.entries(LISTENERS))(
   '%s survives connections that are cut at random bytes, and frees what they held',
-  { timeout: 600_000 },
+  // Each connection and each wait has a limit of its own. Their sum depends on the machine's load.
+  { timeout: 0 },
   async ([, exchangesOf], { annotate }) => {
     const [random, exchanges] = [new SeededRandom(1), exchangesOf()];
     const sized = await Promise.all(exchanges.map(async (one) => ({ one, bytes: await complete(one) })));

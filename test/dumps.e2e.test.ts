@@ -3,7 +3,7 @@ import { mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
 
 import type { Snapshot } from '../src/features/backups/model/index.js';
-import { importDatabase } from './support/database-images.js';
+import { IMPORT_MS, importDatabase } from './support/database-images.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
@@ -42,6 +42,9 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await symlink(NEWEST_CLI, `${home}/docker`);
       await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);
     }, LONG.timeout);
+
+    for (const image of ['mariadb:11', 'redis:8', 'mongo:8'] as const)
+      beforeAll(() => importDatabase(image, lab.makeDirectory(), [host.engine]), IMPORT_MS);
 
     /** Returns all that the command has printed. */
     async function control(command: string, wanted = 0, cwd = home): Promise<string> {
@@ -142,7 +145,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       'brings back the rows, routines and users of MariaDB, and keeps the account of its health check',
       LONG,
       async () => {
-        await importDatabase('mariadb:11', lab.makeDirectory(), [host.engine]);
         const environment = { MARIADB_ROOT_PASSWORD_FILE: '/run/secrets/word', MARIADB_PASSWORD: 'p' };
         const db = { image: 'mariadb:11', environment, secrets: ['word'], volumes: ['data:/var/lib/mysql'] };
         await deploy('maria', db, { secrets: { word: { file: 'word' } } }, { word: 'a b$c\n' });
@@ -204,7 +206,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
     );
 
     it("keeps the passwords in MariaDB's variables, and the privileges in its dump", LONG, async () => {
-      await importDatabase('mariadb:11', lab.makeDirectory(), [host.engine]);
       const db = (word: string) => ({
         image: 'mariadb:11',
         environment: { MARIADB_ROOT_PASSWORD: word, MARIADB_USER: 'app', MARIADB_PASSWORD: word },
@@ -220,7 +221,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
     });
 
     it("loads root's view into a MariaDB with a random password for root, and with MYSQL_HOST", LONG, async () => {
-      await importDatabase('mariadb:11', lab.makeDirectory(), [host.engine]);
       const db = {
         image: 'mariadb:11',
         environment: {
@@ -252,7 +252,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
     }
 
     it("loads MariaDB's rows without an index, trigger, routine or view that fails", LONG, async () => {
-      await importDatabase('mariadb:11', lab.makeDirectory(), [host.engine]);
       const environment = { MARIADB_ROOT_PASSWORD: 'p' };
       await deploy('spare', { image: 'mariadb:11', environment, volumes: ['data:/var/lib/mysql'] });
       const sql = (text: string) => inDatabase('spare', `mariadb -h 127.0.0.1 -pp -N app -e '${text}'`);
@@ -278,7 +277,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       ['plain', ['--requirepass', "it's $$1", '--repl-diskless-sync-delay', '0']],
       ['logged', ['sh', '-c', 'exec redis-server --appendonly yes --requirepass "$$WORD"']],
     ])('brings back the keys of a %s Redis', LONG, async (stack, command) => {
-      await importDatabase('redis:8', lab.makeDirectory(), [host.engine]);
       await deploy(stack, { image: 'redis:8', command, environment: { WORD: "it's $$1" }, volumes: ['data:/data'] });
       const ask = 'REDISCLI_AUTH=$WORD redis-cli -e';
       await inDatabase(stack, `${ask} eval "for n = 1, 20000 do redis.call('set', n, n) end" 0; ${ask} -n 3 set a b`);
@@ -288,7 +286,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
     });
 
     it("changes no file that the service's command writes", LONG, async () => {
-      await importDatabase('redis:8', lab.makeDirectory(), [host.engine]);
       const script =
         '[ -n "$$(ls /conf)" ] || echo "requirepass $$WORD" >/conf/redis.conf; exec redis-server /conf/redis.conf';
       const db = {
@@ -307,7 +304,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
     });
 
     it('brings back the documents of MongoDB', LONG, async () => {
-      await importDatabase('mongo:8', lab.makeDirectory(), [host.engine]);
       await deploy('mongo', { image: 'mongo:8', volumes: ['data:/data/db'] });
       const put = (count: number) => `seq ${count} | sed 's/.*/{"_id":&}/' | mongoimport --quiet --drop -d app -c rows`;
       await inDatabase('mongo', `netstat -ltn | grep 0.0.0.0:27017; ${put(5000)}`);

@@ -6,6 +6,9 @@ import { MARIADB, MONGODB, MONGOSH, REDIS } from './requirements.js';
 /** The image of MongoDB has more than 500 MB. */
 const LARGE = { timeoutMs: 300_000 };
 
+/** To collect the files of an image, and to import them. */
+export const IMPORT_MS = 2 * LARGE.timeoutMs;
+
 /** `take PROGRAM` copies a program with its libraries. */
 const BEGIN = `
 mkdir -p root && cd root
