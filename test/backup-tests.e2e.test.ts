@@ -1,5 +1,4 @@
 import { readFile, writeFile } from 'node:fs/promises';
-import { fileURLToPath } from 'node:url';
 
 import { chromium } from 'playwright-core';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -7,14 +6,12 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { MACHINES } from './support/machines.js';
-import { Program } from './support/program.js';
 import { BROWSER, requires } from './support/requirements.js';
 import { NumberWriter, RestoreProject } from './support/restore-project.js';
 import { startS3Server } from './support/s3-server.js';
+import { serveDashboard } from './support/served-dashboard.js';
 import { SWARMD } from './support/swarmd.js';
 import { Host } from './support/traffic/host.js';
-
-const SWARMCTL = fileURLToPath(new URL('../bin/swarmctl', import.meta.url));
 
 const LONG = { timeout: 480_000 };
 const POLLING = { timeout: 360_000, interval: 5_000 };
@@ -61,9 +58,6 @@ requires({ ...MACHINES, newestClients: true, postgres: true, redis: true, restic
       });
 
       it('and backups start from the dashboard, which lists the snapshots', LONG, async () => {
-        const args = ['--socket', host.swarmd.controlSocket, 'dashboard'];
-        const dashboard = lab.keep(new Program({ name: 'swarmctl dashboard', command: SWARMCTL, args }));
-        dashboard.start();
         await using browser = await chromium.launch({ executablePath: BROWSER, args: ['--no-sandbox'] });
         const page = await browser.newPage();
         page.setDefaultTimeout(POLLING.timeout);
@@ -71,7 +65,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, redis: true, restic
           await page.getByRole('button', { name }).click();
           await page.locator('dialog button.main[aria-disabled=false]').click();
         };
-        await page.goto((await dashboard.waitForOutput(/http:\S+/))[0]);
+        await page.goto(await serveDashboard(lab, host.swarmd.controlSocket));
         await page.getByRole('link', { name: 'Volumes' }).click();
         await page.getByText('last test failed').waitFor();
         await page.getByRole('link', { name: 'shop_pg', exact: true }).first().click();

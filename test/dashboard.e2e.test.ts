@@ -2,7 +2,6 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { fileURLToPath } from 'node:url';
 
 import { chromium, type Browser, type BrowserContextOptions, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
@@ -21,12 +20,11 @@ import { NO_FIREWALL, type Dockerd } from './support/dockerd.js';
 import { freePort } from './support/free-port.js';
 import { useLab } from './support/lab.js';
 import { layoutFaults, pageFaults } from './support/page-faults.js';
-import { Program } from './support/program.js';
 import { BROWSER, requires } from './support/requirements.js';
-import { swarmctl } from './support/swarmctl.js';
+import { serveDashboard } from './support/served-dashboard.js';
+import { SWARMCTL, swarmctl } from './support/swarmctl.js';
 import type { Swarmd } from './support/swarmd.js';
 
-const SWARMCTL = fileURLToPath(new URL('../bin/swarmctl', import.meta.url));
 const PAGE = new URL('../dist/programs/dashboard/', import.meta.url);
 const TIMEOUT_MS = 60_000;
 
@@ -327,7 +325,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
   });
 
   it('reconnects after its manager was stopped', async () => {
-    const page = await open(await served(manager.controlSocket));
+    const page = await open(await serveDashboard(lab, manager.controlSocket));
     await page.getByText('services', { exact: true }).waitFor();
     await manager.stop();
     await page.getByText(/the manager does not answer/).waitFor();
@@ -337,7 +335,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
   });
 
   it('shows a stock swarm, and names what is unavailable there', async () => {
-    const page = await open(await served(`${stock.directory}/exec/swarm/control.sock`));
+    const page = await open(await serveDashboard(lab, `${stock.directory}/exec/swarm/control.sock`));
     await page.getByText('Everything is OK').waitFor();
     for (const view of ['cron', 'volumes', 'secrets', 'configs']) {
       await go(page, `#/${view}`);
@@ -386,14 +384,6 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     server.closeAllConnections();
     server.close();
   });
-
-  /** Runs `swarmctl dashboard` at a socket and returns its link. */
-  const served = async (socket: string): Promise<string> => {
-    const args = ['--socket', socket, 'dashboard'];
-    const program = lab.keep(new Program({ name: 'swarmctl dashboard', command: SWARMCTL, args }));
-    program.start();
-    return (await program.waitForOutput(/http:\S+/))[0];
-  };
 });
 
 /** Deploys a database, a migration with this script, and an application that starts after it. */

@@ -1,6 +1,7 @@
 // E2E_PREVIEWS=5 creates only that many previews at the end.
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 
+import { chromium } from 'playwright-core';
 import { assert, beforeAll, expect } from 'vitest';
 
 import { DNS_LAB, startDnsChallenge } from './support/dns-challenge.js';
@@ -9,12 +10,14 @@ import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
 import { startMachine, type Machine } from './support/machines.js';
 import { ARCHITECTURE } from './support/package.js';
+import { pageFaults } from './support/page-faults.js';
 import { curl } from './support/pebble.js';
 import { importPostgres } from './support/postgres-image.js';
 import { eventually } from './support/probes.js';
 import { ProxyLab } from './support/proxy-lab.js';
 import { REPOSITORY } from './support/repository.js';
-import { requires } from './support/requirements.js';
+import { BROWSER, requires } from './support/requirements.js';
+import { serveDashboard } from './support/served-dashboard.js';
 import { nodes } from './support/swarm.js';
 import { HEAVY } from './support/time-limits.js';
 import type { Host } from './support/traffic/host.js';
@@ -39,7 +42,7 @@ volumes: { files: { name: files } }
 secrets: { key: { file: www/index.html } }
 `;
 
-requires({ ...DNS_LAB, postgres: true })('examples/shop with the workflow of examples/ci', () => {
+requires({ ...DNS_LAB, postgres: true, browser: true })('examples/shop with the workflow of examples/ci', () => {
   const lab = useLab();
   const step = useSteps();
   const [files, checkout, small] = [lab.makeDirectory(), lab.makeDirectory(), lab.makeDirectory()];
@@ -175,6 +178,22 @@ requires({ ...DNS_LAB, postgres: true })('examples/shop with the workflow of exa
       expect(dns.pebble.issued()).toBe(2);
     },
   );
+
+  step('shows their addresses and expiry in the dashboard', async () => {
+    await using browser = await chromium.launch({ executablePath: BROWSER, args: ['--no-sandbox'] });
+    const dashboard = await browser.newPage();
+    dashboard.setDefaultTimeout(HEAVY.timeoutMs);
+    await dashboard.goto(await serveDashboard(lab, swarm.manager.swarmd.controlSocket));
+    await dashboard.getByRole('link', { name: 'Stacks' }).click();
+    const rows = dashboard.getByRole('row').filter({ hasText: 'a preview that expires in' });
+    const link = rows.getByRole('link', { name: `shop-pr-2.${DOMAIN}` });
+    expect(await link.getAttribute('href')).toBe(`https://shop-pr-2.${DOMAIN}`);
+    expect(await rows.count()).toBe(2);
+    expect(await pageFaults(dashboard)).toEqual([]);
+    await rows.getByRole('link', { name: 'shop-pr-2', exact: true }).click();
+    await dashboard.getByRole('heading', { name: 'shop-pr-2' }).waitFor();
+    await dashboard.getByText(/^a preview that expires in/).waitFor();
+  });
 
   step('refuses the key of previews everything else, and an admin a preview of production', async () => {
     for (const command of [

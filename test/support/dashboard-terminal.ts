@@ -2,9 +2,8 @@ import { chromium, type Browser, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
 import type { Lab } from './lab.js';
-import { Program } from './program.js';
-import { REPOSITORY } from './repository.js';
 import { BROWSER } from './requirements.js';
+import { serveDashboard } from './served-dashboard.js';
 import { swarmctl } from './swarmctl.js';
 import type { Swarmd } from './swarmd.js';
 import { waitFor } from './wait.js';
@@ -18,16 +17,13 @@ export function terminalTests(lab: Lab, manager: () => Swarmd): void {
   const troubles: string[] = [];
 
   beforeAll(async () => {
-    const args = ['--socket', manager().controlSocket, 'dashboard'];
-    const program = lab.keep(new Program({ name: 'dashboard', command: `${REPOSITORY}/bin/swarmctl`, args }));
-    program.start();
     browser = await chromium.launch({ executablePath: BROWSER, args: ['--no-sandbox'] });
     const context = await browser.newContext({ permissions: ['clipboard-read', 'clipboard-write'] });
     context.setDefaultTimeout(TIMEOUT_MS);
     context.on('weberror', (error) => troubles.push(error.error().message));
     context.on('console', (line) => /Content Security|Trusted/.test(line.text()) && troubles.push(line.text()));
     dashboard = await context.newPage();
-    await dashboard.goto((await program.waitForOutput(/http:\S+/))[0]);
+    await dashboard.goto(await serveDashboard(lab, manager().controlSocket));
     await dashboard.getByRole('button', { name: 'Log out' }).waitFor();
   });
 
