@@ -179,7 +179,11 @@ export class RoutesWorld {
     if (isPassOn(response)) {
       return { status: 0, headers: {}, body: undefined, bytes: new Uint8Array(), ...response };
     }
-    return { status: response.status, headers: response.headers ?? {}, ...(await wholeBody(response.body, rest.signal)) };
+    return {
+      status: response.status,
+      headers: response.headers ?? {},
+      ...(await wholeBody(response.body, rest.signal)),
+    };
   }
 
   #localSwarm(): LocalSwarm {
