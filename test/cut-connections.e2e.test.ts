@@ -78,6 +78,8 @@ beforeAll(async () => {
   const addr = `127.0.0.1:${remote}`;
   await swarmd.engine.json('POST', '/swarm/init', { body: { ListenAddr: addr, AdvertiseAddr: addr } });
   await swarmctl(swarmd, words(`user add ann --role admin --out ${directory}/ann`));
+  // A manager opens its history at the first use, which must not count as a leak.
+  await swarmctl(swarmd, words('cluster history'));
 });
 
 async function usage() {

@@ -43,6 +43,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);
     }, LONG.timeout);
 
+    beforeAll(() => importPostgres('postgres:17', lab.makeDirectory(), [host.engine]), IMPORT_MS);
     for (const image of ['mariadb:11', 'redis:8', 'mongo:8'] as const)
       beforeAll(() => importDatabase(image, lab.makeDirectory(), [host.engine]), IMPORT_MS);
 
@@ -107,7 +108,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       'brings back all databases and roles of PostgreSQL in a folder, without its scripts for the first start',
       LONG,
       async () => {
-        await importPostgres('postgres:17', lab.makeDirectory(), [host.engine]);
         const db = {
           image: 'postgres:17',
           environment: { POSTGRES_USER: 'app', POSTGRES_PASSWORD_FILE: '/run/secrets/word' },
@@ -165,7 +165,6 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       "loads PostgreSQL's rows without an index that fails, for another user id and a new password",
       LONG,
       async () => {
-        await importPostgres('postgres:17', lab.makeDirectory(), [host.engine]);
         await host.engine.ok(
           words('run --rm --network none -v odd_data:/d busybox sh -c').concat('mkdir /d/pg; chown -R 1000:1000 /d'),
         );
