@@ -184,6 +184,22 @@ function oneSocket(clis: readonly InstalledCli[], choice: EngineChoice): void {
     await events.stop('SIGINT');
   });
 
+  it('filters containers and events by a swarm network that the engine gets later, and by more', async () => {
+    const filtered = (filter: string, format: string) => [
+      '--filter=network=late',
+      `--filter=${filter}`,
+      `--format=${format}`,
+    ];
+    const args = ['events', '--since=1m', ...filtered('type=network', '{{.Action}} {{.Actor.Attributes.name}}')];
+    const events = lab.keep(docker.background('events', args));
+    events.start();
+    await docker.ok(['network', 'create', '--driver', 'overlay', 'late']);
+    await events.waitForOutput(/^create late$/m);
+    await serve('joined', 'late');
+    await events.waitForOutput(/^connect late$/m);
+    expect(await docker.ok(['ps', ...filtered('status=running', '{{.Names}}')])).toMatch(/^joined\.1\.\w+$/);
+  });
+
   it('reports that the engine is unreachable, while swarm commands still work', async () => {
     await engine.kill();
     const refusal = await docker.refused(['ps']);

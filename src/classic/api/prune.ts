@@ -59,10 +59,9 @@ function chosen(
 ): { readonly engines: readonly Engine[]; readonly query: Readonly<Record<string, string>> } {
   const nodes = Filters.parse(query).get('node');
   if (nodes.length === 0) return { engines: healthyEngines(context), query: Object.fromEntries(query) };
-  const { node: _, ...filters } = JSON.parse(query.get('filters') ?? '{}') as Readonly<Record<string, unknown>>;
   const engines = healthyEngines(context).filter(({ view }) => nodes.includes(view.name) || nodes.includes(view.id));
   if (engines.length === 0) throw new ApiError('not-found', `No healthy node ${nodes.join(', ')}`);
-  return { engines, query: { ...Object.fromEntries(query), filters: JSON.stringify(filters) } };
+  return { engines, query: Object.fromEntries(Filters.replace(query, 'node', [])) };
 }
 
 /** Merges two responses: concatenates lists and adds numbers. */

@@ -86,6 +86,20 @@ export class Filters {
     return new Filters(values);
   }
 
+  /**
+   * The query with other values for one of its filters, or without that filter. They keep the client's form, because an
+   * engine refuses a mix of both forms.
+   */
+  static replace(query: URLSearchParams, key: string, values: readonly string[]): URLSearchParams {
+    const { [key]: given, ...filters } = parseObject(query.get('filters') || '{}');
+    if (given === undefined) return query;
+    if (values.length > 0)
+      filters[key] = Array.isArray(given) ? values : Object.fromEntries(values.map((value) => [value, true]));
+    const replaced = new URLSearchParams(query);
+    replaced.set('filters', JSON.stringify(filters));
+    return replaced;
+  }
+
   has(key: string): boolean {
     return (this.#values.get(key)?.length ?? 0) > 0;
   }

@@ -17,7 +17,7 @@ interface Endpoint {
   readonly DriverOpts?: Readonly<Record<string, string>> | null;
 }
 
-interface NetworkEvent {
+export interface MachineEvent {
   readonly Actor?: { readonly ID?: string; readonly Attributes?: Readonly<Record<string, string>> };
 }
 
@@ -90,7 +90,7 @@ export class CopiedNetworks {
 
   /** Translates a line of the engine's events; undefined if it is about another network. */
   event(line: string): string | undefined {
-    const event = JSON.parse(line) as NetworkEvent;
+    const event = JSON.parse(line) as MachineEvent;
     const network = this.networks.find(({ engineId }) => engineId === event.Actor?.ID);
     if (network === undefined) return undefined;
     const { id, name } = network;
@@ -103,12 +103,8 @@ export class CopiedNetworks {
   /** Translates the network filter of a query to the engine's names. */
   query(given: URLSearchParams): URLSearchParams {
     const names = Filters.parse(given).get('network');
-    if (names.length === 0) return given;
-    const query = new URLSearchParams(given);
-    const filters = JSON.parse(query.get('filters') ?? '{}') as object;
-    const network = names.flatMap((name) => [name, ...this.#matching(name)]);
-    query.set('filters', JSON.stringify({ ...filters, network }));
-    return query;
+    const translated = names.flatMap((name) => [name, ...this.#matching(name)]);
+    return Filters.replace(given, 'network', translated);
   }
 
   #byName(engineName: string): CopiedNetwork | undefined {

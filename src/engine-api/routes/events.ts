@@ -11,7 +11,7 @@ import {
 } from '../http/index.js';
 import type { RouteContext } from './context.js';
 import type { EngineEvent } from './cluster-event.js';
-import { CopiedNetworks, eventsOfMachine } from './copied-networks.js';
+import { eventsOfMachine, type MachineEvent } from './copied-networks.js';
 import type { EventLog } from './event-log.js';
 import type { MachineEngine } from './machine-engine.js';
 import { inOrder, mergedLines } from './merged-lines.js';
@@ -46,8 +46,8 @@ function timeOf(request: HttpRequest, name: string): bigint | undefined {
 }
 
 /**
- * Adds the events of this machine's engine, which applies the same query. It subscribes as early as it can, because
- * clients such as Traefik list the containers first, and never learn of a change between the list and the subscription.
+ * Adds the events of this machine's engine. It subscribes as early as it can, because clients such as Traefik list the
+ * containers first, and never learn of a change between the list and the subscription.
  */
 async function withMachine(
   context: RouteContext,
@@ -57,16 +57,23 @@ async function withMachine(
   machine: MachineEngine,
 ): Promise<AsyncIterable<string>> {
   const ending = new LinkedController(signal);
-  const translated = wanted.filters.has('network') ? (await CopiedNetworks.of(machine, signal)).query(query) : query;
-  const call = { method: 'GET', path: '/events', query: translated, version, isMerged: true } as const;
+  const others = Filters.replace(query, 'network', []);
+  const call = { method: 'GET', path: '/events', query: others, version, isMerged: true } as const;
   const events = eventsOfMachine(machine, await machine.stream(call, ending.signal), ending.signal);
-  const lines = mergedLines([eventChunks(context, log, wanted, ending.signal), ended(events)], ending);
+  const lines = mergedLines(
+    [eventChunks(context, log, wanted, ending.signal), ofNetworks(events, wanted.filters)],
+    ending,
+  );
   const isPast = wanted.untilNs !== undefined && wanted.untilNs <= nanoseconds(context.clock);
   return isPast ? inOrder(lines) : lines;
 }
 
-async function* ended(lines: AsyncIterable<string>): AsyncIterable<string> {
-  for await (const text of lines) yield `${text}\n`;
+/** The engine applies all other filters. It has its own names for the swarm's networks, and may not have them yet. */
+async function* ofNetworks(lines: AsyncIterable<string>, filters: Filters): AsyncIterable<string> {
+  for await (const text of lines) {
+    const actor = filters.has('network') ? (JSON.parse(text) as MachineEvent).Actor : undefined;
+    if (matchesActor(filters, 'network', actor?.ID, actor?.Attributes?.['name'])) yield `${text}\n`;
+  }
 }
 
 function nanoseconds(clock: Clock): bigint {
@@ -128,13 +135,12 @@ function matches(event: EngineEvent, filters: Filters): boolean {
   for (const [key, value] of Object.entries(filters.labels('label'))) {
     if (!Object.hasOwn(event.attributes, key) || (value !== '' && event.attributes[key] !== value)) return false;
   }
-  return isOneOf('image', event.id) && matchesActor(event, filters);
+  return (
+    isOneOf('image', event.id) && KINDS.every((kind) => matchesActor(filters, kind, event.id, event.attributes['name']))
+  );
 }
 
 /** As Docker: every object filter must match a prefix of the id or name, whatever the kind of the event. */
-function matchesActor(event: EngineEvent, filters: Filters): boolean {
-  const name = event.attributes['name'] ?? '';
-  return KINDS.filter((kind) => filters.has(kind)).every((kind) =>
-    filters.get(kind).some((given) => event.id.startsWith(given) || name.startsWith(given)),
-  );
+function matchesActor(filters: Filters, kind: string, id = '', name = ''): boolean {
+  return filters.allows(kind, (given) => id.startsWith(given) || name.startsWith(given));
 }

@@ -136,10 +136,33 @@ describe('containers in networks of the swarm', () => {
     expect((await world.get('/containers/c1/json')).body).toEqual({ ...shown, Labels: null });
   });
 
+  test('are filtered in the form that the client uses for its other filters', async () => {
+    const engine = new FakeEngine({ 'GET /networks': [copy], 'GET /containers/json': [] });
+    await new RoutesWorld(engine).get('/containers/json?filters={"name":{"x":true},"network":{"blue":true}}');
+    expect(engine.calls.at(-1)).toBe(
+      'GET /containers/json?filters={"name":{"x":true},"network":{"blue":true,"aa44":true}}',
+    );
+  });
+
+  const event = (id: string, name: string, type: string): string =>
+    `{"Type":"network","Action":"connect","Actor":{"ID":"${id}","Attributes":{"container":"c1","name":"${name}","type":"${type}"}},"timeNano":1234567890123456789}`;
+  const lines = [event('aa44', 'swarm-id-blue', 'macvlan'), event('aa22', 'near', 'bridge')];
+
+  test.each([
+    ['blue', ['id-blue']],
+    ['bl', ['id-blue']],
+    ['id-bl', ['id-blue']],
+    ['near', ['aa22']],
+    ['green', []],
+  ])('have their events filtered by the network %s, without delaying the subscription', async (given, ids) => {
+    const engine = new FakeEngine({ 'GET /networks': [copy], 'GET /events': lines });
+    const filters = JSON.stringify({ network: { [given]: true }, event: { connect: true } });
+    const { bytes } = await new RoutesWorld(engine).get(`/events?until=0&filters=${filters}`);
+    expect(engine.calls[0]).toBe('GET /events?until=0&filters={"event":{"connect":true}}');
+    expect(String(Buffer.from(bytes)).match(/(?<="ID":")[\w-]+/g) ?? []).toEqual(ids);
+  });
+
   test('have these ids and names in network events, too', async () => {
-    const event = (id: string, name: string, type: string): string =>
-      `{"Type":"network","Action":"connect","Actor":{"ID":"${id}","Attributes":{"container":"c1","name":"${name}","type":"${type}"}},"timeNano":1234567890123456789}`;
-    const lines = [event('aa44', 'swarm-id-blue', 'macvlan'), event('aa22', 'near', 'bridge')];
     const world = new RoutesWorld(new FakeEngine({ 'GET /networks': [copy], 'GET /events': lines }));
     const until = world.clock.nowMs() / 1000;
     const told = String(Buffer.from((await world.get(`/events?since=0&until=${until}`)).bytes));
@@ -463,12 +486,6 @@ describe('the engine itself', () => {
     expect(engine.calls[0]).toBe('GET /events');
     expect(String(Buffer.from((await answer).bytes)).match(/(?<="ID":")\w+/g)).toEqual(['meanwhile', 'after']);
     await running;
-  });
-
-  test('gets a filter for events with its own ids of networks', async () => {
-    const [world, engine] = await withNetworks({ 'GET /events': [] });
-    await world.get('/events?until=0&filters={"network":["blue"]}');
-    expect(engine.calls).toContain('GET /events?until=0&filters={"network":["blue","aa33"]}');
   });
 });
 

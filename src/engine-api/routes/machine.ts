@@ -81,11 +81,7 @@ function listContainers(machine: MachineEngine): HttpHandler {
     const isTask = Filters.parse(request.query).boolean('is-task');
     const networks = await CopiedNetworks.of(machine, request.signal);
     if (isTask === undefined && networks.areNone) return passOn(request);
-    const query = new URLSearchParams(networks.query(request.query));
-    if (isTask !== undefined) {
-      const { 'is-task': _, ...filters } = JSON.parse(query.get('filters') ?? '{}') as Record<string, unknown>;
-      query.set('filters', JSON.stringify(filters));
-    }
+    const query = Filters.replace(networks.query(request.query), 'is-task', []);
     const containers = await machine.json<readonly ListedContainer[]>(
       { method: 'GET', path: '/containers/json', query, version: request.version },
       request.signal,
