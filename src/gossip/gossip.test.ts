@@ -131,6 +131,10 @@ describe('the gossip', () => {
   it.each(seeds)('delivers every entry to every node of a network after random faults (seed %i)', async (seed) => {
     await runGossip({ seed });
   });
+
+  it("notices a silent member in time if it became suspect just before its neighbour's doubt", async () => {
+    await runGossip({ seed: 18_630_656 });
+  });
 });
 
 describe('after an overload', () => {

@@ -96,8 +96,10 @@ export class Silence {
 
   /** Pings a member until it answers. `ticks` is the time for which it has not answered another member. */
   check(name: string, ticks = 0): void {
-    const member = this.deps.members.other(name);
-    if (member !== undefined && !this.#watches.has(name) && this.deps.budget.hasReserve) this.#watch(member, ticks);
+    const [member, watch] = [this.deps.members.other(name), this.#watches.get(name)];
+    if (member === undefined || !this.deps.budget.hasReserve) return;
+    if (watch === undefined) this.#watch(member, ticks);
+    else watch.ticks = Math.max(watch.ticks, ticks);
   }
 
   /** Pings silent members now, those first that have waited longest. */
