@@ -117,7 +117,8 @@ requires({ cli: true })('our manager', () => {
   const swarm = new TestSwarm(useLab());
   const network = createRpcNetwork({ clock: new SystemClock(), log: SILENT_LOGGER });
   const confState = create(raftpb.ConfStateSchema, { voters: [1n] });
-  const metadata = create(raftpb.SnapshotMetadataSchema, { index: 1_000n, term: 1n, confState });
+  // A snapshot beyond the end of the log, but of an earlier term, is from another history and is not even read.
+  const metadata = create(raftpb.SnapshotMetadataSchema, { index: 1_000n, term: 9n, confState });
   let machines: readonly Member[];
   let m1: Member;
   let m2: Member;

@@ -108,6 +108,8 @@ export class User {
     if (service.previous === undefined) return;
     await this.#commands.rollBack(service.app, service.previous);
     service.isUsersRollback = true;
+    // A rollback to an equal spec can create a new task too, and a finding waits for that task from its creation.
+    if (!service.declared.fits) service.declaredMs = known.journal.nowMs;
   }
 
   #writeSecret(name: string, risk: number): Promise<void> {
