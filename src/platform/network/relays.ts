@@ -1,3 +1,4 @@
+import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -9,6 +10,11 @@ import { runAll } from './tools.js';
 /** After a handover: the time for the successor to listen, and the longest wait for open connections. */
 const SHARED_MS = 10_000;
 const DRAIN_MS = 10 * 60_000;
+
+/** Without this setting of Linux 5.14, closing a listener resets the connections that it has not accepted yet. */
+const MIGRATION = '/proc/sys/net/ipv4/tcp_migrate_req';
+/** A connection migrates only when its handshake goes on. */
+const HANDSHAKE_MS = 1_500;
 
 /** The machine has no IPv6, or the address is new and not confirmed yet, or gone. */
 const NO_ADDRESS = new Set(['EAFNOSUPPORT', 'EADDRNOTAVAIL']);
@@ -41,7 +47,11 @@ export class Relays {
     if (this.#open.size === 0) return;
     const pause = (ms: number): Promise<void> => delay(ms, undefined, { signal, ref: false }).catch(() => undefined);
     await pause(SHARED_MS);
-    await Promise.race([this.close(), pause(DRAIN_MS)]);
+    const isSwitched = !signal.aborted && switchMigration('1');
+    const closed = this.close();
+    // The setting affects all programs on the machine, so it does not stay.
+    if (isSwitched) await delay(HANDSHAKE_MS).then(() => switchMigration('0'));
+    await Promise.race([closed, pause(DRAIN_MS)]);
   }
 
   /** Stops listening. Resolves when the last connection has ended. */
@@ -75,6 +85,17 @@ export class Relays {
     const stops = [...(this.#open.get(name)?.sockets.values() ?? [])];
     this.#open.delete(name);
     await Promise.all(stops.map((stop) => stop()));
+  }
+}
+
+/** @returns false if the setting has this value already, or the kernel lacks it or refuses. */
+function switchMigration(value: '0' | '1'): boolean {
+  try {
+    if (readFileSync(MIGRATION, 'utf8').trim() === value) return false;
+    writeFileSync(MIGRATION, value);
+    return true;
+  } catch {
+    return false;
   }
 }
 
