@@ -35,6 +35,14 @@ async function ask(targets: readonly string[]): Promise<readonly string[]> {
   return JSON.parse(stdout) as string[];
 }
 
+/** The beginning of the mirror's answer. */
+async function askLate(): Promise<string> {
+  const socket = connect(KEPT, NODES[1], () => setTimeout(() => socket.write('question'), 300));
+  const [answer] = await once(socket, 'data');
+  socket.resetAndDestroy();
+  return String(answer);
+}
+
 const expectAnswers = (targets: readonly string[], answers: readonly unknown[]): Promise<void> =>
   eventually(async () => expect(await ask(targets), targets.join()).toEqual(answers), HEAVY);
 
@@ -159,13 +167,13 @@ requires(MACHINES)('published ports over IPv6', () => {
 
     it('lose no request and no open connection when an upgrade replaces the network process', async () => {
       const [open, [old]] = [await openEcho(), networkPids()];
-      const counts = { answered: 0, failed: 0 };
+      const answers: Promise<string>[] = [];
+      // As with distant clients, some handshakes are always under way: only the late question completes one.
+      await worker.view.run(`nft 'add table ip6 slow; add chain ip6 slow in { type filter hook input priority 0; }
+        add rule ip6 slow in tcp dport ${KEPT} tcp flags == ack drop'`);
       const upgrade = { isOver: false };
       const asking = (async () => {
-        for (; !upgrade.isOver; await delay(20)) {
-          const answer = await text(connect(ECHO, NODES[1]).end('question')).catch(String);
-          counts[answer.endsWith('\r\nquestion') ? 'answered' : 'failed']++;
-        }
+        for (; !upgrade.isOver; await delay(50)) answers.push(askLate().catch(String));
       })();
       await worker.swarmd.stop();
       await worker.installAnotherBuild();
@@ -178,9 +186,9 @@ requires(MACHINES)('published ports over IPv6', () => {
       await eventually(async () => expect(networkPids()).not.toContain(old));
       upgrade.isOver = true;
       await asking;
-      console.info(counts);
-      expect(counts.failed).toBe(0);
-      expect(counts.answered).toBeGreaterThan(50);
+      expect((await Promise.all(answers)).filter((answer) => !answer.startsWith('240.'))).toEqual([]);
+      expect(answers.length).toBeGreaterThan(50);
+      expect(Number(await worker.view.run('cat /proc/sys/net/ipv4/tcp_migrate_req'))).toBe(0);
       await expectAnswers(atAll('udp', KEPT), RELAYED);
     });
 
