@@ -1,3 +1,5 @@
+import { spawnSync } from 'node:child_process';
+
 import { expect, it } from 'vitest';
 
 import { NEVER } from '../../base/index.js';
@@ -43,6 +45,22 @@ it('takes from the staged program that a machine can have no networks', async ()
   const out = `${NO_NETWORKS}nft refuses the rules\nmkdir -p /etc\n`;
   const machine = await machineWith((script) => (script.includes('--dry-run') ? { out } : {}));
   expect(await machine.setupObstacle(true)).toMatch(/^nft refuses the rules: upgrade/);
+});
+
+it.each([
+  ['return 124', "timed out: check the machine's load"],
+  ['echo no space >&2; return 255', 'failed: no space'],
+])('says why a node has not started, if its command does this: %s', async (command, reason) => {
+  const machine = await machineWith((script) => {
+    const [change] = /said=.*/s.exec(script) ?? [];
+    if (change === undefined) return {};
+    const commands = `timeout() { ${command}; }; systemctl() { :; }`;
+    const { status, stderr } = spawnSync('sh', ['-ec', `${commands}; ${change}`], { encoding: 'utf8' });
+    return { code: status ?? 1, err: stderr };
+  });
+  await expect(machine.init('192.0.2.1')).rejects.toThrow(`m1: creating the swarm ${reason}`);
+  await expect(machine.join('192.0.2.1', [], 'token')).rejects.toThrow(`m1: joining ${reason}`);
+  await expect(machine.unlock('key')).rejects.toThrow(`m1: unlocking ${reason}`);
 });
 
 it("names sudo's requiretty", async () => {

@@ -36,6 +36,12 @@ import type { ScriptOptions, ScriptResult, Shell } from './ssh.js';
 
 const CLEAN_UP_TIMEOUT_MS = 20_000;
 
+/** Starting a node takes an overloaded machine longer than answering a question. */
+const START_TIMEOUT = 'timeout 90';
+const DOCKER_SWARM = `${START_TIMEOUT} docker --host unix://${API_SOCKET} swarm`;
+/** The exit code of `timeout`, which prints nothing. */
+const TIMED_OUT = 124;
+
 /** On a fresh server, cloud-init and unattended upgrades hold dpkg's lock for minutes. dpkg itself does not wait. */
 const PACKAGE_LOCK = { waitMs: 15 * 60_000, retryMs: 3_000 };
 /** dpkg has the same exit code for all its errors. Old versions name no process. */
@@ -234,7 +240,7 @@ class SshMachine implements Machine {
   async init(address: string): Promise<void> {
     await this.#change(
       'creating the swarm',
-      `${DOCKER} swarm init --advertise-addr ${shellQuoted(address)} >/dev/null`,
+      `${DOCKER_SWARM} init --advertise-addr ${shellQuoted(address)} >/dev/null`,
     );
   }
 
@@ -242,7 +248,7 @@ class SshMachine implements Machine {
     const request = { ListenAddr: '0.0.0.0', AdvertiseAddr: address, RemoteAddrs: managers, JoinToken: token };
     await this.#change(
       'joining',
-      `timeout 90 ${RUNNING_NODE} -e ${shellQuoted(JOIN_PROGRAM)}`,
+      `${START_TIMEOUT} ${RUNNING_NODE} -e ${shellQuoted(JOIN_PROGRAM)}`,
       1,
       JSON.stringify(request),
     );
@@ -259,7 +265,7 @@ class SshMachine implements Machine {
   }
 
   async unlock(key: string): Promise<void> {
-    await this.#change('unlocking', `${DOCKER} swarm unlock`, 1, `${key}\n`);
+    await this.#change('unlocking', `${DOCKER_SWARM} unlock`, 1, `${key}\n`);
   }
 
   async upgradeProxy(): ReturnType<Machine['upgradeProxy']> {
@@ -288,12 +294,16 @@ class SshMachine implements Machine {
   async #ok(what: string, script: string, options: ScriptOptions = {}, lines = 3): Promise<string> {
     const { code, out, err } = await this.#run(script, options);
     if (code === 0) return out;
+    if (code === TIMED_OUT)
+      throw refusal(`${this.target.text}: ${what} timed out: check the machine's load, and journalctl --unit swarmd`);
     throw refusal(`${this.target.text}: ${what} failed: ${lastLines(err, lines) || `exit code ${code}`}`);
   }
 
   /** The command's output is held back, so that a lost connection cannot end it halfway. */
   #change(what: string, command: string, lines = 1, input = ''): Promise<string> {
-    const script = `${LOCK}said=$({ ${command}; } 2>&1) || { printf '%s\\n' "$said" >&2; exit 1; }; printf '%s\\n' "$said"`;
+    const script = `${LOCK}said=$({ ${command}; } 2>&1) ||
+      { code=$?; printf '%s\\n' "$said" >&2; exit $((code == ${TIMED_OUT} ? code : 1)); }
+      printf '%s\\n' "$said"`;
     return this.#ok(what, script, { input }, lines);
   }
 }
