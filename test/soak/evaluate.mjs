@@ -12,12 +12,15 @@ process.kill(Number(pid), 'SIGUSR1');
 while ((await inspector()) === undefined) await delay(200);
 const socket = new WebSocket(await inspector());
 await once(socket, 'open');
-// The next process needs the inspector's port.
-const expression = `setTimeout(() => {
+// The next process needs the inspector's port. Closing the inspector while a session ends can crash Node.js.
+const expression = `process.once('SIGUSR2', () => {
   ${code};
   process.getBuiltinModule('inspector').close();
 }), 0`;
 socket.send(JSON.stringify({ id: 1, method: 'Runtime.evaluate', params: { expression } }));
 await once(socket, 'message');
 socket.close();
+await once(socket, 'close');
+await inspector();
+process.kill(Number(pid), 'SIGUSR2');
 while ((await inspector()) !== undefined) await delay(200);
