@@ -22,6 +22,7 @@ import { API_SOCKET } from '../../features/machines/client/setup/units.js';
 import type { SshTarget } from '../../features/machines/client/ssh-target.js';
 import {
   DOCKER,
+  DOCKER_WITHOUT_TIMEOUT,
   ENGINE_CONFIG,
   INSTALLED,
   NO_NETWORKS,
@@ -38,7 +39,7 @@ const CLEAN_UP_TIMEOUT_MS = 20_000;
 
 /** Starting a node takes an overloaded machine longer than answering a question. */
 const START_TIMEOUT = 'timeout 90';
-const DOCKER_SWARM = `${START_TIMEOUT} docker --host unix://${API_SOCKET} swarm`;
+const DOCKER_SWARM = `${START_TIMEOUT} ${DOCKER_WITHOUT_TIMEOUT} swarm`;
 /** The exit code of `timeout`, which prints nothing. */
 const TIMED_OUT = 124;
 

@@ -13,8 +13,9 @@ export const STATE_DIRECTORY = '/var/lib/swarmd';
 /** How `swarmd setup` begins the line with the reason. */
 export const NO_NETWORKS = '# warning: this machine can have no overlay networks: ';
 
+export const DOCKER_WITHOUT_TIMEOUT = `docker --host unix://${API_SOCKET}`;
 /** While swarmd is down, systemd holds its socket and nobody answers. Without a leader, an answer takes 20 s. */
-export const DOCKER = `timeout 30 docker --host unix://${API_SOCKET}`;
+export const DOCKER = `timeout 30 ${DOCKER_WITHOUT_TIMEOUT}`;
 
 /** Prints one line for each fact: its name, and its text in base64. It changes nothing. */
 export const SURVEY_SCRIPT = `
