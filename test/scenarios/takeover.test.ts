@@ -89,7 +89,11 @@ class Engine implements ComposeProjects {
 
 afterEach(() => void Reflect.deleteProperty(SimExecutor.prototype, 'composeProjects'));
 
-async function begin(script: SimScript, adoption: { containerIds?: string[]; timeoutMs?: number } = {}) {
+async function begin(
+  script: SimScript,
+  adoption: { containerIds?: string[]; timeoutMs?: number } = {},
+  services = ['shop_db'],
+) {
   const engine: Engine = new Engine(() => cluster.clock);
   Object.assign(SimExecutor.prototype, { composeProjects: engine });
   const cluster = new SimCluster({
@@ -112,15 +116,16 @@ async function begin(script: SimScript, adoption: { containerIds?: string[]; tim
   const nodeId = cluster.view(
     (tx) => tx.find('node', by.all()).find(({ id }) => cluster.machineOf(id) === worker)?.id ?? '',
   );
-  const value = {
-    annotations: { name: 'shop_db', labels: { [NAMESPACE_LABEL]: 'shop' } },
+  const specOf = (name: string) => ({
+    annotations: { name, labels: { [NAMESPACE_LABEL]: 'shop' } },
     task: {
       runtime: { case: 'container' as const, value: { image: 'db' } },
       placement: { constraints: [`node.id==${nodeId}`] },
     },
     mode: { case: 'replicated' as const, value: { replicas: 1n } },
-  };
-  const declared = create(DeclaredStackSchema, { items: [{ object: { case: 'service', value } }] });
+  });
+  const items = services.map((name) => ({ object: { case: 'service' as const, value: specOf(name) } }));
+  const declared = create(DeclaredStackSchema, { items });
   const project = { stack: 'shop', project: 'app', nodeId };
   const request = create(TakeoverRequestSchema, { project, containerIds: ['db', 'web'], ...adoption });
   const laptop = new AbortController();
@@ -149,6 +154,7 @@ const AS_STACK = { compose: [], tasks: 1, isAdopted: true, hasRunBoth: false };
 const AS_BEFORE = { compose: ['db always', 'web always'], tasks: 0, isAdopted: false, hasRunBoth: false };
 
 const CRASHING = { runMs: 100, exitCode: 1, logs: ['no such table'] };
+const crashLogOf = (service: string) => ({ service, lastLines: [expect.stringContaining('no such table')] });
 
 it('stops dependents first, and removes the containers only once the stack runs', async () => {
   const { cluster, engine, answer, untilEnd } = await begin({});
@@ -162,7 +168,18 @@ it('starts Compose again in its order, and keeps the log of the task that has fa
   await cluster.wait(answer);
   expect(await untilEnd()).toEqual(AS_BEFORE);
   expect(engine.steps.slice(2)).toEqual(['start db', 'start web']);
-  expect(record()?.lastLines.join()).toContain('no such table');
+  expect(record()?.logs).toMatchObject([crashLogOf('shop_db')]);
+});
+
+it.each([
+  [2, 2],
+  [7, 5],
+])('keeps the logs of several services, as any may be the cause: of %i that fail, %i', async (failing, kept) => {
+  const services = Array.from({ length: failing }, (_, at) => `shop_web${at}`);
+  const { cluster, answer, record, untilEnd } = await begin(CRASHING, {}, services);
+  await cluster.wait(answer);
+  expect(await untilEnd()).toEqual(AS_BEFORE);
+  expect(record()?.logs).toMatchObject(services.slice(0, kept).map(crashLogOf));
 });
 
 it.each([

@@ -29,6 +29,7 @@ import { checkRestoredUrls } from '../restored-urls.js';
 import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
+import { tellLastLines } from '../stack/follow-stack.js';
 import { UsageError } from '../usage-error.js';
 import { jobNotes, repositoryOptions, repositoryTaskIn, type RepositoryFlags } from './data-backups.js';
 import {
@@ -212,8 +213,7 @@ async function followRestored(session: Session, restore: Restore, serviceId: str
     const task = crashes.lastFailed;
     if (task === undefined || session.signal.aborted) throw error;
     const { lastLines } = await endOfLog(session.logs, task.id, session.signal);
-    const heading = `last lines of ${task.serviceAnnotations?.name}:`;
-    if (lastLines.length > 0) await session.note([heading, ...lastLines.map(oneLine)].join('\n  '));
+    await tellLastLines(session, task.serviceAnnotations?.name ?? task.id, lastLines);
     const failure = { id: restore.id, restore, failingServiceId: serviceId };
     if (isSwarmError(error, Code.ABORTED)) await session.restores.closeRestore(failure, session.call);
     throw error;

@@ -95,13 +95,17 @@ async function conclude(session: Session, deployment: Deployment): Promise<void>
   if (services.some(({ spec }) => isPreviewTask(spec?.task))) await tellExpiry(session, stack);
 }
 
+export async function tellLastLines(session: Session, service: string, lines: readonly string[]): Promise<void> {
+  if (lines.length > 0) await session.note([`last lines of ${service}:`, ...lines.map(oneLine)].join('\n  '));
+}
+
 async function tellFailure(session: Session, deployment: Deployment): Promise<void> {
   const { stack, services, urls } = deployment;
   const isByUrl = failedUrls(urls).length > 0;
   const { failedTasks, goesBack } = await examineFailure(session, deployment);
   for (const { service, lastLines, logError } of failedTasks) {
     const lines = logError === undefined ? lastLines : [...lastLines, `(cannot read the log: ${logError})`];
-    if (lines.length > 0) await session.note([`last lines of ${service}:`, ...lines.map(oneLine)].join('\n  '));
+    await tellLastLines(session, service, lines);
   }
   for (const member of services) {
     const standing = standingOf(isByUrl ? { ...member, state: DeployedService_State.DONE } : member);

@@ -4,7 +4,7 @@ import { followTakeover, readTakeover } from '../../../features/adoption/client/
 import { isUnderWay, projectOf } from '../../../features/adoption/model/takeovers.js';
 import { ProgressView } from '../service/progress-view.js';
 import type { Session } from '../session.js';
-import { followStack, progressOf } from './follow-stack.js';
+import { followStack, progressOf, tellLastLines } from './follow-stack.js';
 
 const { ADOPTED, FINISHING, REVERTING } = Takeover_State;
 
@@ -57,9 +57,8 @@ export function continuesText({ command }: Session, stack: string): string {
 }
 
 async function tellFailure(session: Session, takeover: Takeover): Promise<void> {
-  const { lastLines, loggedService, completedJobs, begunJobs } = takeover;
-  if (lastLines.length > 0)
-    await session.note([`last lines of ${loggedService}:`, ...lastLines.map(oneLine)].join('\n  '));
+  const { logs, completedJobs, begunJobs } = takeover;
+  for (const { service, lastLines } of logs) await tellLastLines(session, service, lastLines);
   const jobs = [
     ...completedJobs.map((name) => `the job ${name} has run, and its changes, such as a migration, are not undone`),
     ...begunJobs.map((name) => `the job ${name} has begun and not completed, so a migration may be partly applied`),

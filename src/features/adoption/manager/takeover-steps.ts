@@ -1,13 +1,16 @@
 import {
   Control,
+  create,
   Data,
   DeployedService_State,
   isOnNode,
   Logs,
   stackOf,
+  Takeover_LogSchema,
   Takeover_State,
   type Deployment,
   type Takeover,
+  type Takeover_Log,
   type Task,
 } from '../../../api/index.js';
 import { errorText, isSwarmError, pollUntil, refusal, within, type FeatureLog } from '../../../base/index.js';
@@ -29,6 +32,9 @@ const POLL_MS = 100;
 
 /** The application is down while a log is read. */
 const LOG_TIMEOUT_MS = 5_000;
+
+/** The logs are kept in the store. */
+const LOGS_MAX = 5;
 const LINE_LENGTH_MAX = 1_000;
 
 /** After this time, tasks that have not stopped are reported. The wait then continues. */
@@ -73,31 +79,35 @@ export class TakeoverSteps {
       const found = verdictOn(takeover, deployment, { waitedMs: nowMs - startMs, stalledMs: nowMs - movingMs });
       return found && { ...found, deployment };
     });
-    const log = verdict?.state === REVERTING && (await this.#lastLines(verdict.deployment));
+    const logs = verdict?.state === REVERTING ? await this.#logs(verdict.deployment) : [];
     const jobs = store.view((tx) => jobsOf(tx, verdict?.deployment));
-    return this.#put({ ...withoutVariables(takeover), ...verdict, ...log, ...jobs }, (tx) => {
+    return this.#put({ ...withoutVariables(takeover), ...verdict, ...jobs, logs }, (tx) => {
       if (verdict?.state !== Takeover_State.FINISHING) return;
       const variables = merged(takeover.request?.variables ?? [], storedVariables(tx, this.stack));
       putVariables(tx, this.deps.random, this.stack, variables);
     });
   }
 
-  /** The logs go with the stack's tasks. */
-  async #lastLines(deployment: Deployment | undefined): Promise<Partial<Takeover>> {
-    const { store, clock, connect } = this.deps;
+  /** The logs go with the stack's tasks. One service often fails because of another, so one log is not enough. */
+  #logs(deployment: Deployment | undefined): Promise<Takeover_Log[]> {
     const { FAILED, STALLED, WORKING } = DeployedService_State;
     const services = deployment?.services ?? [];
-    const [failed] = [FAILED, STALLED, WORKING].flatMap((state) => services.filter((one) => one.state === state));
-    if (failed === undefined) return {};
-    const tasks = store.view((tx) => tx.find('task', by.service(failed.serviceId)));
-    const task = witnessOf(failed, tasks) ?? tasks.find(isOnNode);
-    if (task === undefined) return {};
+    const witnesses = [FAILED, STALLED, WORKING]
+      .flatMap((state) => services.filter((one) => one.state === state))
+      .flatMap((one) => {
+        const tasks = this.deps.store.view((tx) => tx.find('task', by.service(one.serviceId)));
+        const task = witnessOf(one, tasks) ?? tasks.find(isOnNode);
+        return task === undefined ? [] : { service: one.name, task };
+      });
+    return Promise.all(witnesses.slice(0, LOGS_MAX).map(({ service, task }) => this.#logOf(service, task)));
+  }
+
+  async #logOf(service: string, task: Task): Promise<Takeover_Log> {
+    const { clock, connect } = this.deps;
     const read = (signal: AbortSignal) => endOfLog(createClient(Logs, connect()), task.id, signal);
     const log = await within(clock, LOG_TIMEOUT_MS, this.signal, read).catch(() => undefined);
-    return {
-      loggedService: failed.name,
-      lastLines: log?.lastLines.map((line) => line.slice(0, LINE_LENGTH_MAX)) ?? [],
-    };
+    const lastLines = log?.lastLines.map((line) => line.slice(0, LINE_LENGTH_MAX)) ?? [];
+    return create(Takeover_LogSchema, { service, lastLines });
   }
 
   async #finish(takeover: Takeover): Promise<void> {
