@@ -6,8 +6,7 @@ import type { Finding } from '../../src/api/index.js';
 import { ESP_PROBE_SCRIPT } from '../../src/platform/network/esp-support.js';
 import { useLab } from '../support/lab.js';
 import { requires } from '../support/requirements.js';
-import { converged } from '../support/swarm.js';
-import { IMAGE, SLOW } from './host.js';
+import { IMAGE } from './host.js';
 import { answersAt, CLEAR_TEXT, REQUESTS, SERVER, type Client } from './requests.js';
 import { EMULATOR, expectAnswers, NAMES, prepare, Swarm, type Name } from './swarm.js';
 
@@ -83,8 +82,8 @@ requires(EMULATOR)("a swarm with --network-opt encrypted, on Debian's kernel", (
     const file = `${lab.makeDirectory()}/stack.yml`;
     writeFileSync(file, JSON.stringify(STACK));
     await manager.docker(`stack deploy --resolve-image never --compose-file ${file} shop`);
-    await converged(manager.member, 'shop_web', NAMES.length, SLOW);
-    await converged(manager.member, 'shop_proxy', 1, SLOW);
+    await swarm.untilRunning('shop_web', NAMES.length);
+    await swarm.untilRunning('shop_proxy', 1);
   });
 
   it('has a kernel that passes the probe for ESP, which leaves nothing', async () => {

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 
 import { useLab } from '../support/lab.js';
 import { requires } from '../support/requirements.js';
-import { converged, runningTasks } from '../support/swarm.js';
+import { runningTasks } from '../support/swarm.js';
 import type { Guest } from './guest.js';
-import { IMAGE, SLOW, type Host } from './host.js';
+import { IMAGE, type Host } from './host.js';
 import { answersAt, CLEAR_TEXT, REQUESTS, SERVER, untilAnswered, type Client } from './requests.js';
 import { EMULATOR, expectAnswers, NAMES, prepare, Swarm, type Name } from './swarm.js';
 import type { Wire } from './wire.js';
@@ -60,7 +60,7 @@ requires(EMULATOR)("on Debian's kernel", () => {
        --network plain --network secret --publish ${PUBLISHED_PORT}:80 --stop-grace-period 1s ${IMAGE} sh -c`,
       SERVER,
     );
-    await converged(manager.member, 'web', NAMES.length, SLOW);
+    await swarm.untilRunning('web', NAMES.length);
   });
 
   function itCarriesRequests(pairs: typeof PAIRS): void {
@@ -131,7 +131,7 @@ requires(EMULATOR)("on Debian's kernel", () => {
         addresses['ours-2'] = '192.0.2.22';
         await wire.moveBehindNat('ours-2', addresses['ours-2']);
         await swarm.join('ours-2');
-        await converged(manager.member, 'web', NAMES.length, SLOW);
+        await swarm.untilRunning('web', NAMES.length);
       });
 
       itCarriesRequests(PAIRS.filter((pair) => pair.includes('ours-2')));

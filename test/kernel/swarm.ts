@@ -12,6 +12,9 @@ export type Name = (typeof NAMES)[number];
 
 export const EMULATOR = { root: true, dockerd: true, netns: true, cli: true, emulator: true };
 
+/** In the guest's time. Three nodes that share its processor take about 20 s to start their first tasks. */
+const START_SECONDS_MAX = 60;
+
 /** Our manager, our worker and a stock worker in a guest. */
 export class Swarm {
   readonly addresses = { 'ours-1': '192.0.2.11', 'ours-2': '192.0.2.12', stock: '192.0.2.13' };
@@ -46,6 +49,19 @@ export class Swarm {
     const token = await manager.docker('swarm join-token --quiet worker');
     await hosts[name].docker(`swarm join --token ${token} --advertise-addr ${addresses[name]} ${addresses['ours-1']}`);
     await nodeIs(manager.member, name, 'Ready', SLOW);
+  }
+
+  /** Waits in the guest's time. Questions at this machine's pace would take the guest's processor from the tasks. */
+  async untilRunning(service: string, count: number): Promise<void> {
+    for (let seconds = 0; ; seconds++) {
+      const states = await this.manager.docker(
+        `service ps ${service} --filter desired-state=running --format {{.CurrentState}}`,
+      );
+      const tasks = states.split('\n');
+      if (tasks.length === count && tasks.every((state) => state.startsWith('Running'))) return;
+      if (seconds === START_SECONDS_MAX) throw new Error(`${service} should run ${count} tasks, and has:\n${states}`);
+      await this.guest.run('sleep 1');
+    }
   }
 }
 
