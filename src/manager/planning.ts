@@ -8,7 +8,6 @@ import { Rebalancer } from '../features/rebalance/manager/index.js';
 import { olderManagerWarnings } from '../features/labels/model/label-losses.js';
 import { by, type Store } from '../store/index.js';
 import { reviewService, type Automation, type ChangeContext } from './control-api/index.js';
-import { inOrderOfKeeping } from './orchestrator/index.js';
 import { Scheduler } from './scheduler/index.js';
 
 export interface PlanningDeps extends Pick<ChangeContext, 'successorOf'> {
@@ -43,7 +42,6 @@ export function createPlanning(deps: PlanningDeps): Planning {
     store: deps.store,
     clock: deps.clock,
     scheduler,
-    keepingOrder: inOrderOfKeeping,
     review: (tx, request) => reviewService(tx, deps, request),
     warningsOf: (spec) => [
       ...labelWarnings(spec),

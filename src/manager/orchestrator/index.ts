@@ -9,7 +9,6 @@ import { taskReaper } from './task-reaper.js';
 import { volumeEnforcer } from './volume-enforcer.js';
 
 export { isPerNode, jobIteration } from './mode.js';
-export { inOrderOfKeeping } from './slot.js';
 export type { OrchestratorDeps };
 
 /** The components that turn services into tasks. The leader runs them, each independently. */

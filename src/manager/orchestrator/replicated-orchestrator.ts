@@ -89,7 +89,8 @@ class ReplicatedRules implements ServiceRules {
       }
       const [service, tasks] = this.work.read(batch, serviceId);
       if (service === undefined || serviceMode(service) !== MODE || service.pendingDelete) continue;
-      const plan = planReplicated(service, tasks, this.work.restarts.history, left);
+      const scaled = { service, tasks, nodeOf: (id: string) => this.#node(id), nowMs: context.nowMs };
+      const plan = planReplicated(scaled, this.work.restarts.history, left);
       left -= plan.create.length;
       await this.#reconcileService(batch, service, plan, { context, pace });
     }

@@ -1,7 +1,8 @@
-import { isOnNode, TaskState, type Service, type Task } from '../../api/index.js';
+import { isOnNode, TaskState, type Task } from '../../api/index.js';
 import { replicas } from './mode.js';
 import type { RestartHistory } from './restart-history.js';
-import { groupTasks, inOrderOfKeeping, updatableTasks, type Slot } from './slot.js';
+import { inOrderOfKeeping, type ScaledService } from './slot-order.js';
+import { groupTasks, updatableTasks, type Slot } from './slot.js';
 
 /** Changes that bring a replicated service to its number of replicas. */
 export interface ReplicatedPlan {
@@ -20,12 +21,8 @@ export interface ReplicatedPlan {
 }
 
 /** Compares a service's tasks with the number of replicas. Creates at most `createdMax` tasks. */
-export function planReplicated(
-  service: Service,
-  tasks: readonly Task[],
-  history: RestartHistory,
-  createdMax: number,
-): ReplicatedPlan {
+export function planReplicated(scaled: ScaledService, history: RestartHistory, createdMax: number): ReplicatedPlan {
+  const { service, tasks } = scaled;
   const live = new Map<bigint, Slot>();
   const dead = new Map<bigint, Slot>();
   const slots = groupTasks(tasks, (task) => task.slot);
@@ -35,7 +32,7 @@ export function planReplicated(
     else live.set(number, updatable);
   }
   const wanted = replicas(service);
-  const ordered = wanted < live.size ? inOrderOfKeeping(live.values()) : [...live.values()];
+  const ordered = wanted < live.size ? inOrderOfKeeping(live.values(), scaled) : [...live.values()];
   const missing = wanted - live.size;
   const halted = [...dead].filter(([, slot]) => slot.some(isResumable)).map(([number]) => number);
   const create = freeNumbers(live, halted, Math.min(missing, createdMax));

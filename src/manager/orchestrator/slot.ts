@@ -4,7 +4,6 @@ import {
   isRunnable,
   RestartPolicy_RestartCondition,
   TaskState,
-  taskState,
   UpdateStatus_UpdateState,
   type Service,
   type Task,
@@ -58,32 +57,4 @@ export function lastTask(slot: Slot, service: Service): Task {
     task.desiredState < TaskState.REMOVE &&
     (task.specVersion?.index ?? 0n) >= (last.specVersion?.index ?? 0n);
   return (last.desiredState < TaskState.REMOVE ? sorted.findLast(outlasts) : undefined) ?? last;
-}
-
-/**
- * Slots in the order in which scaling down keeps them: the first replica on each node, then the second on each node,
- * and so on, so that the nodes stay balanced. Among equals, running slots come first, then low numbers. Slots without a
- * node, or in the middle of a replacement, come last.
- */
-export function inOrderOfKeeping(slots: Iterable<Slot>): readonly Slot[] {
-  const sorted = [...slots].sort(byRunningThenNumber);
-  const perNode = new Map<string, number>();
-  const ranked = sorted.map((slot) => {
-    const nodeId = slot[0].nodeId;
-    if (slot.length > 1 || nodeId === '') return { slot, rank: Infinity };
-    const rank = (perNode.get(nodeId) ?? 0) + 1;
-    perNode.set(nodeId, rank);
-    return { slot, rank };
-  });
-  ranked.sort((left, right) => (left.rank === right.rank ? 0 : left.rank - right.rank));
-  return ranked.map(({ slot }) => slot);
-}
-
-function byRunningThenNumber(left: Slot, right: Slot): number {
-  const running = Number(isRunning(right)) - Number(isRunning(left));
-  return running !== 0 ? running : Number(left[0].slot - right[0].slot);
-}
-
-function isRunning(slot: Slot): boolean {
-  return slot.some((task) => taskState(task) === TaskState.RUNNING);
 }

@@ -1,8 +1,8 @@
-import { labelValue, type Task } from '../../api/index.js';
+import type { Task } from '../../api/index.js';
 import { Heap } from '../../base/index.js';
+import { spreadValue, type Spread } from '../../specs/spreads.js';
 import type { Pipeline } from './filters.js';
 import { FAILURES_MAX, type NodeInfo } from './node-info.js';
-import type { Spread } from './requirements.js';
 
 /** A node that may take the next task of a group, with its rank. */
 interface Candidate {
@@ -57,7 +57,7 @@ export class PlacementTree {
     }
     const groups = new Map<string, Candidate[]>();
     for (const candidate of candidates) {
-      const value = labelOf(candidate.info, spread);
+      const value = spreadValue(candidate.info.node, spread);
       const group = groups.get(value);
       if (group === undefined) groups.set(value, [candidate]);
       else group.push(candidate);
@@ -122,9 +122,4 @@ function candidateBefore(a: Candidate, b: Candidate): boolean {
 
 function branchBefore(a: Branch, b: Branch): boolean {
   return a.tasks === b.tasks ? a.order < b.order : a.tasks < b.tasks;
-}
-
-function labelOf(info: NodeInfo, spread: Spread): string {
-  const labels = spread.of === 'node' ? info.node.spec?.annotations?.labels : info.node.description?.engine?.labels;
-  return labelValue(labels, spread.label);
 }

@@ -21,12 +21,7 @@ import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
 import { privatePortsOf } from '../../features/ports/model/index.js';
 import { withoutPins } from '../../specs/data-pin.js';
 import { needsOf, type Need } from '../../specs/needs.js';
-
-/** A label over whose values tasks are spread evenly. */
-export interface Spread {
-  readonly of: 'node' | 'engine';
-  readonly label: string;
-}
+import { spreadsOf, type Spread } from '../../specs/spreads.js';
 
 /** What a task's spec requires of a node. Computed once for all tasks that share the spec. */
 interface SpecRequirements {
@@ -65,8 +60,6 @@ export interface Mate {
   readonly required: Requirements;
 }
 
-const NODE_LABELS = 'node.labels.';
-const ENGINE_LABELS = 'engine.labels.';
 const NOTHING: readonly never[] = [];
 const NO_SPEC: SpecRequirements = {
   nanoCpus: 0,
@@ -185,18 +178,6 @@ function constraintsOf(spec: TaskSpec): readonly Constraint[] {
   } catch {
     return NOTHING;
   }
-}
-
-function spreadsOf(spec: TaskSpec): readonly Spread[] {
-  return (spec.placement?.preferences ?? []).flatMap(({ Preference }) => {
-    const descriptor = Preference.case === 'spread' ? Preference.value.spreadDescriptor : '';
-    return spreadBy(descriptor, NODE_LABELS, 'node') ?? spreadBy(descriptor, ENGINE_LABELS, 'engine') ?? [];
-  });
-}
-
-function spreadBy(descriptor: string, prefix: string, of: Spread['of']): Spread | undefined {
-  const matches = descriptor.length > prefix.length && descriptor.slice(0, prefix.length).toLowerCase() === prefix;
-  return matches ? { of, label: descriptor.slice(prefix.length) } : undefined;
 }
 
 function volumePluginOf(mount: Mount): string {

@@ -3,7 +3,6 @@ import type { Clock } from '../../../base/index.js';
 import type { ReadTransaction, Store } from '../../../store/index.js';
 import type { SchedulerView } from './explain-task.js';
 import type { Trial } from './plan-service.js';
-import type { KeepingOrder } from './plan-steps.js';
 
 /** A change of a service to plan. An empty id means a new service. */
 export interface DesiredService {
@@ -22,7 +21,6 @@ export interface ExplainDeps {
       signal: AbortSignal,
     ): Promise<Trial & { fitOf(task: Task): (nodeId: string) => boolean; change(task: Task): void }>;
   };
-  readonly keepingOrder: KeepingOrder;
   /** Checks a change as the Control service does, with the same errors. Returns the service before and after it. */
   readonly review: (
     tx: ReadTransaction,

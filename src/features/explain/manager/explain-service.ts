@@ -47,10 +47,10 @@ export class ExplainServer {
 
   /** Plans the change without making it. */
   async plan(desired: DesiredService, signal: AbortSignal, trial?: Trial): Promise<PlanServiceResponse> {
-    const { store, scheduler, clock, review, keepingOrder, warningsOf } = this.#deps;
+    const { store, scheduler, clock, review, warningsOf } = this.#deps;
     const storeVersion = store.version;
     const change = store.view((tx) => review(tx, desired));
-    const draft = store.view((tx) => draftPlan({ tx, ...change, keepingOrder }));
+    const draft = store.view((tx) => draftPlan({ tx, ...change, nowMs: clock.nowMs() }));
     const plan = await completePlan(draft, trial ?? (await scheduler.trial(signal)), new Pace(clock, signal));
     const warnings = [...warningsOf(change.after.spec)];
     return store.view((tx) => {

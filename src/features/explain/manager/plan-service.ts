@@ -16,7 +16,7 @@ import { isSpread } from '../../../specs/update-order.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { unplacedVolumes, type UnplacedVolume } from '../../data/model/index.js';
 import type { Verdict } from './explain-task.js';
-import { stepsFor, type KeepingOrder, type PlanStep } from './plan-steps.js';
+import { stepsFor, type PlanStep } from './plan-steps.js';
 import { diffSpecs, type FieldChange } from './spec-diff.js';
 
 /** Number of waves that are placed one after the other. All later waves are placed together. */
@@ -58,7 +58,7 @@ export interface PlanInput {
   /** Undefined for a new service. */
   readonly before: Service | undefined;
   readonly after: Service;
-  readonly keepingOrder: KeepingOrder;
+  readonly nowMs: number;
 }
 
 /** The part of a plan that needs no scheduler. The rest is done outside of the transaction. */
@@ -72,13 +72,13 @@ export interface PlanDraft {
 }
 
 /** Determines from the current state what would stop and start. */
-export function draftPlan({ tx, before, after, keepingOrder }: PlanInput): PlanDraft {
+export function draftPlan({ tx, before, after, nowMs }: PlanInput): PlanDraft {
   const changes = after.spec === undefined ? [] : diffSpecs(before?.spec, after.spec);
   const template = templateOf(tx, after);
   return {
     service: after,
     changes,
-    steps: stepsFor(tx, after, keepingOrder),
+    steps: stepsFor(tx, after, nowMs),
     unplaced: unplacedVolumes(tx, after),
     taskFor: (step, index) => ({
       ...template,

@@ -8,6 +8,7 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { inOrderOfKeeping } from '../../../manager/orchestrator/slot-order.js';
 import { groupTasks, type Slot } from '../../../manager/orchestrator/slot.js';
 import { isUp } from '../../../manager/orchestrator/task.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
@@ -35,17 +36,13 @@ export interface Steps {
   readonly order: string;
 }
 
-/** Sorts slots as the orchestrator does: those that scaling down keeps come first. */
-export type KeepingOrder = (slots: Iterable<Slot>) => readonly Slot[];
-
-/** The tasks of one slot that should run. */
 /** Steps by which the orchestrator would get from the current tasks to the declared service. */
-export function stepsFor(tx: ReadTransaction, service: Service, keepingOrder: KeepingOrder): Steps {
+export function stepsFor(tx: ReadTransaction, service: Service, nowMs: number): Steps {
   const mode = service.spec?.mode;
   const tasks = tx.find('task', by.service(service.id)).filter((task) => task.desiredState <= TaskState.COMPLETE);
   switch (mode?.case) {
     case 'replicated':
-      return replicatedSteps(tx, service, tasks.filter(isMeantToRun), Number(mode.value.replicas), keepingOrder);
+      return replicatedSteps(tx, service, tasks.filter(isMeantToRun), Number(mode.value.replicas), nowMs);
     case 'global':
       return globalSteps(tx, service, tasks.filter(isMeantToRun));
     case 'replicatedJob': {
@@ -77,10 +74,12 @@ function replicatedSteps(
   service: Service,
   tasks: readonly Task[],
   replicas: number,
-  keepingOrder: KeepingOrder,
+  nowMs: number,
 ): Steps {
   const slots = groupTasks(tasks, (task) => String(task.slot));
-  const ordered = replicas < slots.size ? keepingOrder(slots.values()) : [...slots.values()];
+  const nodeOf = (id: string) => tx.get('node', id);
+  const scaled = { service, tasks: tx.find('task', by.service(service.id)), nodeOf, nowMs };
+  const ordered = replicas < slots.size ? inOrderOfKeeping(slots.values(), scaled) : [...slots.values()];
   const removed = ordered
     .slice(replicas)
     .map((slot) => ({ key: String(slot[0].slot), nodeId: '', stops: slot, starts: false, wave: 0 }));
