@@ -17,6 +17,7 @@ import {
   NodeDescriptionSchema,
   NodeInventorySchema,
   TaskSchema,
+  stackOf,
   timestampFromMs,
   type ContainerStatus,
   type EncryptionKey,
@@ -26,7 +27,6 @@ import {
   type NodeDescription,
   type NodeInventory,
   type Task,
-  type Mount,
 } from '../api/index.js';
 import { Code, orAborted, sleep, SwarmError, type Clock } from '../base/index.js';
 import { localVolumeSources } from '../features/data/model/index.js';
@@ -36,6 +36,10 @@ import {
   holdersOf,
   type ContainerEntry,
 } from '../features/inventory/model/index.js';
+import { SimProjects } from './compose-projects.js';
+import { SimCompose } from './compose.js';
+import { fillFolders } from './folder-volumes.js';
+import { handBack } from './handback.js';
 import { SimVolumes } from './local-volumes.js';
 import { simulatedAccess, type SimCommand } from './task-access.js';
 
@@ -92,6 +96,7 @@ interface SimEngine {
 
 interface SimContainer {
   state: 'created' | 'running' | 'exited';
+  readonly stack: string | undefined;
   exitCode: number;
   isSignalled?: boolean;
   readonly waiters: Set<() => void>;
@@ -121,6 +126,9 @@ export class SimExecutor implements Executor {
   localVolumes: SimVolumes;
   /** Containers that are no tasks. Only the inventory shows them. */
   plainContainers: readonly ContainerEntry[] = [];
+  /** Both are absent until {@link installCompose}. */
+  compose: SimCompose | undefined;
+  declare composeProjects?: SimProjects;
   readonly options: SimExecutorOptions;
   readonly clock: Clock;
 
@@ -151,8 +159,23 @@ export class SimExecutor implements Executor {
     next.space = this.space;
     next.imageSpace = this.imageSpace;
     next.description = this.description;
+    if (this.compose !== undefined) next.installCompose(this.compose);
     this.#engine = { containers: new Map(), isAway: false };
     return next;
+  }
+
+  /** Lets the host run Compose projects, which the swarm can take over. Call it before the agent is created. */
+  installCompose(compose = new SimCompose(this.options.hostname, this.localVolumes, this.clock)): SimCompose {
+    const { clock } = this;
+    const engine = this.#engine;
+    this.compose = compose;
+    this.composeProjects = new SimProjects(compose, {
+      clock,
+      isAlive: () => this.#engine === engine,
+      runsTasksOf: (stack) => this.running().some((id) => engine.containers.get(id)?.stack === stack),
+    });
+    this.localVolumes.handBack = (order, signal) => handBack(order, { compose, clock, signal });
+    return compose;
   }
 
   /** Stops the engine. All calls fail until {@link startEngine}, and the agent stays. */
@@ -182,12 +205,14 @@ export class SimExecutor implements Executor {
 
   async inventory({ ports, volumes, compose }: InventoryQuery): Promise<NodeInventory> {
     this.checkEngine();
+    const containers = [...this.plainContainers, ...(this.compose?.entries() ?? [])];
     return create(NodeInventorySchema, {
-      holders: holdersOf(ports, [], this.plainContainers),
-      volumes: [...this.localVolumes.volumes]
-        .map(([Name, { labels }]) => engineVolumeOf({ Name, Driver: 'local', Labels: labels }))
+      holders: holdersOf(ports, [], containers),
+      volumes: this.localVolumes
+        .entries()
+        .map(engineVolumeOf)
         .filter(({ name, project }) => volumes.includes(name) || (compose && project !== '')),
-      containers: compose ? this.plainContainers.flatMap((entry) => composeContainerOf(entry) ?? []) : [],
+      containers: compose ? containers.flatMap((entry) => composeContainerOf(entry) ?? []) : [],
     });
   }
 
@@ -253,9 +278,12 @@ export class SimExecutor implements Executor {
   }
 
   /** Only for controllers. */
-  createContainer(taskId: string, volumes: readonly string[] = [], mounts: readonly Mount[] = []): void {
+  createContainer(taskId: string, { spec, serviceAnnotations }: Partial<Task> = {}): void {
     if (this.#engine.containers.has(taskId)) return;
-    const container: SimContainer = { state: 'created', exitCode: 0, waiters: new Set() };
+    const volumes = localVolumeSources(spec);
+    const mounts = containerOfSpec(spec)?.mounts ?? [];
+    const stack = stackOf({ annotations: serviceAnnotations });
+    const container: SimContainer = { state: 'created', stack, exitCode: 0, waiters: new Set() };
     this.#engine.containers.set(taskId, container);
     const labelsOf = (volume: string) => mounts.find(({ source }) => source === volume)?.volumeOptions?.labels;
     this.localVolumes.addUser(
@@ -315,11 +343,7 @@ export class SimController implements Controller {
     }
     fail(this.#script.prepareError);
     if (this.#task.volumes.length > 0) await volumeMounts(this.#task, this.dependencies, signal);
-    this.#executor.createContainer(
-      this.#task.id,
-      localVolumeSources(this.#task.spec),
-      containerOfSpec(this.#task.spec)?.mounts,
-    );
+    this.#executor.createContainer(this.#task.id, this.#task);
   }
 
   async start(signal: AbortSignal, report?: ReportHealthWait): Promise<'ended' | void> {
@@ -342,6 +366,9 @@ export class SimController implements Controller {
     this.#note('start');
     await this.#pass(this.#script.startMs, signal);
     this.#executor.checkEngine();
+    const spec = containerOfSpec(this.#task.spec);
+    if (spec !== undefined && this.#executor.compose !== undefined)
+      fillFolders(spec, this.dependencies, this.#executor.localVolumes);
     fail(this.#script.startError);
     const container = this.#executor.container(this.#task.id);
     if (container === undefined) throw noContainer(this.#task.id);

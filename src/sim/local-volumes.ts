@@ -10,6 +10,9 @@ import type {
 } from '../agent/exec/index.js';
 import { VolumeContent } from '../api/index.js';
 import { Code, OneAtATime, sleep, SwarmError, type Clock } from '../base/index.js';
+import { DIRECTORY_LABEL } from '../features/data/model/index.js';
+import type { VolumeEntry } from '../features/inventory/model/index.js';
+import { isAnonymousName } from '../specs/kept-mounts.js';
 
 /** Time of a call to the engine, and to read one file. */
 const CALL_MS = 10;
@@ -26,6 +29,8 @@ interface SimVolume {
   readonly files: string[];
   /** The containers that have started with it, in order. */
   readonly mounts: string[];
+  /** The directory of the host to which it is bound. Both have the same list of files. */
+  readonly device?: string;
   stamp?: Stamp;
 }
 
@@ -39,6 +44,10 @@ interface SimUser {
 /** The local volumes of a simulated engine. A container that starts adds a file with its name to each of its volumes. */
 export class SimVolumes implements LocalVolumes {
   readonly volumes = new Map<string, SimVolume>();
+  /** The files in directories of the host, by path. */
+  readonly directories = new Map<string, string[]>();
+  /** Set on a host that has Compose. */
+  handBack?: NonNullable<LocalVolumes['handBack']>;
   readonly turns = new OneAtATime();
   /** By the name of the container. */
   readonly users = new Map<string, SimUser>();
@@ -82,15 +91,47 @@ export class SimVolumes implements LocalVolumes {
 
   constructor(private readonly clock: Clock) {}
 
+  /** Creates the volume if it is missing. */
+  ensure(name: string, labels: LocalVolume['labels'] = {}): SimVolume {
+    const volume = this.volumes.get(name) ?? { labels, files: [], mounts: [] };
+    this.volumes.set(name, volume);
+    return volume;
+  }
+
+  /** Creates the directory if it is missing. */
+  filesIn(directory: string): string[] {
+    const files = this.directories.get(directory) ?? [];
+    this.directories.set(directory, files);
+    return files;
+  }
+
+  /** Creates a volume that is bound to a directory. Returns false if the name belongs to another volume. */
+  bind(name: string, device: string, label: string): boolean {
+    const labels = { [DIRECTORY_LABEL]: label };
+    const volume = this.volumes.get(name) ?? { labels, files: this.filesIn(device), mounts: [], device };
+    this.volumes.set(name, volume);
+    return volume.device === device;
+  }
+
+  /** As the Engine API lists them. */
+  entries(): readonly VolumeEntry[] {
+    return [...this.volumes].map(([Name, { labels, device }]) => ({
+      Name,
+      Driver: 'local',
+      Labels: labels,
+      Options: device === undefined ? null : { device },
+    }));
+  }
+
   /** Creates the volumes that are missing, as engines do. */
   addUser(name: string, user: SimUser, labelsOf?: (volume: string) => LocalVolume['labels'] | undefined): void {
     if (user.volumes.length > 0) this.users.set(name, user);
-    for (const volume of user.volumes) this.#ensure(volume, labelsOf?.(volume));
+    for (const volume of user.volumes) this.ensure(volume, labelsOf?.(volume));
   }
 
   startUser(name: string): void {
     for (const volume of this.users.get(name)?.volumes ?? []) {
-      const { files, mounts } = this.#ensure(volume);
+      const { files, mounts } = this.ensure(volume);
       files.push(name);
       mounts.push(name);
     }
@@ -98,13 +139,21 @@ export class SimVolumes implements LocalVolumes {
 
   async list(signal: AbortSignal): ReturnType<LocalVolumes['list']> {
     await sleep(this.clock, CALL_MS, signal);
-    return [...this.volumes].map(([name, { labels }]) => ({ name, labels, hasDriver: false, directory: '' }));
+    const listed = [...this.volumes].filter(([name, { stamp }]) => !isAnonymousName(name) || stamp?.id);
+    return listed.map(([name, volume]) => ({
+      name,
+      labels: volume.labels,
+      hasDriver: volume.device !== undefined,
+      directory: directoryOf(volume),
+    }));
   }
 
   async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
     await sleep(this.clock, CALL_MS, signal);
     const volume = this.volumes.get(name);
-    return volume && { labels: volume.labels, isPlain: true, users: this.#usersOf(name) };
+    return (
+      volume && { labels: volume.labels, isPlain: true, directory: directoryOf(volume), users: this.#usersOf(name) }
+    );
   }
 
   async measure(name: string, signal: AbortSignal): Promise<Measurement> {
@@ -132,7 +181,7 @@ export class SimVolumes implements LocalVolumes {
 
   async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {
     await sleep(this.clock, CALL_MS, signal);
-    this.#ensure(name, labels);
+    this.ensure(name, labels);
   }
 
   async remove(name: string, signal: AbortSignal): Promise<void> {
@@ -147,7 +196,7 @@ export class SimVolumes implements LocalVolumes {
   }
 
   async transfer(from: string, to: string, signal: AbortSignal): Promise<boolean> {
-    const [source, target] = [this.#ensure(from).files, this.#ensure(to).files];
+    const [source, target] = [this.ensure(from).files, this.ensure(to).files];
     while (source.length > 0) {
       await sleep(this.clock, FILE_MS, signal);
       if (this.disk === 'full') throw new SwarmError(Code.INTERNAL, 'no space left on device');
@@ -157,12 +206,12 @@ export class SimVolumes implements LocalVolumes {
   }
 
   async clear(name: string): Promise<void> {
-    this.#ensure(name).files.length = 0;
+    this.ensure(name).files.length = 0;
   }
 
   async open(name: string, signal: AbortSignal): Promise<OpenVolume> {
     await sleep(this.clock, CALL_MS, signal);
-    const { files, mounts } = this.#ensure(name);
+    const { files, mounts } = this.ensure(name);
     const usersNow = () => [this.#usersOf(name).find(({ isRunning }) => isRunning), mounts.length] as const;
     let [running, mountsBefore] = usersNow();
     const sent: string[] = [];
@@ -251,17 +300,16 @@ export class SimVolumes implements LocalVolumes {
     while (this.disk === 'stuck') await sleep(this.clock, SLOW_FILE_MS, signal);
   }
 
-  #ensure(name: string, labels: LocalVolume['labels'] = {}): SimVolume {
-    const volume = this.volumes.get(name) ?? { labels, files: [], mounts: [] };
-    this.volumes.set(name, volume);
-    return volume;
-  }
-
   #usersOf(volume: string): LocalVolume['users'] {
     return [...this.users]
       .filter(([, { volumes }]) => volumes.includes(volume))
       .map(([name, { isTask, isRunning }]) => ({ name, isTask, isRunning: isRunning() }));
   }
+}
+
+function directoryOf({ device, labels }: SimVolume): string {
+  const path = device ?? labels[DIRECTORY_LABEL] ?? '';
+  return path.startsWith('/') ? path : '';
 }
 
 function missingFile(volume: string, at: number): SwarmError {

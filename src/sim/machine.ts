@@ -133,6 +133,7 @@ export class SimMachine {
     if (this.life !== undefined) throw new Error(`${this.name} runs already`);
     const { network, random, log, csiPlugins, web, openHistory } = this.#deps;
     this.controllers.clear();
+    this.executor.compose?.boot();
     const clock = new ProcessClock(this.#deps.clock, this.drift);
     clock.jump(this.#jumpedMs);
     const stop = new AbortController();
@@ -234,6 +235,7 @@ export class SimMachine {
     if (crash === 'machine') {
       this.#boots++;
       this.executor.startEngine();
+      this.executor.compose?.losePower();
       this.database.losePower();
       for (const id of this.executor.running()) this.executor.crash(id, 137);
     }

@@ -5,13 +5,13 @@ import type { World } from '../../../src/cli/swarmctl/program.js';
 import { FakeTerminal } from '../../../src/cli/swarmctl/terminal.test-helper.js';
 import { translatorEngine } from '../../../src/client/stack-file/translator-engine.js';
 import type { Router } from '../../../src/engine-api/index.js';
+import type { DockerCommand } from '../../../src/features/compose/client/docker-command.js';
+import type { ImageSource } from '../../../src/features/images/client/image-source.js';
 import { createClient, type RpcChannel } from '../../../src/rpc/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
-import { SimDisk } from '../../../src/sim/index.js';
+import { SimDisk, type SimClock } from '../../../src/sim/index.js';
 import type { Running } from '../careless/stage.js';
-import type { ServiceWorld } from '../service-world.js';
-import { runDocker, simulatedTools } from './docker.js';
-import { NODES } from './rules.js';
+import { runDocker } from './docker.js';
 
 // swarmctl loads this on demand, and virtual time would not wait for that.
 import '../../../src/cli/swarmctl/stack/deploy.js';
@@ -19,9 +19,16 @@ import '../../../src/cli/swarmctl/stack/deploy.js';
 /** Timeout of a command, in virtual time. */
 const COMMAND_MS_MAX = 3_600_000;
 
+/** The swarm as a shell sees it. */
+export interface ShellWorld {
+  readonly clock: SimClock;
+  /** A new connection to the leader. */
+  channel(): RpcChannel;
+  pass(ms: number): Promise<void>;
+}
+
 /** The real swarmctl and the real Engine API, which reach whoever leads. */
 export class Shell {
-  readonly files = new Map<string, object>();
   readonly api: Pick<Router, 'handle'>;
   #leader: RpcChannel | undefined;
 
@@ -34,8 +41,11 @@ export class Shell {
   };
 
   constructor(
-    private readonly world: ServiceWorld,
+    private readonly world: ShellWorld,
     private readonly random: Random,
+    private readonly tools: DockerCommand & ImageSource,
+    /** The files that commands can read, by path. */
+    readonly files = new Map<string, string | Uint8Array>(),
   ) {
     const deps = { clock: world.clock, random, version: '' };
     this.api = translatorEngine(createClient(Control, this.#channel), deps);
@@ -50,6 +60,7 @@ export class Shell {
   swarmctl(args: readonly string[]): Running {
     const [terminal, interruption] = [new FakeTerminal(), new AbortController()];
     terminal.write = (data) => terminal.writeError(data);
+    Object.assign(terminal, { files: this.files });
     let isOver = false;
     const code = runSwarmctl(args, this.#surroundings(terminal, interruption.signal)).finally(() => (isOver = true));
     return {
@@ -73,7 +84,7 @@ export class Shell {
   }
 
   #surroundings(terminal: FakeTerminal, signal: AbortSignal): World {
-    const tools = simulatedTools(this.files, NODES[0]);
+    const { tools } = this;
     const absent = (): never => {
       throw new Error('the simulator has no contexts and no browser');
     };

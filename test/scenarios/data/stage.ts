@@ -11,7 +11,7 @@ import { MISTYPED_IMAGE, serviceNameOf, volumesOf, type Project } from '../carel
 import type { Answer, Outcome, Running, Stage } from '../careless/stage.js';
 import type { Note } from '../seed-run.test-helper.js';
 import { ServiceWorld } from '../service-world.js';
-import { request, runDocker } from './docker.js';
+import { request, runDocker, simulatedTools } from './docker.js';
 import { DataRules, NODES } from './rules.js';
 import { Shell } from './shell.js';
 
@@ -29,6 +29,8 @@ export class SimStage implements Stage {
   readonly nodes = NODES;
   readonly world: ServiceWorld;
   readonly rules: DataRules;
+  /** The Compose files, by path. */
+  readonly #files = new Map<string, object>();
   readonly #shell: Shell;
   readonly #trace: DialogueTrace | undefined;
   #broken: Error | undefined;
@@ -40,7 +42,7 @@ export class SimStage implements Stage {
     this.world = new ServiceWorld(print === undefined ? [] : [{ event: (event) => this.#trace?.event(event) }]);
     this.#trace = print && new DialogueTrace(this.world.clock);
     this.rules = new DataRules(this.world);
-    this.#shell = new Shell(this.world, random);
+    this.#shell = new Shell(this.world, random, simulatedTools(this.#files, NODES[0]));
     this.world.script = (task) => this.#script(task);
   }
 
@@ -62,8 +64,8 @@ export class SimStage implements Stage {
   }
 
   async save(file: object): Promise<string> {
-    const path = `/shop/compose${this.#shell.files.size}.yaml`;
-    this.#shell.files.set(path, file);
+    const path = `/shop/compose${this.#files.size}.yaml`;
+    this.#files.set(path, file);
     return path;
   }
 

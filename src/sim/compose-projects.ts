@@ -1,0 +1,128 @@
+import type { ComposeProjects, PlainContainerState } from '../agent/exec/index.js';
+import {
+  ContainerDetailsSchema,
+  create,
+  SavedProjectSchema,
+  type AdoptedFolder,
+  type ContainerDetails,
+  type ProjectEnvFile,
+  type SavedProject,
+} from '../api/index.js';
+import { NEVER, refusal, sleep, type Clock } from '../base/index.js';
+import { digestOfValue } from '../features/adoption/model/digests.js';
+import { writtenDirectories } from '../features/adoption/model/written-directories.js';
+import { ADOPTED_DIRECTORY } from '../features/data/model/index.js';
+import { composeContainerOf } from '../features/inventory/model/index.js';
+import { entryOf, isUp, type ComposeContainer, type SimCompose } from './compose.js';
+
+/** Time of a call to the engine. */
+const CALL_MS = 10;
+
+interface SimProjectDeps {
+  readonly clock: Clock;
+  /** False once the process has ended. The engine completes a call that it has got, but nobody takes the answer. */
+  readonly isAlive: () => boolean;
+  readonly runsTasksOf: (stack: string) => boolean;
+}
+
+/** What one process of a node does with the simulated containers of Compose. */
+export class SimProjects implements ComposeProjects {
+  constructor(
+    private readonly compose: SimCompose,
+    private readonly deps: SimProjectDeps,
+  ) {}
+
+  inspect(project: string): Promise<ContainerDetails[]> {
+    return this.#call(() => this.compose.containersOf(project).map(detailsOf));
+  }
+
+  /** Simulated projects have no files of variables. */
+  envFiles(): Promise<ProjectEnvFile[]> {
+    return this.#call(() => []);
+  }
+
+  save(project: string): Promise<SavedProject> {
+    return this.#call(() => {
+      const containers = this.compose.containersOf(project).map((container) => {
+        const { id, name, service, restartPolicy, config } = container;
+        const conditions = Object.entries(config.depends_on ?? {}).map(([other, { condition }]) => [other, condition]);
+        const dependsOn = Object.fromEntries(conditions) as Record<string, string>;
+        return { id, name, service, restartPolicy, dependsOn, startedAt: stateOf(container).startedAt };
+      });
+      return create(SavedProjectSchema, { containers });
+    });
+  }
+
+  bind({ volume, directory }: AdoptedFolder): Promise<void> {
+    return this.#call(() => {
+      if (this.compose.volumes.bind(volume, directory, ADOPTED_DIRECTORY)) return;
+      const remedy = `save what you need of it, and run docker volume rm ${volume} there and swarmctl data forget ${volume}`;
+      throw refusal(`the volume ${volume} exists already, with other files than ${directory}: ${remedy}`);
+    });
+  }
+
+  stateOf(id: string): Promise<PlainContainerState | undefined> {
+    return this.#call(() => {
+      const container = this.compose.containers.get(id);
+      return container && stateOf(container);
+    });
+  }
+
+  setRestartPolicy(id: string, policy: string): Promise<void> {
+    return this.#call(() => {
+      const container = this.compose.containers.get(id);
+      if (container !== undefined) container.restartPolicy = policy;
+    });
+  }
+
+  stop(id: string): Promise<void> {
+    return this.#call(() => this.compose.stop(id));
+  }
+
+  start(id: string): Promise<void> {
+    return this.#call(() => this.compose.start(id, 'swarm'));
+  }
+
+  remove(id: string): Promise<void> {
+    return this.#call(() => this.compose.remove(id));
+  }
+
+  /** Simulated projects have no networks. */
+  removeNetwork(): Promise<void> {
+    return this.#call(() => undefined);
+  }
+
+  runsTasksOf(stack: string): Promise<boolean> {
+    return this.#call(() => this.deps.runsTasksOf(stack));
+  }
+
+  async #call<T>(work: () => Promise<T> | T): Promise<T> {
+    await sleep(this.deps.clock, CALL_MS, NEVER);
+    await this.#hangIfEnded();
+    const result = await work();
+    await this.#hangIfEnded();
+    return result;
+  }
+
+  async #hangIfEnded(): Promise<void> {
+    if (!this.deps.isAlive()) await new Promise<never>(() => undefined);
+  }
+}
+
+function stateOf(container: ComposeContainer): PlainContainerState {
+  return { startedAt: isUp(container) ? container.startedAt : '', isStarting: false };
+}
+
+function detailsOf(container: ComposeContainer): ContainerDetails {
+  const { image, environment = {} } = container.config;
+  const variables = Object.entries(environment).map(([name, value]) => [name, digestOfValue(value)] as const);
+  const targets = container.mounts.map(({ target }) => target);
+  return create(ContainerDetailsSchema, {
+    container: composeContainerOf(entryOf(container)),
+    image,
+    imageId: `sha256:${digestOfValue(image)}`,
+    variables: Object.fromEntries(variables),
+    hasImageCommand: true,
+    writtenDirectories: writtenDirectories(container.files, targets),
+  });
+}
