@@ -145,6 +145,8 @@ export class SimVolumes implements LocalVolumes {
       labels: volume.labels,
       hasDriver: volume.device !== undefined,
       directory: directoryOf(volume),
+      stampId: volume.stamp?.id ?? '',
+      movedTo: volume.stamp?.movedTo ?? '',
     }));
   }
 
@@ -177,6 +179,10 @@ export class SimVolumes implements LocalVolumes {
     const files = this.volumes.get(name)?.files ?? [];
     if (files.some((file) => file.endsWith('.sqlite'))) return VolumeContent.SQLITE;
     return files.some((file) => file.startsWith('uploads/')) ? VolumeContent.UPLOADS : VolumeContent.OTHER;
+  }
+
+  async fingerprint(name: string): Promise<string | undefined> {
+    return this.volumes.get(name)?.files.join('\n');
   }
 
   async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {

@@ -16,13 +16,17 @@ export interface LocalVolumes {
    */
   readonly turns: OneAtATime;
   /** Without anonymous volumes, unless they have a stamp. */
-  list(signal: AbortSignal): Promise<Pick<NodeVolume, 'name' | 'labels' | 'hasDriver' | 'directory'>[]>;
+  list(
+    signal: AbortSignal,
+  ): Promise<Pick<NodeVolume, 'name' | 'labels' | 'hasDriver' | 'directory' | 'stampId' | 'movedTo'>[]>;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
   /** Changes nothing, so anybody may call it at any time. It looks at every file. */
   measure(name: string, signal: AbortSignal): Promise<Measurement>;
   /** Changes nothing either, and looks at a limited number of files. */
   classify(name: string, signal: AbortSignal): Promise<VolumeContent>;
+  /** A text that changes whenever one of its files does. Undefined if they cannot all be listed. */
+  fingerprint(name: string, signal: AbortSignal): Promise<string | undefined>;
   /** Leaves an existing volume as it is. */
   create(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   /** Fails while any container mounts it, also a stopped one. */

@@ -36,7 +36,7 @@ import { EngineFiles } from './mounted-files.js';
 import { EngineContainers } from './node-containers.js';
 import { clearFiles, transferFiles } from './transfer-files.js';
 import { classifyFiles } from './volume-content.js';
-import { measureFiles } from './volume-files.js';
+import { fingerprintFiles, measureFiles } from './volume-files.js';
 import { EngineStamps } from './volume-stamps.js';
 
 /** Engines reach the files of a volume only through a container. It never starts, so its image has no files. */
@@ -98,15 +98,19 @@ export class EngineVolumes implements LocalVolumes {
     type Listed = { readonly Volumes: readonly (EngineVolume & { readonly Name: string })[] | null };
     const { Volumes } = await this.engine.call<Listed>({ method: 'GET', path: '/volumes' }, signal);
     const listed = [];
-    for (const volume of Volumes ?? []) {
-      if (!isAnonymousName(volume.Name) || (await this.stamps.read(volume.Name, signal)).stamp?.id) listed.push(volume);
+    for (const { Name, Labels, Driver, Options } of Volumes ?? []) {
+      const { stamp } = await this.stamps.read(Name, signal);
+      if (isAnonymousName(Name) && !stamp?.id) continue;
+      listed.push({
+        name: Name,
+        labels: { ...Labels },
+        hasDriver: Driver !== 'local' || Object.keys(Options ?? {}).length > 0,
+        directory: folderOf({ Labels, Options }),
+        movedTo: stamp?.movedTo ?? '',
+        ...(stamp && { stampId: stamp.id }),
+      });
     }
-    return listed.map(({ Name, Labels, Driver, Options }) => ({
-      name: Name,
-      labels: { ...Labels },
-      hasDriver: Driver !== 'local' || Object.keys(Options ?? {}).length > 0,
-      directory: folderOf({ Labels, Options }),
-    }));
+    return listed;
   }
 
   async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
@@ -136,6 +140,12 @@ export class EngineVolumes implements LocalVolumes {
     const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);
     const root = volume && (await directoryOf(this.engine, volume));
     return root === undefined ? VolumeContent.OTHER : classifyFiles({ name, root }, dirname(this.stateDir), signal);
+  }
+
+  async fingerprint(name: string, signal: AbortSignal): Promise<string | undefined> {
+    const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);
+    const root = volume && (await directoryOf(this.engine, volume));
+    return root === undefined ? undefined : fingerprintFiles(root, signal);
   }
 
   // These two run to their end: the engine would finish an aborted request behind the back of the clean-up.

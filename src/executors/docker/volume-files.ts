@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { lstat, opendir } from 'node:fs/promises';
 import { getSystemErrorMessage } from 'node:util';
@@ -94,6 +95,22 @@ export async function measureFiles(
   return {
     sizes: { sizeBytes: whole(size), usedBytes: whole(used), copyBytes: whole(copy), holeBytes, inodes: whole(inodes) },
   };
+}
+
+/**
+ * A digest of the names, sizes and times of all files; undefined if one cannot be listed. Times are only compared for
+ * equality, so a clock that is set back hides no write.
+ */
+export async function fingerprintFiles(root: string, signal: AbortSignal): Promise<string | undefined> {
+  const hash = createHash('sha256');
+  try {
+    for await (const { path, stats } of walkFiles(root, { isInUse: false }, signal))
+      hash.update(JSON.stringify([path, stats.size, stats.mtimeMs, stats.ctimeMs]));
+  } catch (error) {
+    if (isSwarmError(error, Code.DATA_LOSS)) return undefined;
+    throw error;
+  }
+  return hash.digest('hex');
 }
 
 function decoded(path: string): string {

@@ -34,10 +34,10 @@ export class EngineStamps implements VolumeStamps {
     }
   }
 
-  async write(name: string, { id, movedTo }: Stamp, signal: AbortSignal): Promise<void> {
+  async write(name: string, stamp: Stamp, signal: AbortSignal): Promise<void> {
     const { directory } = await this.#find(name, signal);
     if (directory === undefined) return;
-    await this.#disk.writeFileAtomic(`${directory}/${FILE}`, Buffer.from(JSON.stringify({ id, movedTo })), 0o600);
+    await this.#disk.writeFileAtomic(`${directory}/${FILE}`, Buffer.from(JSON.stringify(stamp)), 0o600);
     // The engine does not sync a new volume, and one that a power cut takes back would count as removed.
     await this.#disk.syncDirectory(dirname(directory));
   }
@@ -54,8 +54,9 @@ export class EngineStamps implements VolumeStamps {
 
 function stampIn(content: Uint8Array): Stamp {
   try {
-    const { id, movedTo } = JSON.parse(Buffer.from(content).toString()) as Record<string, unknown>;
-    return typeof id === 'string' && typeof movedTo === 'string' ? { id, movedTo } : NO_STAMP;
+    const { id, movedTo, fingerprint } = JSON.parse(Buffer.from(content).toString()) as Record<string, unknown>;
+    if (typeof id !== 'string' || typeof movedTo !== 'string') return NO_STAMP;
+    return typeof fingerprint === 'string' ? { id, movedTo, fingerprint } : { id, movedTo };
   } catch {
     return NO_STAMP;
   }

@@ -13,6 +13,7 @@ import { canceled, Code, Handoff, invalid, refusal, SwarmError } from '../../../
 import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js';
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
 import { isVolumeName } from '../model/index.js';
+import { fingerprintAtRest, otherWritesTo } from './other-writes.js';
 import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
 import type { VolumeInspector } from './volume-inspector.js';
 import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
@@ -27,6 +28,8 @@ interface Work {
   readonly images: Executor['images'];
   readonly inspector: VolumeInspector;
   readonly fetching: FetchWatcher;
+  /** The volumes that this node has sent whole, until it learns that they have moved. */
+  readonly sent: Set<string>;
   readonly input: AsyncIterable<TunnelPart>;
   readonly send: (part: SentPart) => Promise<void>;
   readonly signal: AbortSignal;
@@ -42,6 +45,7 @@ export function volumeAccess(
   fetching: FetchWatcher,
 ): TunnelHandler<VolumeAccess> {
   const turns = new Map<string, Promise<unknown>>();
+  const sent = new Set<string>();
   return async function* (start, input, signal) {
     const { volume } = start;
     const { localVolumes: volumes, images } = executor;
@@ -66,7 +70,7 @@ export function volumeAccess(
       if (!(await output.put(part))) throw canceled('the tunnel');
     };
     const working = Promise.resolve(turns.get(volume)).then(() =>
-      serve(start, { volumes, images, inspector, fetching, input, send, signal }),
+      serve(start, { volumes, images, inspector, fetching, sent, input, send, signal }),
     );
     const turn = Promise.allSettled([working]).then(() => output.close());
     turns.set(volume, turn);
@@ -91,13 +95,15 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
     case 'inspect':
       return reportState(volume, work);
     case 'stamp':
-      return report(work, { sight: await work.inspector.take(volume, signal, action.value.movedTo) });
+      return stamp(volume, action.value.movedTo, work);
+    case 'findChanges':
+      return reportChanges(volume, work);
     case 'send':
-      return sendVolume(volume, work);
+      return sendVolume(volume, work).then(() => void work.sent.add(volume));
     case 'receive':
       return report(work, { digest: await incoming.receive(action.value, inputData(input)) });
     case 'sendChanges':
-      return sendChanges(volume, work);
+      return sendChanges(volume, work).then(() => void work.sent.add(volume));
     case 'receiveChanges':
       await incoming.prepare(action.value);
       await report(work, { exists: true });
@@ -129,6 +135,21 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
     case undefined:
       throw new SwarmError(Code.UNIMPLEMENTED, 'its swarmd is too old for this: upgrade it');
   }
+}
+
+/** Only right after a move are the files known to be those that the tasks have left. Later, anybody may have written. */
+async function stamp(name: string, movedTo: string | undefined, work: Work): Promise<void> {
+  const { volumes, inspector, sent, signal } = work;
+  const hasJustMoved = Boolean(movedTo) && sent.has(name);
+  const fingerprint = hasJustMoved ? await fingerprintAtRest(name, volumes, signal) : undefined;
+  const sight = await inspector.take(name, signal, movedTo, fingerprint);
+  sent.delete(name);
+  await report(work, { sight });
+}
+
+async function reportChanges(name: string, work: Work): Promise<void> {
+  const writes = await otherWritesTo(name, work.volumes, work.signal);
+  await report(work, writes === 'unknown' ? {} : { isChanged: writes === 'some' });
 }
 
 async function handBack(order: HandbackOrder, work: Work): Promise<void> {

@@ -2,6 +2,8 @@ import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/ind
 import { create, VolumeSightSchema, type VolumeSight } from '../../../api/index.js';
 import { errorText, newId, OneAtATime, type Logger, type Random } from '../../../base/index.js';
 
+type Change = Readonly<Record<'movedTo' | 'fingerprint', string | undefined>>;
+
 /** Looks at this node's volumes for the leader, and gives each a stamp by which it can be known again. */
 export class VolumeInspector {
   /** Two callers must not give one volume different stamps. */
@@ -12,19 +14,27 @@ export class VolumeInspector {
     private readonly deps: { readonly random: Random; readonly log: Logger },
   ) {}
 
-  /** @param movedTo replaces what the stamp says about a newer copy. */
-  async take(volume: string, signal: AbortSignal, movedTo?: string): Promise<VolumeSight> {
-    const { exists, stamp } = await this.#turns.run(() => this.#stamped(volume, movedTo, signal));
+  /**
+   * @param movedTo replaces what the stamp says about a newer copy.
+   * @param fingerprint is noted if the volume becomes outdated by this call, and stays for as long as it is outdated.
+   */
+  async take(volume: string, signal: AbortSignal, movedTo?: string, fingerprint?: string): Promise<VolumeSight> {
+    const { exists, stamp } = await this.#turns.run(() => this.#stamped(volume, { movedTo, fingerprint }, signal));
     const users = exists ? await this.stamps.usersOf(volume, signal) : [];
     const runningTasks = users.flatMap(({ name, isTask, isRunning }) => (isTask && isRunning ? name : []));
     return create(VolumeSightSchema, { volume, exists, runningTasks, ...(stamp && { stamp }) });
   }
 
-  async #stamped(volume: string, movedTo: string | undefined, signal: AbortSignal): Promise<StampedVolume> {
+  async #stamped(volume: string, { movedTo, fingerprint }: Change, signal: AbortSignal): Promise<StampedVolume> {
     const found = await this.stamps.read(volume, signal);
     const old = found.stamp;
     if (old === undefined || (old.id !== '' && (movedTo ?? old.movedTo) === old.movedTo)) return found;
-    const stamp: Stamp = { id: old.id || newId(this.deps.random), movedTo: movedTo ?? old.movedTo };
+    const noted = old.movedTo === '' ? fingerprint : old.fingerprint;
+    const stamp: Stamp = {
+      id: old.id || newId(this.deps.random),
+      movedTo: movedTo ?? old.movedTo,
+      ...(movedTo && noted !== undefined && { fingerprint: noted }),
+    };
     try {
       await this.stamps.write(volume, stamp, signal);
       return { ...found, stamp };

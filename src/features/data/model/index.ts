@@ -3,6 +3,7 @@ export * from './data-record.js';
 export * from './data-records.js';
 export * from './database-mounts.js';
 export * from './databases.js';
+export * from './deletion.js';
 export * from './foreseen-servers.js';
 export * from './kept-volumes.js';
 export * from './labels.js';

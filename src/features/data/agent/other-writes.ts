@@ -1,0 +1,26 @@
+import type { LocalVolumes } from '../../../agent/exec/index.js';
+import type { DeletionFacts } from '../model/index.js';
+
+/** Whether the copy that a move has left on this node was written to since. It looks at every file. */
+export async function otherWritesTo(
+  name: string,
+  volumes: LocalVolumes,
+  signal: AbortSignal,
+): Promise<DeletionFacts['otherWrites']> {
+  const { stamp } = await volumes.stamps.read(name, signal);
+  if (stamp?.fingerprint === undefined) return 'unknown';
+  const fingerprint = await volumes.fingerprint(name, signal);
+  if (fingerprint === undefined) return 'unknown';
+  return fingerprint === stamp.fingerprint ? 'none' : 'some';
+}
+
+/** The fingerprint for the stamp of a volume that has just moved away. Undefined if a container may be writing to it. */
+export async function fingerprintAtRest(
+  name: string,
+  volumes: LocalVolumes,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const fingerprint = await volumes.fingerprint(name, signal);
+  const users = await volumes.stamps.usersOf(name, signal);
+  return users.some(({ isRunning, isTask }) => isRunning || !isTask) ? undefined : fingerprint;
+}
