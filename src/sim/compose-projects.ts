@@ -1,4 +1,6 @@
-import type { ComposeProjects, PlainContainerState } from '../agent/exec/index.js';
+import { posix } from 'node:path';
+
+import type { ComposeProjects, ContainerAside, PlainContainerState } from '../agent/exec/index.js';
 import {
   ContainerDetailsSchema,
   create,
@@ -14,6 +16,7 @@ import { writtenDirectories } from '../features/adoption/model/written-directori
 import { ADOPTED_DIRECTORY } from '../features/data/model/index.js';
 import { composeContainerOf } from '../features/inventory/model/index.js';
 import { entryOf, isUp, type ComposeContainer, type SimCompose } from './compose.js';
+import { FILE_BYTES } from './local-volumes.js';
 
 /** Time of a call to the engine. */
 const CALL_MS = 10;
@@ -61,6 +64,32 @@ export class SimProjects implements ComposeProjects {
     });
   }
 
+  trackFolder(name: string): Promise<void> {
+    return this.#call(() => {
+      const volume = this.compose.volumes.volumes.get(name);
+      if (volume !== undefined) volume.additions = [];
+    });
+  }
+
+  /** Simulated files have no content, so no service changes one. */
+  restoreFolder(name: string): Promise<string[]> {
+    return this.#call(() => {
+      const volume = this.compose.volumes.volumes.get(name);
+      if (volume === undefined) return [];
+      const { files, additions = [] } = volume;
+      files.splice(0, Infinity, ...files.filter((path) => !additions.includes(path)));
+      volume.additions = undefined;
+      return [];
+    });
+  }
+
+  untrackFolder(name: string): Promise<void> {
+    return this.#call(() => {
+      const volume = this.compose.volumes.volumes.get(name);
+      if (volume !== undefined) volume.additions = undefined;
+    });
+  }
+
   stateOf(id: string): Promise<PlainContainerState | undefined> {
     return this.#call(() => {
       const container = this.compose.containers.get(id);
@@ -81,6 +110,21 @@ export class SimProjects implements ComposeProjects {
 
   start(id: string): Promise<void> {
     return this.#call(() => this.compose.start(id, 'swarm'));
+  }
+
+  /** The volume gets `files/PATH` for each file, and `container.log:LINE` for each line of the log. */
+  setAside({ id, volume, labels, discardsFiles }: ContainerAside): Promise<boolean> {
+    return this.#call(() => {
+      const { volumes, containers } = this.compose;
+      const container = containers.get(id);
+      if (container === undefined) return volumes.volumes.has(volume);
+      const files = discardsFiles ? [] : container.files.map((path) => posix.join('files', path));
+      const kept = [...files, ...container.log.map((line) => `container.log:${line}`)];
+      if (kept.length === 0) return false;
+      if (volumes.disk === 'full') throw refusal('cannot set its files and log aside: no space left on device');
+      volumes.ensure(volume, labels).files.splice(0, Infinity, ...kept);
+      return true;
+    });
   }
 
   remove(id: string): Promise<void> {
@@ -110,19 +154,20 @@ export class SimProjects implements ComposeProjects {
 }
 
 function stateOf(container: ComposeContainer): PlainContainerState {
-  return { startedAt: isUp(container) ? container.startedAt : '', isStarting: false };
+  const isRestarting = container.state === 'restarting';
+  return { startedAt: isUp(container) ? container.startedAt : '', isStarting: false, isRestarting };
 }
 
 function detailsOf(container: ComposeContainer): ContainerDetails {
   const { image, environment = {} } = container.config;
   const variables = Object.entries(environment).map(([name, value]) => [name, digestOfValue(value)] as const);
-  const targets = container.mounts.map(({ target }) => target);
   return create(ContainerDetailsSchema, {
     container: composeContainerOf(entryOf(container)),
     image,
     imageId: `sha256:${digestOfValue(image)}`,
     variables: Object.fromEntries(variables),
     hasImageCommand: true,
-    writtenDirectories: writtenDirectories(container.files, targets),
+    writtenDirectories: writtenDirectories(container.files),
+    ownFiles: { filesBytes: container.files.length * FILE_BYTES, logBytes: container.log.join().length },
   });
 }

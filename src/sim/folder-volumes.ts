@@ -19,9 +19,11 @@ export function fillFolders(container: ContainerSpec, dependencies: Dependencies
     return (sent ?? []).flatMap(({ kind, path }) => (kind === 'file' ? path : []));
   };
   for (const name of folderVolumesOf(container)) {
-    const { files, labels } = volumes.ensure(name);
+    const { files, labels, additions } = volumes.ensure(name);
     const hasHistory = labels[DIRECTORY_LABEL] === ADOPTED_DIRECTORY || DATA_MOVE_LABEL in labels;
     const seed = files.length === 0 && !hasHistory ? pathsIn(name, 'once') : [];
-    for (const path of [...seed, ...pathsIn(name, 'always')]) if (!files.includes(path)) files.push(path);
+    const added = [...new Set([...seed, ...pathsIn(name, 'always')])].filter((path) => !files.includes(path));
+    additions?.push(...added);
+    files.push(...added);
   }
 }

@@ -22,7 +22,7 @@ const SLOW_FILE_MS = 60_000;
 export const DISK_STATES = ['well', 'full', 'faulty', 'stuck', 'slow'] as const;
 
 /** Every file has this size. */
-const FILE_BYTES = 100_000_000;
+export const FILE_BYTES = 100_000_000;
 
 interface SimVolume {
   readonly labels: LocalVolume['labels'];
@@ -32,6 +32,8 @@ interface SimVolume {
   /** The directory of the host to which it is bound. Both have the same list of files. */
   readonly device?: string;
   stamp?: Stamp;
+  /** During a takeover: the files that deployments have added. */
+  additions?: string[] | undefined;
 }
 
 interface SimUser {

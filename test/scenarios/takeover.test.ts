@@ -50,6 +50,10 @@ class Engine implements ComposeProjects {
 
   readonly inspect = async () => [];
   readonly bind = async () => {};
+  readonly trackFolder = async () => {};
+  readonly restoreFolder = async () => [];
+  readonly untrackFolder = async () => {};
+  readonly setAside = async () => false;
   readonly removeNetwork = async () => {};
   readonly runsTasksOf = async () => this.tasks.size > 0;
   readonly remove = async (id: string) => void this.containers.delete(id);
@@ -189,7 +193,7 @@ it.each([
   const { cluster, answer, deploy, record, untilEnd } = await begin({ prepareMs: 3_600_000 }, limit);
   await cluster.wait(answer);
   expect(await cluster.wait(deploy('two', false))).toContain('is still taking over');
-  expect(await untilEnd(ms + 5_000)).toEqual(AS_BEFORE);
+  expect(await untilEnd(ms + 15_000)).toEqual(AS_BEFORE);
   expect(record()?.reason).toContain('did not come up in time');
 });
 

@@ -5,6 +5,21 @@ export interface PlainContainerState {
   readonly startedAt: string;
   /** Whether its health check has no result yet. */
   readonly isStarting: boolean;
+  readonly isUnhealthy?: boolean;
+  /** Whether it has ended, and waits for its restart policy. It still has the time of its last start. */
+  readonly isRestarting?: boolean;
+  /** That of its last run. */
+  readonly exitCode?: number;
+}
+
+/** A container whose files and log are to be kept, and the volume for them. */
+export interface ContainerAside {
+  readonly id: string;
+  readonly volume: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly discardsFiles: boolean;
+  /** Keeps only its end. */
+  readonly discardsLog: boolean;
 }
 
 /** The containers that Compose has created on this node. A change of one that is gone does nothing. */
@@ -15,12 +30,23 @@ export interface ComposeProjects {
   save(project: string, signal: AbortSignal): Promise<SavedProject>;
   /** Refuses a volume of that name that has other files. */
   bind(folder: AdoptedFolder, signal: AbortSignal): Promise<void>;
+  /** From now on, the next deployment only adds to the folder of this volume, and the node notes what it adds. */
+  trackFolder(volume: string, signal: AbortSignal): Promise<void>;
+  /** Takes those additions out again, and stops tracking. Returns the paths that stay, as a service has written to them. */
+  restoreFolder(volume: string, signal: AbortSignal): Promise<string[]>;
+  /** Keeps the additions. */
+  untrackFolder(volume: string, signal: AbortSignal): Promise<void>;
   /** Undefined if it is gone. */
   stateOf(id: string, signal: AbortSignal): Promise<PlainContainerState | undefined>;
   setRestartPolicy(id: string, policy: string, attempts: number, signal: AbortSignal): Promise<void>;
   /** With the container's own signal and grace period. */
   stop(id: string, signal: AbortSignal): Promise<void>;
   start(id: string, signal: AbortSignal): Promise<void>;
+  /**
+   * Copies what a stopped container has added or changed outside its mounts, and its log, to the disk. Returns whether
+   * the volume exists: a container with neither gets none. After an error, the container must stay.
+   */
+  setAside(aside: ContainerAside, signal: AbortSignal): Promise<boolean>;
   /** Keeps its anonymous volumes. */
   remove(id: string, signal: AbortSignal): Promise<void>;
   /** Keeps a network that is in use. */

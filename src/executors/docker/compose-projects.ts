@@ -2,7 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 
-import type { ComposeProjects, PlainContainerState } from '../../agent/exec/index.js';
+import type { ComposeProjects, ContainerAside, PlainContainerState } from '../../agent/exec/index.js';
 import {
   ContainerDetailsSchema,
   create,
@@ -17,7 +17,6 @@ import {
 } from '../../api/index.js';
 import { argv, commandLine, cutAt, refusal } from '../../base/index.js';
 import { digestOfFiles, digestOfValue } from '../../features/adoption/model/digests.js';
-import { writtenDirectories } from '../../features/adoption/model/written-directories.js';
 import { ADOPTED_DIRECTORY, DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import {
   composeContainerOf,
@@ -30,19 +29,13 @@ import { DOT_ENV, VARIABLES_BYTES_MAX } from '../../features/variables/model/var
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { treeAt } from '../../platform/local-files/tree.js';
 import { containerPath, networkPath, type Engine } from './engine.js';
+import { describeOwnFiles, setAside, type AsideVolumes } from './own-files.js';
+import { restoreFolder, trackFolder, untrackFolder } from './tracked-folders.js';
 
 const PROJECT_LABEL = 'com.docker.compose.project';
 
 /** These are no part of any project, and reading them may block. */
 const KERNEL_PATH = /^\/($|(proc|sys|dev)(\/|$))/;
-
-/** The kind of a path that the container's image lacks. Source: Docker Engine. */
-const ADDED = 1;
-
-interface Change {
-  readonly Path: string;
-  readonly Kind: number;
-}
 
 type Settings = Readonly<Partial<Record<'Env' | 'Entrypoint' | 'Cmd', string[] | null>>>;
 
@@ -58,7 +51,10 @@ interface InspectedImage {
 }
 
 export class EngineProjects implements ComposeProjects {
-  constructor(private readonly engine: Engine) {}
+  constructor(
+    private readonly engine: Engine,
+    private readonly volumes: AsideVolumes,
+  ) {}
 
   async inspect(project: string, signal: AbortSignal): Promise<ContainerDetails[]> {
     const containers = await this.#containersOf(project, signal);
@@ -110,6 +106,18 @@ export class EngineProjects implements ComposeProjects {
     throw refusal(`the volume ${volume} exists already, with other files than ${directory}: ${remedy}`);
   }
 
+  trackFolder(volume: string, signal: AbortSignal): Promise<void> {
+    return trackFolder(this.engine, volume, signal);
+  }
+
+  restoreFolder(volume: string, signal: AbortSignal): Promise<string[]> {
+    return restoreFolder(this.engine, volume, signal);
+  }
+
+  untrackFolder(volume: string, signal: AbortSignal): Promise<void> {
+    return untrackFolder(this.engine, volume, signal);
+  }
+
   async stateOf(id: string, signal: AbortSignal): Promise<PlainContainerState | undefined> {
     const inspected = await this.engine.find<ContainerInspect>(`${containerPath(id)}/json`, signal);
     return inspected && stateIn(inspected);
@@ -127,6 +135,10 @@ export class EngineProjects implements ComposeProjects {
   /** The engine answers NotFound for a missing network too, so that is an error here. */
   start(id: string, signal: AbortSignal): Promise<void> {
     return this.engine.call({ method: 'POST', path: `${containerPath(id)}/start` }, signal);
+  }
+
+  setAside(aside: ContainerAside, signal: AbortSignal): Promise<boolean> {
+    return setAside(aside, { engine: this.engine, volumes: this.volumes, signal });
   }
 
   async remove(id: string, signal: AbortSignal): Promise<void> {
@@ -157,7 +169,6 @@ export class EngineProjects implements ComposeProjects {
     const { Config, HostConfig, Image: imageId = '' } = inspected;
     const find = (name: string) => this.engine.find<InspectedImage>(`/images/${encodeURIComponent(name)}/json`, signal);
     const [image, tagged] = await Promise.all([find(imageId), find(Config.Image)]);
-    const changes = await this.engine.find<readonly Change[] | null>(`${containerPath(container.id)}/changes`, signal);
     const variables = (Config.Env ?? []).filter((entry) => entry.includes('='));
     const commandOf = (settings?: Settings | null) => [settings?.Entrypoint ?? [], settings?.Cmd ?? []];
     return create(ContainerDetailsSchema, {
@@ -176,10 +187,7 @@ export class EngineProjects implements ComposeProjects {
       ports: Object.entries(HostConfig?.PortBindings ?? {}).flatMap(([target, bindings]) =>
         (bindings ?? []).map(({ HostIp, HostPort }) => ({ address: HostIp ?? '', mapping: `${HostPort}:${target}` })),
       ),
-      writtenDirectories: writtenDirectories(
-        (changes ?? []).flatMap(({ Path, Kind }) => (Kind === ADDED ? Path : [])),
-        container.mounts.map(({ target }) => target),
-      ),
+      ...(await describeOwnFiles(this.engine, container.id, signal)),
       ...(await this.#boundFiles(container)),
     });
   }
@@ -202,7 +210,13 @@ export async function projectContainers(engine: Engine, project: string, signal:
   return all.flatMap((entry) => composeContainerOf(entry) ?? []);
 }
 
-function stateIn({ State: { Status, StartedAt = '', Health } }: ContainerInspect): PlainContainerState {
+function stateIn({ State: { Status, StartedAt = '', Health, ExitCode } }: ContainerInspect): PlainContainerState {
   const isRunning = isContainerRunning({ State: Status });
-  return { startedAt: isRunning ? StartedAt : '', isStarting: isRunning && Health?.Status === 'starting' };
+  return {
+    startedAt: isRunning ? StartedAt : '',
+    isStarting: isRunning && Health?.Status === 'starting',
+    isUnhealthy: isRunning && Health?.Status === 'unhealthy',
+    isRestarting: Status === 'restarting',
+    exitCode: ExitCode,
+  };
 }

@@ -89,9 +89,9 @@ export class DockerExecutor implements Executor {
     const runtimeDir = options.runtimeDir ?? `${memoryDirectory() ?? RUNTIME_DIR}/docker`;
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
     this.#grants = new Grants(options.allowed, deps);
-    this.composeProjects = new EngineProjects(this.#engine);
     this.images = new EngineImages(this.#engine);
     this.localVolumes = new EngineVolumes(this.#engine, options.stateDir, options.copyProgram);
+    this.composeProjects = new EngineProjects(this.#engine, this.localVolumes);
     this.containerFiles = new EngineContainerFiles(this.#engine);
     this.#pauses = new ContainerPauses(this.#engine, options.stateDir);
     this.volumeChanges =

@@ -7,6 +7,7 @@ import { errorText, refusal } from '../../base/index.js';
 import { ADOPTED_DIRECTORY, COPY_LABEL, DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import { folderVolumesOf, partsOf, unpacked, type Sending } from '../../features/data/model/sent-files.js';
 import { NodeDisk } from '../../platform/disk.js';
+import { Additions } from '../../platform/project-folders/additions.js';
 import { giveToUser, type Filling } from '../../platform/project-folders/folder-owners.js';
 import { OpenFolder, unlessMissing, type Owner } from '../../platform/project-folders/open-folder.js';
 import { renewFiles } from '../../platform/project-folders/renew-files.js';
@@ -47,6 +48,8 @@ interface Folder {
   readonly isBound: boolean;
   readonly isAdopted: boolean;
   readonly isCopy: boolean;
+  /** Defined during a takeover. */
+  readonly additions: Additions | undefined;
   state: FolderState;
   readonly remember: (more: FolderState) => Promise<void>;
 }
@@ -92,12 +95,14 @@ async function prepareFolder(name: string, mounts: readonly Mount[], work: Work)
   }
   await using root = await OpenFolder.at(directory);
   const statePath = `${beside}/${STATE_FILE}`;
+  const additions = await Additions.of(root, beside);
   const folder: Folder = {
     name,
     root,
     mounts,
     isBound: volume.Labels?.[DIRECTORY_LABEL] !== undefined,
-    isAdopted: volume.Labels?.[DIRECTORY_LABEL] === ADOPTED_DIRECTORY,
+    isAdopted: volume.Labels?.[DIRECTORY_LABEL] === ADOPTED_DIRECTORY || additions !== undefined,
+    additions,
     isCopy: mounts.some(({ volumeOptions }) => volumeOptions?.labels[COPY_LABEL] !== undefined),
     state: JSON.parse((await readFile(statePath, 'utf8').catch(unlessMissing)) ?? '{}') as FolderState,
     remember: async (more) => {
@@ -138,7 +143,8 @@ async function fill(folder: Folder, work: Work): Promise<void> {
   });
 }
 
-async function renew({ name, root, mounts, isBound, isAdopted, isCopy, state }: Folder, work: Work): Promise<void> {
+async function renew(folder: Folder, work: Work): Promise<void> {
+  const { name, root, mounts, isBound, isAdopted, additions, isCopy, state } = folder;
   const { dependencies, engine, base, signal } = work;
   const settings = archiveOf(name, 'always', work);
   if (settings === undefined) return;
@@ -147,6 +153,7 @@ async function renew({ name, root, mounts, isBound, isAdopted, isCopy, state }: 
     base,
     isBound,
     isAdopted,
+    additions,
     isUnwritten: isCopy || state.filling === 'begun',
     mounted: isCopy ? [] : mounts.map(subpathOf),
     seed: () => archiveOf(name, 'once', work),
@@ -160,6 +167,7 @@ async function prepareMounts(folder: Folder, work: Work): Promise<void> {
   const { root, isBound, isCopy, remember } = folder;
   const { firstServices = [] } = folder.state;
   const isFirst = firstServices.includes(work.task.serviceId);
+  await folder.additions?.noteFolders(folder.mounts.map(subpathOf));
   for (const mount of folder.mounts) {
     const [path, { given = [] }] = [subpathOf(mount), folder.state];
     await root.withParentOf(path, async (parent, name) => {

@@ -202,6 +202,18 @@ export class EngineVolumes implements LocalVolumes {
     });
   }
 
+  /** Has the engine unpack a tar archive in a directory of the volume, and puts the files on the disk. */
+  async unpack(name: string, directory: string, body: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
+    const id = await this.#createContainer(name, signal);
+    try {
+      const query = { path: `${MOUNT_POINT}/${directory}` };
+      await this.engine.call({ method: 'PUT', path: `${containerPath(id)}/archive`, query, body }, signal);
+      await this.#flush(signal);
+    } finally {
+      await within(this.engine.clock, CLOSE_MS, NEVER, (limited) => this.removeContainer(id, limited));
+    }
+  }
+
   async open(name: string, outer: AbortSignal): Promise<OpenVolume> {
     const { client, clock, log } = this.engine;
     // Leaders of release 0.9.0 do not ask first.

@@ -21,7 +21,8 @@ import { digestOfContent, SENT_BYTES_MAX, type SentFile } from '../../features/d
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = constants;
 
-const FRESH = '.swarmkit-partial';
+/** The name of a file until it is whole. A crash leaves it behind. */
+export const FRESH = '.swarmkit-partial';
 
 type Visitor = (parent: OpenFolder, name: string, path: string) => Promise<void>;
 
@@ -70,6 +71,15 @@ export class OpenFolder implements AsyncDisposable {
     if ((await this.stat(first)) === undefined) await this.makeFolder(first, 0o755, await this.owner());
     await using inner = await this.enter(first);
     return await inner.withParentOf(rest.join('/'), work);
+  }
+
+  /** The same, but it makes nothing. Undefined if one of the directories on the way is missing, or is none. */
+  async inParentOf<T>(path: string, work: (parent: OpenFolder, name: string) => Promise<T>): Promise<T | undefined> {
+    const [first = '', ...rest] = path.split('/');
+    if (rest.length === 0) return work(this, first || '.');
+    if ((await this.stat(first))?.isDirectory() !== true) return undefined;
+    await using inner = await this.enter(first);
+    return await inner.inParentOf(rest.join('/'), work);
   }
 
   /** Visits what a directory holds before the directory. */

@@ -9,16 +9,21 @@ import {
   type Archive,
   type SentFile,
 } from '../../features/data/model/sent-files.js';
-import { deletionsIn, isUnchanged, mergeFile, type KnownFile } from '../../features/folders/model/merge.js';
+import {
+  deletionsIn,
+  isUnchanged,
+  mergeFile,
+  type KnownFile,
+  type MergeAction,
+} from '../../features/folders/model/merge.js';
+import type { Additions } from './additions.js';
 import { KeptVersions } from './kept-versions.js';
 import { overwrite, type OpenFolder, type Owner } from './open-folder.js';
+import { hasPendingJournal } from './pending-journal.js';
 import { SentList } from './sent-list.js';
 
 /** Stands for the digest of what no project can have sent. */
 const OTHER = 'other';
-
-/** While one of these has content, SQLite has changed a database without changing its file. */
-const JOURNALS = ['-wal', '-journal'];
 
 export interface Renewal {
   readonly root: OpenFolder;
@@ -28,6 +33,8 @@ export interface Renewal {
   readonly isBound: boolean;
   /** Whether Compose has used that directory. The first archive may be from a stale checkout, and replaces nothing. */
   readonly isAdopted?: boolean;
+  /** Defined during a takeover. The archive then only adds, so that a failure can leave the directory as it was. */
+  readonly additions?: Additions | undefined;
   /** Whether no service can have written to it. */
   readonly isUnwritten: boolean;
   /** The paths that the task mounts. */
@@ -44,8 +51,10 @@ export async function renewFiles(archive: Uint8Array, renewal: Renewal): Promise
   const { root, isNewer, nowMs } = renewal;
   const [list, digest] = [await SentList.of(root), digestOfPacked(archive)];
   if (list.digest === digest || (list.digest !== undefined && !(await isNewer(archiveIdOf(list.digest))))) return;
+  const content = await unpacked(archive);
+  await renewal.additions?.note(content.files);
   await using versions = await KeptVersions.of(root, nowMs);
-  await new Merge(list, versions, renewal).run(await unpacked(archive));
+  await new Merge(list, versions, renewal).run(content);
   await list.save(digest);
 }
 
@@ -107,13 +116,13 @@ class Merge {
     const { list, versions } = this;
     const { path, kind, content } = file;
     // An empty directory is what a mount of a missing file has left.
-    if ((await parent.stat(name))?.isDirectory() === true) await rmdir(parent.pathOf(name)).catch(() => undefined);
+    const mayBeMountPoint = !this.#onlyAdds && (await parent.stat(name))?.isDirectory() === true;
+    if (mayBeMountPoint) await rmdir(parent.pathOf(name)).catch(() => undefined);
     const present = await parent.stat(name);
     const live = present && (await this.#digestOf(parent, name));
     const known = await this.#known(file, live);
     const { action: usual, next } = mergeFile(known, file, live);
-    const action =
-      usual === 'replace' && this.renewal.isAdopted === true && list.digest === undefined ? 'leave' : usual;
+    const action = this.#allowed(usual, live);
     list.set(path, next);
     if (action !== 'none' || next.sent !== known.sent || known.isUnsent === true) await versions.dropSent(path);
     if (action === 'none') return;
@@ -126,6 +135,17 @@ class Merge {
     if (live !== next.sent) await overwrite(edited, content);
     await edited.chown(owner.uid, owner.gid);
     await edited.chmod(mode);
+  }
+
+  get #onlyAdds(): boolean {
+    return this.renewal.additions !== undefined && this.list.digest === undefined;
+  }
+
+  /** What Compose has used comes before the first archive. In a takeover, an equal file keeps its mode and owner too. */
+  #allowed(usual: MergeAction, live: string | undefined): MergeAction {
+    if (usual === 'write' && this.#onlyAdds && live !== undefined) return 'none';
+    const isFirstArchive = this.renewal.isAdopted === true && this.list.digest === undefined;
+    return usual === 'replace' && isFirstArchive ? 'leave' : usual;
   }
 
   /** A live file that was never sent as a setting is data. */
@@ -157,11 +177,7 @@ class Merge {
   }
 
   async #digestOf(parent: OpenFolder, name: string): Promise<string> {
-    for (const suffix of this.renewal.isUnwritten ? [] : JOURNALS) {
-      // The name with the suffix may be too long.
-      const journal = await parent.stat(name + suffix).catch(() => undefined);
-      if (journal?.isFile() === true && journal.size > 0) return OTHER;
-    }
+    if (!this.renewal.isUnwritten && (await hasPendingJournal(parent, name))) return OTHER;
     return (await parent.digestOf(name)) ?? OTHER;
   }
 }

@@ -3,7 +3,7 @@ import type { KnownFile } from '../../features/folders/model/merge.js';
 import type { OpenFolder } from './open-folder.js';
 
 /** It lies in the volume, so that moves and backups carry it. A web server may serve it, so it holds only digests. */
-const LIST = '.swarmkit-sent';
+export const SENT_LIST = '.swarmkit-sent';
 
 /** Both maps go by the digest of a path. */
 interface Stored {
@@ -24,7 +24,7 @@ export class SentList {
 
   /** A service may have overwritten the list. All files then count as that service's. */
   static async of(root: OpenFolder): Promise<SentList> {
-    const content = await root.read(LIST, SENT_BYTES_MAX);
+    const content = await root.read(SENT_LIST, SENT_BYTES_MAX);
     try {
       const { digest, files = {}, known = {} } = JSON.parse(String(content)) as Stored;
       const all = new Map<string, KnownFile>();
@@ -70,6 +70,6 @@ export class SentList {
     const current = [...this.known].filter(([, { isUnsent }]) => isUnsent !== true);
     const files = Object.fromEntries(current.map(([key, { sent, mode }]) => [key, `${sent} ${mode}`]));
     const content = Buffer.from(JSON.stringify({ digest, files, known: Object.fromEntries(this.known) }));
-    await this.root.write(LIST, { kind: 'file', mode: 0o644, content }, await this.root.owner());
+    await this.root.write(SENT_LIST, { kind: 'file', mode: 0o644, content }, await this.root.owner());
   }
 }

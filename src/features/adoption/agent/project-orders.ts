@@ -1,7 +1,16 @@
 import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { ComposeProjects } from '../../../agent/exec/index.js';
 import type { RequestTaker } from '../../../agent/request-taker.js';
-import { Adoptions, type ProjectOrder, type ProjectReport, type SavedProject_Container } from '../../../api/index.js';
+import {
+  Adoptions,
+  create,
+  ResumptionSchema,
+  type ProjectOrder,
+  type ProjectReport,
+  type Resumption,
+  type SavedProject,
+  type SavedProject_Container,
+} from '../../../api/index.js';
 import {
   errorText,
   NEVER,
@@ -13,19 +22,29 @@ import {
   type FeatureLog,
 } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import { asideName } from '../../data/model/index.js';
+import { oldCopyLabels } from '../model/own-files.js';
+import { failingAmong } from './staying-up.js';
 
 /** How long a container waits for the health of one that it depends on. Then it starts anyway. */
 const HEALTH_WAIT_MS = 60_000;
 const HEALTH_POLL_MS = 250;
 
+/** The paths of one folder that a report names. It is kept in the store. */
+const PATHS_MAX = 20;
+
 type Container = SavedProject_Container;
 
-type Result = Partial<Pick<ProjectReport, 'containers' | 'saved' | 'missing' | 'envFiles'>>;
+type Result = Partial<
+  Pick<ProjectReport, 'containers' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles'>
+>;
 
 /** Stops, resumes and removes Compose projects for the leader. */
 export class ProjectOrders {
   /** A change continues after its session has ended, and the next leader's order must not overtake it. */
   readonly #turns = new OneAtATime();
+  /** These copy files. Another project must not wait for that while it is down. */
+  readonly #removals = new OneAtATime();
 
   constructor(
     private readonly projects: ComposeProjects,
@@ -54,25 +73,53 @@ export class ProjectOrders {
       case 'read':
         return { envFiles: await projects.envFiles(action.value.project, action.value.path, signal) };
       case 'save':
-        return { saved: await projects.save(action.value, signal) };
+        return { saved: await this.#save(action.value, signal) };
       case 'bind':
         for (const folder of action.value.folders) await projects.bind(folder, signal);
         return {};
       case 'stop':
-        await this.#turns.run(() => this.#stop(action.value.containers), signal);
+        await this.#turns.run(() => this.#stop(action.value), signal);
         return {};
       case 'resume':
-        return { missing: await this.#turns.run(() => this.#resume(action.value.containers, stack), signal) };
+        return this.#resume(action.value, stack, signal);
       case 'remove':
-        for (const { id } of action.value.containers) await projects.remove(id, signal);
-        for (const id of action.value.networkIds) await projects.removeNetwork(id, signal);
-        return {};
+        return { oldCopies: await this.#removals.run(() => this.#remove(action.value, stack, signal), signal) };
       case undefined:
         throw refusal('its swarmd is too old for this: upgrade it');
     }
   }
 
-  async #stop(containers: readonly Container[]): Promise<void> {
+  /** The leader stores the names of the old copies, so that every attempt at the removal uses the same. */
+  async #save(project: string, signal: AbortSignal): Promise<SavedProject> {
+    const saved = await this.projects.save(project, signal);
+    const nowMs = this.deps.clock.nowMs();
+    return { ...saved, containers: saved.containers.map((one) => ({ ...one, oldCopy: asideName(one.name, nowMs) })) };
+  }
+
+  /** Returns the old copies. A container whose files cannot be set aside stays, and holds up no other. */
+  async #remove(saved: SavedProject, stack: string, signal: AbortSignal): Promise<string[]> {
+    const { projects } = this;
+    for (const volume of saved.folderVolumes) await projects.untrackFolder(volume, signal);
+    const oldCopies: string[] = [];
+    const remove = async (container: Container): Promise<void> => {
+      const { id, name, discardsFiles, discardsLog } = container;
+      // A takeover that an older swarmd has begun has no such names.
+      const volume = container.oldCopy || asideName(name, this.deps.clock.nowMs());
+      // Somebody may have started it again.
+      await projects.stop(id, signal);
+      const aside = { id, volume, labels: oldCopyLabels(container, stack), discardsFiles, discardsLog };
+      if (await projects.setAside(aside, signal)) oldCopies.push(volume);
+      await projects.remove(id, signal);
+    };
+    // One at a time, so that each copy sees the free space that the others have left.
+    const { containers } = saved;
+    await inOrder(containers, (one, other) => containers.indexOf(other) < containers.indexOf(one), remove);
+    for (const id of saved.networkIds) await projects.removeNetwork(id, signal);
+    return oldCopies;
+  }
+
+  async #stop({ containers, folderVolumes }: SavedProject): Promise<void> {
+    for (const volume of folderVolumes) await this.projects.trackFolder(volume, NEVER);
     // After a reboot, the engine would start even a stopped container that has `restart: always`.
     for (const { id } of containers) await this.projects.setRestartPolicy(id, 'no', 0, NEVER);
     await inOrder(
@@ -82,10 +129,36 @@ export class ProjectOrders {
     );
   }
 
-  /** Returns the names of the containers that somebody has removed. */
-  async #resume(containers: readonly Container[], stack: string): Promise<string[]> {
+  async #resume({ containers, folderVolumes }: SavedProject, stack: string, signal: AbortSignal): Promise<Result> {
     const { projects } = this;
-    if (await projects.runsTasksOf(stack, NEVER)) throw refusal(`tasks of ${stack} are still running`);
+    const undo = async () => {
+      if (await projects.runsTasksOf(stack, NEVER)) throw refusal(`tasks of ${stack} are still running`);
+      const folders = await this.#restoreFolders(folderVolumes);
+      return { folders, missing: await this.#start(containers) };
+    };
+    const { folders, missing } = await this.#turns.run(undo, signal);
+    const started = containers.filter(({ name, startedAt }) => startedAt !== '' && !missing.includes(name));
+    const failing = await failingAmong(started, { projects, clock: this.deps.clock, signal });
+    return { missing, resumption: create(ResumptionSchema, { ...folders, failing }) };
+  }
+
+  /** The application is down, so Compose starts in any case. */
+  async #restoreFolders(volumes: readonly string[]): Promise<Pick<Resumption, 'writtenPaths' | 'folderErrors'>> {
+    const writtenPaths: string[] = [];
+    const folderErrors: string[] = [];
+    for (const volume of volumes) {
+      try {
+        writtenPaths.push(...(await this.projects.restoreFolder(volume, NEVER)).slice(0, PATHS_MAX));
+      } catch (error) {
+        folderErrors.push(errorText(error));
+      }
+    }
+    return { writtenPaths, folderErrors };
+  }
+
+  /** Returns the names of the containers that somebody has removed. */
+  async #start(containers: readonly Container[]): Promise<string[]> {
+    const { projects } = this;
     const missing: string[] = [];
     const resume = async ({ id, name, service, startedAt, restartPolicy, restartAttempts }: Container) => {
       await projects.setRestartPolicy(id, restartPolicy, restartAttempts, NEVER);

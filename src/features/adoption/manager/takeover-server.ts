@@ -15,6 +15,7 @@ import { supplyImage, type SupplyDeps } from '../../data/manager/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 import { checkVariables } from '../../variables/model/variables.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
+import { withChoices } from '../model/own-files.js';
 import { isUnderWay, projectOf, takeovers, withoutVariables } from '../model/takeovers.js';
 import { ProjectNodes } from './project-nodes.js';
 import { deploymentOf, objectsOf, plannedPart } from './takeover-rules.js';
@@ -112,7 +113,7 @@ export class TakeoverServer implements Component {
     checkVariables(request.variables);
     const { project, containerIds } = request;
     const report = await this.#nodes.ask(project, { case: 'save', value: project.project }, signal);
-    const saved = plannedPart(report.saved ?? create(SavedProjectSchema), containerIds);
+    const saved = withChoices(plannedPart(report.saved ?? create(SavedProjectSchema), containerIds), request);
     return store.update((tx) => {
       checkTurn(tx, deployment);
       const earlierIds = objectsOf(tx, stack).map(({ id }) => id);

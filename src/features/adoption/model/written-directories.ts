@@ -7,13 +7,27 @@ const DISPENSABLE =
 const DEPTH_MAX = 3;
 const DIRECTORIES_MAX = 20;
 
+/** How a path of a container differs from its image. */
+export interface PathChange {
+  readonly path: string;
+  readonly kind: 'added' | 'modified' | 'deleted';
+}
+
 /**
- * Where a container has created files that a new one would lack.
- * @param added the paths that its image lacks, which include the targets of its mounts.
+ * The paths that a container has added or changed. The engine also lists each directory above a change, and the targets
+ * of mounts. These are left out.
  */
-export function writtenDirectories(added: readonly string[], targets: readonly string[]): string[] {
-  const parents = new Set(added.map((path) => posix.dirname(path)));
-  const files = added.filter((path) => !parents.has(path) && !targets.includes(path) && !DISPENSABLE.test(path));
+export function writtenPaths(changes: readonly PathChange[], targets: readonly string[]): PathChange[] {
+  const parents = new Set(changes.map(({ path }) => posix.dirname(path)));
+  return changes.filter(({ path, kind }) => kind !== 'deleted' && !parents.has(path) && !targets.includes(path));
+}
+
+export function isDispensable(path: string): boolean {
+  return DISPENSABLE.test(path);
+}
+
+/** The directories of these files, shortened for a plan. */
+export function writtenDirectories(files: readonly string[]): string[] {
   const directories = files.map((path) =>
     posix
       .dirname(path)

@@ -1,0 +1,198 @@
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+
+import type { ContainerAside, LocalVolumes } from '../../agent/exec/index.js';
+import { create, OwnFilesSchema, type ContainerDetails } from '../../api/index.js';
+import { argv, commandLine, errorText, humanSize, NEVER, refusal } from '../../base/index.js';
+import { LAST_LOG_LINES, spaceFor } from '../../features/adoption/model/own-files.js';
+import {
+  isDispensable,
+  writtenDirectories,
+  writtenPaths,
+  type PathChange,
+} from '../../features/adoption/model/written-directories.js';
+import { OLD_COPY_LABEL } from '../../features/data/model/old-copies.js';
+import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import { measureDisk } from '../../platform/machine-usage.js';
+import { containerPath, type Engine } from './engine.js';
+import { lengthOf, logSize, logText, type LoggingContainer } from './saved-log.js';
+import { filterTar, type TarEntry } from './tar-filter.js';
+
+/** What an old copy of a container holds. */
+const FILES_DIRECTORY = 'files';
+const LOG_FILE = 'container.log';
+
+/** By their numbers. Source: Docker Engine API, changes of a container. */
+const CHANGE_KINDS = ['modified', 'added', 'deleted'] as const;
+
+/** The bit of a directory in a mode. Source: Go's `fs.FileMode`. */
+const DIRECTORY_MODE = 2 ** 31;
+
+/** A plan asks the engine about this many changed paths. The others count as files. */
+const LOOKUPS_MAX = 50;
+
+/** A sparse file takes its full size in the copy, so the free space is checked again before a file of this size. */
+const CHECKED_FILE_BYTES = 16 * 2 ** 20;
+
+export interface AsideVolumes extends Pick<LocalVolumes, 'inspect' | 'create' | 'remove'> {
+  unpack(name: string, directory: string, archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
+}
+
+interface AsideDeps {
+  readonly engine: Engine;
+  readonly volumes: AsideVolumes;
+  readonly signal: AbortSignal;
+}
+
+interface Container extends LoggingContainer, Pick<ContainerInspect, 'Name' | 'State'> {
+  readonly Mounts?: readonly { readonly Destination: string }[] | null;
+}
+
+/** For a plan: where a container has files outside its mounts, and how large they and its log are. */
+export async function describeOwnFiles(
+  engine: Engine,
+  id: string,
+  signal: AbortSignal,
+): Promise<Pick<ContainerDetails, 'writtenDirectories' | 'ownFiles'>> {
+  const container = await wholeContainer(engine, id, signal);
+  if (container === undefined) return { writtenDirectories: [], ownFiles: create(OwnFilesSchema) };
+  const written = writtenPaths(await changesOf(engine, id, signal), targetsOf(container));
+  const files: string[] = [];
+  let lookups = 0;
+  for (const { path, kind } of written.filter((change) => !isDispensable(change.path))) {
+    // A directory counts as modified if a file has come and gone in it.
+    const isDoubtful = kind === 'modified' && lookups++ < LOOKUPS_MAX;
+    if (!isDoubtful || !(await isDirectory(engine, id, path, signal))) files.push(path);
+  }
+  const ownFiles = create(OwnFilesSchema, {
+    filesBytes: await filesSize(engine, id, signal),
+    logBytes: await logSize(engine, container, signal),
+    freeBytes: await freeSpace(engine),
+  });
+  return { writtenDirectories: writtenDirectories(files), ownFiles };
+}
+
+/**
+ * As `ComposeProjects.setAside` describes. It works through the engine's API, and so with any image store. A repetition
+ * writes all files again, because an earlier attempt may have ended anywhere.
+ */
+export async function setAside(aside: ContainerAside, deps: AsideDeps): Promise<boolean> {
+  const { engine, volumes, signal } = deps;
+  const { id, volume } = aside;
+  const earlier = await volumes.inspect(volume, signal);
+  const container = await wholeContainer(engine, id, signal);
+  if (container === undefined) return earlier !== undefined;
+  if (earlier !== undefined && earlier.labels[OLD_COPY_LABEL] !== aside.labels[OLD_COPY_LABEL])
+    throw refusal(`the volume ${volume} exists already, and is no copy of this container: remove that volume`);
+  try {
+    return await copy(container, aside, deps);
+  } catch (error) {
+    // A part of the files would only fill the disk, unless it is all that is left of the container.
+    if ((await wholeContainer(engine, id, NEVER)) !== undefined) await volumes.remove(volume, NEVER);
+    const discard = commandLine(argv`docker rm ${container.Name?.slice(1) ?? id}`);
+    throw refusal(`cannot set its files and log aside: ${errorText(error)}; to discard them, run ${discard} there`);
+  }
+}
+
+/** Returns whether there was anything to copy. */
+async function copy(container: Container, aside: ContainerAside, deps: AsideDeps): Promise<boolean> {
+  const { engine, volumes, signal } = deps;
+  const { id, volume, labels, discardsFiles, discardsLog } = aside;
+  const changes = discardsFiles ? [] : await changesOf(engine, id, signal);
+  const hasFiles = writtenPaths(changes, targetsOf(container)).length > 0;
+  const filesBytes = hasFiles ? await filesSize(engine, id, signal) : 0;
+  // The leader keeps trying, so a full disk must be found without reading a large log.
+  await checkSpace(engine, filesBytes + (discardsLog ? 0 : await logSize(engine, container, signal)));
+  const readLog = () => logText(engine, container, discardsLog ? LAST_LOG_LINES : 'all', signal);
+  const logBytes = await lengthOf(readLog());
+  if (!hasFiles && logBytes === 0) return false;
+  await volumes.create(volume, labels, signal);
+  await volumes.unpack(volume, '', topArchive(readLog(), logBytes, engine.clock.nowMs()), signal);
+  if (hasFiles) await volumes.unpack(volume, FILES_DIRECTORY, changedFiles(id, changes, deps), signal);
+  return true;
+}
+
+/** The log, and the directory for the files. */
+async function* topArchive(log: AsyncIterable<Buffer>, size: number, nowMs: number): AsyncGenerator<Uint8Array> {
+  const archive = (await import('tar-stream')).pack();
+  const mtime = new Date(nowMs);
+  archive.entry({ name: FILES_DIRECTORY, type: 'directory', mode: 0o755, mtime });
+  const entry = archive.entry({ name: LOG_FILE, size, mode: 0o600, mtime });
+  const writing = pipeline(Readable.from(log), entry as unknown as NodeJS.WritableStream).then(
+    () => archive.finalize(),
+    (error: Error) => archive.destroy(error),
+  );
+  try {
+    yield* archive as AsyncIterable<Uint8Array>;
+  } finally {
+    archive.destroy();
+    await writing;
+  }
+}
+
+/** The engine exports a container without its mounts, but with all files of its image. */
+function changedFiles(id: string, changes: readonly PathChange[], { engine, signal }: AsideDeps) {
+  const paths = new Set(changes.map(({ path }) => comparable(path)));
+  const isKept = async ({ path, linkedPath, size }: TarEntry): Promise<boolean> => {
+    // A hard link to an unchanged file has nothing that the image lacks.
+    if (!paths.has(comparable(path)) || !paths.has(comparable(linkedPath ?? path))) return false;
+    if (size >= CHECKED_FILE_BYTES) await checkSpace(engine, size);
+    return true;
+  };
+  return filterTar(engine.client.stream({ method: 'GET', path: `${containerPath(id)}/export` }, signal), isKept);
+}
+
+/** The engine and Node.js put different numbers of replacement characters for bytes that are no UTF-8. */
+function comparable(path: string): string {
+  return path.replaceAll(/\uFFFD+/g, '\uFFFD');
+}
+
+/** Undefined if it is gone, or if its removal has begun. */
+async function wholeContainer(engine: Engine, id: string, signal: AbortSignal): Promise<Container | undefined> {
+  const container = await engine.find<Container>(`${containerPath(id)}/json`, signal);
+  const isGoing = container?.State.Status === 'removing' || container?.State.Status === 'dead';
+  return isGoing ? undefined : container;
+}
+
+function targetsOf({ Mounts }: Container): string[] {
+  return (Mounts ?? []).map(({ Destination }) => Destination);
+}
+
+async function changesOf(engine: Engine, id: string, signal: AbortSignal): Promise<PathChange[]> {
+  type Changes = readonly { readonly Path: string; readonly Kind: number }[] | null;
+  const changes = await engine.call<Changes>({ method: 'GET', path: `${containerPath(id)}/changes` }, signal);
+  return (changes ?? []).map(({ Path, Kind }) => ({ path: Path, kind: CHANGE_KINDS[Kind] ?? 'modified' }));
+}
+
+async function filesSize(engine: Engine, id: string, signal: AbortSignal): Promise<number> {
+  const request = { method: 'GET', path: `${containerPath(id)}/json`, query: { size: true } } as const;
+  const { SizeRw = 0 } = await engine.call<{ readonly SizeRw?: number }>(request, signal);
+  return Math.max(0, SizeRw);
+}
+
+/** False if the engine cannot tell. */
+async function isDirectory(engine: Engine, id: string, path: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    const request = { method: 'HEAD', path: `${containerPath(id)}/archive`, query: { path } } as const;
+    const { headers, chunks } = await engine.client.response(request, signal);
+    await lengthOf(chunks);
+    const answer = Buffer.from(String(headers['x-docker-container-path-stat']), 'base64').toString();
+    return (JSON.parse(answer) as { readonly mode: number }).mode >= DIRECTORY_MODE;
+  } catch {
+    signal.throwIfAborted();
+    return false;
+  }
+}
+
+async function checkSpace(engine: Engine, bytes: number): Promise<void> {
+  const freeBytes = await freeSpace(engine);
+  if (freeBytes === undefined || freeBytes >= spaceFor(bytes)) return;
+  const needed = humanSize(BigInt(spaceFor(bytes)));
+  throw refusal(`that needs ${needed} of disk space, and ${humanSize(BigInt(freeBytes))} are free`);
+}
+
+async function freeSpace(engine: Engine): Promise<number | undefined> {
+  const directory = await engine.localPath(`${engine.dataDir}/volumes`);
+  const disk = directory === undefined ? undefined : await measureDisk(directory).catch(() => undefined);
+  return disk?.freeBytes;
+}

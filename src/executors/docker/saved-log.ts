@@ -1,0 +1,56 @@
+import { readdir, stat } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+
+import { Code, isSwarmError } from '../../base/index.js';
+import { LARGE_BYTES } from '../../features/adoption/model/own-files.js';
+import { logFrames, type ContainerInspect } from '../../platform/docker-client/index.js';
+import { containerPath, type Engine } from './engine.js';
+
+export interface LoggingContainer extends Pick<ContainerInspect, 'Id' | 'Config'> {
+  /** Only the driver `json-file` has one. */
+  readonly LogPath?: string;
+}
+
+/** A container's log, as `docker logs --timestamps` prints it. It is empty if the logging driver keeps none. */
+export async function* logText(
+  engine: Engine,
+  { Id, Config }: LoggingContainer,
+  tail: number | 'all',
+  signal: AbortSignal,
+): AsyncGenerator<Buffer, void, undefined> {
+  const query = { stdout: true, stderr: true, timestamps: true, tail };
+  const chunks = engine.client.stream({ method: 'GET', path: `${containerPath(Id)}/logs`, query }, signal);
+  try {
+    if (Config.Tty) yield* chunks;
+    else for await (const { data } of logFrames(chunks)) yield data;
+  } catch (error) {
+    if (isSwarmError(error, Code.UNIMPLEMENTED)) return;
+    // A power cut can damage a log for good. The engine then breaks off with a message, and so does the copy.
+    const isToldInStream = isSwarmError(error, Code.UNKNOWN) && error.details['status'] === undefined;
+    if (!isToldInStream) throw error;
+    yield Buffer.from(`${error.message}\n`);
+  }
+}
+
+/** Counts until the text ends, or is over the limit. */
+export async function lengthOf(text: AsyncIterable<Buffer>, bytesMax = Infinity): Promise<number> {
+  let bytes = 0;
+  for await (const { length } of text) {
+    bytes += length;
+    if (bytes > bytesMax) break;
+  }
+  return bytes;
+}
+
+/** The size of a log's files. Where those are out of reach, the log is read until it is known to be large. */
+export async function logSize(engine: Engine, container: LoggingContainer, signal: AbortSignal): Promise<number> {
+  const path = container.LogPath ? await engine.localPath(container.LogPath) : undefined;
+  if (path === undefined) return lengthOf(logText(engine, container, 'all', signal), LARGE_BYTES);
+  let bytes = 0;
+  for (const name of await readdir(dirname(path))) {
+    // The engine may rotate the files meanwhile.
+    const stats = name.startsWith(basename(path)) && (await stat(`${dirname(path)}/${name}`).catch(() => undefined));
+    if (stats) bytes += stats.size;
+  }
+  return bytes;
+}

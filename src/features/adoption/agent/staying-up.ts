@@ -1,0 +1,60 @@
+import type { ComposeProjects, PlainContainerState } from '../../../agent/exec/index.js';
+import { pollUntil, type Clock } from '../../../base/index.js';
+
+/** A container counts as up when it has run for this long. Source: Docker's restart policies. */
+const UP_MS = 10_000;
+
+/** An application may restart a few times until its database answers, and a health check needs time too. */
+const WATCH_MS = 60_000;
+const POLL_MS = 500;
+
+interface WatchDeps {
+  readonly projects: Pick<ComposeProjects, 'stateOf'>;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+/** The current run of a container, and when it was first seen. */
+interface Run {
+  readonly startedAt: string;
+  readonly sinceMs: number;
+}
+
+/**
+ * Watches containers that have just been started, until all that still run are up at the same time. Returns the others
+ * by their names, each with what is wrong.
+ */
+export async function failingAmong(
+  containers: readonly { readonly id: string; readonly name: string }[],
+  { projects, clock, signal }: WatchDeps,
+): Promise<Record<string, string>> {
+  const runs = new Map<string, Run>();
+  const failing = new Map<string, string>();
+  const look = async (): Promise<true | undefined> => {
+    let isSettled = true;
+    failing.clear();
+    for (const { id, name } of containers) {
+      const state = await projects.stateOf(id, signal);
+      const startedAt = state?.startedAt ?? '';
+      const earlier = runs.get(id);
+      const run = earlier?.startedAt === startedAt ? earlier : { startedAt, sinceMs: clock.monotonicMs() };
+      runs.set(id, run);
+      const fault = faultOf(state, clock.monotonicMs() - run.sinceMs);
+      if (fault === undefined) continue;
+      failing.set(name, fault);
+      const mayRecover = startedAt !== '';
+      if (mayRecover) isSettled = false;
+    }
+    return isSettled || undefined;
+  };
+  await pollUntil(look, { clock, signal, periodMs: POLL_MS, timeoutMs: WATCH_MS });
+  return Object.fromEntries(failing);
+}
+
+function faultOf(state: PlainContainerState | undefined, runningMs: number): string | undefined {
+  if (state === undefined) return 'was removed';
+  if (state.startedAt === '') return state.exitCode ? `has exited with code ${state.exitCode}` : 'has exited';
+  if (state.isRestarting === true || runningMs < UP_MS) return 'keeps restarting';
+  if (state.isUnhealthy === true) return 'is unhealthy';
+  return state.isStarting ? 'has not passed its health check yet' : undefined;
+}
