@@ -36,6 +36,7 @@ import {
 } from '../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError, within, type Clock } from '../base/index.js';
 import { createClient, isErrorOfKind, type CallOptions, type RpcChannel, type RpcClient } from '../rpc/index.js';
+import { TimeLimit } from './time-limit.js';
 
 /** Timeout of a call. It must be longer than an election. */
 const CALL_TIMEOUT_MS = 30_000;
@@ -108,13 +109,12 @@ export class Connection {
   readonly call: CallOptions;
   /** Options for a stream, which has no timeout. */
   readonly stream: CallOptions;
-  /** The user's timeout, which also limits the retries of a call. */
-  retryTimeoutMs: number | undefined;
 
   constructor(
     channel: RpcChannel,
     readonly clock: Clock,
     readonly signal: AbortSignal,
+    readonly timeLimit = new TimeLimit(clock),
   ) {
     this.control = createClient(Control, channel);
     this.logs = createClient(Logs, channel);
@@ -155,10 +155,10 @@ export class Connection {
 
 /** Retries while no leader answers. An election takes some seconds. */
 export async function withRetries<T>(
-  { clock, signal, retryTimeoutMs = Infinity }: Pick<Connection, 'clock' | 'signal'> & Partial<Connection>,
+  { clock, signal, timeLimit }: Pick<Connection, 'clock' | 'signal'> & Partial<Connection>,
   read: () => Promise<T>,
 ): Promise<T> {
-  const endMs = clock.monotonicMs() + Math.max(retryTimeoutMs, ATTEMPTS_MAX * RETRY_MS);
+  const endMs = clock.monotonicMs() + Math.max(timeLimit?.leftMs ?? Infinity, ATTEMPTS_MAX * RETRY_MS);
   for (let failed = 1; ; failed++) {
     try {
       return await read();

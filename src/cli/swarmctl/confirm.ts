@@ -9,7 +9,7 @@ export async function confirm(session: Session, question: string, otherwise = 'n
   if (!(await agrees(session, question))) throw new SwarmError(Code.ABORTED, otherwise);
 }
 
-export async function agrees({ terminal, signal }: Session, question: string): Promise<boolean> {
-  const answer = await terminal.readLine(`${question} [y/N] `, signal);
+export async function agrees({ terminal, signal, timeLimit }: Session, question: string): Promise<boolean> {
+  const answer = await timeLimit.pausedFor(terminal.readLine(`${question} [y/N] `, signal));
   return /^y(es)?$/i.test(answer.trim());
 }

@@ -18,6 +18,7 @@ import type { Workstation } from '../../features/machines/client/machine.js';
 import { isContextName } from '../../features/machines/client/ssh-target.js';
 import { DEFAULT_SOCKET } from '../../features/manager-address.js';
 import type { BackupCrypto, ScryptCost } from '../../features/operator/manager/index.js';
+import { TimeLimit } from '../../features/time-limit.js';
 import type { ContextChannel } from '../../platform/docker-command/dial-context.js';
 import type { SocketProblem } from '../../platform/user-paths.js';
 import { isConnectionError, type RpcChannel } from '../../rpc/index.js';
@@ -189,18 +190,20 @@ export class Program {
   }
 
   async #perform<O>(command: Command, body: Body<O>): Promise<void> {
-    const { terminal, clock, signal, environment } = this.#world;
+    const { terminal, clock, environment } = this.#world;
     const flags = globalFlags(command, environment);
+    using timeLimit = new TimeLimit(clock, timeoutOf(command.opts()), this.#world.signal);
+    const { signal } = timeLimit;
     const { context, socket } = flags;
     const channel: ContextChannel =
       context === undefined ? this.#world.dial(socket) : await this.#world.dialContext(context);
-    const session = new Session(flags, channel, terminal, clock, signal, environment);
+    const session = new Session(flags, channel, terminal, clock, signal, environment, timeLimit);
     this.#session = session;
     try {
-      session.retryTimeoutMs = timeoutOf(command.opts());
       await body(session, command.args, command.opts<O & object>());
       await channel.rememberManagers?.(signal).catch(() => undefined);
     } catch (error) {
+      if (timeLimit.failure !== undefined) throw timeLimit.failure;
       if (!isSwarmError(error, Code.UNAVAILABLE)) throw error;
       throw await (context === undefined ? this.#reachable(error, socket) : stillAdmitted(error, session));
     } finally {

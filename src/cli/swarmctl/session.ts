@@ -4,6 +4,7 @@ import type { Control } from '../../api/index.js';
 import { oneLine, type Clock } from '../../base/index.js';
 import { Connection } from '../../features/connection.js';
 import { swarmctlFor, withContextFlag, type ManagerAddress } from '../../features/manager-address.js';
+import type { TimeLimit } from '../../features/time-limit.js';
 import type { RpcChannel, RpcClient } from '../../rpc/index.js';
 import { messageJson, renderJson } from './render/json.js';
 import { renderTable, type Column } from './render/table.js';
@@ -28,8 +29,9 @@ export class Session extends Connection {
     signal: AbortSignal,
     /** Environment variables of the user. */
     readonly environment: Readonly<Record<string, string | undefined>>,
+    timeLimit?: TimeLimit,
   ) {
-    super(channel, clock, signal);
+    super(channel, clock, signal, timeLimit);
   }
 
   get command(): string {

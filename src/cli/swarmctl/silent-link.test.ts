@@ -1,9 +1,12 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 
 import { create, DeploymentSchema, ExtensionSchema, TaskSchema, TaskState } from '../../api/index.js';
-import { aborted } from '../../base/index.js';
+import { aborted, NEVER, orAborted } from '../../base/index.js';
+import type { DockerCommand } from '../../features/compose/client/docker-command.js';
 import { DEPLOYMENT_KIND, deploymentResource } from '../../features/stacks/model/index.js';
 import type { RpcChannel } from '../../rpc/index.js';
+import { swarmctlProgram } from './commands.js';
+import { processWorld } from './process-world.js';
 import { TestWorld, workerNode } from './world.test-helper.js';
 
 it.each([
@@ -33,6 +36,48 @@ it.each([
     err: expect.stringMatching(/gave up waiting, because the manager does not answer; the swarm continues\n$/),
   });
   expect(world.clock.monotonicMs() - startMs).toBeLessThan(26_000);
+});
+
+/** The operands and flags of each command that has `--timeout`. */
+const WAITING_COMMANDS: Readonly<Record<string, string>> = {
+  'stack deploy': 'shop --yes',
+  'stack rollback': 'shop',
+  'stack follow': 'shop',
+  'stack remove': 'shop',
+  'stack stop': 'shop',
+  'stack start': 'shop',
+  'stack restart': 'shop',
+  'service create': '--name web --image a',
+  'service update': 'web --image b',
+  'service scale': 'web=2',
+  'service rollback': 'web',
+  'service restart': 'web db',
+  'service run': 'job',
+  'data move': 'pg --to w2',
+  'data backup': 'pg',
+  'data restore': 'pg --yes',
+  'proxy enable': '',
+  'node drain': 'n1 --wait',
+};
+
+const WITH_TIMEOUT = swarmctlProgram(processWorld(NEVER)).tree.commands.flatMap((noun) =>
+  noun.commands
+    .filter(({ options }) => options.some(({ long }) => long === '--timeout'))
+    .map(({ names }) => `${noun.names[0]} ${names[0]}`),
+);
+
+it.each(WITH_TIMEOUT)('%s ends after its timeout, although the manager never answers', async (command) => {
+  const world = new TestWorld();
+  world.channel = silentAfter(world.connect(), () => true);
+  const run: DockerCommand['run'] = (_args, _options, signal) => orAborted(new Promise(() => undefined), signal);
+  world.openDocker = async () => ({ run, [Symbol.dispose]: () => undefined }) as DockerCommand;
+  const running = world.run(`${command} ${WAITING_COMMANDS[command]} --timeout 5s`);
+  await vi.dynamicImportSettled();
+  await world.clock.advance(15_000);
+  expect(await running).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/gave up waiting for .*: --timeout covers the whole command\n$/),
+  });
 });
 
 function silentAfter(channel: RpcChannel, isSilent: () => boolean): RpcChannel {

@@ -5,7 +5,7 @@ import { messageJson, renderJson } from '../render/json.js';
 import { resolveService } from '../../../features/resolve.js';
 import { followService } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 
 /** Adds `service run`. */
@@ -21,9 +21,8 @@ export function addRunCommand(noun: Noun): void {
 }
 
 async function runNow(session: Session, given: string, flags: WaitFlags): Promise<void> {
-  const timeoutMs = timeoutOf(flags);
   const run = await startRun(session, await resolveService(session, given));
   const name = run.spec?.annotations?.name ?? run.id;
   await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, run)) : name);
-  if (flags.detach !== true) await followService(session, run.id, { aim: 'end', timeoutMs });
+  if (flags.detach !== true) await followService(session, run.id, { aim: 'end' });
 }

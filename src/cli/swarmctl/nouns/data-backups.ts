@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import { nameOf, type TaskSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, ignoreMissing, isSwarmError, listOf, SwarmError } from '../../../base/index.js';
 import { BackupRuns, notesOfRun, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
+import { lockWaits } from '../../../features/backups/client/lock-waits.js';
 import { taskFrom, type RepositorySettings } from '../../../features/backups/client/repository.js';
 import { scheduleBackups } from '../../../features/backups/client/schedule.js';
 import { backupsOfStack } from '../../../features/backups/client/stack-volumes.js';
@@ -14,7 +15,7 @@ import { eventText, type EventTexts } from '../render/events.js';
 import { resolve } from '../../../features/resolve.js';
 import { followService } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseBind } from '../values/mounts.js';
@@ -93,7 +94,6 @@ export async function backUp(session: Session, [volume = '']: readonly string[],
 
 /** Only the volume that the user has named decides the exit code. */
 async function backUpService(session: Session, volume: string, flags: BackupFlags): Promise<void> {
-  timeoutOf(flags);
   await writeJob(session, volume, flags);
   const runs = new BackupRuns(session);
   await backUpVolume(session, runs, volume, flags);
@@ -110,11 +110,10 @@ function describesJob({ secret, image, network, bind, keep, pause, allowChanges,
 }
 
 async function backUpVolume(session: Session, runs: BackupRuns, volume: string, flags: BackupFlags): Promise<void> {
-  const timeoutMs = timeoutOf(flags);
   const run = await runs.of(volume);
   if (flags.detach === true) return session.print(run.spec?.annotations?.name ?? run.id);
   try {
-    await followService(session, run.id, { aim: 'end', timeoutMs });
+    await followService(session, run.id, { aim: 'end', waitsOf: lockWaits(session) });
   } catch (error) {
     if (!isSwarmError(error, Code.ABORTED)) throw error;
     const reason = await whyRunFailed(session, run, jobNotes(session));

@@ -14,9 +14,13 @@ export async function moveAndShow(
   session: Session,
   request: Parameters<typeof moveVolumes>[1],
   nodeName: string,
-  { detach = false, timeoutMs }: { readonly detach?: boolean | undefined; readonly timeoutMs: number | undefined },
+  {
+    detach = false,
+    timeoutMs,
+  }: { readonly detach?: boolean | undefined; readonly timeoutMs?: number | undefined } = {},
 ): Promise<readonly string[]> {
-  const moved = await moveVolumes(session, request, moveProgress(session)).catch(async (error: unknown) => {
+  const moving = moveVolumes(session, request, moveProgress(session));
+  const moved = await session.timeLimit.waitingFor(`the move to ${nodeName}`, moving).catch(async (error: unknown) => {
     if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
     throw error;
   });

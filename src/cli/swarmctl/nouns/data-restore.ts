@@ -99,7 +99,7 @@ export function addRestoreCommand(noun: Noun): void {
         new Option('-y, --yes', 'do not prompt for confirmation'),
         new Option('--allow-empty', 'with --yes: let lost volumes without a backup start empty'),
         new Option('-d, --detach', 'do not wait; the leader completes the restore'),
-        new Option('--timeout <duration>', 'after the switch, stop waiting for the tasks after this time'),
+        new Option('--timeout <duration>', 'stop waiting after this time; the leader completes the restore'),
         ...repositoryOptions(),
       ],
     },

@@ -10,7 +10,7 @@ import { ago } from '../render/human.js';
 import { backupText } from '../render/last-backup.js';
 import type { Column } from '../render/table.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseMilliseconds } from '../values/duration.js';
@@ -71,7 +71,7 @@ export function addDataCommands(program: Program): void {
           '-d, --detach',
           'do not wait until the tasks run; the copy still needs this command, and ends with it',
         ),
-        new Option('--timeout <duration>', 'after the copy, stop waiting for the tasks after this time'),
+        new Option('--timeout <duration>', 'give up after this time; that cancels an unfinished copy'),
       ],
     },
     move,
@@ -150,12 +150,11 @@ function restoreText({ backupTest, backedUpAt }: DataVolume, nowMs: number): str
 
 async function move(session: Session, volumes: readonly string[], flags: MoveFlags): Promise<void> {
   if (flags.to === undefined) throw new UsageError('--to: name the new node, such as --to w2');
-  const timeoutMs = timeoutOf(flags);
   const stallMs = stallMsOf(flags);
   const node = await resolveReadyNode(session, flags.to);
   const [replace, ignoreRoom] = [flags.replace === true, flags.ignoreRoom === true];
   const request = { volumes: [...volumes], nodeId: node.id, replace, ignoreRoom, stallMs };
-  await moveAndShow(session, request, flags.to, { detach: flags.detach, timeoutMs });
+  await moveAndShow(session, request, flags.to, { detach: flags.detach });
 }
 
 function stallMsOf({ stallTimeout }: MoveFlags): bigint {

@@ -6,7 +6,6 @@ import { resolveNode, resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
 import { renderTable } from '../render/table.js';
 import { followService } from '../service/follow.js';
-import { timeoutOf } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { moveAndShow } from './data-move.js';
@@ -36,7 +35,6 @@ export async function drainWithData(
   flags: MoveDataFlags,
   drain: () => Promise<void>,
 ): Promise<void> {
-  const following = { aim: 'restart', timeoutMs: timeoutOf(flags) } as const;
   const node = await resolveNode(session, given);
   const targetIds = await Promise.all((flags.to ?? []).map(async (to) => (await resolveReadyNode(session, to)).id));
   if (targetIds.includes(node.id)) throw new UsageError(`--to: name another node than ${given}, which is drained`);
@@ -49,13 +47,13 @@ export async function drainWithData(
   try {
     const followed = new Set<string>();
     for (const { volumes, nodeId, hostname } of moves) {
-      for (const id of await moveAndShow(session, { volumes, nodeId }, hostname, following)) followed.add(id);
+      for (const id of await moveAndShow(session, { volumes, nodeId }, hostname)) followed.add(id);
     }
     await checkNothingLeft(session, node);
     await drain();
     await checkNothingLeft(session, node);
     // Until a service has run on its copy, the old node's files may still be needed.
-    for (const id of movedServiceIds) if (!followed.has(id)) await followService(session, id, following);
+    for (const id of movedServiceIds) if (!followed.has(id)) await followService(session, id, { aim: 'restart' });
   } catch (error) {
     await session.note(`do not remove node ${given} yet; to continue, repeat this command`);
     throw error;

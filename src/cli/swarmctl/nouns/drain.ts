@@ -11,7 +11,6 @@ import { listOption, type Noun } from '../program.js';
 import { resolveNode } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
-import { parseMilliseconds } from '../values/duration.js';
 import { drainWithData, type MoveDataFlags } from './drain-data.js';
 
 /** Maximum number of reasons that one line shows for waiting tasks. */
@@ -36,7 +35,7 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       description: 'Move the tasks of nodes elsewhere; without --wait, all of them stop at once',
       options: [
         new Option('--wait', 'avoid downtime: start replacements elsewhere first, and wait until the node is drained'),
-        new Option('--timeout <duration>', 'with --wait or --move-data: stop waiting for tasks after this time'),
+        new Option('--timeout <duration>', 'with --wait or --move-data: stop waiting after this time'),
         new Option('--move-data', "first move the node's volumes to nodes that fit; implies --wait"),
         listOption('--to <nodes>', 'with --move-data: the nodes to choose from (default: all active nodes)'),
         new Option('--plan', 'with --move-data: only show which volume would go where'),
@@ -61,10 +60,9 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
         }
         return;
       }
-      const timeoutMs = flags.timeout === undefined ? undefined : parseMilliseconds('--timeout', flags.timeout);
       const drainSafely = async (given: string): Promise<void> => {
         await drain(given, safelyDrainedNode);
-        await follow(session, given, timeoutMs);
+        await follow(session, given);
       };
       if (flags.moveData !== true) return forEach(session, nodes, drainSafely);
       const [given = '', ...others] = nodes;
@@ -75,9 +73,9 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
   );
 }
 
-async function follow(session: Session, given: string, timeoutMs: number | undefined): Promise<void> {
+async function follow(session: Session, given: string): Promise<void> {
   let shown = '';
-  const { kind } = await followDrain(session, (await resolveNode(session, given)).id, timeoutMs, async (state) => {
+  const { kind } = await followDrain(session, (await resolveNode(session, given)).id, async (state) => {
     if (stateText(state) !== shown) await session.note(`node ${given}: ${(shown = stateText(state))}`);
   });
   if (kind === 'drained') return;

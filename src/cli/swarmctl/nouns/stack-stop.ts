@@ -11,7 +11,7 @@ import type { Noun } from '../program.js';
 import { renderJson } from '../render/json.js';
 import { WAIT_OPTIONS } from '../service/options.js';
 import { ProgressView } from '../service/progress-view.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { readServices, serviceIn } from './stack-daily.js';
 
@@ -27,23 +27,22 @@ export function addStopCommands(noun: Noun): void {
     noun.command<WaitFlags>(
       { usage: `${verb} <stack> [services...]`, description, options: WAIT_OPTIONS() },
       async (session, [stack = '', ...names], flags) => {
-        const timeoutMs = timeoutOf(flags);
         const { services } = await readServices(session, stack);
         const named = names.map((name) => serviceIn(services, stack, name).id);
         const { serviceIds, notes } = await sendVerb(session, verb, { stack, serviceIds: named });
         for (const note of notes) await session.note(`note: ${oneLine(note)}`);
         if (serviceIds.length === 0) await session.note(`stack ${stack} has only jobs, so there is nothing to ${verb}`);
-        else if (flags.detach !== true) await follow(session, verb, serviceIds, timeoutMs);
+        else if (flags.detach !== true) await follow(session, verb, serviceIds);
         if (session.flags.json) await session.print(renderJson({ stack, serviceIds, notes }));
       },
     );
   }
 }
 
-async function follow(session: Session, verb: Verb, ids: string[], timeoutMs: number | undefined): Promise<void> {
+async function follow(session: Session, verb: Verb, ids: string[]): Promise<void> {
   const [view, shown] = [new ProgressView(session.terminal), new Map<string, Progress>()];
   const wait = async (id: string): Promise<void> => {
-    await awaitService(session, id, { aim: 'restart', timeoutMs }, (now) => view.show(...shown.set(id, now).values()));
+    await awaitService(session, id, { aim: 'restart' }, (now) => view.show(...shown.set(id, now).values()));
     if (isStopped(await readService(session, id)) === (verb === 'stop')) return;
     const text = `service ${shown.get(id)?.name ?? id} was ${verb === 'stop' ? 'started' : 'stopped'} again meanwhile`;
     throw new SwarmError(Code.ABORTED, text);
@@ -52,7 +51,7 @@ async function follow(session: Session, verb: Verb, ids: string[], timeoutMs: nu
   await Promise.allSettled(waits.values());
   if (session.signal.aborted) await session.note(`swarmctl: stopped waiting; the swarm continues the ${verb}`);
   session.signal.throwIfAborted();
-  await forEach(session, ids, async (id) => waits.get(id));
+  await forEach(session, ids, async (id) => waits.get(id), { haveBegun: true });
   if (verb === 'stop') await warnOfLostNodes(session, ids);
 }
 

@@ -1,3 +1,4 @@
+import { orAborted } from '../../../base/index.js';
 import { composeNotes } from '../../../client/text/compose-notes.js';
 import type { ComposeDeps, DeployTools } from '../../../features/compose/client/deps.js';
 import { pushWriter } from '../nouns/image.js';
@@ -14,7 +15,7 @@ export function composeDeps(session: Session, tools: DeployTools): ComposeDeps {
       ...tools,
       environment,
       readFile: (path, bytesMax) => terminal.readFile(path, bytesMax),
-      readInput: (bytesMax) => terminal.readInput(bytesMax),
+      readInput: (bytesMax) => orAborted(terminal.readInput(bytesMax), session.signal),
     },
     report: async (event) => {
       await note(event);

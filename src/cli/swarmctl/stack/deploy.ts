@@ -21,6 +21,9 @@ import { awaitEarlierTakeover, continuesText, followAdoption } from './follow-ta
 import { showPlan } from './show-plan.js';
 import { submitAgreed, type SubmitFlags } from './submit.js';
 
+/** A takeover that runs out of time starts Compose again, and the user must learn whether that has worked. */
+const WAY_BACK_MS = 180_000;
+
 export type DeployFlags = ProjectOptions & SubmitFlags & { readonly backup?: boolean };
 
 /** Builds a Compose project, shows the plan, asks, deploys and waits. */
@@ -30,7 +33,7 @@ export async function deployProject(
   flags: DeployFlags,
   world: DeployTools,
 ): Promise<void> {
-  // A wrong timeout must not be found only after the build.
+  const { timeLimit } = session;
   const timeoutMs = timeoutOf(flags);
   const asks = !isOnlyShown(flags) && flags.yes !== true;
   if (asks && !session.terminal.isInputTyped) {
@@ -50,10 +53,13 @@ export async function deployProject(
     agrees(session, oneLine(`Plan to take over ${describeProject(found)}, with its data?`));
   const request = { stack, flags: { ...flags, timeoutMs }, review, offerTakeover: asks ? offer : undefined };
   const send = async () => {
-    using toolchain = await openToolchain(composeDeps(session, world)).catch(stopped);
-    const ready = await readyProject(toolchain, request).catch(stopped);
+    using toolchain = await timeLimit.waitingFor('docker', openToolchain(composeDeps(session, world))).catch(stopped);
+    const ready = await timeLimit
+      .waitingFor('Compose to read and build the project', readyProject(toolchain, request))
+      .catch(stopped);
     if (ready === undefined) return undefined;
-    const agree = (isFirst: boolean) => ready.agree(isFirst).catch(stopped);
+    const agree = (isFirst: boolean) =>
+      timeLimit.waitingFor('the plan, or for the nodes to get their images', ready.agree(isFirst)).catch(stopped);
     const backUp = flags.backup === true ? () => backUpFirst(session, stack) : undefined;
     const submitted = submitAgreed(session, { stack, order: ready.order, flags, agree, backUp });
     return await submitted.then(
@@ -63,6 +69,7 @@ export async function deployProject(
   };
   if (flags.adopt !== undefined) await awaitEarlierTakeover(session, stack);
   const sent = await send();
+  if (sent === 'takeover') timeLimit.extend(WAY_BACK_MS);
   if (sent === 'takeover')
     await (flags.detach === true ? session.note(continuesText(session, stack)) : followAdoption(session, stack));
   else if (sent !== undefined)

@@ -3,6 +3,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { create, DeploymentOrderSchema, StackPlanSchema } from '../../../api/index.js';
 import { NEVER, refusal } from '../../../base/index.js';
 import type { PlannedDeployment } from '../../../features/deployments/client/index.js';
+import { TimeLimit } from '../../../features/time-limit.js';
 import { SimClock } from '../../../sim/index.js';
 import type { Session } from '../session.js';
 import { submitAgreed } from './submit.js';
@@ -16,6 +17,7 @@ function sendClaiming(isOutdated: PlannedDeployment['isOutdated']): Promise<unkn
   const session = {
     clock: new SimClock(),
     signal: NEVER,
+    timeLimit: new TimeLimit(new SimClock()),
     note: async (text: string) => void events.push(text),
     data: { assignData: async () => void events.push('assigns') },
   } as unknown as Session;

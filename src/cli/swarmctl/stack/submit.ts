@@ -6,7 +6,7 @@ import {
   type Following,
   type Submission,
 } from '../../../features/deployments/client/index.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 
 export interface SubmitFlags extends WaitFlags {
@@ -18,7 +18,7 @@ export async function submitAgreed(
   session: Session,
   { flags, ...rest }: Pick<Submission, 'stack' | 'order' | 'agree' | 'backUp'> & { readonly flags: SubmitFlags },
 ): Promise<Following> {
-  const how = { takeOver: flags.takeOver === true, asks: flags.yes !== true, timeoutMs: timeoutOf(flags) };
+  const how = { takeOver: flags.takeOver === true, asks: flags.yes !== true };
   try {
     return await submitDeployment(session, { ...rest, ...how }, submitNotes(session, rest.stack));
   } catch (error) {

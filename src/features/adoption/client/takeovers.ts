@@ -1,5 +1,5 @@
 import type { Takeover } from '../../../api/index.js';
-import { Code, isSwarmError, refusal, sleep } from '../../../base/index.js';
+import { Code, isSwarmError, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { withRetries, type Connection, type Report } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import { isUnderWay } from '../model/takeovers.js';
@@ -31,5 +31,7 @@ export async function followTakeover(
     await report(takeover);
     if (takeover.trouble === '') soundMs = clock.monotonicMs();
     if (!isUnderWay(takeover) || clock.monotonicMs() - soundMs >= TROUBLE_MS_MAX) return takeover;
+    if (connection.timeLimit.leftMs === 0)
+      throw new SwarmError(Code.DEADLINE_EXCEEDED, `gave up waiting for the takeover by ${stack}`);
   }
 }

@@ -7,7 +7,8 @@ const POLL_MS = 250;
 
 /** What the leader would do, or the restore that it is doing already. It reads the repository, which takes its time. */
 export function planRestore(connection: Connection, request: RestoreRequest): Promise<PlanRestoreResponse> {
-  return withRetries(connection, () => connection.restores.planRestore(request, connection.stream));
+  const planning = withRetries(connection, () => connection.restores.planRestore(request, connection.stream));
+  return connection.timeLimit.waitingFor('the list of snapshots', planning);
 }
 
 /** From here on, the leader completes the restore. */
@@ -35,6 +36,8 @@ export async function awaitRestore(
       return { restore, serviceIds };
     }
     await report(restore);
+    if (connection.timeLimit.leftMs === 0)
+      throw new SwarmError(Code.DEADLINE_EXCEEDED, 'gave up waiting for the restore');
     await sleep(clock, POLL_MS, signal);
   }
 }

@@ -58,6 +58,7 @@ import {
   taskWithKeys,
 } from '../model/index.js';
 import { attemptsOf, putAttempts, removeAttempts, STATE_SUBJECT, withAttempt } from './attempts.js';
+import { LockRemover } from './lock-remover.js';
 import { RepositoryChecks } from './repository-checks.js';
 import { SESSION_MS, withSession, type SessionDeps } from './repository-session.js';
 import { stateDueMs, stateFingerprint } from './state-plan.js';
@@ -115,7 +116,8 @@ export class SwarmBackupServer implements Component {
       };
       return runReconciler(() => reconciler, this.#deps, inner);
     };
-    return runTogether(signal, [keep, (inner) => this.#checks.run(inner)]);
+    const locks = new LockRemover(this.#deps);
+    return runTogether(signal, [keep, (inner) => this.#checks.run(inner), (inner) => locks.run(inner)]);
   }
 
   async #reconcile(startMs: number, signal: AbortSignal): Promise<number | undefined> {

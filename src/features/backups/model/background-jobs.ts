@@ -17,7 +17,7 @@ export function isBackgroundJob({ spec }: Service): boolean {
   const action = spec?.annotations?.labels[ONE_OFF_OF_LABEL] === '' ? resticActionOf(spec.task) : undefined;
   if (action === undefined) return false;
   const isTest = variableIn(containerOfSpec(spec?.task)?.env ?? [], AUTOMATIC_VARIABLE) !== undefined;
-  return isTest || ['snapshots', 'check', 'prune'].includes(action);
+  return isTest || ['snapshots', 'check', 'prune', 'unlock'].includes(action);
 }
 
 /** Removes those that have secrets or configs of a service that is being removed, as with its whole stack. */

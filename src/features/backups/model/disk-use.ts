@@ -7,5 +7,5 @@ export const IDLE_SCRIPT = 'trap exit TERM; sleep';
 /** Whether a node with a full disk may run it: it stores, reads or tries a backup, and fills no volume. */
 export function suitsFullDisk(task: TaskSpec): boolean {
   const isIdle = containerOfSpec(task)?.command[2]?.startsWith(IDLE_SCRIPT) === true;
-  return isIdle || ['backup', 'snapshots', 'start'].includes(resticActionOf(task) ?? '');
+  return isIdle || ['backup', 'snapshots', 'start', 'unlock'].includes(resticActionOf(task) ?? '');
 }

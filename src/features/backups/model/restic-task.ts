@@ -80,7 +80,7 @@ export type ResticAction =
   | Backup
   | Fill
   | Start
-  | { readonly kind: 'snapshots' | 'prune' }
+  | { readonly kind: 'snapshots' | 'prune' | 'unlock' }
   | { readonly kind: 'check'; readonly share: string };
 
 interface Parts {
@@ -133,6 +133,7 @@ function partsOf(action: ResticAction): Parts {
       return startParts(action);
     case 'snapshots':
     case 'prune':
+    case 'unlock':
       return { args: [action.kind] };
     case 'check':
       return { args: ['check', action.share] };

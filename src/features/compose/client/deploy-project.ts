@@ -42,7 +42,7 @@ import { prepare, type Prepared } from './prepare.js';
 import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
 import { projectSteps } from './project-plan.js';
-import { fetchImages, takeoverObstacles, takeoverRequest } from './takeover.js';
+import { fetchImages, takeoverObstacles, takeoverRequest, takeoverTimeMs } from './takeover.js';
 
 export interface ProjectOptions extends ProjectFlags, BuildFlags {
   /** Only these are built and changed. None stands for all. */
@@ -256,7 +256,7 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
     stack,
     declared: { ...declared, previewMs: flags.previewMs ?? 0 },
     claims: Object.fromEntries(claims),
-    adoption: takeoverRequest(translated, flags.timeoutMs),
+    adoption: takeoverRequest(translated, takeoverTimeMs(flags.timeoutMs, connection.timeLimit.leftMs)),
     variableSources: { files: translated.opened.envFiles },
   };
   const planned = await planDeployment(connection, wanted, machine.files.random);

@@ -14,6 +14,14 @@ import { membersOf } from '../model/project.js';
 import type { ProjectDeps } from './compose-cli.js';
 import type { Prepared } from './prepare.js';
 
+/** A slow build must not doom a takeover, which fails only after it has stopped the application. */
+const TAKEOVER_MS_MIN = 60_000;
+
+/** How long the stack may take to start: what is left of the user's timeout. Without one, the leader decides. */
+export function takeoverTimeMs(timeoutMs: number | undefined, leftMs: number): number | undefined {
+  return timeoutMs && Math.ceil(Math.min(timeoutMs, Math.max(leftMs, TAKEOVER_MS_MIN)));
+}
+
 /** Undefined unless the deployment takes a project over. */
 export function takeoverRequest(
   { site, folders, claims, opened }: Prepared,

@@ -14,10 +14,12 @@ const PAUSE_PER_POLL = 4;
 
 export interface FollowOptions {
   readonly aim: Aim;
-  /** Give up if the service is not settled by then. Undefined: no limit. */
+  /** Give up if the service is not settled by then. The connection's time limit applies too. */
   readonly timeoutMs?: number | undefined;
   /** Sees the tasks at each poll, and may throw. While it returns false, the service does not count as settled. */
   readonly isSteady?: (tasks: readonly Task[]) => boolean;
+  /** What running tasks wait for, which their status does not tell. */
+  readonly waitsOf?: (tasks: readonly Task[]) => Promise<readonly string[]>;
 }
 
 /**
@@ -33,14 +35,16 @@ export async function awaitService(
 ): Promise<void> {
   const { clock, signal } = connection;
   const startMs = clock.monotonicMs();
-  const deadlineMs = startMs + (options.timeoutMs ?? Infinity);
+  const deadlineMs = connection.timeLimit.deadlineMs(options.timeoutMs);
   let since: Pick<Progress, 'state' | 'reasons'> = { state: 'working', reasons: [] };
   let sinceMs = startMs;
   let cause = '';
   while (true) {
     const polledMs = clock.monotonicMs();
     const seen = await pollBy(connection, deadlineMs, (limited) => readViewWithRetries(limited, serviceId));
-    const progress = withVersion(judgeProgress(seen, options.aim), seen.service);
+    const judged = withVersion(judgeProgress(seen, options.aim), seen.service);
+    const waits = (await options.waitsOf?.(seen.tasks)) ?? [];
+    const progress = { ...judged, reasons: [...judged.reasons, ...waits] };
     cause = rollbackCause(seen.service) ?? cause;
     await report(progress);
     const nowMs = clock.monotonicMs();

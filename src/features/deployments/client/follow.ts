@@ -37,8 +37,8 @@ export interface FailedTask {
 }
 
 /** The time counts from now. */
-export function followingRecord(connection: Connection, deployment: Deployment, timeoutMs = Infinity): Following {
-  return { deployment, reread: readRecord, deadlineMs: connection.clock.monotonicMs() + timeoutMs };
+export function followingRecord(connection: Connection, deployment: Deployment, timeoutMs?: number): Following {
+  return { deployment, reread: readRecord, deadlineMs: connection.timeLimit.deadlineMs(timeoutMs) };
 }
 
 /** Reports the record after each check, and returns it when the deployment has ended, well or not. */

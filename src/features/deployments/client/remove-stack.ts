@@ -159,7 +159,7 @@ async function untilEnded(
   const { control, clock, signal } = connection;
   const startMs = clock.monotonicMs();
   let isTold = false;
-  const deadlineMs = startMs + (timeoutMs ?? Infinity);
+  const deadlineMs = connection.timeLimit.deadlineMs(timeoutMs);
   const poll = async (): Promise<readonly Node[] | undefined> => {
     const waitedMs = clock.monotonicMs() - startMs;
     const left = (await pollBy(connection, deadlineMs, readTasks)).filter(isOnNode);
@@ -173,7 +173,7 @@ async function untilEnded(
     );
     if (stopping.length === 0) return hosts;
     const services = [...new Set(stopping.map(({ serviceAnnotations }) => serviceAnnotations?.name ?? ''))].sort();
-    if (timeoutMs !== undefined && waitedMs >= timeoutMs) {
+    if (startMs + waitedMs >= deadlineMs) {
       throw new SwarmError(
         Code.DEADLINE_EXCEEDED,
         `gave up waiting: tasks of ${services.join(', ')} are still stopping`,

@@ -46,10 +46,10 @@ export interface Submission {
   readonly takeOver: boolean;
   /** Makes a plan, and throws unless the user agrees to it. */
   readonly agree: (isFirst: boolean) => Promise<Agreed>;
-  /** Runs when it is the stack's turn, and throws if it fails. Its time does not count. */
+  /** Runs when it is the stack's turn, and throws if it fails. */
   readonly backUp?: (() => Promise<DeploymentOrder['snapshots']>) | undefined;
   /** For the wait for the stack's turn and for the deployment together. */
-  readonly timeoutMs: number | undefined;
+  readonly timeoutMs?: number | undefined;
   /** Whether `agree` asks somebody. The time then starts over after each answer. */
   readonly asks: boolean;
 }
@@ -102,18 +102,16 @@ export async function submitDeployment(
   submission: Submission,
   report: Report<SubmitEvent>,
 ): Promise<Following> {
-  const { stack, order, takeOver, agree, backUp, asks, timeoutMs = Infinity } = submission;
+  const { stack, order, takeOver, agree, backUp, asks, timeoutMs } = submission;
   const { clock, signal } = connection;
   const assigned = new Map<string, string>();
   let deadlineMs = Infinity;
   const attempt = async (isFirst: boolean): Promise<Following> => {
     const { planned, claims = [] } = await agree(isFirst);
-    if (isFirst || asks) deadlineMs = clock.monotonicMs() + timeoutMs;
+    if (isFirst || asks) deadlineMs = connection.timeLimit.deadlineMs(timeoutMs);
     for (let isClaimed = false; ; isClaimed = true) {
       if (!takeOver) await awaitTurn(connection, stack, deadlineMs, report);
-      const turnMs = clock.monotonicMs();
       const snapshots = (await backUp?.()) ?? {};
-      deadlineMs += clock.monotonicMs() - turnMs;
       if (!isClaimed && claims.length > 0) {
         // Another deployment may have put these volumes to use on another node.
         if (await planned.isOutdated()) throw new PlanOutdated(stack);

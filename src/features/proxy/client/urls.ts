@@ -16,11 +16,12 @@ export interface UrlWait {
 /** Checks the URLs of the services' stacks. After the timeout, some are still pending. An older leader checks none. */
 export async function awaitUrls(
   connection: Connection,
-  { id, serviceIds, timeoutMs = Infinity }: UrlWait,
+  { id, serviceIds, timeoutMs }: UrlWait,
   report: Report<readonly UrlCheck[]>,
 ): Promise<readonly UrlCheck[]> {
   const { clock, signal, proxy, call } = connection;
-  const [request, endMs] = [{ id, serviceIds: [...serviceIds] }, clock.monotonicMs() + timeoutMs];
+  const request = { id, serviceIds: [...serviceIds] };
+  const endMs = connection.timeLimit.deadlineMs(timeoutMs);
   for (let looks = 1; ; looks++) {
     const { urls = [] } =
       (await withRetries(connection, () => proxy.checkUrls(request, call)).catch(unlessUnknown)) ?? {};

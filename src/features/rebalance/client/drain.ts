@@ -23,18 +23,17 @@ export type DrainState =
 export async function followDrain(
   connection: Connection,
   nodeId: string,
-  timeoutMs: number | undefined,
   report: Report<DrainState>,
 ): Promise<DrainState> {
-  const { clock, signal } = connection;
-  const deadlineMs = clock.monotonicMs() + (timeoutMs ?? Infinity);
+  const { clock, signal, timeLimit } = connection;
+  const deadlineMs = timeLimit.deadlineMs();
   let state!: DrainState;
   const poll = async (): Promise<DrainState | undefined> => {
     state = await pollBy(connection, deadlineMs, (limited) => drainStateOf(limited, nodeId));
     await report(state);
     return state.kind === 'drained' || state.kind === 'cancelled' ? state : undefined;
   };
-  return (await pollUntil(poll, { clock, signal, periodMs: POLL_PERIOD_MS, timeoutMs })) ?? state;
+  return (await pollUntil(poll, { clock, signal, periodMs: POLL_PERIOD_MS, timeoutMs: timeLimit.leftMs })) ?? state;
 }
 
 async function drainStateOf(connection: Connection, nodeId: string): Promise<DrainState> {

@@ -41,14 +41,28 @@ create() {
     fail unreachable
 }
 
+# client/lock-waits.ts reads these lines. The first wait is short, so that a user soon learns of it.
 locked() {
+  patience=5s
   for _ in $(seq $lock_minutes_max); do
-    run restic --retry-lock 1m "$@"
+    run restic --retry-lock $patience "$@"
     code=$?
     [ $code = 11 ] || break
+    echo 'waiting for a lock of the repository'
+    patience=1m
     run restic unlock
   done
+  [ $patience = 5s ] || echo 'the wait for the lock is over'
+  # A restic that was killed, as for lack of memory, has left its lock.
+  [ "$code" -le 128 ] || run timeout $open_seconds restic unlock
   return "$code"
+}
+
+# Runs under the host name of a dead task. restic removes a lock of its own host if no process has the lock's process
+# id. A thread of the first restic may have that id by chance, but none of the second.
+unlock() {
+  is_there || fail noRepository
+  run timeout $open_seconds restic unlock && run timeout $open_seconds restic unlock || fail unreachable
 }
 
 # An older restic would fail only on the day of the restore.

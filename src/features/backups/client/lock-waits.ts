@@ -1,0 +1,30 @@
+import { LogStream, taskState, TaskState, type Task } from '../../../api/index.js';
+import { backOffMs, within } from '../../../base/index.js';
+import type { Connection } from '../../connection.js';
+import { logOf } from '../../jobs/model/single-run.js';
+
+/** The lines with which the backup program begins and ends a wait. */
+const WAIT_LINE = /^(waiting for a lock of the repository|the wait for the lock is over)$/gm;
+
+const READ_PERIOD = { factorMs: 2_000, maxMs: 10_000 };
+
+/** A node that does not answer must not hold up the progress. */
+const READ_TIMEOUT_MS = 3_000;
+
+/** Returns a function that tells whether the run of a backup waits for a lock. Only the log of its task knows that. */
+export function lockWaits({ logs, clock, signal }: Connection): (tasks: readonly Task[]) => Promise<readonly string[]> {
+  let reads = 0;
+  let dueMs = clock.monotonicMs() + READ_PERIOD.factorMs;
+  let isWaiting = false;
+  return async (tasks) => {
+    const task = tasks.find((one) => taskState(one) === TaskState.RUNNING);
+    if (task === undefined) return [];
+    if (clock.monotonicMs() >= dueMs) {
+      const read = (limited: AbortSignal) => logOf(logs, task.id, LogStream.STDOUT, limited);
+      const log = await within(clock, READ_TIMEOUT_MS, signal, read).catch(() => undefined);
+      if (log !== undefined) isWaiting = log.match(WAIT_LINE)?.at(-1)?.startsWith('waiting') === true;
+      dueMs = clock.monotonicMs() + backOffMs(++reads, READ_PERIOD);
+    }
+    return isWaiting ? ['it waits for a lock of the repository, which a backup, restore or prune holds'] : [];
+  };
+}

@@ -1,0 +1,73 @@
+import {
+  containerOfSpec,
+  taskState,
+  TaskState,
+  type ConfigReference,
+  type Mount,
+  type SecretReference,
+  type Task,
+  type TaskSpec,
+} from '../../../api/index.js';
+import { CRON_OF_LABEL, isPreviewTask, ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
+import { resticActionOf } from './background-jobs.js';
+import { IDLE_SCRIPT } from './disk-use.js';
+import { variableIn } from './job-settings.js';
+import { BACKUP_PIPE_LABEL } from './labels.js';
+import { SCRATCH_FILES } from './pipe.js';
+import { resticTask, withContainer } from './restic-task.js';
+import { RESTORE_ROOT } from './script.js';
+
+/** What the backup program does under a lock. */
+const LOCKING_ACTIONS = ['backup', 'restore', 'load', 'check', 'prune'];
+
+/** A container has been killed, or its machine has gone down. After SIGTERM, restic removes its lock itself. */
+const KILLED_EXIT_CODES = [137, 255];
+
+/** By default, the host name of a container is this much of its id. Source: Docker Engine. */
+const HOSTNAME_LENGTH = 12;
+
+/**
+ * Whether restic was killed in this task of the swarm's backups. Only a node's report that the container has ended
+ * counts: on a node that is down or was removed, restic may still run, and need its lock.
+ */
+export function mayHaveLeftLock(task: Task): boolean {
+  const state = taskState(task);
+  if (state !== TaskState.FAILED && state !== TaskState.SHUTDOWN) return false;
+  const { containerId = '', pid = 0, exitCode = 0 } = task.status?.runtimeStatus.value ?? {};
+  const isKilled = containerId !== '' && pid === 0 && KILLED_EXIT_CODES.includes(exitCode);
+  // A host name that a user has chosen may be that of a restic which still runs.
+  return isKilled && containerOfSpec(task.spec)?.hostname === '' && takesLocks(task);
+}
+
+/**
+ * The task that removes the locks of a dead one. A lock names its host and its process, and `restic unlock` removes
+ * those of its own host whose process is gone. So this task gets the dead one's host name, and its way to the
+ * repository.
+ */
+export function unlockingTask({ spec, status }: Task): TaskSpec | undefined {
+  const container = containerOfSpec(spec);
+  if (spec === undefined || container === undefined) return undefined;
+  const { [BACKUP_PIPE_LABEL]: _, ...labels } = container.labels;
+  const backedUpPath = variableIn(container.env, 'BACKUP_PATH');
+  const isData = ({ target }: Mount): boolean => target === backedUpPath || target.startsWith(`${RESTORE_ROOT}/`);
+  const task = withContainer(spec, {
+    hostname: status?.runtimeStatus.value?.containerId.slice(0, HOSTNAME_LENGTH) ?? '',
+    labels,
+    mounts: container.mounts.filter((mount) => !isData(mount)),
+    secrets: container.secrets.filter(isForRestic),
+    configs: container.configs.filter(isForRestic),
+  });
+  return resticTask({ task }, { kind: 'unlock' });
+}
+
+function takesLocks({ spec, serviceAnnotations }: Task): boolean {
+  const labels = serviceAnnotations?.labels ?? {};
+  const isRunOrLeaderJob = labels[CRON_OF_LABEL] !== undefined || labels[ONE_OFF_OF_LABEL] === '';
+  const isSession = containerOfSpec(spec)?.command[2]?.startsWith(IDLE_SCRIPT) === true;
+  const runsRestic = isSession || LOCKING_ACTIONS.includes(resticActionOf(spec) ?? '');
+  return isRunOrLeaderJob && runsRestic && !isPreviewTask(spec);
+}
+
+function isForRestic({ target }: SecretReference | ConfigReference): boolean {
+  return target.case !== 'file' || !target.value.name.startsWith(SCRATCH_FILES);
+}
