@@ -1,5 +1,6 @@
 // Extension point: features complete and check objects in the transaction of a request, so any error refuses it.
 import type { NetworkSpec, Node, Service, ServiceSpec } from '../../api/index.js';
+import { checkTakeovers } from '../../features/adoption/model/admission.js';
 import { asByPerson } from '../../features/automation/model/index.js';
 import { checkVolumeOwners, withKeptVolumes } from '../../features/data/model/index.js';
 import { checkOneNodePerVolume, checkSafeDrain, withDataPin } from '../../features/data/model/local-data.js';
@@ -23,6 +24,7 @@ export function admitService(
   { before, after, spec, isRollback }: ServiceDraft,
 ): void {
   checkPreviews(tx, after.spec ?? spec);
+  checkTakeovers(tx, after, before);
   checkHosts(tx, after, before?.spec, successorOf);
   checkVolumeOwners(tx, after, stackBefore);
   // The user cannot correct the labels of an earlier spec.

@@ -4,7 +4,7 @@ import { createdMs, nameOf, shownNodeName, stackOf, type Service, type Task } fr
 import { Code, errorText, oneLine, shellWord, SwarmError } from '../../../base/index.js';
 import type { ProjectFlags } from '../../../features/compose/client/compose-cli.js';
 import { swarmName } from '../../../features/compose/model/swarm-names.js';
-import { isOfStack } from '../../../features/deployments/client/index.js';
+import { isOfStack } from '../../../features/stacks/model/index.js';
 import { runCommand, type CommandEvent } from '../../../features/jobs/client/run-command.js';
 import { cronRun } from '../../../features/jobs/manager/index.js';
 import type { LogTarget } from '../../../features/logs/client/query.js';

@@ -2,7 +2,6 @@ import {
   DeployedService_State,
   Deployment_State,
   isComplete,
-  stackOf,
   Takeover_State,
   TaskState,
   taskState,
@@ -12,10 +11,11 @@ import {
   type Takeover,
   type Task,
 } from '../../../api/index.js';
-import { listOf, refusal, remedy } from '../../../base/index.js';
+import { argv, listOf, refusal, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { nodeName } from '../../data/manager/index.js';
-import { deploymentsOf } from '../../stacks/model/index.js';
+import { nodeTrouble } from '../../data/model/index.js';
+import { deploymentsOf, objectsOfStack, STACK_TABLES } from '../../stacks/model/index.js';
 import { isUnderWay, projectOf, takeovers } from '../model/takeovers.js';
 
 const { DONE, STALLED } = DeployedService_State;
@@ -76,11 +76,10 @@ export function plannedPart(saved: SavedProject, ids: readonly string[]): SavedP
   throw refusal(`Compose has ${change} since the plan was made, so nothing was stopped: run the command again`);
 }
 
-/** The stack's networks, secrets and configs. */
-export function objectsOf(tx: ReadTransaction, stack: string) {
-  return (['network', 'secret', 'config'] as const).flatMap((table) =>
-    tx.find(table, by.all()).flatMap(({ id, spec }) => (stackOf(spec) === stack ? { table, id } : [])),
-  );
+/** The ids of the stack's networks, secrets and configs. */
+export function objectIdsOf(tx: ReadTransaction, stack: string): string[] {
+  const tables = STACK_TABLES.filter((table) => table !== 'service');
+  return tables.flatMap((table) => objectsOfStack(tx, table, stack)).map(({ id }) => id);
 }
 
 export function takeoverFindings(tx: ReadTransaction): readonly Finding[] {
@@ -98,8 +97,17 @@ export function takeoverFindings(tx: ReadTransaction): readonly Finding[] {
         ? `stack ${stack} has not come up, and ${containers} do not all run again`
         : `stack ${stack} runs, but ${containers} are not removed yet`,
       why: takeover.trouble,
-      ...remedy('fix that on the node; the swarm keeps trying'),
+      ...stuckRemedy(tx, nodeId),
       sinceMs: takeover.startedMs,
     };
   });
+}
+
+function stuckRemedy(tx: ReadTransaction, nodeId: string) {
+  if (nodeTrouble(tx.get('node', nodeId)) !== 'down') return remedy('fix that on the node; the swarm keeps trying');
+  return remedy(
+    `bring ${nodeName(tx, nodeId)} back; the swarm keeps trying`,
+    'or, if it is lost for good, end the takeover with',
+    argv`swarmctl node rm ${nodeId}`,
+  );
 }

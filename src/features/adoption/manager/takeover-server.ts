@@ -8,17 +8,18 @@ import {
   type DeployStackRequest,
   type Takeover,
 } from '../../../api/index.js';
-import { argv, commandLine, errorText, invalid, refusal, RetryByKey, type Component } from '../../../base/index.js';
+import { errorText, invalid, refusal, RetryByKey, type Component } from '../../../base/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { supplyImage, type SupplyDeps } from '../../data/manager/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 import { checkVariables } from '../../variables/model/variables.js';
+import { stillTakingOver } from '../model/admission.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { withChoices } from '../model/own-files.js';
 import { isUnderWay, projectOf, takeovers, withoutVariables } from '../model/takeovers.js';
 import { ProjectNodes } from './project-nodes.js';
-import { deploymentOf, objectsOf, plannedPart } from './takeover-rules.js';
+import { deploymentOf, objectIdsOf, plannedPart } from './takeover-rules.js';
 import { TakeoverSteps, type StepDeps } from './takeover-steps.js';
 
 const RETRIES = { firstDelayMs: 250, maxDelayMs: 15_000, perLaneMax: 1 };
@@ -80,7 +81,7 @@ export class TakeoverServer implements Component {
   async around(request: DeployStackRequest, deploy: Deploy, signal: AbortSignal): ReturnType<Deploy> {
     const { store, random } = this.deps;
     const { stack } = request;
-    if (this.#arriving.has(stack)) throw busy(stack);
+    if (this.#arriving.has(stack)) throw stillTakingOver(stack);
     store.view((tx) => checkTurn(tx, request));
     if (request.adoption === undefined) return deploy();
     this.#arriving.add(stack);
@@ -116,7 +117,7 @@ export class TakeoverServer implements Component {
     const saved = withChoices(plannedPart(report.saved ?? create(SavedProjectSchema), containerIds), request);
     return store.update((tx) => {
       checkTurn(tx, deployment);
-      const earlierIds = objectsOf(tx, stack).map(({ id }) => id);
+      const earlierIds = objectIdsOf(tx, stack);
       const facts = { request, saved, earlierIds, orderId: order?.id ?? '', startedMs: clock.nowMs() };
       const takeover = create(TakeoverSchema, facts);
       takeovers.put(tx, random, takeover);
@@ -128,17 +129,13 @@ export class TakeoverServer implements Component {
 
 function checkTurn(tx: ReadTransaction, { stack, order, adoption }: DeployStackRequest): void {
   const last = takeovers.get(tx, stack);
-  if (last !== undefined && isUnderWay(last) && last.state !== Takeover_State.FINISHING) throw busy(stack);
+  if (last !== undefined && isUnderWay(last) && last.state !== Takeover_State.FINISHING)
+    throw stillTakingOver(stack, last);
   if (adoption === undefined) return;
   if (last?.orderId === order?.id) throw refusal(`this takeover of ${stack} has ended already`);
   if (servicesOfStack(tx, stack).length > 0) throw refusal(`stack ${stack} exists already: choose another name`);
   for (const other of takeovers.all(tx).filter(isUnderWay).map(projectOf)) {
     const isSame = other.nodeId === adoption.project?.nodeId && other.project === adoption.project.project;
-    if (isSame || other.stack === stack) throw busy(other.stack);
+    if (isSame || other.stack === stack) throw stillTakingOver(other.stack);
   }
-}
-
-function busy(stack: string): Error {
-  const follow = commandLine(argv`swarmctl stack follow ${stack}`);
-  return refusal(`stack ${stack} is still taking over a Compose project: wait for the end with ${follow}`);
 }

@@ -1,11 +1,9 @@
 import {
-  Control,
   create,
   Data,
   DeployedService_State,
   isOnNode,
   Logs,
-  stackOf,
   Takeover_LogSchema,
   Takeover_State,
   type Deployment,
@@ -13,18 +11,18 @@ import {
   type Takeover_Log,
   type Task,
 } from '../../../api/index.js';
-import { errorText, isSwarmError, pollUntil, refusal, within, type FeatureLog } from '../../../base/index.js';
+import { errorText, pollUntil, within, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { nodeTrouble } from '../../data/model/index.js';
 import { endOfLog } from '../../logs/model/end-of-log.js';
-import { servicesOfStack, witnessOf } from '../../stacks/model/index.js';
+import { StackRemoval } from '../../stacks/manager/stack-removal.js';
+import { witnessOf } from '../../stacks/model/index.js';
 import { putVariables, storedVariables } from '../../variables/model/records.js';
 import { merged } from '../../variables/model/variables.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isUnderWay, projectOf, takeovers, withoutVariables } from '../model/takeovers.js';
 import type { ProjectNodeDeps, ProjectNodes } from './project-nodes.js';
-import { deploymentOf, isStalled, jobsOf, objectsOf, verdictOn } from './takeover-rules.js';
+import { deploymentOf, isStalled, jobsOf, verdictOn } from './takeover-rules.js';
 
 const { SWITCHING, FINISHING, REVERTING, ADOPTED, REVERTED } = Takeover_State;
 
@@ -33,12 +31,9 @@ const POLL_MS = 100;
 /** The application is down while a log is read. */
 const LOG_TIMEOUT_MS = 5_000;
 
-/** The logs are kept in the store. */
+/** Limits on the logs of failed services that a takeover keeps, because its record is in the Raft log. */
 const LOGS_MAX = 5;
 const LINE_LENGTH_MAX = 1_000;
-
-/** After this time, tasks that have not stopped are reported. The wait then continues. */
-const TASKS_END_MS = 60_000;
 
 export interface StepDeps extends ProjectNodeDeps {
   readonly log: FeatureLog;
@@ -118,47 +113,23 @@ export class TakeoverSteps {
 
   async #revert(takeover: Takeover): Promise<void> {
     const { stack, signal } = this;
-    const control = createClient(Control, this.deps.connect());
-    for (const { id } of this.deps.store.view((tx) => servicesOfStack(tx, stack)))
-      await control.removeService({ serviceId: id }, { signal });
-    await this.#untilTasksEnd(projectOf(takeover).nodeId);
+    const options = {
+      stack,
+      isWanted: (tx: ReadTransaction) => takeovers.get(tx, stack)?.state === REVERTING,
+      // A task on that node may write to the project's volumes even while the node counts as down.
+      awaitedNodeId: projectOf(takeover).nodeId,
+      keptIds: takeover.earlierIds,
+    };
+    const removal = new StackRemoval(options, this.deps, signal);
+    await removal.removeServices();
     const missing = await this.#order(takeover, 'resume');
-    await this.#removeLeftovers(takeover);
+    // What somebody else uses by now stays, so the problems of these steps do not count.
+    await removal.removeOtherObjects();
+    const data = createClient(Data, removal.channel);
+    for (const volume of takeover.request?.claims ?? [])
+      await removal.attempt(() => data.forgetData({ volume }, { signal }));
     await this.#put({ ...takeover, state: REVERTED, trouble: '', missing }, (tx) => adoptedProjects.remove(tx, stack));
     this.deps.log.warn({ stack }, 'a stack has not come up, so its Compose project was started again');
-  }
-
-  /** Another node that is down has none of the project's data. */
-  async #untilTasksEnd(homeId: string): Promise<void> {
-    const isInTheWay = (tx: ReadTransaction, task: Task): boolean => {
-      if (stackOf({ annotations: task.serviceAnnotations }) !== this.stack || !isOnNode(task)) return false;
-      const node = tx.get('node', task.nodeId);
-      return node !== undefined && (node.id === homeId || nodeTrouble(node) !== 'down');
-    };
-    const areEnded = (tx: ReadTransaction) => !tx.find('task', by.all()).some((task) => isInTheWay(tx, task));
-    if (await this.#poll((tx) => areEnded(tx) || undefined, TASKS_END_MS)) return;
-    throw refusal(`tasks of ${this.stack} have not stopped yet`);
-  }
-
-  /** What somebody else uses by now stays. */
-  async #removeLeftovers({ earlierIds, request }: Takeover): Promise<void> {
-    const { store, connect } = this.deps;
-    const [control, data, call] = [
-      createClient(Control, connect()),
-      createClient(Data, connect()),
-      { signal: this.signal },
-    ];
-    const unlessRefused = (error: unknown): void => {
-      if (!isSwarmError(error) || this.signal.aborted) throw error;
-    };
-    const removals = {
-      network: (networkId: string) => control.removeNetwork({ networkId }, call),
-      secret: (secretId: string) => control.removeSecret({ secretId }, call),
-      config: (configId: string) => control.removeConfig({ configId }, call),
-    };
-    for (const { table, id } of store.view((tx) => objectsOf(tx, this.stack)))
-      if (!earlierIds.includes(id)) await removals[table](id).catch(unlessRefused);
-    for (const volume of request?.claims ?? []) await data.forgetData({ volume }, call).catch(unlessRefused);
   }
 
   /** Returns the containers that are gone. On a node that has left the swarm, all count as gone. */
@@ -169,9 +140,9 @@ export class TakeoverSteps {
     return (await this.nodes.ask(project, { case: action, value: saved ?? {} }, this.signal)).missing;
   }
 
-  #poll<T>(look: (tx: ReadTransaction) => T | undefined, timeoutMs = Infinity): Promise<T | undefined> {
+  #poll<T>(look: (tx: ReadTransaction) => T | undefined): Promise<T | undefined> {
     const { store, clock } = this.deps;
-    return pollUntil(async () => store.view(look), { clock, signal: this.signal, periodMs: POLL_MS, timeoutMs });
+    return pollUntil(async () => store.view(look), { clock, signal: this.signal, periodMs: POLL_MS });
   }
 
   async #put(takeover: Takeover, also?: (tx: WriteTransaction) => void): Promise<Takeover> {

@@ -4,7 +4,7 @@ export type { KeptVolume } from './kept-volumes.js';
 export { emptyStack, planDeployment, type PlannedDeployment } from './plan-deployment.js';
 export { planRollback, type PlannedRollback } from './plan-rollback.js';
 export { readDeployments } from './records.js';
-export { isOfStack, RemovalsRefused, removeStack, type RemovalEvent } from './remove-stack.js';
+export { RemovalsRefused, removeStack, type RemovalEvent } from './remove-stack.js';
 export { awaitRollbackPlan, submitRollback } from './roll-back.js';
 export { unchangeableNetworks } from './stored-networks.js';
 export {

@@ -9,9 +9,9 @@ import {
 } from '../../../api/index.js';
 import { pollUntil, Code, isSwarmError, shellWord, SwarmError } from '../../../base/index.js';
 import { oneOffOf } from '../../../specs/job-kinds.js';
-import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { type Report, type Connection, pollBy, withRetries } from '../../connection.js';
 import { nodeTrouble } from '../../data/model/index.js';
+import { isOfStack, isTaskOfStack } from '../../stacks/model/index.js';
 import { type KeptVolume, keptVolumes } from './kept-volumes.js';
 
 const POLL_PERIOD_MS = 250;
@@ -57,7 +57,7 @@ export async function removeStack(
   const others = all.filter(({ spec }) => !isOfStack(stack, spec?.annotations, all));
   const readTasks = async (from: Connection): Promise<readonly Task[]> => {
     const { tasks } = await withRetries(from, () => control.listTasks({}, from.call));
-    return tasks.filter((task) => isOfStack(stack, task.serviceAnnotations, all));
+    return tasks.filter((task) => isTaskOfStack(stack, task, all));
   };
   const [tasks, rest] = await Promise.all([readTasks(connection), otherRemovals(connection, stack)]);
   const volumes = await keptVolumes(connection, { stack, services, tasks, others });
@@ -70,15 +70,6 @@ export async function removeStack(
   await perform(connection, first, report);
   await untilEnded(connection, readTasks, timeoutMs, report);
   await perform(connection, rest, report);
-}
-
-/** Runs of cron jobs and one-off commands belong where their service does, or by their name if that is gone. */
-export function isOfStack(stack: string, annotations: Annotations | undefined, services: readonly Service[]): boolean {
-  const own = stackOf({ annotations });
-  const parent = annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(annotations);
-  if (own !== undefined || parent === undefined) return own === stack;
-  const service = services.find(({ spec }) => spec?.annotations?.name === parent);
-  return service === undefined ? parent.startsWith(`${stack}_`) : stackOf(service.spec) === stack;
 }
 
 /** Throws unless the user may make all the removals. An older manager cannot tell, and refuses them one by one. */

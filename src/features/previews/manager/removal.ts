@@ -1,66 +1,60 @@
 import {
   Cleanup,
-  Control,
   Data,
   isDown,
-  isOnNode,
   NAMESPACE_LABEL,
   nodeName,
   stackOf,
   StoredLogs,
   type Node,
 } from '../../../api/index.js';
-import { Code, isSwarmError, pollUntil, refusal } from '../../../base/index.js';
-import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import { refusal } from '../../../base/index.js';
+import { createClient } from '../../../rpc/index.js';
 import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import { PREVIEW_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import { askNodes, nodesIn } from '../../data/manager/stack-volumes.js';
 import { FOLDER_KIND } from '../../folders/model/records.js';
-import { DEPLOYMENT_KIND, REVISION_KIND } from '../../stacks/model/index.js';
+import { StackRemoval, type StackRemovalDeps } from '../../stacks/manager/stack-removal.js';
+import { DEPLOYMENT_KIND, objectsOfStack, REVISION_KIND, STACK_TABLES } from '../../stacks/model/index.js';
 import { putVariables, variableSources } from '../../variables/model/records.js';
-import { objectsOf, STACK_TABLES, volumeRecordsOf, type StackTable } from '../model/objects.js';
+import { volumeRecordsOf } from '../model/objects.js';
 import { prefixOf, previewNamed, previews } from '../model/records.js';
 
-const TASKS_WAIT = { periodMs: 250, timeoutMs: 60_000 };
-
-export interface RemovalDeps extends DataDeps {
-  /** To this manager's own services, whose checks thus apply. */
-  readonly connect: () => RpcChannel;
-}
+export type RemovalDeps = DataDeps & StackRemovalDeps;
 
 /** Removes all that it can reach, and throws unless that was all. The record goes last. */
 export async function removePreview(stack: string, deps: RemovalDeps, signal: AbortSignal): Promise<void> {
-  await new Removal(stack, deps, deps.connect(), signal).run();
+  await new PreviewRemoval(stack, deps, signal).run();
 }
 
-class Removal {
-  readonly #problems: string[] = [];
+class PreviewRemoval {
+  readonly #removal: StackRemoval;
 
   constructor(
     private readonly stack: string,
     private readonly deps: RemovalDeps,
-    private readonly channel: RpcChannel,
     private readonly signal: AbortSignal,
-  ) {}
+  ) {
+    this.#removal = new StackRemoval({ stack, isWanted: (tx) => this.#isRemoving(tx) }, deps, signal);
+  }
 
   async run(): Promise<void> {
-    const { stack, deps, signal } = this;
-    await this.#removeAll('service');
-    const haveEnded = async () => this.#list((tx) => stoppingTasks(tx, stack)).length === 0 || undefined;
-    if (!(await pollUntil(haveEnded, { clock: deps.clock, signal, ...TASKS_WAIT })))
-      throw refusal('tasks are still stopping');
+    const { stack, deps } = this;
+    const { problems } = this.#removal;
+    await this.#removal.removeServices();
     await this.#forgetRecords();
-    for (const table of STACK_TABLES) await this.#removeAll(table);
+    await this.#removal.removeOtherObjects();
     // Other nodes get no tasks of previews.
-    const nodes = this.#list((tx) => tx.find('node', by.all())).filter((node) => hasAbility(node, SINCE_0_13));
-    this.#problems.push(...nodes.filter(isDown).map((node) => `node ${nodeName(node)} is down`));
+    const nodes = this.#removal.list((tx) => tx.find('node', by.all())).filter((node) => hasAbility(node, SINCE_0_13));
+    problems.push(...nodes.filter(isDown).map((node) => `node ${nodeName(node)} is down`));
     await this.#removeVolumes(nodes);
     await this.#removeLogsAndImages(nodes);
-    if (this.#problems[0] !== undefined) throw refusal(this.#problems[0]);
+    if (problems[0] !== undefined) throw refusal(problems[0]);
     await this.#change((tx) => {
-      if (STACK_TABLES.some((table) => objectsOf(tx, table, stack).length > 0)) throw refusal('it has new objects');
+      if (STACK_TABLES.some((table) => objectsOfStack(tx, table, stack).length > 0))
+        throw refusal('it has new objects');
       previews.remove(tx, stack);
       deps.log.info({ stack }, 'removed a preview');
     });
@@ -71,41 +65,14 @@ class Removal {
     return previewNamed(tx, this.stack)?.isRemoving === true;
   }
 
-  #list<T>(find: (tx: ReadTransaction) => readonly T[]): readonly T[] {
-    return this.deps.store.view((tx) => (this.#isRemoving(tx) ? find(tx) : []));
-  }
-
   async #change(write: (tx: WriteTransaction) => void): Promise<void> {
     await this.deps.store.update((tx) => this.#isRemoving(tx) && write(tx));
-  }
-
-  /** What one step cannot remove does not keep the others from their work. */
-  async #attempt<T>(step: () => Promise<T>): Promise<T | undefined> {
-    try {
-      return this.deps.store.view((tx) => this.#isRemoving(tx)) ? await step() : undefined;
-    } catch (error) {
-      if (!isSwarmError(error) || this.signal.aborted) throw error;
-      if (error.code !== Code.NOT_FOUND) this.#problems.push(error.message);
-      return undefined;
-    }
-  }
-
-  async #removeAll(table: StackTable): Promise<void> {
-    const [control, call] = [createClient(Control, this.channel), { signal: this.signal }];
-    const remove: Record<StackTable, (id: string) => Promise<unknown>> = {
-      service: (serviceId) => control.removeService({ serviceId }, call),
-      secret: (secretId) => control.removeSecret({ secretId }, call),
-      config: (configId) => control.removeConfig({ configId }, call),
-      network: (networkId) => control.removeNetwork({ networkId }, call),
-    };
-    for (const { id } of this.#list((tx) => objectsOf(tx, table, this.stack)))
-      await this.#attempt(() => remove[table](id));
   }
 
   /** Nodes keep the images that a revision names. */
   async #forgetRecords(): Promise<void> {
     const { stack } = this;
-    const records = this.#list((tx) => [
+    const records = this.#removal.list((tx) => [
       ...[DEPLOYMENT_KIND, REVISION_KIND]
         .flatMap((kind) => tx.find('resource', by.resourceKind(kind)))
         .filter((resource) => stackOf(resource) === stack),
@@ -126,8 +93,10 @@ class Removal {
       deps,
       signal,
     );
-    this.#problems.push(...failures.values());
-    const records = new Map(this.#list((tx) => volumeRecordsOf(tx, stack)).map((record) => [record.volume, record]));
+    this.#removal.problems.push(...failures.values());
+    const records = new Map(
+      this.#removal.list((tx) => volumeRecordsOf(tx, stack)).map((record) => [record.volume, record]),
+    );
     for (const volume of new Set([
       ...records.keys(),
       ...[...byName.keys()].filter((name) => prefixOf(name) === stack),
@@ -139,26 +108,19 @@ class Removal {
       );
       if (!(isMarked || record?.keptFor?.stack === stack) || nodesIn(record).some((id) => failures.has(id))) continue;
       const request = { stack, volume, nodeIds: instances.map(({ nodeId }) => nodeId) };
-      await this.#attempt(() => createClient(Data, this.channel).removeStackData(request, { signal }));
+      await this.#removal.attempt(() => createClient(Data, this.#removal.channel).removeStackData(request, { signal }));
     }
   }
 
   async #removeLogsAndImages(nodes: readonly Node[]): Promise<void> {
-    const { stack, channel, signal } = this;
-    const logs = await this.#attempt(() => createClient(StoredLogs, channel).removeLogs({ stack }, { signal }));
-    this.#problems.push(...(logs?.failures ?? []));
+    const { stack, signal } = this;
+    const { channel } = this.#removal;
+    const logs = await this.#removal.attempt(() => createClient(StoredLogs, channel).removeLogs({ stack }, { signal }));
+    this.#removal.problems.push(...(logs?.failures ?? []));
     for (const node of nodes) {
       const request = { nodeId: node.id, preview: stack };
-      const result = await this.#attempt(() => createClient(Cleanup, channel).pruneNode(request, { signal }));
-      this.#problems.push(...(result?.errors ?? []).map((error) => `node ${nodeName(node)}: ${error}`));
+      const result = await this.#removal.attempt(() => createClient(Cleanup, channel).pruneNode(request, { signal }));
+      this.#removal.problems.push(...(result?.errors ?? []).map((error) => `node ${nodeName(node)}: ${error}`));
     }
   }
-}
-
-function stoppingTasks(tx: ReadTransaction, stack: string) {
-  return tx.find('task', by.all()).filter((task) => {
-    const isOwn = isOnNode(task) && prefixOf(task.serviceAnnotations?.name ?? '') === stack;
-    const node = isOwn ? tx.get('node', task.nodeId) : undefined;
-    return node !== undefined && !isDown(node);
-  });
 }

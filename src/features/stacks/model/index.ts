@@ -1,6 +1,7 @@
 export * from './deployment.js';
 export * from './deployments.js';
 export * from './labels.js';
+export * from './membership.js';
 export * from './quiet.js';
 export * from './revision.js';
 export * from './stack-health.js';
