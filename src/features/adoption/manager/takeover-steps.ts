@@ -4,9 +4,11 @@ import {
   DeployedService_State,
   isOnNode,
   Logs,
+  ProjectReportSchema,
   Takeover_LogSchema,
   Takeover_State,
   type Deployment,
+  type ProjectReport,
   type Takeover,
   type Takeover_Log,
   type Task,
@@ -106,8 +108,8 @@ export class TakeoverSteps {
   }
 
   async #finish(takeover: Takeover): Promise<void> {
-    await this.#order(takeover, 'remove');
-    await this.#put({ ...takeover, state: ADOPTED, trouble: '' });
+    const { oldCopies } = await this.#order(takeover, 'remove');
+    await this.#put({ ...takeover, state: ADOPTED, trouble: '', oldCopies });
     this.deps.log.info({ stack: this.stack }, 'took over a Compose project');
   }
 
@@ -122,22 +124,24 @@ export class TakeoverSteps {
     };
     const removal = new StackRemoval(options, this.deps, signal);
     await removal.removeServices();
-    const missing = await this.#order(takeover, 'resume');
+    const { missing, resumption } = await this.#order(takeover, 'resume');
     // What somebody else uses by now stays, so the problems of these steps do not count.
     await removal.removeOtherObjects();
     const data = createClient(Data, removal.channel);
     for (const volume of takeover.request?.claims ?? [])
       await removal.attempt(() => data.forgetData({ volume }, { signal }));
-    await this.#put({ ...takeover, state: REVERTED, trouble: '', missing }, (tx) => adoptedProjects.remove(tx, stack));
+    const reverted = { ...takeover, state: REVERTED, trouble: '', missing, resumption };
+    await this.#put(reverted, (tx) => adoptedProjects.remove(tx, stack));
     this.deps.log.warn({ stack }, 'a stack has not come up, so its Compose project was started again');
   }
 
-  /** Returns the containers that are gone. On a node that has left the swarm, all count as gone. */
-  async #order(takeover: Takeover, action: 'resume' | 'remove'): Promise<string[]> {
-    const [project, { saved }] = [projectOf(takeover), takeover];
+  /** On a node that has left the swarm, all containers count as missing. */
+  async #order(takeover: Takeover, action: 'resume' | 'remove'): Promise<ProjectReport> {
+    const project = projectOf(takeover);
+    const { saved } = takeover;
     if (this.deps.store.view((tx) => tx.get('node', project.nodeId)) === undefined)
-      return saved?.containers.map(({ name }) => name) ?? [];
-    return (await this.nodes.ask(project, { case: action, value: saved ?? {} }, this.signal)).missing;
+      return create(ProjectReportSchema, { missing: saved?.containers.map(({ name }) => name) ?? [] });
+    return this.nodes.ask(project, { case: action, value: saved ?? {} }, this.signal);
   }
 
   #poll<T>(look: (tx: ReadTransaction) => T | undefined): Promise<T | undefined> {
