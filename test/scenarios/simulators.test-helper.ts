@@ -13,6 +13,7 @@ import { runMigrations } from './mistakes/migrations/scenario.js';
 import { runMistakes } from './mistakes/scenario.js';
 import { runNetworks } from './networks/scenario.js';
 import { runQuorumScenario } from './quorum-scenario.js';
+import { runOldSnapshots } from './quorum-old-snapshots.js';
 import { runQuorumSnapshots } from './quorum-snapshots.js';
 import { runRollout } from './rollout.js';
 import { runScenario } from './scenario.js';
@@ -31,6 +32,7 @@ export type Simulator = (options: SeedOptions) => Promise<{ readonly trace: read
 export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   quorum: (options) => runQuorumScenario({ ...options, ...VERBOSE }),
   snapshots: runQuorumSnapshots,
+  'old-snapshots': runOldSnapshots,
   scenario: runScenario,
   upgrades: (options) => runQuorumScenario({ ...options, ...VERBOSE, earlier: (earlier ??= earlierProgram('0.1.0')) }),
   rollouts: runRollout,

@@ -51,8 +51,9 @@ it.each([
 
 describe('a leader of another history', () => {
   const heartbeat = message(MessageType.MsgHeartbeat, { from: 2n, term: 2n });
-  function meet(leader: string): Histories {
-    const histories = new Histories(10, { log: SILENT_LOGGER, own: () => log('1111|'), isMember: () => true });
+  function meet(leader: string, isMember = true): Histories {
+    const deps = { log: SILENT_LOGGER, own: () => log('1111|'), isMember: () => isMember, joinedCount: () => 3 };
+    const histories = new Histories(10, deps);
     expect(histories.judge(append(log(leader)))).toBe('ignore');
     return histories;
   }
@@ -68,6 +69,21 @@ describe('a leader of another history', () => {
       return histories.judge(heartbeat);
     });
     expect([...new Set(verdicts)]).toEqual(expected);
+  });
+
+  it.each([
+    ['has joined since', false, 0, 'set-back'],
+    ['knows of later joins', true, 5, 'set-back'],
+    ['knows of no other joins', true, 3, 'ignore'],
+    ['has missed joins', true, 2, 'ignore'],
+  ])('that %s meets a member with a leader of its own', (_, isMember, joinedCount, verdict) => {
+    const histories = meet('12|', isMember);
+    if (isMember) histories.answered(2n, { ...reportOf(log('12|')), joinedCount }, false);
+    const verdicts = Array.from({ length: 51 }, () => {
+      histories.tick(true);
+      return histories.judge(heartbeat);
+    });
+    expect(verdicts.at(-1)).toBe(verdict);
   });
 
   it('does not win by heartbeats that arrive late and at once', () => {

@@ -9,6 +9,8 @@ export interface HistoriesDeps {
   readonly log: Logger;
   readonly own: () => History;
   readonly isMember: (id: RaftId) => boolean;
+  /** How many members have ever joined in the own log, including removed ones. */
+  readonly joinedCount: () => number;
 }
 
 /** What is known about a member as the leader of a term. */
@@ -25,6 +27,9 @@ interface Office {
  * Keeps two histories apart. They arise when a majority goes back to disk snapshots, and continues without a member
  * that knows more. Each side ignores the other, so only a side with a quorum keeps a leader. A member gives up when it
  * sees that the other side does.
+ *
+ * Both sides have a quorum if the snapshots are from a time with fewer members. The side that has missed joins is then
+ * the one that went back, and gives up.
  */
 export class Histories implements LogReports {
   readonly #deps: HistoriesDeps;
@@ -32,6 +37,8 @@ export class Histories implements LogReports {
   readonly #diverged = new Set<RaftId>();
   /** The last reports of the other members, also of those that are down. */
   readonly #reports = new Map<RaftId, LogReport>();
+  /** From the same reports, also those of the other history. */
+  readonly #joinedCounts = new Map<RaftId, number>();
   readonly #offices = new Map<RaftId, Office>();
   #ticks = 0;
 
@@ -45,7 +52,8 @@ export class Histories implements LogReports {
   }
 
   report(): LogReport {
-    return { ...reportOf(this.#deps.own()), divergedIds: [...this.#diverged].filter(this.#deps.isMember) };
+    const divergedIds = [...this.#diverged].filter(this.#deps.isMember);
+    return { ...reportOf(this.#deps.own()), divergedIds, joinedCount: this.#deps.joinedCount() };
   }
 
   /** Answers a member's report. Often only the one with the longer log can compare the two. */
@@ -66,6 +74,7 @@ export class Histories implements LogReports {
       this.#diverged.delete(id);
     }
     if (report === undefined) return;
+    this.#joinedCounts.set(id, report.joinedCount);
     if (!this.hasDiverged(id)) this.#reports.set(id, report);
     const office = this.#offices.get(id);
     if (office?.term === report.committedTerm) office.hasCommitted = true;
@@ -79,11 +88,15 @@ export class Histories implements LogReports {
   /** @param hasLeader whether this member's own history has a leader. */
   tick(hasLeader: boolean): void {
     this.#ticks++;
-    if (hasLeader) for (const office of this.#offices.values()) office.ignoredTicks = 0;
+    if (!hasLeader) return;
+    for (const [id, office] of this.#offices) if (!this.#knowsLaterJoins(id)) office.ignoredTicks = 0;
   }
 
-  /** 'ask' means to answer this one heartbeat, so that the leader sends an append, which shows its commit index. */
-  judge(message: Message): 'take' | 'ignore' | 'ask' | 'outvoted' {
+  /**
+   * 'ask' means to answer this one heartbeat, so that the leader sends an append, which shows its commit index.
+   * 'outvoted' and 'set-back' stop this member: the other history has a quorum, and in the second case also later joins.
+   */
+  judge(message: Message): 'take' | 'ignore' | 'ask' | 'outvoted' | 'set-back' {
     const { type, from } = message;
     if (showsOwnCommit(message)) this.#officeOf(message).hasCommitted = true;
     if (messageContradicts(this.#deps.own(), message)) this.#diverge(from);
@@ -94,12 +107,17 @@ export class Histories implements LogReports {
     office.ignoredAt = this.#ticks;
     if (office.ignoredTicks <= this.#ignoredTicksMax) return 'ignore';
     office.ignoredTicks = 0;
-    return office.hasCommitted ? 'outvoted' : 'ask';
+    if (!office.hasCommitted) return 'ask';
+    return this.#knowsLaterJoins(from) ? 'set-back' : 'outvoted';
   }
 
   /** Whether a message may be sent. The other side gets only heartbeats, by which it learns that it must give up. */
   allows({ type, to }: Message): boolean {
     return type === MessageType.MsgHeartbeat || !this.hasDiverged(to);
+  }
+
+  #knowsLaterJoins(id: RaftId): boolean {
+    return !this.#deps.isMember(id) || (this.#joinedCounts.get(id) ?? 0) > this.#deps.joinedCount();
   }
 
   #officeOf({ from, term }: Message): Office {

@@ -147,6 +147,7 @@ export class Member implements CoreOwner, TransportListener {
       log: deps.log,
       own: () => this.core.history,
       isMember: (id) => this.peers.addressOf(id) !== undefined,
+      joinedCount: () => machine.membership.members.size + machine.membership.removed.size,
     });
     this.#sender = new SnapshotSender({
       clock,
@@ -271,7 +272,7 @@ export class Member implements CoreOwner, TransportListener {
 
   /** Handles a message of another member. @throws SwarmError when it is refused. */
   async receive(message: Message): Promise<void> {
-    if (!this.#sharesHistory(message)) return;
+    if (!this.#hasAlwaysBeenAlone && !this.#sharesHistory(message)) return;
     const loss = this.#judgeLoss(message);
     if (loss === 'lost') this.#owner.outdated('outdated');
     if (loss !== 'take') return;
@@ -299,6 +300,7 @@ export class Member implements CoreOwner, TransportListener {
     if (to !== this.id || from === to || this.machine.membership.removed.has(from)) return true;
     const verdict = this.histories.judge(message);
     if (verdict === 'outvoted') this.#owner.outdated('diverged');
+    if (verdict === 'set-back') this.#owner.outdated('outdated');
     if (verdict === 'ask') {
       this.#deps.transport.send([newMessage(MessageType.MsgHeartbeatResp, { from: to, to: from, term })]);
     }
@@ -321,8 +323,13 @@ export class Member implements CoreOwner, TransportListener {
       committed: view.committed,
       lastIndex,
       voters: confState.voters.length,
-      hasAlwaysBeenAlone: this.isLeading && this.isAlone && membership.removed.size === 0,
+      hasAlwaysBeenAlone: this.#hasAlwaysBeenAlone,
     });
+  }
+
+  /** Another leader can only know such a member if its disk went back, so no comparison of the logs is needed. */
+  get #hasAlwaysBeenAlone(): boolean {
+    return this.isLeading && this.isAlone && this.machine.membership.removed.size === 0;
   }
 
   #heardLeader(): void {
