@@ -221,7 +221,7 @@ export const LABELS = {
   'data.keep': [
     'service',
     USER,
-    "whether the single replica of a stack's service keeps [the volumes of its image](compose.md#volumes-of-images). The default is `true` in a Compose project, and `false` elsewhere. The leader also marks the mounts of those volumes with it",
+    "whether the single replica of a stack's service keeps [the volumes of its image](compose.md#volumes-of-images), and whether a [spread service](volumes.md#spread-services) stays with its own volumes. The default is `true` in a Compose project, and `false` elsewhere. The leader also marks the mounts of those volumes with it",
   ],
   'data.shared': [
     'service',

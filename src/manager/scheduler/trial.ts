@@ -89,6 +89,7 @@ export class PlacementTrial {
   /** Tells which group the service will be in, and what it will need, before any of its tasks is placed. */
   foresee(service: Service, isGone = false): void {
     this.#state.affinities.groups.updateService(service, isGone);
+    if (!isGone) this.#state.affinities.data.foresee(service);
   }
 
   /** The node of the service's group, if it has one. */

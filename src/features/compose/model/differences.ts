@@ -1,7 +1,9 @@
+import { isPerSlot } from '../../data/model/index.js';
 import { hasComposeDefaults } from './defaults.js';
+import { localVolumesOf } from './mounts.js';
 import { ownerOf } from './network-mode.js';
-import { deployedAs, type DeployTarget } from './placement.js';
-import { awaitedBy, isJob, replicasOf, type NamedService } from './project.js';
+import { deployedAs, isSpread, PER_NODE_OR_TASK, type DeployTarget } from './placement.js';
+import { awaitedBy, isGlobal, isJob, replicasOf, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Words in the names of services that fill a database. A command alone does not tell them from workers. */
@@ -35,7 +37,23 @@ export function noteDifferences(member: NamedService, site: DeployTarget, remark
     if (site.hasSelinux !== true || type !== 'bind' || bind?.selinux === undefined) continue;
     remarks.note('selinux', `${key}.volumes.${at}`, 'tasks relabel no files', { remedy: 'use chcon' });
   }
+  noteCopiesOnNodes(member, remarks);
   if (deployedAs(member, site) === undefined) noteOnce(member, site, remarks);
+}
+
+/** No record can name the node of a volume that replicas on several nodes mount by one name. */
+function noteCopiesOnNodes(member: NamedService, remarks: Remarks): void {
+  const { name, service } = member;
+  const volumes = localVolumesOf(member).filter(({ driver_opts }) => driver_opts === undefined);
+  const mayUseSeveralNodes = isSpread(member) || volumes.some((volume) => PER_NODE_OR_TASK.test(volume.name));
+  if (!mayUseSeveralNodes || isGlobal(service) || isJob(member) || replicasOf(service) <= 1) return;
+  for (const volume of volumes) {
+    const isWritten = service.volumes?.some(({ source, read_only }) => source === volume.key && read_only !== true);
+    if (isWritten !== true || isPerSlot(volume.name)) continue;
+    const text = 'a replica that starts on another node gets other files, or none, in';
+    const remedy = "to keep each replica with its files, put {{.Task.Slot}} into the volume's name";
+    remarks.note('volume-per-node', `services.${name}`, text, { about: volume.name, remedy });
+  }
 }
 
 /** What holds for many services, and needs no remedy, is said only when they are new. */

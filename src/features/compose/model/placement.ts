@@ -70,7 +70,7 @@ const COMMON_PATHS = ['/etc/localtime', '/etc/timezone', '/etc/ssl/certs', '/usr
 /** Stock and older nodes cannot get an image without a registry. */
 const TAKES_IMAGES = abilityConstraint(CONTAINERS_ABILITY);
 
-const PER_NODE_OR_TASK = /\{\{[^}]*\.(Node\.|Task\.(ID|Name))/;
+export const PER_NODE_OR_TASK = /\{\{[^}]*\.(Node\.|Task\.(ID|Name))/;
 
 const LOOPBACK = /^(127\.|::1$)/;
 

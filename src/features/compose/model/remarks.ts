@@ -49,7 +49,8 @@ export type NoteKind =
   | 'stored-secret'
   | 'stored-variable'
   | 'unsent-files'
-  | 'unset-variable';
+  | 'unset-variable'
+  | 'volume-per-node';
 
 /** Where the swarm will differ from `docker compose up`, so that the user must act or would be misled. */
 export interface Note {

@@ -4,20 +4,26 @@ import { NodeStatus_State, TaskState } from '../../../api/index.js';
 import { errorText, runTogether, type Component, type Isolation, type Pace } from '../../../base/index.js';
 import {
   by,
+  removeResource,
   runReconciler,
   type Batch,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
+  type WriteTransaction,
 } from '../../../store/index.js';
 import {
+  asksForRecord,
   DATA_KIND,
   dataRecord,
   dataRecords,
+  dataResourceName,
+  isMoving,
   isPerSlot,
   localVolumesOf,
   mountsVolume,
   moveTarget,
+  needsCopyOnEachNode,
   putDataRecord,
   recordVolume,
   volumePatterns,
@@ -37,7 +43,7 @@ import { VolumeWorkQueue } from './volume-work-queue.js';
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
 
 /**
- * Records the volumes of labelled services with their stacks and uses, keeps the pins, and cleans up after moves that no
+ * Records the volumes that services stay with, with their stacks and uses, keeps the pins, and cleans up after moves that no
  * command drives any more.
  */
 export class DataKeeper implements Component {
@@ -100,6 +106,7 @@ export class DataKeeper implements Component {
       isolation.run(id, () => {
         for (const volume of batch.update((tx) => stayingVolumes(tx, id)))
           batch.update((tx) => recordVolume(tx, random, volume));
+        batch.update((tx) => releaseScaledVolumes(tx, id));
         keepOptionVolumes(batch, id, this.deps);
         repin(batch, id);
       });
@@ -156,5 +163,16 @@ function stayingVolumes(tx: ReadTransaction, serviceId: string): ReadonlySet<str
     .filter(({ desiredState }) => desiredState < TaskState.REMOVE)
     .flatMap(localVolumesOf);
   const shared = volumePatterns(service).filter((pattern) => !isPerSlot(pattern));
-  return new Set([...shared, ...ofTasks.filter((volume) => mountsVolume(service, volume))]);
+  const mounted = [...shared, ...ofTasks.filter((volume) => mountsVolume(service, volume))];
+  return new Set(mounted.filter((volume) => asksForRecord(service, volume)));
+}
+
+/** Removes the records that the service got for a single replica, once it has replicas for several nodes. */
+function releaseScaledVolumes(tx: WriteTransaction, serviceId: string): void {
+  const service = tx.get('service', serviceId);
+  for (const volume of service === undefined ? [] : volumePatterns(service)) {
+    const record = dataRecord(tx, volume);
+    if (record?.isUnlabelled !== true || isMoving(record) || moveTarget(record) !== '') continue;
+    if (needsCopyOnEachNode(tx, volume)) removeResource(tx, dataResourceName(volume));
+  }
 }

@@ -16,6 +16,7 @@ import { membersOfGroups } from '../../../specs/groups.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
+  asksForRecord,
   DATA_LABEL,
   dataRecord,
   dataRecords,
@@ -129,10 +130,13 @@ export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord
       `service ${nameOf(heir)} keeps volume ${volume}: first remove it, or give it the label ${DATA_KEEP_LABEL}=false`,
     );
   }
-  const keeper = servicesOf(tx, [volume]).find((service) => keepsRecords(tx, service) && needs(tx, service, volume));
+  const keeper = servicesOf(tx, [volume]).find(
+    (service) => keepsRecords(tx, service) && asksForRecord(service, volume) && needs(tx, service, volume),
+  );
   if (keeper !== undefined) {
     if (withUses(tx, record, volumeUsers(tx)).isLeft) return { ...record, uses: [], isLeft: false };
-    throw refusal(`service ${nameOf(keeper)} stays with volume ${volume}: first remove it, or its label ${DATA_LABEL}`);
+    const other = staysWithData(keeper.spec) ? `its label ${DATA_LABEL}` : `give it the label ${DATA_KEEP_LABEL}=false`;
+    throw refusal(`service ${nameOf(keeper)} stays with volume ${volume}: first remove it, or ${other}`);
   }
   const waiting = record.arriving ? record.unsettledNodeIds : nodesWithLeftovers(record);
   const nodeId = waiting.find((id) => tx.get('node', id) !== undefined);

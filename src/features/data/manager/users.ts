@@ -29,13 +29,14 @@ import {
   servicesOf,
   staysWithData,
   storageIn,
+  unlabelledPatterns,
   type VolumeStorage,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 
 /** Whether the service needs records of its volumes. A run needs them only until its tasks have ended. */
 export function keepsRecords(tx: ReadTransaction, service: Service): boolean {
-  if (!staysWithData(service.spec)) return false;
+  if (!staysWithData(service.spec)) return unlabelledPatterns(service).length > 0;
   return isDeclared(service) || tx.find('task', by.service(service.id)).some((task) => !hasEnded(task));
 }
 

@@ -12,8 +12,9 @@ import {
 import { argv, commandLine, type Random } from '../../../base/index.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, movingWord, nodeTrouble, rejoinedAs } from './data-record.js';
-import { dataOfTask, recordVolume } from './data-records.js';
-import { localVolumesOf, mountsLocalVolumes, staysWithData } from './local-volumes.js';
+import { asksForRecord, dataOfTask, recordVolume } from './data-records.js';
+import { localVolumesOf, mountsLocalVolumes, volumePatterns } from './local-volumes.js';
+import { hasCopyOnEachNode } from './unlabelled-volumes.js';
 import { mustHandOver } from './volume-handover.js';
 
 /** Where its local volumes allow a task to run. */
@@ -59,6 +60,14 @@ export class DataPlaces {
   /** For plans: acts as if a volume without a record had got one. */
   assume(volume: string, nodeId: string): void {
     if (!this.#records.has(volume)) this.#records.set(volume, create(DataRecordSchema, { volume, nodeId }));
+  }
+
+  /** For plans: acts as if the records that the service has got for a single replica were removed already. */
+  foresee(service: Service): void {
+    for (const volume of volumePatterns(service)) {
+      const isReleased = this.#records.get(volume)?.isUnlabelled === true && hasCopyOnEachNode(service, volume);
+      if (isReleased) this.#records.delete(volume);
+    }
   }
 
   /** Returns whether the service has or had local volumes. */
@@ -119,8 +128,8 @@ export class DataPlaces {
 
 /** Records the volumes of a task that stays with its data. Returns whether the records allow it on this node. */
 export function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
-  const volumes = localVolumesOf(task);
-  const toRecord = staysWithData(tx.get('service', task.serviceId)?.spec) ? volumes : [];
+  const service = tx.get('service', task.serviceId);
+  const toRecord = localVolumesOf(task).filter((volume) => service !== undefined && asksForRecord(service, volume));
   // Those with a history come first: a new volume must not get another node than they have.
   for (const volume of toRecord) recordVolume(tx, random, volume);
   const records = dataOfTask(tx, task);

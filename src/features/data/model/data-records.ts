@@ -24,6 +24,7 @@ import {
   storageIn,
   volumePatterns,
 } from './local-volumes.js';
+import { hasCopyOnEachNode, isSpread, unlabelledPatterns } from './unlabelled-volumes.js';
 
 const KIND = { name: DATA_KIND, description: 'The nodes of local volumes, for swarmctl data' };
 
@@ -51,10 +52,33 @@ export function putDataRecord(tx: WriteTransaction, random: Random, record: Data
 /** Gives a volume its first record: the node of its last task, else `firstNodeId`, if there is one. */
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
   if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
+  const isUnlabelled = !servicesOf(tx, [volume]).some(({ spec }) => staysWithData(spec));
+  if (isUnlabelled && (needsCopyOnEachNode(tx, volume) || isInUseOnSeveralNodes(tx, volume))) return;
   // The finished runs of a job must not tie a forgotten volume to its lost node again.
   const counts = (task: Task): boolean => task.jobIteration === undefined || tx.get('node', task.nodeId) !== undefined;
   const nodeId = byLastUse(tasksOfVolume(tx, volume)).find(counts)?.nodeId ?? firstNodeId;
-  if (nodeId !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true }));
+  if (nodeId === undefined) return;
+  putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true, isUnlabelled }));
+}
+
+/** Whether the service asks for a record of this volume, with the label or without. */
+export function asksForRecord(service: Service, volume: string): boolean {
+  return staysWithData(service.spec) || isUnlabelledVolumeOf(service, volume);
+}
+
+function isUnlabelledVolumeOf(service: Service, volume: string): boolean {
+  return unlabelledPatterns(service).some((pattern) => slotOfVolume(pattern, volume) !== undefined);
+}
+
+/** Whether a service mounts the volume on several nodes, and none has the label that would prevent that. */
+export function needsCopyOnEachNode(tx: ReadTransaction, volume: string): boolean {
+  const users = servicesOf(tx, [volume]);
+  return users.some((service) => hasCopyOnEachNode(service, volume)) && !users.some(({ spec }) => staysWithData(spec));
+}
+
+function isInUseOnSeveralNodes(tx: ReadTransaction, volume: string): boolean {
+  const running = tasksOfVolume(tx, volume).filter((task) => isOnNode(task) && isRunnable(task));
+  return new Set(running.map(({ nodeId }) => nodeId)).size > 1;
 }
 
 export interface UnplacedVolume {
@@ -89,13 +113,7 @@ export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
 
 function needsRecord(service: Service, volume: string): boolean {
   const hasNoOther = staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0;
-  return hasNoOther || storageIn(service, volume) === 'plain';
-}
-
-function isSpread({ spec }: Service): boolean {
-  const { maxReplicas = 0n, preferences = [] } = spec?.task?.placement ?? {};
-  const isGlobal = spec?.mode.case === 'global' || spec?.mode.case === 'globalJob';
-  return !staysWithData(spec) && (isGlobal || maxReplicas > 0n || preferences.length > 0);
+  return hasNoOther || storageIn(service, volume) === 'plain' || isUnlabelledVolumeOf(service, volume);
 }
 
 /** The services that mount one of the volumes. */

@@ -12,6 +12,7 @@ export * from './programs.js';
 export * from './restore-volumes.js';
 export * from './server-texts.js';
 export * from './servers.js';
+export * from './unlabelled-volumes.js';
 export * from './volume-handover.js';
 export * from './volume-owner.js';
 export * from './volume-rivals.js';

@@ -1,0 +1,102 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+
+import { NAMESPACE_LABEL, taskState, TaskState } from '../../src/api/index.js';
+import { dataRecords } from '../../src/features/data/model/index.js';
+import { DATA_KEEP_LABEL, DEFAULTS_LABEL } from '../../src/specs/labels.js';
+import { by } from '../../src/store/index.js';
+import { ServiceDialogue } from './dialogue.test-helper.js';
+
+const OF_STACK = `--label ${NAMESPACE_LABEL}=shop`;
+const OF_COMPOSE = `${OF_STACK} --label ${DEFAULTS_LABEL}=true`;
+const ONE_PER_NODE = '--replicas-max-per-node 1';
+const PER_SLOT = '--volume kv-{{.Task.Slot}}:/kv';
+
+let dialogue: ServiceDialogue;
+
+beforeEach(async () => {
+  dialogue = new ServiceDialogue();
+  await dialogue.start();
+  await run('nodes w1 w2 w3');
+});
+
+afterEach(() => dialogue.stop());
+
+async function run(...commands: readonly string[]): Promise<void> {
+  for (const command of commands) expect(await dialogue.answer(command)).not.toContain('swarmctl:');
+  await dialogue.answer('advance 10s');
+}
+
+const create = (flags: string) => run(`service create --name shop_kv --image kv:1 ${flags}`);
+const recorded = () => dialogue.world.store.view(dataRecords).map(({ volume }) => volume);
+
+/** The host name of each slot's running task. */
+function places(): Record<string, string | undefined> {
+  return dialogue.world.store.view((tx) => {
+    const running = tx.find('task', by.all()).filter((task) => taskState(task) === TaskState.RUNNING);
+    return Object.fromEntries(running.map(({ slot, nodeId }) => [slot, tx.get('node', nodeId)?.description?.hostname]));
+  });
+}
+
+describe('a Compose service without the label for data', () => {
+  it.each([
+    ['a limit for each node', `--replicas 3 ${ONE_PER_NODE} ${PER_SLOT}`, ['kv-1', 'kv-2', 'kv-3']],
+    ['a preference', `--replicas 2 --placement-pref spread=node.labels.zone ${PER_SLOT}`, ['kv-1', 'kv-2']],
+    ['a cache on each node too', `--replicas 2 ${ONE_PER_NODE} ${PER_SLOT} --volume cache:/cache`, ['kv-1', 'kv-2']],
+    ['one replica', `${ONE_PER_NODE} --volume kv:/kv`, ['kv']],
+    ['a volume that is named after the node', '--volume kv:/kv --volume tmp-{{.Node.Hostname}}:/tmp', ['kv']],
+  ])('returns to its volumes if it has %s', async (_shape, flags, volumes) => {
+    await create(`${OF_COMPOSE} ${flags}`);
+    const before = places();
+    expect(recorded()).toEqual(volumes);
+    await run('service scale shop_kv=0', 'nodes w4 w5 w6');
+    await run(`service create --name other --image web:1 --constraint node.hostname==${before[1]}`);
+    await run(`service scale shop_kv=${Object.keys(before).length}`, 'service rm other');
+    expect(places()).toEqual(before);
+  });
+
+  it('gets its records while it runs, and keeps its tasks', async () => {
+    await create(`${OF_STACK} --replicas 2 ${ONE_PER_NODE} ${PER_SLOT}`);
+    expect(recorded()).toEqual([]);
+    const tasks = await dialogue.answer('tasks');
+    await run(`stock shop_kv ${DEFAULTS_LABEL}=true`, 'change-leader');
+    expect(recorded()).toEqual(['kv-1', 'kv-2']);
+    expect(await dialogue.answer('tasks')).toBe(tasks);
+  });
+
+  it('spreads again when its single replica is scaled up, and the plan knows that', async () => {
+    await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
+    const plan = await dialogue.answer('service plan shop_kv --replicas 3');
+    for (const node of ['w1', 'w2', 'w3'].filter((name) => name !== places()[1])) expect(plan).toContain(node);
+    await run('service scale shop_kv=3');
+    expect(Object.values(places()).sort()).toEqual(['w1', 'w2', 'w3']);
+    expect(recorded()).toEqual([]);
+  });
+
+  it('stays with the copy of the replica that is left after scaling down', async () => {
+    await create(`${OF_COMPOSE} --replicas 3 ${ONE_PER_NODE} --volume kv:/kv`);
+    await run('service scale shop_kv=1');
+    const before = places();
+    await run('service update shop_kv --force');
+    expect(places()).toEqual(before);
+    expect(dialogue.world.store.view(dataRecords)).toMatchObject([{ volume: 'kv', hostname: Object.values(before)[0] }]);
+  });
+
+  it('keeps a record that the user has made', async () => {
+    await create(`${OF_COMPOSE} --replicas 2 --placement-pref spread=node.labels.zone --volume kv:/kv`);
+    await run('data assign kv --node w1 --yes');
+    expect(recorded()).toEqual(['kv']);
+  });
+
+  it('ties no volume that a global service mounts too', async () => {
+    await run('service create --name agent --image web:1 --mode global --volume kv:/kv');
+    await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
+    expect(recorded()).toEqual([]);
+  });
+
+  it('lets its volumes be forgotten once it says that they are caches', async () => {
+    await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
+    expect(await dialogue.answer('data forget kv')).toContain(`give it the label ${DATA_KEEP_LABEL}=false`);
+    await run(`service update shop_kv --label-add ${DATA_KEEP_LABEL}=false`, 'data forget kv');
+    expect(recorded()).toEqual([]);
+  });
+});
