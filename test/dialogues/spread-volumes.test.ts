@@ -68,7 +68,7 @@ describe('a Compose service without the label for data', () => {
     const plan = await dialogue.answer('service plan shop_kv --replicas 3');
     for (const node of ['w1', 'w2', 'w3'].filter((name) => name !== places()[1])) expect(plan).toContain(node);
     await run('service scale shop_kv=3');
-    expect(Object.values(places()).sort()).toEqual(['w1', 'w2', 'w3']);
+    expect(new Set(Object.values(places()))).toEqual(new Set(['w1', 'w2', 'w3']));
     expect(recorded()).toEqual([]);
   });
 
@@ -78,7 +78,9 @@ describe('a Compose service without the label for data', () => {
     const before = places();
     await run('service update shop_kv --force');
     expect(places()).toEqual(before);
-    expect(dialogue.world.store.view(dataRecords)).toMatchObject([{ volume: 'kv', hostname: Object.values(before)[0] }]);
+    expect(dialogue.world.store.view(dataRecords)).toMatchObject([
+      { volume: 'kv', hostname: Object.values(before)[0] },
+    ]);
   });
 
   it('keeps a record that the user has made', async () => {
