@@ -1,4 +1,4 @@
-import { cpSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
@@ -7,9 +7,10 @@ import { useLab, type Lab } from './support/lab.js';
 import { MACHINES } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { dump, dumpInside } from './support/rafttool.js';
+import { historyIn } from './support/releases/stored-history.js';
 import { recordedReleases, withoutCorrections } from './support/releases/releases.js';
 import { differences, storedObjects, type StoredObjects } from './support/releases/stored-objects.js';
-import { hasBlog, hasWiki, releasesWithStacks, StackHost } from './support/releases/stored-stacks.js';
+import { hasBlog, hasForum, hasWiki, releasesWithStacks, StackHost } from './support/releases/stored-stacks.js';
 import { runningTasks, unpackState, type UnpackedState } from './support/releases/stored-state.js';
 import { installedClis, requires } from './support/requirements.js';
 import { runningTasks as tasksOf } from './support/swarm.js';
@@ -230,6 +231,7 @@ requires(STACKS)('the stacks of an earlier release', () => {
       // The swarm is still on hold, so the date decides nothing.
       if (hasBlog(release)) testBlog(lab, () => machine);
       if (hasWiki(release)) testWiki(() => machine);
+      if (hasForum(release)) testForum(() => machine);
 
       it('keep their database running through a deployment of the same project, and a rollback', async () => {
         await machine.swarmctl('cluster release');
@@ -350,5 +352,40 @@ function testWiki(machine: () => StackHost): void {
     expect(await shell('ls /pages')).toBe('later');
     await machine().inWiki('data restore wiki_pages --yes');
     expect(await shell('cd /pages && echo * $(cat quiet) $(uniq busy)')).toBe('busy quiet once again');
+  });
+}
+
+function testForum(machine: () => StackHost): void {
+  const shell = (service: string, script: string) => waitFor(service, () => machine().shell(service, script), SLOW);
+  const read = () => shell('forum_web', 'echo $(cat /posts/one /cache/one) $GREETING $MAIL_KEY');
+  const ADOPTED = 'compose compose stored imported';
+
+  it('have the volumes and variables of a project that they took over, also after another deployment', async () => {
+    expect(await read()).toBe(ADOPTED);
+    const container = () => machine().host.docker.ok(words('ps --quiet --filter name=^forum_web.1.'));
+    const before = await container();
+    await machine().forgetImages('forum');
+    await machine().inForum('stack deploy forum --yes');
+    expect([await container(), await read()]).toEqual([before, ADOPTED]);
+  });
+
+  it('find the log of a container that is gone', async () => {
+    expect(await machine().inForum('stack logs forum --grep stored')).toContain('a stored line');
+  });
+
+  it('have their history', async () => {
+    const { directory } = machine();
+    const listed = JSON.parse(readFileSync(`${directory}/history.json`, 'utf8')) as readonly { readonly what: string }[];
+    const texts = listed.map(({ what }) => what);
+    expect(texts.join()).toContain('deployment of forum succeeded');
+    expect(await historyIn(`${directory}/state/swarm`)).toEqual(expect.arrayContaining(texts));
+  });
+
+  it('run a preview on its own volume, and remove only that', async () => {
+    expect(await shell('forum-pr-1_web', 'cat /posts/one')).toBe('preview');
+    await machine().inForum('stack rm forum-pr-1');
+    const volumes = () => machine().host.docker.ok(words('volume ls --quiet'));
+    await waitFor('the volumes of the preview to go', async () => !(await volumes()).includes('forum-pr-1'), SLOW);
+    expect(await read()).toBe(ADOPTED);
   });
 }

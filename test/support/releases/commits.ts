@@ -10,6 +10,7 @@ export const COMMITS = {
   '0.10.0': '82907e28',
   '0.11.0': '44c7a595',
   '0.12.0': '426a6a85',
+  '0.13.0': 'a7cbd752',
 } as const;
 
 export type Release = keyof typeof COMMITS;

@@ -5,6 +5,7 @@ import type { Lab } from '../lab.js';
 import { HEAVY } from '../time-limits.js';
 import { waitFor } from '../wait.js';
 import { makeBlog } from './make-blog.js';
+import { makeForum } from './make-forum.js';
 import { makeWiki } from './make-wiki.js';
 import { StackHost, STACKS_ADDRESS, STACKS_IMAGE } from './stored-stacks.js';
 
@@ -14,9 +15,9 @@ const DATA = '/var/lib/postgresql/data';
 const RESTIC = '#!/bin/sh\necho exclude-xattr "$@"\n';
 
 /**
- * Stores the disk of a manager with five stacks. `shop` has two revisions, a database, a job, a backup job, and a
+ * Stores the disk of a manager with seven stacks. `shop` has two revisions, a database, a job, a backup job, and a
  * rollback as its last deployment. The only deployment of `broken` has failed. The docker command has deployed `plain`.
- * For the others, see {@link makeBlog} and {@link makeWiki}.
+ * For the others, see {@link makeBlog}, {@link makeWiki} and {@link makeForum}.
  */
 export async function makeStacks(lab: Lab, file: string): Promise<void> {
   using machine = await StackHost.start(lab);
@@ -50,6 +51,7 @@ export async function makeStacks(lab: Lab, file: string): Promise<void> {
   await waitFor('a good revision of plain', hasRun, HEAVY);
   await makeBlog(lab, machine);
   await makeWiki(machine);
+  await makeForum(machine);
   // Otherwise, the opened swarm would start the backup that it has missed.
   await machine.swarmctl('cluster hold');
   await machine.store(file);

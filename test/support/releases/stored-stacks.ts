@@ -47,13 +47,18 @@ export function hasWiki(release: string): boolean {
   return hasBlog(release) && release !== '0.11.0';
 }
 
+/** Takeovers, previews, stored variables, stored logs and the history came with the next. */
+export function hasForum(release: string): boolean {
+  return hasWiki(release) && release !== '0.12.0';
+}
+
 /** A manager with a real engine. Its state, its volumes, its backups and its Compose projects can be stored. */
 export class StackHost implements Disposable {
   private constructor(
     private readonly lab: Lab,
     readonly host: Host,
     readonly repository: ResticServer,
-    /** Holds the projects `shop`, `blog` and `wiki`, and is what the archive has. */
+    /** Holds the projects `shop`, `blog`, `wiki` and `forum`, and is what the archive has. */
     readonly directory: string,
     private readonly env: Readonly<Record<string, string>>,
   ) {}
@@ -109,6 +114,17 @@ export class StackHost implements Disposable {
     return this.swarmctl(`--context prod ${args}`, 0, 'wiki');
   }
 
+  inForum(args: string): Promise<string> {
+    return this.swarmctl(`--context prod ${args}`, 0, 'forum');
+  }
+
+  /** Runs `docker compose` in a project's folder. */
+  async compose(args: string, project: string): Promise<void> {
+    const options = { cwd: `${this.directory}/${project}`, env: this.env, timeoutMs: COMMAND_MS };
+    const { code, stderr } = await runCommand(NEWEST_CLI, ['compose', ...words(args)], options);
+    if (code !== 0) throw new Error(`docker compose ${args}: exit code ${code}\n${stderr}`);
+  }
+
   /**
    * The archive has no images, and those of this machine differ from the recorded ones. A deployment that noticed it
    * would rightly replace every task.
@@ -144,7 +160,8 @@ export class StackHost implements Disposable {
     const ofBlog = (...commands: readonly string[]) => (existsSync(`${this.directory}/blog`) ? commands : []);
     const more = ofBlog('stack follow blog', 'proxy status', 'certificate ls');
     const ofWiki = existsSync(`${this.directory}/wiki`) ? ['stack follow wiki', 'stack conflicts wiki'] : [];
-    for (const command of ['stack follow shop', 'stack follow broken', ...more, ...ofWiki])
+    const ofForum = existsSync(`${this.directory}/forum`) ? ['stack follow forum', 'stack follow forum-pr-1'] : [];
+    for (const command of ['stack follow shop', 'stack follow broken', ...more, ...ofWiki, ...ofForum])
       objects[command] = await this.#shown(command);
     for (const command of ['stack history shop', 'stack history plain', ...ofBlog('stack history blog')]) {
       const revisions = (await this.#shown(command)) as readonly { readonly present: boolean }[];
