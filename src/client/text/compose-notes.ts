@@ -33,6 +33,8 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
         differences.length > 0 ? 'with these differences:' : 'with the same images, variables, commands and ports';
       return [`the stack takes over ${project}, ${ending}`, ...differences].map(oneLine).join('\n  ');
     }
+    case 'left-behind':
+      return event.lines.map(oneLine).join('\n  ');
     case 'takeover-ready':
       return oneLine(`stopping ${event.project}`);
     case 'not-built':

@@ -11,6 +11,7 @@ import {
   writtenPaths,
   type PathChange,
 } from '../../features/adoption/model/written-directories.js';
+import { judgeDeletion } from '../../features/data/model/index.js';
 import { OLD_COPY_LABEL } from '../../features/data/model/old-copies.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { measureDisk } from '../../platform/machine-usage.js';
@@ -105,7 +106,8 @@ async function copy(container: Container, aside: ContainerAside, deps: AsideDeps
   await checkSpace(engine, filesBytes + (discardsLog ? 0 : await logSize(engine, container, signal)));
   const readLog = () => logText(engine, container, discardsLog ? LAST_LOG_LINES : 'all', signal);
   const logBytes = await lengthOf(readLog());
-  if (!hasFiles && logBytes === 0) return false;
+  const otherWrites = hasFiles || logBytes > 0 ? 'some' : 'none';
+  if (judgeDeletion({ origin: 'given', otherWrites }).action === 'delete') return false;
   await volumes.create(volume, labels, signal);
   await volumes.unpack(volume, '', topArchive(readLog(), logBytes, engine.clock.nowMs()), signal);
   if (hasFiles) await volumes.unpack(volume, FILES_DIRECTORY, changedFiles(id, changes, deps), signal);

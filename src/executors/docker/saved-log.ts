@@ -6,6 +6,9 @@ import { LARGE_BYTES } from '../../features/adoption/model/own-files.js';
 import { logFrames, type ContainerInspect } from '../../platform/docker-client/index.js';
 import { containerPath, type Engine } from './engine.js';
 
+/** Lines are passed on in pieces of this size, as a write for each would be slow. */
+const PIECE_BYTES = 64 * 1024;
+
 export interface LoggingContainer extends Pick<ContainerInspect, 'Id' | 'Config'> {
   /** Only the driver `json-file` has one. */
   readonly LogPath?: string;
@@ -20,16 +23,25 @@ export async function* logText(
 ): AsyncGenerator<Buffer, void, undefined> {
   const query = { stdout: true, stderr: true, timestamps: true, tail };
   const chunks = engine.client.stream({ method: 'GET', path: `${containerPath(Id)}/logs`, query }, signal);
+  const lines: Buffer[] = [];
+  let bytes = 0;
   try {
-    if (Config.Tty) yield* chunks;
-    else for await (const { data } of logFrames(chunks)) yield data;
+    if (Config.Tty) return yield* chunks;
+    for await (const { data } of logFrames(chunks)) {
+      lines.push(data);
+      bytes += data.length;
+      if (bytes < PIECE_BYTES) continue;
+      yield Buffer.concat(lines.splice(0));
+      bytes = 0;
+    }
   } catch (error) {
     if (isSwarmError(error, Code.UNIMPLEMENTED)) return;
     // A power cut can damage a log for good. The engine then breaks off with a message, and so does the copy.
     const isToldInStream = isSwarmError(error, Code.UNKNOWN) && error.details['status'] === undefined;
     if (!isToldInStream) throw error;
-    yield Buffer.from(`${error.message}\n`);
+    lines.push(Buffer.from(`${error.message}\n`));
   }
+  if (lines.length > 0) yield Buffer.concat(lines);
 }
 
 /** Counts until the text ends, or is over the limit. */

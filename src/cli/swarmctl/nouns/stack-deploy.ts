@@ -26,6 +26,10 @@ export function addDeployCommand(noun: Noun, world: World): void {
           '--adopt [project]',
           'take over the running Compose project with its data; start it again if the stack fails',
         ).conflicts(['print', 'composeFile']),
+        new Option(
+          '--large-files <choice>',
+          "in a takeover: whether to set aside a container's log, or its files outside volumes, if over 1 GiB",
+        ).choices(['keep', 'discard']),
         new Option('--backup', "first back up the stack's volumes, and stop if that fails").conflicts('adopt'),
         new Option(
           '--preview <duration>',

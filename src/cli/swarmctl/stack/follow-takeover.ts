@@ -1,10 +1,12 @@
 import { Takeover_State, type Takeover } from '../../../api/index.js';
-import { Code, listOf, oneLine, shellWord, SwarmError } from '../../../base/index.js';
+import { Code, oneLine, shellWord, SwarmError } from '../../../base/index.js';
 import { followTakeover, readTakeover } from '../../../features/adoption/client/takeovers.js';
 import { isUnderWay, projectOf } from '../../../features/adoption/model/takeovers.js';
+import { nodeNames } from '../names.js';
 import { ProgressView } from '../service/progress-view.js';
 import type { Session } from '../session.js';
 import { followStack, progressOf, tellLastLines } from './follow-stack.js';
+import { composeLines, oldCopyLines } from './takeover-results.js';
 
 const { ADOPTED, FINISHING, REVERTING } = Takeover_State;
 
@@ -35,6 +37,7 @@ export async function followAdoption(session: Session, stack: string): Promise<v
     state === ADOPTED
       ? `the containers of the Compose project ${project} are removed`
       : `warning: Compose's containers are stopped, and the swarm keeps trying to remove them: ${trouble}`,
+    ...oldCopyLines(takeover, await hostnameOf(session, takeover), session.command),
     `  change scripts and cron lines that call docker compose: docker exec takes a container_name, or on a manager ${example}.1`,
     `  to go back to Compose: ${session.command} stack rm ${shellWord(stack)} --to-compose`,
   ];
@@ -63,15 +66,11 @@ async function tellFailure(session: Session, takeover: Takeover): Promise<void> 
     ...completedJobs.map((name) => `the job ${name} has run, and its changes, such as a migration, are not undone`),
     ...begunJobs.map((name) => `the job ${name} has begun and not completed, so a migration may be partly applied`),
   ];
-  await session.note([...(jobs.length > 0 ? jobs : ['no migration job has run']), composeText(takeover)].join('\n'));
+  const compose = composeLines(takeover, await hostnameOf(session, takeover));
+  await session.note([...(jobs.length > 0 ? jobs : ['no migration job has run']), ...compose].join('\n'));
 }
 
-function composeText(takeover: Takeover): string {
-  const { state, trouble, missing, saved } = takeover;
-  const { project, directory } = projectOf(takeover);
-  if (state === REVERTING) return oneLine(`${project} is DOWN, and the swarm keeps trying to start it: ${trouble}`);
-  if (missing.length > 0)
-    return oneLine(`the swarm could not find ${listOf(missing)} to start: run docker compose up -d in ${directory}`);
-  const hasRun = saved?.containers.some(({ startedAt }) => startedAt !== '') === true;
-  return `the containers of the Compose project ${project} ${hasRun ? 'run again' : 'are stopped, as before'}`;
+async function hostnameOf(session: Session, takeover: Takeover): Promise<string> {
+  const { nodeId } = projectOf(takeover);
+  return (await nodeNames(session, [nodeId])).get(nodeId) ?? nodeId;
 }

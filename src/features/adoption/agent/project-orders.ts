@@ -105,8 +105,11 @@ export class ProjectOrders {
       const { id, name, discardsFiles, discardsLog } = container;
       // A takeover that an older swarmd has begun has no such names.
       const volume = container.oldCopy || asideName(name, this.deps.clock.nowMs());
-      // Somebody may have started it again.
-      await projects.stop(id, signal);
+      const runsAgain = Boolean((await projects.stateOf(id, signal))?.startedAt);
+      // While the removal was stuck, the user has gone back to Compose.
+      if (runsAgain && !(await projects.runsTasksOf(stack, signal)))
+        return projects.setRestartPolicy(id, container.restartPolicy, container.restartAttempts, signal);
+      if (runsAgain) await projects.stop(id, signal);
       const aside = { id, volume, labels: oldCopyLabels(container, stack), discardsFiles, discardsLog };
       if (await projects.setAside(aside, signal)) oldCopies.push(volume);
       await projects.remove(id, signal);

@@ -25,6 +25,7 @@ import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { describeProject } from '../model/found-projects.js';
+import { leftBehindLines, openChoice, type LargeFiles } from '../model/left-behind.js';
 import { lossWarnings } from '../model/losses.js';
 import { hostPathsOf } from '../model/mounts.js';
 import { neededServices } from '../model/named-services.js';
@@ -54,6 +55,7 @@ export interface ProjectOptions extends ProjectFlags, BuildFlags {
   readonly newDefaults?: boolean;
   readonly withRegistryAuth?: boolean;
   readonly adopt?: string | true;
+  readonly largeFiles?: LargeFiles;
   /** Makes the stack a preview, which expires after this time. */
   readonly previewMs?: number | undefined;
   /** How long a stack that takes over a project may take to start. */
@@ -116,7 +118,8 @@ export async function readyProject(
     await showOnly(tools, { ...first, flags, spared }, review);
     return undefined;
   }
-  if (first.conflict !== undefined) throw refusal(first.conflict);
+  const obstacle = first.conflict ?? openChoice(first.opened.takeover?.twins ?? [], flags.largeFiles);
+  if (obstacle !== undefined) throw refusal(obstacle);
   let built = await buildImages(tools, first, flags);
   // A pull could move the tags of the running containers, whose volumes are known anyway.
   const learnsVolumes =
@@ -199,13 +202,14 @@ async function agreeOn(
 }
 
 /** Tells what a first deployment begins with. */
-async function reportData({ report, docker }: ProjectDeps, prepared: Prepared): Promise<void> {
-  const { project, site, opened, folders, directories } = prepared;
+async function reportData({ report, docker }: ProjectDeps, prepared: TranslatedProject): Promise<void> {
+  const { project, site, opened, folders, directories, flags } = prepared;
   if (containersOfStack(project.name, site).length > 0) return;
   if (opened.takeover !== undefined) {
     const { found, twins } = opened.takeover;
     const differences = takeoverDifferences(project, twins);
     await report({ kind: 'takeover-planned', project: describeProject(found), differences });
+    await report({ kind: 'left-behind', lines: leftBehindLines(twins, found.node.hostname, flags.largeFiles) });
   }
   const created = directories.filter((path) => !docker.exists(path));
   const origins = dataOrigins(project, { ...prepared, bound: folders.bound, created });
@@ -256,7 +260,11 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
     stack,
     declared: { ...declared, previewMs: flags.previewMs ?? 0 },
     claims: Object.fromEntries(claims),
-    adoption: takeoverRequest(translated, takeoverTimeMs(flags.timeoutMs, connection.timeLimit.leftMs)),
+    adoption: takeoverRequest(
+      translated,
+      takeoverTimeMs(flags.timeoutMs, connection.timeLimit.leftMs),
+      flags.largeFiles,
+    ),
     variableSources: { files: translated.opened.envFiles },
   };
   const planned = await planDeployment(connection, wanted, machine.files.random);

@@ -48,6 +48,8 @@ export type ComposeEvent =
   | { readonly kind: 'data-origins'; readonly origins: readonly string[] }
   /** `project`: its name and place, in words. */
   | { readonly kind: 'takeover-planned'; readonly project: string; readonly differences: readonly string[] }
+  /** The first line is a heading. */
+  | { readonly kind: 'left-behind'; readonly lines: readonly string[] }
   | { readonly kind: 'takeover-ready'; readonly project: string }
   | { readonly kind: 'not-built'; readonly services: readonly string[] }
   /** Without `manager`, it builds on the user's machine. */

@@ -8,6 +8,7 @@ import {
   type StackPlan,
   type TakeoverRequest,
 } from '../../../api/index.js';
+import { discardedOf, type LargeFiles } from '../model/left-behind.js';
 import { homeIdOf, nodePathOf } from '../model/placement.js';
 import { localVolumesOf } from '../model/mounts.js';
 import { membersOf } from '../model/project.js';
@@ -26,6 +27,7 @@ export function takeoverTimeMs(timeoutMs: number | undefined, leftMs: number): n
 export function takeoverRequest(
   { site, folders, claims, opened }: Prepared,
   timeoutMs = 0,
+  largeFiles?: LargeFiles,
 ): TakeoverRequest | undefined {
   const { adopted, leaving } = site;
   if (adopted === undefined || leaving === undefined) return undefined;
@@ -35,6 +37,7 @@ export function takeoverRequest(
     claims: [...claims.keys()],
     timeoutMs,
     variables: opened.variables,
+    ...discardedOf(opened.takeover?.twins ?? [], largeFiles),
   });
 }
 

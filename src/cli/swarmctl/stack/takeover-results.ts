@@ -1,0 +1,47 @@
+import { Takeover_State, type Takeover } from '../../../api/index.js';
+import { listOf, oneLine, shellWord } from '../../../base/index.js';
+import { projectOf } from '../../../features/adoption/model/takeovers.js';
+
+/** After a success: where the logs and files of the removed containers are. */
+export function oldCopyLines({ oldCopies }: Takeover, hostname: string, command: string): readonly string[] {
+  if (oldCopies.length === 0) return [];
+  return [
+    `  their logs (container.log) and files outside volumes (files/) are in these volumes on ${oneLine(hostname)}:`,
+    ...oldCopies.toSorted().map((volume) => `    ${oneLine(volume)}`),
+    `  to delete one that you no longer need: ${command} data prune VOLUME`,
+  ];
+}
+
+/** After a failure: whether Compose runs, and what the user has to do if it does not. */
+export function composeLines(takeover: Takeover, hostname: string): readonly string[] {
+  const { writtenPaths = [], folderErrors = [] } = takeover.resumption ?? {};
+  const lines = [
+    ...containerLines(takeover, hostname),
+    ...writtenPaths.map((path) => `the deployment has added ${path}, which stays because the stack has written to it`),
+    ...folderErrors.map(
+      (error) => `warning: compare this folder with git, as files of the deployment may remain: ${error}`,
+    ),
+  ];
+  return lines.map(oneLine);
+}
+
+function containerLines(takeover: Takeover, hostname: string): readonly string[] {
+  const { state, trouble, missing, saved, resumption } = takeover;
+  const { project, directory } = projectOf(takeover);
+  const containers = `the containers of the Compose project ${project}`;
+  if (state === Takeover_State.REVERTING)
+    return [`${project} is DOWN, and the swarm keeps trying to start it: ${trouble}`];
+  const lines = Object.entries(resumption?.failing ?? {})
+    .map(([name, fault]) => `${name} ${fault}: see why with docker logs ${shellWord(name)} on ${hostname}`)
+    .sort();
+  if (missing.length > 0) lines.push(`the swarm could not find ${listOf(missing)} to start`);
+  if (lines.length > 0) {
+    const remedy = `to bring it up, correct that and run docker compose up -d in ${directory}`;
+    return [`the Compose project ${project} does NOT run as before:`, ...lines, remedy];
+  }
+  const hasRun = saved?.containers.some(({ startedAt }) => startedAt !== '') === true;
+  if (!hasRun) return [`${containers} are stopped, as before`];
+  // An older node does not watch them, and an older leader does not store what the node has seen.
+  if (resumption === undefined) return [`${containers} were started again: check them with docker ps on ${hostname}`];
+  return [`${containers} run again`];
+}

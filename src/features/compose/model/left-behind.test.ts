@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest';
+
+import { ComposeContainerSchema, ContainerDetailsSchema, create, type OwnFiles } from '../../../api/index.js';
+import { discardedOf, leftBehindLines, openChoice } from './left-behind.js';
+
+const GIB = 2 ** 30;
+
+function leaving(id: string, ownFiles?: Partial<Omit<OwnFiles, '$typeName'>>, writtenDirectories: string[] = []) {
+  const container = create(ComposeContainerSchema, { id, name: id });
+  return { container, details: create(ContainerDetailsSchema, { ownFiles, writtenDirectories }) };
+}
+
+const ALL = [
+  leaving('db', { filesBytes: GIB, logBytes: 3 * GIB, freeBytes: 5 * GIB }),
+  leaving('web', { filesBytes: 2 * GIB, logBytes: GIB }, ['/srv/ledger']),
+];
+
+it('asks only about what is over 1 GiB', () => {
+  expect(openChoice(ALL, undefined)).toMatch(/^db has a log of 3 GiB, and web has 2 GiB of files .*--large-files keep/);
+  expect(openChoice(ALL, 'keep')).toBeUndefined();
+  expect(openChoice([leaving('db', { filesBytes: GIB, logBytes: GIB })], undefined)).toBeUndefined();
+});
+
+it('discards only what is large, and only by choice', () => {
+  expect(discardedOf(ALL, 'discard')).toEqual({ discardedFiles: ['web'], discardedLogs: ['db'] });
+  for (const choice of ['keep', undefined] as const)
+    expect(discardedOf(ALL, choice)).toEqual({ discardedFiles: [], discardedLogs: [] });
+});
+
+it('says in the plan what each choice means', () => {
+  const without = 'web: the stack starts without its files in /srv/ledger';
+  expect(leftBehindLines(ALL, 'w1', undefined)).toEqual([
+    expect.stringContaining('are set aside on w1'),
+    without,
+    expect.stringContaining('you have to choose'),
+  ]);
+  expect(leftBehindLines(ALL, 'w1', 'keep').at(-1)).toContain('may need 8 GiB, and w1 has 5 GiB free');
+  expect(leftBehindLines(ALL, 'w1', 'discard').slice(1)).toEqual([
+    'db: its log of 3 GiB is DISCARDED, but for the last 10000 lines',
+    without,
+    'web: its 2 GiB of files are DISCARDED',
+  ]);
+});
+
+it('promises nothing of an older node', () => {
+  expect(leftBehindLines([leaving('web')], 'w1', undefined)).toEqual([expect.stringMatching(/discarded; upgrade w1/)]);
+});
