@@ -160,7 +160,7 @@ export const LABELS = {
     'nodes',
     'a feature that the node supports or allows. Tasks that need the feature run only on such nodes. The id `protocol` has a number, which rises with each release',
   ],
-  disk: ['engine', 'nodes', '`full`: the node [gets no new tasks](disks.md#full-disks)'],
+  disk: ['engine', 'nodes', '`full`: the node [gets no new tasks](disks.md#full-disks). `low`: none of previews'],
   failures: [
     'engine',
     'nodes',

@@ -26,6 +26,7 @@ import { privateAddressOf, privatePortsOf } from '../features/ports/model/index.
 import { isCronJob, runOf } from '../specs/job-kinds.js';
 import { isDrainingSafely } from '../specs/labels.js';
 import { isStopped } from '../specs/stops.js';
+import { heldReservations } from '../specs/preview-tasks.js';
 import { taskWait, updateWait } from '../specs/waits.js';
 import type { Kind, NetworkRow, NodeRow, Rows, ServiceMode, ServiceRow, TaskRow, UpdateState } from './model/rows.js';
 import { asksTheSame, standingFor } from './real-specs.js';
@@ -207,7 +208,7 @@ export function taskRow(task: Task, before?: TaskRow): TaskRow | undefined {
   const exitCode = containerStatusOf(task)?.exitCode ?? 0;
   const error = status?.err || (taskWait(task)?.text ?? '');
   const ports = status?.portStatus?.ports ?? [];
-  const reserved = spec?.resources?.reservations;
+  const reserved = heldReservations(spec);
   const [cpus, memory] = [Number(reserved?.nanoCpus ?? 0n) / NANO, Number(reserved?.memoryBytes ?? 0n)];
   return {
     id: task.id,

@@ -10,6 +10,7 @@ import type {
 } from '../../api/index.js';
 import { Code, humanSize, SwarmError } from '../../base/index.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
+import { NODE_OUT_OF_MEMORY } from '../../specs/shortage-words.js';
 import type { Upstream } from './joined-network.js';
 
 /** 128 plus the number of SIGKILL. */
@@ -90,7 +91,7 @@ export class ExitError extends SwarmError {
 export function outOfMemoryExit(exitCode: number, { spec }: Task): ExitError {
   const bytes = spec?.resources?.limits?.memoryBytes ?? 0n;
   const what = exitCode === KILLED_EXIT_CODE ? 'killed' : 'one of its processes was killed';
-  const limit = bytes > 0n ? `its limit is ${humanSize(bytes)}` : 'it has no limit, so its node ran out of memory';
+  const limit = bytes > 0n ? `its limit is ${humanSize(bytes)}` : `it has no limit, so ${NODE_OUT_OF_MEMORY}`;
   return new ExitError(exitCode, `${what} for lack of memory: ${limit}`);
 }
 

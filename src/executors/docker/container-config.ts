@@ -27,6 +27,7 @@ import type { PortBinding } from '../../platform/docker-client/index.js';
 import { rightsConfig } from './grants.js';
 import { engineMount } from './mounts.js';
 import { endpointsConfig, networkMode, type NetworkUse } from './networks.js';
+import { previewLimits } from './preview-limits.js';
 import { securityOptions } from './privileges.js';
 
 const DEFAULT_REGISTRY = 'docker.io';
@@ -169,6 +170,7 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
     ...(container.init === undefined ? {} : { Init: container.init }),
     ...(mode === undefined ? {} : { NetworkMode: mode }),
     ...logConfig(task),
+    ...(isPreviewTask(task.spec) && previewLimits(task)),
   };
 }
 

@@ -21,7 +21,9 @@ import {
 import { SILENT_LOGGER, canceled, type Timer } from '../../base/index.js';
 import { SystemClock } from '../../platform/clock.js';
 import { CryptoRandom } from '../../platform/random.js';
-import type { DockerController } from './controller.js';
+import { PREVIEW_LABEL } from '../../specs/labels.js';
+import { createRequest } from './container-config.js';
+import { TASK_ID_LABEL, type DockerController } from './controller.js';
 import { DockerExecutor } from './executor.js';
 import { FakeEngine, type Container, type Mishap } from './fake-engine.test-helper.js';
 
@@ -112,6 +114,44 @@ it('warns once about an engine with the firewall backend nftables, and names the
   expect(warn.mock.calls.map(([fields]) => fields)).toEqual([
     { remedy: expect.stringContaining('"bridge-accept-fwmark": "0x53574b"') },
   ]);
+});
+
+describe('a preview', () => {
+  const previewWith = (container: object) =>
+    create(TaskSchema, {
+      id: 'task2',
+      serviceAnnotations: { name: 'pr-1_web' },
+      spec: {
+        runtime: { case: 'container', value: { image: 'nginx', labels: { [PREVIEW_LABEL]: '' }, ...container } },
+      },
+    });
+
+  it.each([
+    [0n, 1024],
+    [100n, 100],
+    [5000n, 1024],
+  ])('yields whatever its spec says, with a limit of %i processes there', (pidsLimit, PidsLimit) => {
+    expect(createRequest(previewWith({ pidsLimit, oomScoreAdj: -1000n }), { boundFiles: [] })).toMatchObject({
+      HostConfig: { OomScoreAdj: 1000, CpuShares: 16, PidsLimit },
+    });
+  });
+
+  it('is limited while it runs if an earlier release has started it', async () => {
+    const task = previewWith({});
+    const own = executor.controller(task, DEPENDENCIES);
+    const labels = { [TASK_ID_LABEL]: task.id };
+    engine.containers.set(taskName(task), { status: 'running', labels, networks: {} });
+    const updated = Promise.withResolvers<string>();
+    engine.mishap = ({ url = '' }) => {
+      if (url.endsWith('/update')) updated.resolve(url);
+      return false;
+    };
+    const life = new AbortController();
+    const waiting = own.wait(life.signal).catch(() => undefined);
+    expect(await updated.promise).toContain(taskName(task));
+    life.abort(canceled('the test'));
+    await waiting;
+  });
 });
 
 it('measures the build cache of an engine that refuses old API versions', async () => {

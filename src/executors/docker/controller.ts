@@ -42,6 +42,7 @@ import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { oneOffOf } from '../../specs/job-kinds.js';
+import { isPreviewTask } from '../../specs/labels.js';
 import { portCheck, type PortCheck } from './awaited-ports.js';
 import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.js';
 import { ContainerAccess, errorOutput } from './container-access.js';
@@ -61,6 +62,7 @@ import { networkMode } from './networks.js';
 import { OneOffClient } from './one-off-client.js';
 import { endpointIn } from './overlay-copy.js';
 import { PostStart } from './post-start.js';
+import { limitRunningPreview } from './preview-limits.js';
 import { makeProxyFolder, writeRoutes } from './proxy-folder.js';
 import { SharedNetwork } from './shared-network.js';
 import { containerStatusOf, failureOf, healthOf, portStatusOf } from './status.js';
@@ -139,6 +141,8 @@ export class DockerController implements Controller {
   async wait(signal: AbortSignal): Promise<void> {
     await this.#checkRights(signal);
     await this.#networks.restore(signal);
+    if (isPreviewTask(this.#task.spec))
+      await limitRunningPreview(this.#task, await this.#find(signal), this.#engine, signal);
     await this.#step(this.#watch('end', signal), signal);
     await this.#release();
   }

@@ -14,6 +14,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Clock, Logger, Pace } from '../../base/index.js';
+import { isPreviewTask } from '../../specs/labels.js';
 import {
   by,
   isTooLarge,
@@ -36,6 +37,7 @@ import {
   networkOfAddress,
   NOTHING,
   PORTS,
+  PREVIEW_SHARE,
   serviceItself,
   SUBNETS,
   thisAddressOf,
@@ -44,6 +46,7 @@ import {
   type WaitingCause,
 } from './outcome.js';
 import { PortAllocator } from './port-allocator.js';
+import { PreviewAddresses } from './preview-addresses.js';
 import { endpointToWrite, type ServiceResources } from './service-endpoint.js';
 import { WaitingList } from './waiting-list.js';
 
@@ -64,6 +67,7 @@ export class AllocationWork implements Reconciler {
   readonly filter = concernsAllocation;
   readonly #ports = new PortAllocator();
   readonly #networks: ClusterNetworks;
+  readonly #previews: PreviewAddresses;
   readonly #usage = new NodeUsage();
   /** Ids of objects to check. */
   readonly #dirty = {
@@ -105,6 +109,7 @@ export class AllocationWork implements Reconciler {
     const tasks = tx.find('task', by.all()).filter((task) => !hasEnded(task));
     this.#networks = new ClusterNetworks(clusterPools(tx.find('cluster', by.all())[0]));
     this.#networks.restore({ networks, nodes, services, tasks });
+    this.#previews = new PreviewAddresses(this.#networks);
     this.#ingress = this.#networks.ingress;
     // The ingress network comes first, so that it gets the first subnet.
     const ordered = [...networks.filter(isIngressNetwork), ...networks];
@@ -116,6 +121,7 @@ export class AllocationWork implements Reconciler {
     }
     for (const task of tasks) {
       this.#usage.place(task);
+      this.#previews.hold(task);
       if (isNew(task)) this.#dirty.tasks.add(task.id);
     }
   }
@@ -197,6 +203,7 @@ export class AllocationWork implements Reconciler {
     for (const id of tasks) {
       this.#waiting.tasks.delete(id);
       this.#networks.releaseTask(id);
+      if (this.#previews.release(id)) this.#wake(PREVIEW_SHARE);
       const emptied = this.#usage.remove(id);
       if (emptied !== undefined) this.#dirty.nodes.add(emptied);
     }
@@ -225,6 +232,7 @@ export class AllocationWork implements Reconciler {
       this.#exhausted.delete(addressOf(networkId));
       this.#wake(thisAddressOf(networkId, address));
       this.#wake(addressOf(networkId), 1);
+      this.#wake(PREVIEW_SHARE);
     }
   }
 
@@ -341,7 +349,7 @@ export class AllocationWork implements Reconciler {
       const attachments = this.#allocateTask(tx, task, service);
       if (attachments.kind === 'waiting') {
         this.#waiting.tasks.add(taskId, attachments.cause);
-        const told = wave.waiting(task, attachments.reason);
+        const told = wave.waiting(task, this.#previews.explain(attachments));
         if (told === undefined) return;
         // In a full network, a replacement can only get the address of the old task.
         const [fullId, old] = [
@@ -354,6 +362,7 @@ export class AllocationWork implements Reconciler {
       }
       const ready = wave.allocated(task, service, attachments.value);
       tx.update('task', ready);
+      this.#previews.hold(ready);
       // Tasks of global services already have their node.
       this.#place(ready);
     });
@@ -364,7 +373,9 @@ export class AllocationWork implements Reconciler {
     if (!isRunnable(task)) return allocated(task.networks);
     const reason = this.#serviceReasons.get(task.serviceId);
     if (reason !== undefined) return waiting(reason, serviceItself(task.serviceId));
-    return this.#networks.allocateTask(task, service, taskNetworks(task, service), tasksOf(tx, task.serviceId));
+    const configs = taskNetworks(task, service);
+    const obstacle = isPreviewTask(task.spec) ? this.#previews.obstacle(tx, configs) : undefined;
+    return obstacle ?? this.#networks.allocateTask(task, service, configs, tasksOf(tx, task.serviceId));
   }
 
   #serveNode(batch: Batch, nodeId: string): void {

@@ -45,6 +45,9 @@ export const SUBNETS = 'subnets' as WaitingCause;
 /** Waits for published ports. */
 export const PORTS = 'ports' as WaitingCause;
 
+/** Waits until previews may have another address. */
+export const PREVIEW_SHARE = 'preview-share' as WaitingCause;
+
 /** Waits for a change of the request; nothing else helps. */
 export const NOTHING = 'nothing' as WaitingCause;
 

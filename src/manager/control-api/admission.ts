@@ -6,15 +6,17 @@ import { checkVolumeOwners, withKeptVolumes } from '../../features/data/model/in
 import { checkOneNodePerVolume, checkSafeDrain, withDataPin } from '../../features/data/model/local-data.js';
 import { withDefaultOptions } from '../../features/encryption/model/cluster-options.js';
 import { checkPreviews, withPreviewMarks } from '../../features/previews/model/admission.js';
+import { checkPreviewSize } from '../../features/previews/model/size.js';
 import { checkHosts } from '../../features/proxy/model/checks.js';
 import { withProxyNetwork } from '../../features/proxy/model/index.js';
 import { checkOrder } from '../../features/start-order/model/service-order.js';
+import { checkGrantedLimits, withGrantedLimits } from '../../features/users/model/preview-limits.js';
 import type { ReadTransaction } from '../../store/index.js';
 import type { ServiceDraft, WriteContext } from './deps.js';
 
 /** The spec to store for one that a user has sent or rolls back to. */
 export function admitServiceSpec(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
-  const marked = withPreviewMarks(tx, asByPerson(spec));
+  const marked = withGrantedLimits(tx, withPreviewMarks(tx, asByPerson(spec)));
   return withDataPin(tx, withKeptVolumes(tx, withProxyNetwork(tx, marked), old?.spec), old);
 }
 
@@ -24,6 +26,8 @@ export function admitService(
   { before, after, spec, isRollback }: ServiceDraft,
 ): void {
   checkPreviews(tx, after.spec ?? spec);
+  checkPreviewSize(tx, { before, after, successorOf });
+  checkGrantedLimits(tx, after.spec ?? spec);
   checkTakeovers(tx, after, before);
   checkHosts(tx, after, before?.spec, successorOf);
   checkVolumeOwners(tx, after, stackBefore);

@@ -1,11 +1,6 @@
 import type { Annotations } from '../../api/index.js';
 import { invalid } from '../../base/index.js';
-
-/** Length of a DNS label. Source: RFC 1035. */
-const OBJECT_NAME_LENGTH_MAX = 63;
-
-/** Source: SwarmKit. */
-const PAYLOAD_NAME_LENGTH_MAX = 64;
+import { OBJECT_NAME_LENGTH_MAX, PAYLOAD_NAME_LENGTH_MAX } from '../../specs/name-lengths.js';
 
 const OBJECT_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/;
 const PAYLOAD_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9._-]*[a-zA-Z0-9])?$/;

@@ -15,6 +15,7 @@ import {
 } from '../../api/index.js';
 import type { Pace } from '../../base/index.js';
 import { lackWords, meetsNeeds, needsOf } from '../../specs/needs.js';
+import { heldReservations } from '../../specs/preview-tasks.js';
 import { bindingSpec, DirtyCheck, sameConstraints } from '../../specs/task-dirty.js';
 import {
   by,
@@ -124,7 +125,7 @@ function findViolators(
   for (const task of live) {
     // It takes nothing before the task that it replaces has released its resources.
     if (isStandingBy(task) && ids.has(task.standby?.taskId ?? '')) continue;
-    const reserved = task.spec?.resources?.reservations;
+    const reserved = heldReservations(task.spec);
     const fits =
       (check.placementFits(serviceOf(task.serviceId)?.spec?.task ?? task.spec, node) ||
         check.placementFits(bindingSpec(task), node)) &&

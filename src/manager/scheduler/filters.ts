@@ -1,6 +1,7 @@
 import { acceptsTasks, constraintMatches, nodeName, type EngineDescription, type Platform } from '../../api/index.js';
 import { counted } from '../../base/index.js';
 import { lackWords, meetsNeeds } from '../../specs/needs.js';
+import { NODES_WITH_FULL_DISK } from '../../specs/shortage-words.js';
 import type { NodeInfo } from './node-info.js';
 import {
   constraintWords,
@@ -152,11 +153,20 @@ const clusterVolumes: Filter = {
   detail: (required, info, volumes) => volumes.refusalWords(required.clusterMounts, info.node),
 };
 
+/** What is left belongs to the other stacks. Unlike `disk`, it has no exception for the replacement of a task. */
+const previewDisk: Filter = {
+  name: 'disk',
+  applies: (required) => required.isPreview,
+  passes: (_required, info) => !info.isDiskLow,
+  explain: (nodes) => `too little disk space for a preview on ${counted(nodes, 'node')}`,
+  detail: () => 'too little disk space for a preview; free some up, for example with swarmctl node prune',
+};
+
 const disk: Filter = {
   name: 'disk',
   applies: () => true,
   passes: (_required, info) => !info.isFull,
-  explain: (nodes) => `disk full on ${counted(nodes, 'node')}`,
+  explain: (nodes) => `${NODES_WITH_FULL_DISK} ${counted(nodes, 'node')}`,
   detail: (_required, info) => `${info.diskState}; free up disk space, for example with swarmctl node prune`,
 };
 
@@ -173,6 +183,7 @@ const FILTERS: readonly Filter[] = [
   hostPorts,
   maxReplicas,
   clusterVolumes,
+  previewDisk,
   mates,
   // Last, so that a node which it refuses passes all others.
   disk,

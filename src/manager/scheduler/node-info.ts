@@ -8,7 +8,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import { SetMap } from '../../base/index.js';
-import { diskFullWords, isDiskFull } from '../../features/disks/model/index.js';
+import { diskFullWords, isDiskFull, isDiskLow } from '../../features/disks/model/index.js';
 import { hostPortsOf, reservationsOf } from './requirements.js';
 
 /** Only failures within this time count. Source: SwarmKit. */
@@ -49,6 +49,11 @@ export class NodeInfo {
   /** Whether its disk is full. */
   get isFull(): boolean {
     return this.#isFull;
+  }
+
+  /** Whether its disk is full, or nearly so. */
+  get isDiskLow(): boolean {
+    return isDiskLow(this.#node);
   }
 
   get diskState(): string {

@@ -20,7 +20,9 @@ import { isPerSlot, localVolumeSources } from '../../features/data/model/index.j
 import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
 import { privatePortsOf } from '../../features/ports/model/index.js';
 import { withoutPins } from '../../specs/data-pin.js';
+import { isPreviewTask } from '../../specs/labels.js';
 import { needsOf, type Need } from '../../specs/needs.js';
+import { heldReservations } from '../../specs/preview-tasks.js';
 import { spreadsOf, type Spread } from '../../specs/spreads.js';
 
 /** What a task's spec requires of a node. Computed once for all tasks that share the spec. */
@@ -40,6 +42,7 @@ interface SpecRequirements {
   /** As `protocol/port`, whatever their address. */
   readonly privatePorts: readonly string[];
   readonly suitsFullDisk: boolean;
+  readonly isPreview: boolean;
 }
 
 /** What a task requires of a node. */
@@ -75,6 +78,7 @@ const NO_SPEC: SpecRequirements = {
   clusterMounts: NOTHING,
   privatePorts: NOTHING,
   suitsFullDisk: false,
+  isPreview: false,
 };
 
 const compiled = cachedIfFrozen(compile);
@@ -140,7 +144,7 @@ function ofSpec(spec: TaskSpec | undefined): SpecRequirements {
 }
 
 function compile(spec: TaskSpec): SpecRequirements {
-  const reservations = spec.resources?.reservations;
+  const reservations = heldReservations(spec);
   const mounts = spec.runtime.case === 'container' ? spec.runtime.value.mounts : NOTHING;
   return {
     nanoCpus: Number(reservations?.nanoCpus ?? 0n),
@@ -156,12 +160,13 @@ function compile(spec: TaskSpec): SpecRequirements {
     clusterMounts: mounts.filter((mount) => mount.type === Mount_Type.CLUSTER),
     privatePorts: [...new Set(fixedPorts(privatePortsOf(spec)))],
     suitsFullDisk: suitsFullDisk(spec),
+    isPreview: isPreviewTask(spec),
   };
 }
 
 /** A number of GPUs is a reservation. It replaces one of the same kind, which would count the cards twice. */
 function genericOf(spec: TaskSpec): readonly GenericResource[] {
-  const reserved = spec.resources?.reservations?.generic ?? NOTHING;
+  const reserved = heldReservations(spec)?.generic ?? NOTHING;
   const { gpus } = rightsOf(spec);
   if (gpus === 0 || gpus === 'all') return reserved;
   return [

@@ -81,6 +81,7 @@ export interface ContainerInspect {
     readonly Healthcheck?: HealthSettings;
   };
   readonly HostConfig?: {
+    readonly CpuShares?: number;
     readonly Dns?: readonly string[] | null;
     readonly NetworkMode?: string;
     readonly PortBindings?: PortMap | null;

@@ -14,7 +14,7 @@ const UNPROTECTED = [
   /^ports\/model.* (privatePortsOf|needsClientIp|clientIpOf|keepsAddress|(fixed|reserved)AddressesOf|entriesOf)$/,
   /^(devices|hooks)\/model.* (rightsOf|parse(Devices|Gpus|Privileged)|allowsPrivilegedHooks)$/,
   /local-volumes.ts (mountsLocalVolumes|localVolumeSources|sourcesWith|sourcesWithOptions|volumeStorage|isPerSlot)$/,
-  /model.* (isDiskFull|suitsFullDisk|resticActionOf|isPatient|holdsSwarmKeys)$/,
+  /model.* (isDiskFull|isDiskLow|suitsFullDisk|resticActionOf|isPatient|holdsSwarmKeys)$/,
   // These only keep an index of the scheduler.
   /^groups\/model.* (noteTask|forgetTask|has)$/,
 ];

@@ -8,7 +8,7 @@ import {
   type User,
   type UserChange,
 } from '../../../api/index.js';
-import { oneLine, shellWord } from '../../../base/index.js';
+import { humanSize, oneLine, refusal, shellWord } from '../../../base/index.js';
 import { GRANT_FLAGS, GRANT_LISTS, granted, USER_ROLES, type GrantList } from '../../../features/users/model/index.js';
 import { forEach } from '../each.js';
 import { listOption, type BackupFiles, type Program } from '../program.js';
@@ -16,6 +16,7 @@ import type { Column } from '../render/table.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { writeUserFiles } from '../user-files.js';
+import { parseSize } from '../values/amounts.js';
 
 const MEANINGS: Readonly<Record<GrantList, string>> = {
   stacks: 'stacks that the user may change',
@@ -37,7 +38,12 @@ const COLUMNS: readonly Column[] = [
 
 type Suffix = '' | 'Add' | 'Rm';
 
-type Flags = { readonly role?: string; readonly out?: string } & {
+interface LimitFlags {
+  readonly previewMemory?: string;
+  readonly previewConstraint?: string;
+}
+
+type Flags = LimitFlags & { readonly role?: string; readonly out?: string } & {
   readonly [flag in `${(typeof GRANT_FLAGS)[GrantList]}${Suffix}`]?: string[];
 };
 
@@ -55,14 +61,16 @@ export function addUserCommands(program: Program, files: BackupFiles): void {
     {
       usage: 'add <name>',
       description: 'Add a user, with a certificate valid for one year',
-      options: [role().makeOptionMandatory(), out(), ...grantOptions('', 'for deploy:')],
+      options: [role().makeOptionMandatory(), out(), ...grantOptions('', 'for deploy:'), ...limitOptions()],
     },
-    (session, [name = ''], flags) =>
-      certify(session, files, { name, ...flags }, (csr) =>
-        session.users.addUser({ name, role: flags.role ?? '', grant: grantIn(flags, ''), csr }, session.call),
-      ),
+    (session, [name = ''], flags) => {
+      const request = { name, role: flags.role ?? '', grant: { ...grantIn(flags, ''), ...limitsIn(flags) } };
+      return certify(session, files, { name, ...flags }, (csr) =>
+        session.users.addUser({ ...request, csr }, session.call),
+      );
+    },
   );
-  const options = [role(), ...grantOptions('-add', 'add'), ...grantOptions('-rm', 'remove')];
+  const options = [role(), ...grantOptions('-add', 'add'), ...grantOptions('-rm', 'remove'), ...limitOptions()];
   noun.command(
     { usage: 'update <name>', description: 'Change the permissions of a user; its certificate stays', options },
     update,
@@ -87,6 +95,29 @@ function grantOptions(suffix: string, verb: string): readonly Option[] {
   return GRANT_LISTS.map((list) => listOption(`--${GRANT_FLAGS[list]}${suffix} <list>`, `${verb} ${MEANINGS[list]}`));
 }
 
+function limitOptions(): readonly Option[] {
+  return [
+    new Option('--preview-memory <size>', 'memory limit for each task of its previews, such as 512m, or none'),
+    new Option('--preview-constraint <constraint>', 'placement constraint for its previews, or none'),
+  ];
+}
+
+function limitsIn({ previewMemory: memory, previewConstraint: constraint }: LimitFlags) {
+  return {
+    ...(memory !== undefined && { previewMemoryBytes: memory === 'none' ? 0n : parseSize('--preview-memory', memory) }),
+    ...(constraint !== undefined && { previewConstraint: constraint === 'none' ? '' : constraint }),
+  };
+}
+
+/** An older leader ignores the fields that it does not know. */
+function checkLimitsStored(flags: LimitFlags, { user }: UserChange): void {
+  const { previewMemoryBytes, previewConstraint } = limitsIn(flags);
+  const lacksMemory = Boolean(previewMemoryBytes) && user?.grant?.previewMemoryBytes === undefined;
+  const lacksConstraint = Boolean(previewConstraint?.trim()) && user?.grant?.previewConstraint === undefined;
+  if (!lacksMemory && !lacksConstraint) return;
+  throw refusal('the leader is too old to limit previews: upgrade the managers, and set the limits with user update');
+}
+
 function grantIn(flags: Flags, suffix: Suffix): Partial<Record<GrantList, string[]>> {
   return Object.fromEntries(GRANT_LISTS.map((list) => [list, flags[`${GRANT_FLAGS[list]}${suffix}`] ?? []]));
 }
@@ -94,7 +125,7 @@ function grantIn(flags: Flags, suffix: Suffix): Partial<Record<GrantList, string
 async function certify(
   session: Session,
   files: BackupFiles,
-  { name, out = '' }: Flags & { readonly name: string },
+  { name, out = '', ...limits }: Flags & { readonly name: string },
   call: (csr: string) => Promise<UserChange>,
 ): Promise<void> {
   if (out === '') throw new UsageError('--out: it is empty: name a directory');
@@ -107,11 +138,15 @@ async function certify(
   await session.note(
     `To use it: export DOCKER_HOST=${host} DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=${shellWord(directory)}`,
   );
+  checkLimitsStored(limits, change);
 }
 
 async function update(session: Session, [name = '']: readonly string[], flags: Flags): Promise<void> {
-  const request = { name, role: flags.role ?? '', add: grantIn(flags, 'Add'), remove: grantIn(flags, 'Rm') };
-  await report(session, name, await session.users.updateUser(request, session.call).catch(explainNoUsers));
+  const add = { ...grantIn(flags, 'Add'), ...limitsIn(flags) };
+  const request = { name, role: flags.role ?? '', add, remove: grantIn(flags, 'Rm') };
+  const change = await session.users.updateUser(request, session.call).catch(explainNoUsers);
+  await report(session, name, change);
+  checkLimitsStored(flags, change);
 }
 
 async function report(session: Session, name: string, { user, warnings }: UserChange): Promise<void> {
@@ -131,5 +166,8 @@ function rowOf(user: User, nowMs: number): readonly string[] {
   const grant = GRANT_LISTS.filter((each) => granted(user, each).length > 0).map(
     (each) => `${each} ${granted(user, each).join()}`,
   );
+  const { previewMemoryBytes, previewConstraint } = user.grant ?? {};
+  if (previewMemoryBytes !== undefined) grant.push(`preview memory ${humanSize(previewMemoryBytes)}`);
+  if (previewConstraint !== undefined) grant.push(`preview constraint ${previewConstraint}`);
   return [user.name, user.role, nowMs < endMs ? minuteText(endMs) : 'expired', grant.join('; ')];
 }

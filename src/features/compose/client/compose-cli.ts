@@ -75,6 +75,7 @@ const RAW = ['config', '--no-interpolate', '--format=json'];
 
 interface Invocation {
   readonly stack: string;
+  readonly isPreview: boolean;
   readonly directory: string;
   /** Flags that choose files and profiles. */
   readonly selection: readonly string[];
@@ -124,7 +125,13 @@ export class ComposeCli {
 
   static async open(
     deps: Toolchain,
-    { stack, file = [], profile = [], envFile = [] }: ProjectFlags & { readonly stack: string },
+    {
+      stack,
+      file = [],
+      profile = [],
+      envFile = [],
+      previewMs,
+    }: ProjectFlags & { readonly stack: string; readonly previewMs?: number | undefined },
   ): Promise<ComposeCli> {
     const { machine, docker } = deps;
     const { environment, files } = machine;
@@ -145,6 +152,7 @@ export class ComposeCli {
     const input = file.includes('-') ? decodeText(await machine.readInput(FILE_BYTES_MAX), '--file -') : undefined;
     return new ComposeCli(deps, {
       stack,
+      isPreview: previewMs !== undefined,
       directory,
       selection,
       variables,
@@ -225,7 +233,7 @@ export class ComposeCli {
   /** The names of all services, also of those whose profile is off. */
   async allServices(): Promise<readonly string[]> {
     const { code, out, err } = await this.#run(['--profile=*', 'config', '--services']);
-    if (code !== 0) throw invalid(`with all profiles: ${failureText(messageOf(err))}`);
+    if (code !== 0) throw invalid(`with all profiles: ${failureText(messageOf(err), this.invocation)}`);
     return out.split('\n').filter(Boolean).map(swarmName);
   }
 
@@ -435,7 +443,8 @@ export class ComposeCli {
     if (code !== 0) {
       const values = (await this.known()).variables.flatMap(({ value }) => value.split('\n'));
       const hidden = values.filter(({ length }) => length >= HIDDEN_LENGTH_MIN).sort((a, b) => b.length - a.length);
-      throw invalid(failureText(hidden.reduce((text, value) => text.replaceAll(value, HIDDEN), warnings.join('; '))));
+      const message = hidden.reduce((text, value) => text.replaceAll(value, HIDDEN), warnings.join('; '));
+      throw invalid(failureText(message, this.invocation));
     }
     // Compose doubles every `$`, also in keys.
     return { printed: JSON.parse(out.replaceAll('$$', '$')) as Project, warnings };

@@ -2,10 +2,15 @@ export function messageOf(line: string): string {
   return /^time=.* msg="(.*)"$/.exec(line)?.[1]?.replaceAll('\\"', '"') ?? line;
 }
 
-export function failureText(message: string): string {
+export function failureText(message: string, { isPreview }: { readonly isPreview: boolean }): string {
   if (message.includes('no configuration file provided')) {
     return 'there is no compose.yaml in this folder or above: change to the project, or name its file with --file';
   }
+  // Nothing can be stored for a preview before its first deployment, and it must not get the values of production.
+  if (isPreview && /env file .* not found/.test(message))
+    return `docker compose: ${message}. For a preview, write that file first, with test values`;
+  if (isPreview && /required variable .* is missing a value/.test(message))
+    return `docker compose: ${message}. For a preview, set a test value in the shell or with --env-file`;
   if (/required variable .* is missing a value|env file .* not found/.test(message))
     return `docker compose: ${message}. If another checkout has the values, run swarmctl stack env import STACK there`;
   // Compose would quote a line of the file, with its value.

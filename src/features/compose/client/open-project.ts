@@ -8,7 +8,7 @@ import {
   type UsedEnvFile,
 } from '../../../api/index.js';
 import { argv, commandLine, refusal } from '../../../base/index.js';
-import { hasAbility, SINCE_0_11, SINCE_0_13 } from '../../../specs/abilities.js';
+import { hasAbility, SINCE_0_11, SINCE_0_13, SINCE_0_14 } from '../../../specs/abilities.js';
 import { longCall } from '../../connection.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { swarmctlFor } from '../../manager-address.js';
@@ -84,6 +84,10 @@ async function openPreview(
     throw refusal('--preview: a manager runs stock Docker or an older swarmd: upgrade or demote it');
   for (const node of site.nodes.filter((one) => hasAbility(one, SINCE_0_11) && !hasAbility(one, SINCE_0_13))) {
     const text = 'requests to a preview fail if they pass a proxy on';
+    remarks.note('older-node', '--preview', text, { about: nodeName(node), remedy: 'upgrade swarmd there' });
+  }
+  for (const node of site.nodes.filter((one) => hasAbility(one, SINCE_0_13) && !hasAbility(one, SINCE_0_14))) {
+    const text = 'a preview does not yield to other stacks under the older swarmd of';
     remarks.note('older-node', '--preview', text, { about: nodeName(node), remedy: 'upgrade swarmd there' });
   }
   const { project, said } = await read(tools);

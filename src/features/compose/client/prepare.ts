@@ -3,6 +3,7 @@ import type { BuiltImages } from '../model/builds.js';
 import { describeProject } from '../model/found-projects.js';
 import { checkLeader, checkUsersImages } from '../model/leader.js';
 import { isWithin } from '../model/mounts.js';
+import { checkNameLengths } from '../model/name-lengths.js';
 import { withNamedServices } from '../model/named-services.js';
 import { homeOf, type DeployTarget } from '../model/placement.js';
 import { withProjectFiles } from '../model/project-files.js';
@@ -76,6 +77,7 @@ export async function prepare(
   const file = tools.services === undefined ? whole : withNamedServices(whole, tools.services, remarks);
   // The specs are made after the build, but wrong values are refused before it.
   const items = stackItems(file, { stack: project.name }, remarks);
+  checkNameLengths(items, project.name, remarks);
   await checkHeldPorts(tools, { items, site }, remarks);
   checkLeader(project, file, site.nodes, remarks);
   if (!isAdmin) checkUsersImages(project, site, remarks);

@@ -55,6 +55,15 @@ it('leaves out what would collide with production, and says so', () => {
   expect(remarks.notes).toEqual([expect.stringMatching(/services.web.ports.*: left out of a preview$/)]);
 });
 
+it('says that reservations do not count, and keeps them so that no task is replaced', () => {
+  const deploy = { resources: { reservations: { cpus: 1 } } };
+  const { project, remarks } = preview({ services: { db: { mem_reservation: 1024 }, web: { deploy } } });
+  expect(project.services).toMatchObject({ db: { mem_reservation: 1024 }, web: { deploy } });
+  expect(remarks.notes).toEqual([
+    'services.db.mem_reservation, services.web.deploy.resources.reservations: left out of a preview',
+  ]);
+});
+
 it('builds under its own name, also for services that only name the image', () => {
   const { services } = preview({
     services: {

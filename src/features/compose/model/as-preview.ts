@@ -103,6 +103,9 @@ function previewService(member: NamedService, remarks: Remarks): ProjectService 
   const key = `services.${member.name}`;
   const { ports, labels, deploy, networks, ...rest } = withOwnImage(member);
   if (ports?.length) noteLeftOut(`${key}.ports`, remarks);
+  // They stay in the spec, where the leader ignores them. Without them, the tasks of existing previews would be replaced.
+  if (rest.mem_reservation !== undefined) noteLeftOut(`${key}.mem_reservation`, remarks);
+  if (deploy?.resources?.reservations !== undefined) noteLeftOut(`${key}.deploy.resources.reservations`, remarks);
   const hosts = deploy?.labels?.[HOST_LABEL]?.replaceAll(/(?<=^|[\s,])[^\s,:/]+/g, (name) => {
     const about = previewHost(name, member.project.name);
     const text = "a host name must have the preview's name in it, so it gets";

@@ -29,7 +29,8 @@ export function noteDifferences(member: NamedService, site: DeployTarget, remark
       });
     }
   }
-  if (service.mem_reservation !== undefined && service.deploy?.resources?.reservations?.memory === undefined) {
+  const reserves = service.mem_reservation !== undefined && site.isPreview !== true;
+  if (reserves && service.deploy?.resources?.reservations?.memory === undefined) {
     const text = 'it is not a soft limit here: a task waits for a node with that much unreserved';
     remarks.note('memory-reservation', `${key}.mem_reservation`, text);
   }

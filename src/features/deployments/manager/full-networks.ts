@@ -11,8 +11,10 @@ import {
 } from '../../../api/index.js';
 import { parseSubnet } from '../../../base/index.js';
 import { clusterPools } from '../../../manager/allocator/index.js';
+import { previewWords } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { keepsAddress } from '../../ports/model/index.js';
+import { routedPreviews } from '../../previews/model/size.js';
 import { storedSettings } from '../../proxy/model/index.js';
 
 /**
@@ -37,9 +39,12 @@ export function fullNetworks(tx: ReadTransaction, before: readonly Service[]): r
 
 function remedyFor(tx: ReadTransaction, network: Network): string {
   if (isIngressNetwork(network)) return 'publish fewer services, or create it again with a larger subnet';
-  return network.id === storedSettings(tx)?.networkId
-    ? 'an admin can move the proxy to a larger subnet, such as with: swarmctl proxy enable --subnet 10.200.0.0/16'
-    : 'write a larger subnet under its ipam.config, such as 10.20.0.0/16, and give it a new name if it exists';
+  if (network.id !== storedSettings(tx)?.networkId)
+    return 'write a larger subnet under its ipam.config, such as 10.20.0.0/16, and give it a new name if it exists';
+  const move =
+    'an admin can move the proxy to a larger subnet, such as with: swarmctl proxy enable --subnet 10.200.0.0/16';
+  const previews = routedPreviews(tx);
+  return previews.length === 0 ? move : `scale down or remove ${previewWords(previews)}, or ${move}`;
 }
 
 /** By network id. */

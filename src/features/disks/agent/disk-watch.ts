@@ -13,15 +13,25 @@ const FREE_SHARE_MIN = 0.05;
 const FREE_BYTES_MIN = 2 * GIB;
 const FREE_INODES_MIN = 1_000;
 
+/** A disk is low, and takes no tasks of previews, below this many times the least amount, until that many are free. */
+const LOW_HEADROOM = 2;
+const LOW_HEADROOM_END = 3;
+
+/** What the labels show. */
+interface DiskState {
+  /** The space of a full disk. */
+  readonly full: DiskSpace | undefined;
+  readonly isLow: boolean;
+}
+
 export interface DiskWatchDeps {
   readonly executor: Pick<Executor, 'space' | 'imageSpace'>;
   readonly clock: Clock;
 }
 
-/** Keeps the engine labels that tell managers of a full disk. */
+/** Keeps the engine labels that tell managers of a disk that is full, or nearly so. */
 export class DiskWatch {
-  /** What the labels show; undefined while there is space. */
-  #full: DiskSpace | undefined;
+  #shown: DiskState = { full: undefined, isLow: false };
   /** Since when the labels are outdated. */
   #outdatedSinceMs: number | undefined;
 
@@ -33,8 +43,10 @@ export class DiskWatch {
 
   async labels(signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
     const due = await this.#due(signal);
-    if (due !== this.#full) [this.#full, this.#outdatedSinceMs] = [due, undefined];
-    return this.#full === undefined ? {} : { [DISK_LABEL]: 'full', [DISK_FREE_LABEL]: freeWords(this.#full) };
+    if (due !== this.#shown) this.#outdatedSinceMs = undefined;
+    this.#shown = due;
+    if (due.full !== undefined) return { [DISK_LABEL]: 'full', [DISK_FREE_LABEL]: freeWords(due.full) };
+    return due.isLow ? { [DISK_LABEL]: 'low' } : {};
   }
 
   /** Calls `onChange` while the labels are outdated. */
@@ -42,16 +54,16 @@ export class DiskWatch {
     if (this.deps.executor.space === undefined) return aborted(signal);
     for (;;) {
       await sleep(this.deps.clock, DISK_PERIOD_MS, signal);
-      if ((await this.#due(signal)) !== this.#full) onChange();
+      if ((await this.#due(signal)) !== this.#shown) onChange();
     }
   }
 
   /** What the labels must show now. */
-  async #due(signal: AbortSignal): Promise<DiskSpace | undefined> {
-    const latest = whileFull(await measureTightest(this.deps, signal), this.#full);
+  async #due(signal: AbortSignal): Promise<DiskState> {
+    const latest = stateOf(await measureTightest(this.deps, signal), this.#shown);
     const nowMs = this.deps.clock.monotonicMs();
-    this.#outdatedSinceMs = latest === this.#full ? undefined : (this.#outdatedSinceMs ?? nowMs);
-    return nowMs - (this.#outdatedSinceMs ?? nowMs) >= this.graceMs() ? latest : this.#full;
+    this.#outdatedSinceMs = latest === this.#shown ? undefined : (this.#outdatedSinceMs ?? nowMs);
+    return nowMs - (this.#outdatedSinceMs ?? nowMs) >= this.graceMs() ? latest : this.#shown;
   }
 }
 
@@ -85,9 +97,16 @@ async function measure(space: Executor['space'], clock: Clock, signal: AbortSign
   return space && within(clock, DISK_PERIOD_MS, signal, space).catch(() => undefined);
 }
 
-/** Small changes keep what is shown, because each new label costs a session and a write to the log. */
-function whileFull(space: DiskSpace | undefined, shown: DiskSpace | undefined): DiskSpace | undefined {
+/** The same object if the labels stay. */
+function stateOf(space: DiskSpace | undefined, shown: DiskState): DiskState {
   if (space === undefined) return shown;
+  const full = whileFull(space, shown.full);
+  const isLow = headroom(space) < (shown.isLow ? LOW_HEADROOM_END : LOW_HEADROOM);
+  return full === shown.full && isLow === shown.isLow ? shown : { full, isLow };
+}
+
+/** Small changes keep what is shown, because each new label costs a session and a write to the log. */
+function whileFull(space: DiskSpace, shown: DiskSpace | undefined): DiskSpace | undefined {
   const factor = shown === undefined ? 1 : 2;
   if (headroom(space) >= factor) return undefined;
   if (shown === undefined || lacksBytes(space) !== lacksBytes(shown)) return space;

@@ -2,6 +2,7 @@ import { isDown, nodeName, type Node } from '../../../api/index.js';
 import { argv, humanSize, remedy, type Remedy } from '../../../base/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { previewsAmong, previewWords } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
 import type { DiskUse } from '../../usage/manager/index.js';
@@ -24,8 +25,10 @@ export function diskDiagnoses(tx: ReadTransaction, disks: ReadonlyMap<string, Di
   );
   return nodes.flatMap((node) => {
     const isClosed = isDiskFull(node) && !isDown(node);
-    const found = isClosed ? closedNode(node) : nearly.get(node.id);
-    if (found === undefined) return [];
+    const plain = isClosed ? closedNode(node) : nearly.get(node.id);
+    if (plain === undefined) return [];
+    const previews = previewsAmong(tx.find('task', by.node(node.id)));
+    const found = previews.length === 0 ? plain : { ...plain, why: `${plain.why}; it runs ${previewWords(previews)}` };
     const { buildCacheBytes = 0, totalBytes = 0 } = disks.get(node.id) ?? {};
     if (buildCacheBytes <= LARGE_CACHE * totalBytes) return { ...found, ...remedyFor(node, found.subject, keepsAll) };
     return {

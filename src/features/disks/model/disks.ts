@@ -26,6 +26,11 @@ export function isDiskFull(node: Node): boolean {
   return node.description?.engine?.labels[DISK_LABEL] === 'full';
 }
 
+/** Also true for a full disk. */
+export function isDiskLow(node: Node): boolean {
+  return node.description?.engine?.labels[DISK_LABEL] !== undefined;
+}
+
 /** Such as `disk full: 1.2 GiB free`. */
 export function diskFullWords(node: Node): string {
   const free = node.description?.engine?.labels[DISK_FREE_LABEL];

@@ -39,6 +39,7 @@ import { automaticChange } from '../../automation/model/index.js';
 import { lastBackups } from '../../backups/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
 import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
+import { previewsInTheWay } from '../../previews/model/in-the-way.js';
 import { incumbents, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
 import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
@@ -314,7 +315,10 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   const inspect = hasRun ? argv`swarmctl service logs ${name}` : argv`swarmctl service ps ${name}`;
   const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
   const ofData = hasEnded(task) ? undefined : dataRemedy(tx, task, lastBackups(tx));
-  return { why, ...(ofData ?? remedy('see', inspect, 'then correct the service')), taskId: task.id };
+  const fix = ofData ?? remedy('see', inspect, 'then correct the service');
+  const previews = previewsInTheWay(tx, task);
+  if (previews === undefined) return { why, ...fix, taskId: task.id };
+  return { why: joinReasons(why, previews.why), ...remedy(previews, fix), taskId: task.id };
 }
 
 /** What tasks of a replaced spec did says nothing about the service. While its update waits, the old spec runs. */

@@ -11,6 +11,9 @@ export function volumeRecordsOf(tx: ReadTransaction, stack: string): readonly Da
   );
 }
 
+/** The last trace that is looked for, so a stack with this one has no other. */
+export const STORED_VARIABLES = 'stored variables';
+
 /** Something that a new preview of this name would take over, such as `the volume shop_pg`. */
 export function traceOf(tx: ReadTransaction, stack: string): string | undefined {
   for (const table of STACK_TABLES) {
@@ -20,5 +23,5 @@ export function traceOf(tx: ReadTransaction, stack: string): string | undefined 
   const [record] = volumeRecordsOf(tx, stack);
   if (record !== undefined) return `the volume ${record.volume}`;
   if (revisionsOf(tx, stack).length > 0) return 'revisions';
-  return variableSources.get(tx, stack)?.hasStored === true ? 'stored variables' : undefined;
+  return variableSources.get(tx, stack)?.hasStored === true ? STORED_VARIABLES : undefined;
 }

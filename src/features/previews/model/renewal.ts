@@ -1,7 +1,7 @@
 import { create, PreviewSchema } from '../../../api/index.js';
 import { invalid, refusal, type Random } from '../../../base/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
-import { traceOf } from './objects.js';
+import { STORED_VARIABLES, traceOf } from './objects.js';
 import { isPreview, previewNamed, previews } from './records.js';
 
 const LIFETIME_MS_MIN = 60_000;
@@ -42,9 +42,16 @@ export function renewPreview(
   if (trace !== undefined) {
     throw refusal(
       old === undefined
-        ? `--preview: ${stack} is an ordinary stack with ${trace}, and must not expire: choose another name, such as ${stack}-pr-12`
+        ? `--preview: ${stack} is an ordinary stack with ${trace}, and must not expire: ${remedyFor(stack, trace)}`
         : `the preview ${stack} is being removed, and still has ${trace}${old.problem && ` (${old.problem})`}: try again later, or choose another name`,
     );
   }
   previews.put(tx, random, create(PreviewSchema, { stack, expiresMs: nowMs + lifetimeMs }));
+}
+
+function remedyFor(stack: string, trace: string): string {
+  const hasNumber = /-\d+$/.test(stack);
+  const rename = hasNumber ? 'choose another name' : `choose another name, such as ${stack}-pr-12`;
+  if (trace !== STORED_VARIABLES) return rename;
+  return `${rename}, or remove the variables with swarmctl stack env rm if they were meant for this preview`;
 }

@@ -7,12 +7,18 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
+import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { authObstacle, authSecretName, basicAuthOf } from './basic-auth.js';
 import { DNS_RECORDS, orderCommand, ownCertificateFor } from './certificates.js';
 import { AUTH_LABEL, hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, labelOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
 import { Claims } from './routes.js';
+
+const FOR_STACKS = 'choose another name, or remove it there first';
+/** The other stack is usually production, whose wildcard covers the names that its previews get. */
+const FOR_PREVIEWS =
+  'give the preview another domain: write a variable such as ${DOMAIN} in the label, and set it for the preview';
 
 type SuccessorOf = (service: Service) => ServiceSpec | undefined;
 
@@ -37,7 +43,7 @@ export function checkHosts(
   function problemOf(hosts: readonly Host[]): string | undefined {
     const claims = claimsOfOthers(tx, id, successorOf);
     const conflict = hosts.map((host) => claims.conflict(host, spec)).find(Boolean);
-    if (conflict !== undefined) return `${conflict}: choose another name, or remove it there first`;
+    if (conflict !== undefined) return `${conflict}: ${isPreviewTask(spec?.task) ? FOR_PREVIEWS : FOR_STACKS}`;
     if (enabledProxy(tx) === undefined) {
       return `the swarm has no proxy: an admin can run: ${commandLine(argv`swarmctl proxy enable`)}`;
     }

@@ -1,5 +1,13 @@
-import { create, UserGrantSchema, type UpdateUserRequest, type User } from '../../../api/index.js';
-import { invalid } from '../../../base/index.js';
+import {
+  create,
+  parseConstraints,
+  UserGrantSchema,
+  type UpdateUserRequest,
+  type User,
+  type UserGrant,
+} from '../../../api/index.js';
+import { errorText, invalid } from '../../../base/index.js';
+import { withoutPins } from '../../../specs/data-pin.js';
 import { SOCKET_USER } from '../../audit/manager/index.js';
 import { hostName } from '../../proxy/model/index.js';
 import {
@@ -16,6 +24,9 @@ const USER_NAME = /^[a-z0-9][\w.@-]{0,63}$/i;
 export const OBJECT_NAME = /^[a-z0-9][\w.-]{0,254}$/i;
 export const PREVIEWS = /^[a-z0-9][a-z0-9-]{0,38}\*$/;
 const PORT_MAX = 65_535;
+
+/** The lowest memory limit of a container. Source: Docker Engine. */
+const MEMORY_BYTES_MIN = 6n << 20n;
 
 /** Each request of the user searches these lists. */
 const LIST_LENGTH_MAX = 256;
@@ -48,7 +59,36 @@ export function changedUser(old: User, change: Pick<UpdateUserRequest, 'role' | 
       `the role deploy needs a stack: add --stack${old.role === '' ? '' : '-add'} NAME, or use --role view`,
     );
   }
-  return { ...old, role, grant };
+  return { ...old, role, grant: withPreviewLimits(grant, old.grant, change.add) };
+}
+
+/** The limits stay until they are changed, or the last pattern of previews is removed. */
+function withPreviewLimits(grant: UserGrant, old: UserGrant | undefined, given: UserGrant | undefined): UserGrant {
+  if (grant.previews.length === 0) {
+    if (!given?.previewMemoryBytes && !given?.previewConstraint) return grant;
+    throw invalid("--preview-memory, --preview-constraint: only for a user with previews, such as 'shop-pr-*'");
+  }
+  const memoryBytes = given?.previewMemoryBytes ?? old?.previewMemoryBytes ?? 0n;
+  const constraint = (given?.previewConstraint ?? old?.previewConstraint ?? '').trim();
+  if (memoryBytes !== 0n && memoryBytes < MEMORY_BYTES_MIN)
+    throw invalid('--preview-memory: must be at least 6m, such as 512m, or none');
+  if (constraint !== '') checkConstraint(constraint);
+  return {
+    ...grant,
+    ...(memoryBytes !== 0n && { previewMemoryBytes: memoryBytes }),
+    ...(constraint !== '' && { previewConstraint: constraint }),
+  };
+}
+
+function checkConstraint(constraint: string): void {
+  const where = `--preview-constraint ${JSON.stringify(constraint)}`;
+  try {
+    parseConstraints([constraint]);
+  } catch (error) {
+    throw invalid(`${where}: ${errorText(error)}: write one such as node.labels.previews==true, or none`);
+  }
+  // The leader would take it for its own, and remove it.
+  if (withoutPins([constraint]).length === 0) throw invalid(`${where}: write node.id in lowercase`);
 }
 
 function itemOf(list: GrantList, given: string): string {

@@ -3,10 +3,9 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { create, DeclaredStackSchema, Deployments, PlannedStep_Action, textMask } from '../../../api/index.js';
 import { relay } from '../../../base/index.js';
 import { mapHandlers, type BoundService, type RpcClient } from '../../../rpc/index.js';
-import { hasRole } from '../model/index.js';
+import { hasPreviewGrant, hasRole } from '../model/index.js';
 import type { Guard } from './guard.js';
 import { withStoredLogins } from './hidden-logins.js';
-import { hasPreviewGrant } from './preview-grants.js';
 import { needsRole, previewNotGranted } from './refusal.js';
 
 type Client = RpcClient<typeof Deployments>;

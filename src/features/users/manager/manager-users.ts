@@ -33,11 +33,12 @@ import {
   SOCKET_USER,
   type DeedObserver,
 } from '../../audit/manager/index.js';
+import { USER_KIND } from '../model/user-records.js';
 import { askManagers, type AskDeps } from './ask-managers.js';
 import { Guard } from './guard.js';
 import { adminService, guardedServices } from './guarded-services.js';
 import { Passes, type Pass } from './passes.js';
-import { recordName, USER_KIND, userCa, usersIn } from './records.js';
+import { recordName, userCa, usersIn } from './records.js';
 import { addUser, noSuchUser, renewUser, updateUser, type ChangeDeps } from './user-changes.js';
 import { userFindings } from './user-findings.js';
 

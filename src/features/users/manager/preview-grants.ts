@@ -1,18 +1,12 @@
-import type { User } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { previews } from '../../previews/model/records.js';
 import { mayBePreview } from '../../previews/model/renewal.js';
-import { granted, type ActingUser } from '../model/index.js';
+import { granted, hasPreviewGrant, type ActingUser } from '../model/index.js';
 import { userNamed } from './records.js';
 import { previewNotGranted, refusal } from './refusal.js';
 
 /** Of one user at a time. */
 const PREVIEWS_MAX = 10;
-
-/** The star of a grant stands for at least one character. */
-export function hasPreviewGrant(user: User, stack: string): boolean {
-  return granted(user, 'previews').some((one) => stack.length >= one.length && stack.startsWith(one.slice(0, -1)));
-}
 
 /** The user with its previews. A grant of previews gives no right to an ordinary stack, whatever its name. */
 export function actingUser(tx: ReadTransaction, name: string): ActingUser | undefined {

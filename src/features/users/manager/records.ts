@@ -1,23 +1,13 @@
-import { UserSchema, type Resource, type User } from '../../../api/index.js';
+import type { Resource, User } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import type { CertifiedKey } from '../../../ca/index.js';
-import {
-  by,
-  resourceKind,
-  secretKind,
-  secretText,
-  type ReadTransaction,
-  type WriteTransaction,
-} from '../../../store/index.js';
-
-export const USER_KIND = { name: 'com.swarmkit.user', description: 'A user, for swarmctl user' };
+import { by, secretKind, secretText, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { USER_KIND, USERS } from '../model/user-records.js';
 
 const CA = secretKind('com.swarmkit.users/ca', (secret): CertifiedKey => {
   const [cert = '', key = ''] = secretText(secret).split(/(?=-----BEGIN PRIVATE KEY)/);
   return { cert, key };
 });
-
-const USERS = resourceKind(USER_KIND, UserSchema, ({ name }) => name);
 
 export const { nameFor: recordName, get: userNamed, put: putUser } = USERS;
 

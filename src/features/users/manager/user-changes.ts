@@ -1,5 +1,7 @@
 import {
   create,
+  nodeMatches,
+  parseConstraints,
   stackOf,
   timestampFromMs,
   UserChangeSchema,
@@ -14,8 +16,10 @@ import { Code, SwarmError, type Clock, type Random } from '../../../base/index.j
 import { certifyUser, createUserCa, parseCertificates, type CertifiedKey, type WebCrypto } from '../../../ca/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { previewWords } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction, type Store } from '../../../store/index.js';
-import { granted } from '../model/index.js';
+import { granted, hasPreviewGrant } from '../model/index.js';
+import { withGrantedLimits } from '../model/preview-limits.js';
 import { changedUser, checkApart, checkUserName } from './grant.js';
 import { ensureUserCa, putUser, userCa, userNamed, usersOf } from './records.js';
 
@@ -67,7 +71,8 @@ function storeUser({ store, random }: ChangeDeps, decide: Decide): Promise<UserC
   return store.update((tx) => {
     const user = decide(tx);
     putUser(tx, random, user);
-    return create(UserChangeSchema, { user, warnings: user.role === 'deploy' ? grantWarnings(tx, user) : [] });
+    const warnings = user.role === 'deploy' ? [...grantWarnings(tx, user), ...limitWarnings(tx, user)] : [];
+    return create(UserChangeSchema, { user, warnings });
   });
 }
 
@@ -86,6 +91,22 @@ function checked(tx: ReadTransaction, old: User, change: Parameters<typeof chang
     ...tx.find('service', by.all()).flatMap(({ spec }) => stackOf(spec) ?? []),
   ]);
   return user;
+}
+
+function limitWarnings(tx: ReadTransaction, user: User): string[] {
+  const unlimited = tx.find('service', by.all()).flatMap(({ spec }) => {
+    const stack = stackOf(spec) ?? '';
+    return spec !== undefined && hasPreviewGrant(user, stack) && withGrantedLimits(tx, spec) !== spec ? stack : [];
+  });
+  const warnings: string[] = [];
+  if (unlimited.length > 0)
+    warnings.push(`the limits apply to ${previewWords([...new Set(unlimited)])} only from the next deployment on`);
+  const constraint = user.grant?.previewConstraint;
+  const hasNoNode =
+    constraint !== undefined &&
+    !tx.find('node', by.all()).some((node) => nodeMatches(parseConstraints([constraint]), node));
+  if (hasNoNode) warnings.push(`no node meets ${constraint} yet, so new tasks of these previews will wait`);
+  return warnings;
 }
 
 function grantWarnings(tx: ReadTransaction, user: User): string[] {

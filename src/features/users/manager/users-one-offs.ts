@@ -13,9 +13,9 @@ import { oneOffOf } from '../../../specs/job-kinds.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
 import { ONE_OFF_BY_LABEL } from '../../jobs/model/labels.js';
 import { hasRole } from '../model/index.js';
+import { USER_KIND } from '../model/user-records.js';
 import { factsIn, isOwn, ownerOf } from './ownership.js';
 import { actingUser } from './preview-grants.js';
-import { USER_KIND } from './records.js';
 
 /** Enough of a fingerprint to tell the certificates of one user apart: eight bytes, with their colons. */
 const FINGERPRINT_CHARS = 23;

@@ -33,3 +33,8 @@ export function granted({ grant, previews }: ActingUser, list: GrantList): reado
   const stored = grant?.[list] ?? [];
   return list === 'stacks' && previews !== undefined ? [...stored, ...previews] : stored;
 }
+
+/** The star of a grant stands for at least one character. */
+export function hasPreviewGrant(user: User, stack: string): boolean {
+  return granted(user, 'previews').some((one) => stack.length >= one.length && stack.startsWith(one.slice(0, -1)));
+}

@@ -15,6 +15,7 @@ import {
   type SubnetUsage,
 } from '../../../api/index.js';
 import { parseIp, withoutPrefixLength, type IpAddress } from '../../../base/index.js';
+import { NO_FREE_ADDRESS } from '../../../specs/shortage-words.js';
 import {
   addressOf,
   allocated,
@@ -168,9 +169,7 @@ export class NetworkTable {
     const name = known.network.spec?.annotations?.name ?? networkId;
     if (wanted === '') {
       const next = known.subnets.takeNext();
-      return next === undefined
-        ? waiting(`no address is free in network ${name}`, addressOf(networkId))
-        : allocated(next);
+      return next === undefined ? waiting(`${NO_FREE_ADDRESS} ${name}`, addressOf(networkId)) : allocated(next);
     }
     const address = addressIn(wanted);
     if (address === undefined) return waiting(`${wanted} is not an address for network ${name}`, NOTHING);

@@ -1,0 +1,41 @@
+// How the tasks of previews yield to others. The rules are applied where a task is placed or run, and are not written
+// into its spec, so they also hold for previews that an earlier release has deployed, and replace no task.
+import { hasEnded, type Resources, type Task, type TaskSpec } from '../api/index.js';
+import { cutAt, listOf } from '../base/index.js';
+import { isPreviewTask } from './labels.js';
+
+/** Previews together get this share of the addresses in the proxy's network. */
+const ADDRESS_SHARE = 1 / 2;
+
+/** Previews take none of the last free addresses, so that other services can restart and update their tasks. */
+const SPARED_SHARE = 1 / 8;
+
+/** What the task holds of its node. A preview holds nothing, whatever its spec asks for. */
+export function heldReservations(spec: TaskSpec | undefined): Resources | undefined {
+  const reservations = spec?.resources?.reservations;
+  return reservations === undefined || isPreviewTask(spec) ? undefined : reservations;
+}
+
+export function previewAddressesMax(subnetSize: number): number {
+  return Math.floor(subnetSize * ADDRESS_SHARE);
+}
+
+export function addressesSparedByPreviews(subnetSize: number): number {
+  return Math.ceil(subnetSize * SPARED_SHARE);
+}
+
+/** The names of all services of a preview, also of its one-off commands, begin with its name and an underscore. */
+export function previewOfTask({ spec, serviceAnnotations }: Task): string | undefined {
+  return isPreviewTask(spec) ? cutAt(serviceAnnotations?.name ?? '', '_')[0] : undefined;
+}
+
+/** The previews that those of these tasks belong to which have not ended. */
+export function previewsAmong(tasks: readonly Task[]): readonly string[] {
+  const live = tasks.filter((task) => !hasEnded(task));
+  return [...new Set(live.flatMap((task) => previewOfTask(task) ?? []))].sort();
+}
+
+/** Such as `the previews shop-pr-1, shop-pr-2`. */
+export function previewWords(names: readonly string[]): string {
+  return `the ${names.length === 1 ? 'preview' : 'previews'} ${listOf(names)}`;
+}
