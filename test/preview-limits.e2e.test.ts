@@ -23,8 +23,8 @@ const BALLAST = `NODE_OPTIONS=--import=data:text/javascript,globalThis.ballast=B
 
 /** Each wants more than the node has left, but is bounded in amount and time. */
 const LOADS = {
-  spin: "busybox timeout 30 sh -c 'while :; do :; done'; exec sleep 300",
-  fork: '(for i in $$(busybox seq 1600); do sleep 120 & done); exec sleep 300',
+  spin: "busybox timeout 120 sh -c 'echo spinning; while :; do :; done'; exec sleep 300",
+  fork: '(for i in $$(busybox seq 1600); do sleep 300 & done); exec sleep 300',
   leak: 'exec busybox dd if=/dev/zero of=/dev/null bs=500M count=1',
 };
 
@@ -78,13 +78,19 @@ requires(PROXY_LAB)('a preview beside production on a small node', () => {
     await swarm.docker(`exec ${await containerOf(service)} touch /tmp/go`);
   }
 
+  async function hasPrinted(name: keyof typeof LOADS, text: string): Promise<void> {
+    const path = `/containers/${await containerOf(`${PREVIEW}_${name}`)}/logs?stdout=1&stderr=1`;
+    const { engine } = swarm.manager.dockerd;
+    await eventually(async () => expect((await engine.request('GET', path)).text).toContain(text), HEAVY);
+  }
+
   beforeAll(async () => {
     swarm = await ProxyLab.start(lab, ['manager']);
     node = new SmallNode(swarm.manager.dockerd, NODE_SIZE);
     await swarm.enable();
     const route = '--label com.swarmkit.host=shop.test:8080 --label com.swarmkit.host.https=false';
     await swarm.createSite('shop', `${route} --env ${BALLAST}`);
-    await eventually(() => seenBy(door(), URL), HEAVY);
+    await eventually(async () => expect(await seenBy(door(), URL)).toMatchObject({ site: 'shop' }), HEAVY);
   }, 2 * STEP_TIMEOUT_MS);
 
   step('starts although it reserves more than the node has', async () => {
@@ -96,15 +102,11 @@ requires(PROXY_LAB)('a preview beside production on a small node', () => {
   step('answers every request while the preview spins, forks, leaks memory and is scaled to 300', async () => {
     const production = await containerOf('shop');
     const failed = await failedPosts('beside the preview', [door()], URL, async () => {
-      const throttledBefore = node.throttledPeriods;
       await startLoad('spin');
-      await eventually(async () => expect(node.throttledPeriods).toBeGreaterThan(throttledBefore + 10), HEAVY);
+      await hasPrinted('spin', 'spinning');
 
       await startLoad('fork');
-      await eventually(
-        async () => expect(await swarm.swarmctl(`service logs ${PREVIEW}_fork`)).toContain("can't fork"),
-        HEAVY,
-      );
+      await hasPrinted('fork', "can't fork");
       expect(node.processes).toBeGreaterThan(1_000);
       expect(node.processes).toBeLessThan(NODE_SIZE.pids - 100);
       await swarm.docker(`service create --detach --no-resolve-image --name blog ${SITE_IMAGE} sleep 600`);

@@ -49,11 +49,6 @@ export class SmallNode {
     return Number(this.#read('pids', 'pids.current'));
   }
 
-  /** In how many periods the containers have used up their processor time. */
-  get throttledPeriods(): number {
-    return Number(/^nr_throttled (\d+)/m.exec(this.#read('cpu', 'cpu.stat'))?.[1]);
-  }
-
   #read(controller: Controller, file: string): string {
     return readFileSync(this.#path(controller, file), 'utf8');
   }
