@@ -262,6 +262,8 @@ export const LABELS = {
   ],
   'move.reason': ['task', MANAGERS, 'why the task was moved: `drain`, `rebalance` or `data`'],
   'data.move': ['local volume, container', 'nodes', 'the [move of a volume](volumes.md#move-a-volume) that created it'],
+  'data.old-copy': ['local volume', 'nodes', 'what an [old copy](old-copies.md) has'],
+  'data.old-copy.stack': ['local volume', 'nodes', 'the stack of an old copy'],
   folders: [
     'container',
     '`swarmctl stack deploy`',

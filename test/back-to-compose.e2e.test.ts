@@ -9,6 +9,7 @@ import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/ma
 import { COMPOSE_5, NEWEST_PLUGINS, requires } from './support/requirements.js';
 import { nodeIs } from './support/swarm.js';
 import { SWARMCTL } from './support/swarmctl.js';
+import { waitFor } from './support/wait.js';
 
 const LONG = { timeout: 300_000 };
 
@@ -29,12 +30,12 @@ const logs = (text: string, prefix = ''): string =>
 requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true })('the way back to Compose', () => {
   const lab = useLab();
   let m1: OurMachine;
+  let w1: OurMachine;
 
   beforeAll(async () => {
     const network = await lab.network();
     const start = async (name: string): Promise<OurMachine> => addSwarmd(lab, await startMachine(lab, network, name));
-    const [manager, w1] = await Promise.all([start('m1'), start('w1')]);
-    m1 = manager;
+    [m1, w1] = await Promise.all([start('m1'), start('w1')]);
     await m1.docker.ok(words(`swarm init --advertise-addr ${m1.address}`));
     const token = await m1.docker.ok(words('swarm join-token --quiet worker'));
     await w1.docker.ok(words(`swarm join --token ${token} ${m1.address}:2377`));
@@ -61,8 +62,8 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
       expect(code, text).toBe(0);
       return text;
     };
-    const mount = (volumes: readonly string[]) => {
-      const file = { services: { 'my.app': { ...APP, volumes } }, volumes: { rows: {}, more: {} } };
+    const mount = (volumes: readonly string[], rows = {}) => {
+      const file = { services: { 'my.app': { ...APP, volumes } }, volumes: { rows, more: {} } };
       return writeFile(`${cwd}/compose.yaml`, JSON.stringify(file));
     };
     await mkdir(cwd);
@@ -124,5 +125,49 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     );
     await run('docker compose -p blog up -d');
     expect(await run('docker compose -p blog exec -T app sh -c', READ)).toBe(logs('w1 m1'));
+  });
+
+  it('keeps what Compose wrote to an outdated copy, lets it recreate no volume, and prunes', LONG, async () => {
+    const { cwd, attempt, run, mount } = await project('shop', `${NEWEST_PLUGINS}/docker-compose`);
+    const inCompose = (script: string) => run('docker compose exec -T my.app sh -c', script);
+    await mount(['rows:/m/named']);
+    await writeFile(`${cwd}/.env`, 'SAME="a b"\nPASSWORD=first\n');
+    await run('docker compose up -d');
+    await inCompose(append('compose'));
+    expect(await run('docker volume inspect shop_rows')).toContain('com.docker.compose.config-hash');
+    await run('swarmctl stack deploy shop --adopt --yes');
+    await run('swarmctl stack env set shop PASSWORD=second');
+    await run('swarmctl data move shop_rows --to w1');
+    await run('swarmctl task exec shop_my-app.1 sh -c', append('w1'));
+    await run('swarmctl stack rm shop');
+    expect(await run('swarmctl data ls')).toMatch(/shop_rows +m1 +8 B +.*ago +outdated, moved to w1/);
+
+    const server = [...words('--volume shop_rows:/var/lib/postgresql/data busybox sh -c'), 'sleep 999; postgres'];
+    expect((await attempt('docker run --rm', ...server)).text).toContain('are outdated, because they have moved to w1');
+    await m1.engine.ok([...words('run --detach --name stale'), ...server]);
+    const isReported = async () => (await attempt('swarmctl cluster doctor')).text.includes('serves an outdated copy');
+    await waitFor('the finding', isReported, { timeoutMs: 90_000 });
+    await m1.engine.ok(words('rm --force stale'));
+
+    await run('docker compose up -d');
+    await inCompose(append('newer'));
+    await run('docker compose down');
+    expect(await run('swarmctl data prune --node m1')).toContain('keep shop_rows on m1: something outside the swarm');
+    const said = await run('swarmctl stack rm shop --to-compose --yes');
+    expect(said).toContain('shop_rows on m1 was written to after its data had moved');
+    expect(said).toContain('.env on m1 lacks the stored value of PASSWORD:');
+    const aside = /shop_rows\.swarmkit-old-[\d-]+/.exec(said)?.[0];
+    expect(await run(`docker run --rm --volume ${aside}:/old busybox cat /old/log`)).toBe('compose\nnewer\n');
+
+    // Any new label, such as the one for backups, changes the hash that Compose expects.
+    await mount(['rows:/m/named'], { labels: { backup: 'daily' } });
+    expect(await run('docker compose up -d --yes')).not.toContain('Recreate (data will be lost)');
+    expect(await inCompose(READ)).toBe('named compose w1\n');
+
+    const pruned = await run('swarmctl data prune --yes');
+    expect(pruned).toContain(`deleted ${aside} on m1`);
+    expect(pruned).toContain('deleted shop_rows on w1');
+    expect(await w1.engine.ok(words('volume ls --quiet'))).not.toContain('shop_rows');
+    expect(await inCompose(READ)).toBe('named compose w1\n');
   });
 });

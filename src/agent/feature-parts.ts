@@ -131,8 +131,9 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
       const loop = (feature: FeatureName, part: { run(to: typeof channel, signal: AbortSignal): Promise<void> }) =>
         supervised(supervisor, feature, (signal) => part.run(channel, signal), isTransient);
       const parts = [loop('disks', prunes), loop('images', images), loop('data', gate), loop('proxy', routes)];
-      if (containers !== undefined) {
-        const watched = { containers, tasks, clock, log: logOf('data') };
+      const volumes = executor.localVolumes;
+      if (containers !== undefined && volumes !== undefined) {
+        const watched = { containers, volumes, tasks, clock, log: logOf('data') };
         parts.push(supervised(supervisor, 'data', (signal) => watchPlainServers(channel, watched, signal)));
       }
       if (reports) parts.push(loop('data', reports));

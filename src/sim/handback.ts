@@ -1,7 +1,9 @@
+import { posix } from 'node:path';
+
 import type { Delivery, HandbackOrder, Placeholder } from '../api/index.js';
 import { refusal, type Clock } from '../base/index.js';
 import { removeUnused } from '../features/data/agent/volume-swap.js';
-import { asideName } from '../features/data/model/index.js';
+import { asideName, oldCopyLabels } from '../features/data/model/index.js';
 import { COMPOSE_LABEL, isUp, type ComposeContainer, type SimCompose } from './compose.js';
 
 interface HandbackDeps {
@@ -23,8 +25,7 @@ export async function handBack(order: HandbackOrder, deps: HandbackDeps): Promis
   }
   for (const delivery of copies) await checkUnused(delivery, order, deps);
   if (order.dryRun) return [];
-  for (const placeholder of placeholders) createPlaceholder(placeholder, order, compose);
-  const asides: string[] = [];
+  const asides = placeholders.flatMap((placeholder) => createPlaceholder(placeholder, order, deps));
   for (const delivery of order.deliveries) {
     if (!delivery.isInPlace) asides.push(...deliver(delivery, order, deps));
     if (delivery.to.case === 'directory') await removeUnused(delivery.volume, compose.volumes, signal);
@@ -38,12 +39,21 @@ function standsFor(container: ComposeContainer, { service, volumes }: Placeholde
   return container.service === service && Object.entries(volumes).every(isMounted);
 }
 
-function createPlaceholder({ service, volumes }: Placeholder, order: HandbackOrder, compose: SimCompose): void {
+/** Returns the old copies of the containers that it replaces. */
+function createPlaceholder({ service, volumes }: Placeholder, order: HandbackOrder, deps: HandbackDeps): string[] {
+  const { compose } = deps;
   const { project, directory } = order;
-  for (const container of compose.containersOf(project))
-    if (container.service === service) compose.remove(container.id);
+  const asides: string[] = [];
+  for (const { id, name } of compose.containersOf(project).filter((one) => one.service === service)) {
+    const { files = [], log = [] } = compose.containers.get(id) ?? {};
+    const kept = [...files.map((path) => posix.join('files', path)), ...log.map((line) => `container.log:${line}`)];
+    const labels = oldCopyLabels(`the files and the log of the container ${name}`, order.stack);
+    asides.push(...setAside(name, kept, labels, deps));
+    compose.remove(id);
+  }
   const mounts = Object.entries(volumes).map(([target, source]) => ({ type: 'volume' as const, source, target }));
   compose.create({ project, directory, service, config: { image: 'swarmkit-data:empty' }, mounts });
+  return asides;
 }
 
 async function checkUnused({ volume, to }: Delivery, order: HandbackOrder, deps: HandbackDeps): Promise<void> {
@@ -57,8 +67,8 @@ async function checkUnused({ volume, to }: Delivery, order: HandbackOrder, deps:
 }
 
 /** Returns the volume that has the earlier files of the target, if there were any. */
-function deliver({ volume, to }: Delivery, { project }: HandbackOrder, { compose, clock }: HandbackDeps): string[] {
-  const { volumes } = compose;
+function deliver({ volume, to }: Delivery, { project, stack }: HandbackOrder, deps: HandbackDeps): string[] {
+  const { volumes } = deps.compose;
   if (to.case === undefined) throw refusal('its swarmd is too old for this: upgrade it');
   const source = volumes.volumes.get(volume)?.files;
   if (source === undefined) throw refusal(`no such volume: ${volume}`);
@@ -70,10 +80,21 @@ function deliver({ volume, to }: Delivery, { project }: HandbackOrder, { compose
   const target = isFolder ? volumes.filesIn(to.value) : volumes.ensure(to.value, labels).files;
   if (source === target) return [];
   const earlier = target.splice(0, Infinity, ...source);
-  if (earlier.length === 0) return [];
-  const nameAt = (atMs: number): string => asideName(isFolder ? volume : to.value, atMs);
-  let atMs = clock.nowMs();
+  const content = `the files of ${to.value} before the way back to Compose`;
+  return setAside(isFolder ? volume : to.value, earlier, oldCopyLabels(content, stack), deps);
+}
+
+function setAside(
+  name: string,
+  files: readonly string[],
+  labels: Record<string, string>,
+  deps: HandbackDeps,
+): string[] {
+  if (files.length === 0) return [];
+  const { volumes } = deps.compose;
+  const nameAt = (atMs: number): string => asideName(name, atMs);
+  let atMs = deps.clock.nowMs();
   while (volumes.volumes.has(nameAt(atMs))) atMs += 1_000;
-  volumes.ensure(nameAt(atMs)).files.push(...earlier);
+  volumes.ensure(nameAt(atMs), labels).files.push(...files);
   return [nameAt(atMs)];
 }

@@ -10,7 +10,7 @@ import type {
 } from '../agent/exec/index.js';
 import { VolumeContent } from '../api/index.js';
 import { Code, OneAtATime, sleep, SwarmError, type Clock } from '../base/index.js';
-import { DIRECTORY_LABEL } from '../features/data/model/index.js';
+import { DIRECTORY_LABEL, stampFields } from '../features/data/model/index.js';
 import type { VolumeEntry } from '../features/inventory/model/index.js';
 import { isAnonymousName } from '../specs/kept-mounts.js';
 
@@ -48,6 +48,8 @@ export class SimVolumes implements LocalVolumes {
   readonly volumes = new Map<string, SimVolume>();
   /** The files in directories of the host, by path. */
   readonly directories = new Map<string, string[]>();
+  /** The texts of env files on the host, by path. */
+  readonly envFiles = new Map<string, string>();
   /** Set on a host that has Compose. */
   handBack?: NonNullable<LocalVolumes['handBack']>;
   readonly turns = new OneAtATime();
@@ -147,8 +149,7 @@ export class SimVolumes implements LocalVolumes {
       labels: volume.labels,
       hasDriver: volume.device !== undefined,
       directory: directoryOf(volume),
-      stampId: volume.stamp?.id ?? '',
-      movedTo: volume.stamp?.movedTo ?? '',
+      ...stampFields(volume.stamp ?? { id: '', movedTo: '' }),
     }));
   }
 
@@ -215,6 +216,10 @@ export class SimVolumes implements LocalVolumes {
 
   async clear(name: string): Promise<void> {
     this.ensure(name).files.length = 0;
+  }
+
+  async readEnvFile(path: string): Promise<Uint8Array> {
+    return new TextEncoder().encode(this.envFiles.get(path) ?? '');
   }
 
   async open(name: string, signal: AbortSignal): Promise<OpenVolume> {

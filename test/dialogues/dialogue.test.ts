@@ -36,10 +36,13 @@ const TIMELY = new Set([
 ]);
 const timeless = files.filter((name) => !TIMELY.has(name) && !/^(cron|stack|stock|versions)/.test(name));
 
-/** Removes ages and the exact length of outages, because they depend on the wall clock. */
+/** Removes ages, the times in names and the exact length of outages, because they depend on the wall clock. */
 function withoutAges(text: string): string {
   return text
     .replaceAll(/ for (\d+ (d|h|min|s) )+/g, ' for some time ')
+    .replaceAll(/Since +Content/g, 'Since Content')
+    .replaceAll(/(just now|\d+ \w+ ago) +outdated/g, 'some time ago outdated')
+    .replaceAll(/swarmkit-old-[\d-]+/g, 'swarmkit-old-TIME')
     .replaceAll(/lasted \d\.\ds/g, 'lasted some seconds');
 }
 

@@ -211,5 +211,6 @@ it("gives the role deploy no foreign secret or name through the proxy's labels, 
   expect(await ci(`${create}.redirect=bank.test`)).toContain('--host-add bank.test');
   expect(await ci(`${create}.auth=users --secret shop_users`)).toBe('');
   expect(await ci('stack rm --volumes --yes shop')).toContain('nothing was removed');
+  expect(await ci('data prune --yes')).toContain('nothing was deleted: data prune needs the role admin');
   expect(names()).toEqual(expect.arrayContaining(['shop_site', 'shop_web']));
 });

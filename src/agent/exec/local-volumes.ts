@@ -16,9 +16,7 @@ export interface LocalVolumes {
    */
   readonly turns: OneAtATime;
   /** Without anonymous volumes, unless they have a stamp. */
-  list(
-    signal: AbortSignal,
-  ): Promise<Pick<NodeVolume, 'name' | 'labels' | 'hasDriver' | 'directory' | 'stampId' | 'movedTo'>[]>;
+  list(signal: AbortSignal): Promise<Omit<NodeVolume, '$typeName' | '$unknown'>[]>;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
   /** Changes nothing, so anybody may call it at any time. It looks at every file. */
@@ -45,6 +43,8 @@ export interface LocalVolumes {
   conflicts?(name: string, choice: ConflictChoice, signal: AbortSignal): Promise<FileConflict[]>;
   /** Prepares the node for `docker compose up`. Returns the volumes in which it has put files aside. */
   handBack?(order: HandbackOrder, signal: AbortSignal): Promise<string[]>;
+  /** A project's file of variables on this node. Empty if there is none. */
+  readEnvFile?(path: string): Promise<Uint8Array>;
   /** Fails if the engine remaps users. */
   open(name: string, signal: AbortSignal): Promise<OpenVolume>;
 }

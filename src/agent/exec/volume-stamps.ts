@@ -4,6 +4,8 @@ export interface Stamp {
   readonly id: string;
   /** The hostname of the node whose copy has taken the place of this one; empty if none has. */
   readonly movedTo: string;
+  /** When it became outdated. Earlier releases did not note that. */
+  readonly outdatedMs?: number | undefined;
   /** The fingerprint of its files at the time when a move took them away. */
   readonly fingerprint?: string | undefined;
 }

@@ -19,7 +19,7 @@ export interface GuardedPrunesDeps extends SparedDeps {
   readonly node: Pick<LocalNode, 'listSpared' | 'status' | 'store'>;
   readonly machine: MachineEngine;
   readonly random: Random;
-  readonly volumes: Pick<LocalVolumes, 'stamps' | 'turns'>;
+  readonly volumes: Pick<LocalVolumes, 'stamps' | 'turns' | 'fingerprint'>;
 }
 
 /** Lets the engine of this machine prune, while containers hold what the swarm needs. */

@@ -39,7 +39,8 @@ const VOLUMES: Readonly<Record<string, readonly [Stamp | undefined, object?]>> =
   unstamped: [NONE, { nodeId: 'here' }],
   outdated: [GIVEN_UP, { nodeId: 'here' }],
   rejoined: [USED, { nodeId: 'there' }],
-  left: [GIVEN_UP, { nodeId: 'there' }],
+  left: [{ ...GIVEN_UP, fingerprint: 'now' }, { nodeId: 'there' }],
+  'left-and-changed': [{ ...GIVEN_UP, fingerprint: 'earlier' }, { nodeId: 'there' }],
   'left-for-down': [GIVEN_UP, { nodeId: 'down' }],
   'left-for-lost': [GIVEN_UP, { nodeId: 'there', check: { trouble: VolumeTrouble.MISSING } }],
   'left-just-now': [GIVEN_UP, { nodeId: 'there', arriving: true }],
@@ -63,7 +64,12 @@ async function pruned(nodeWith: (store: MemoryStore) => SparedDeps['node']): Pro
     }
   });
   const stamps = { read: async (name: string) => ({ exists: true, stamp: VOLUMES[name]?.[0] }) };
-  const deps = { node: nodeWith(store), volumes: { stamps }, clock, log: SILENT_LOGGER };
+  const deps = {
+    node: nodeWith(store),
+    volumes: { stamps, fingerprint: async () => 'now' },
+    clock,
+    log: SILENT_LOGGER,
+  };
   const choosing = sparedAmong({ volumes: Object.keys(VOLUMES), images: IMAGES }, deps, NEVER);
   await clock.advance(10_000);
   const { volumes, images } = await choosing;

@@ -1,6 +1,7 @@
-import type { Stamp, VolumeStamps } from '../../agent/index.js';
+import type { Stamp } from '../../agent/index.js';
 import { create, ListSparedRequestSchema, type ListSparedResponse } from '../../api/index.js';
 import { errorText, within, type Clock, type Logger } from '../../base/index.js';
+import { otherWritesTo } from '../../features/data/agent/other-writes.js';
 import { dataRecord, isAsideName, isScratchName } from '../../features/data/model/index.js';
 import type { LocalNode } from '../cluster/index.js';
 
@@ -18,7 +19,7 @@ export interface VolumesAndImages {
 
 export interface SparedDeps {
   readonly node: Pick<LocalNode, 'listSpared' | 'store'>;
-  readonly volumes: { readonly stamps: Pick<VolumeStamps, 'read'> };
+  readonly volumes: Parameters<typeof otherWritesTo>[1];
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -36,7 +37,9 @@ export async function sparedAmong(
   for (const name of answer?.volumes ?? present.volumes) {
     const { stamp } = await deps.volumes.stamps.read(name, signal);
     const isLeftOver = isGivenUp(stamp) && answer?.volumesElsewhere.includes(name) === true;
-    if (answer === undefined ? mayBeNeeded(name, stamp, deps) : !isLeftOver) volumes.add(name);
+    const isNeeded = answer === undefined ? mayBeNeeded(name, stamp, deps) : !isLeftOver;
+    // What was written to an outdated copy is in no other.
+    if (isNeeded || (await otherWritesTo(name, deps.volumes, signal)) === 'some') volumes.add(name);
   }
   return { volumes: present.volumes.filter((name) => volumes.has(name)), images: answer?.images ?? present.images };
 }

@@ -26,7 +26,7 @@ export interface RouteContext {
   /** Prunes that spare what the swarm needs. Without them, the requests go straight to the engine. */
   readonly prunes?: Readonly<Record<'containers' | 'images' | 'volumes', HttpHandler>> | undefined;
   /** Shows which files of this machine the swarm needs. Without it, starts and removals go straight to the engine. */
-  readonly volumes?: Pick<LocalVolumes, 'containers' | 'stamps'> | undefined;
+  readonly volumes?: Pick<LocalVolumes, 'containers' | 'stamps' | 'list'> | undefined;
   /** Resolves when a network attachment of this node is ready; with undefined if this node runs no containers. */
   readonly claimAttachment: (taskId: string, signal: AbortSignal) => Promise<PreparedAttachment | undefined>;
   /** Swarm networks that this node takes part in. */

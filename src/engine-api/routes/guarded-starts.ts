@@ -1,5 +1,5 @@
 import { PlainServerSearch } from '../../features/data/agent/plain-servers.js';
-import { plainServerRefusal } from '../../features/data/model/index.js';
+import { outdatedCopyRefusal, plainServerRefusal } from '../../features/data/model/index.js';
 import { ApiError, passOn, type HttpHandler } from '../http/index.js';
 import type { RouteContext } from './context.js';
 import type { MachineEngine } from './machine-engine.js';
@@ -11,7 +11,7 @@ interface Inspected {
   readonly Mounts: readonly { readonly RW: boolean }[] | null;
 }
 
-/** Starts or restarts a container, unless it would be a second server on the database files of a task. */
+/** Starts or restarts a container, unless it would be a second server on a task's database, or serve an outdated one. */
 export function guardedStart({ node, volumes }: RouteContext, machine: MachineEngine): HttpHandler {
   return async (request) => {
     const { params, signal } = request;
@@ -21,7 +21,8 @@ export function guardedStart({ node, volumes }: RouteContext, machine: MachineEn
     const startsNothing = State.Running && request.path.endsWith('/start');
     if (startsNothing || Mounts?.some(({ RW }) => RW) !== true) return passOn(request);
     const tasks = node.agentView?.()?.tasks ?? [];
-    const server = await new PlainServerSearch(volumes.containers, tasks, signal).ifStarted(Id);
+    const search = new PlainServerSearch(volumes.containers, tasks, signal);
+    const server = (await search.ifStarted(Id)) ?? (await search.onOutdatedCopy(Id, volumes));
     if (server === undefined) return passOn(request);
     // After a failed start, `docker run --rm` waits until the container is removed.
     if (HostConfig.AutoRemove === true && !State.Running) {
@@ -30,6 +31,6 @@ export function guardedStart({ node, volumes }: RouteContext, machine: MachineEn
         signal,
       );
     }
-    throw new ApiError('conflict', plainServerRefusal(server));
+    throw new ApiError('conflict', server.movedTo === '' ? plainServerRefusal(server) : outdatedCopyRefusal(server));
   };
 }

@@ -1,20 +1,25 @@
-import { mkdir } from 'node:fs/promises';
+import { mkdir, readFile, stat } from 'node:fs/promises';
 import { posix } from 'node:path';
 
 import type { LocalVolumes } from '../../agent/exec/index.js';
 import type { ComposeContainer, Delivery, HandbackOrder, Placeholder } from '../../api/index.js';
 import { argv, commandLine, humanSize, refusal } from '../../base/index.js';
 import { removeUnused } from '../../features/data/agent/volume-swap.js';
-import { asideName } from '../../features/data/model/index.js';
+import { asideName, oldCopyLabels } from '../../features/data/model/index.js';
+import { VARIABLES_BYTES_MAX } from '../../features/variables/model/variables.js';
 import { projectContainers } from './compose-projects.js';
 import { containerPath, type Engine } from './engine.js';
+import { setAside, type AsideVolumes } from './own-files.js';
 import { clearFiles, copyFiles, hasFiles, transferFiles } from './transfer-files.js';
 
 const COMPOSE = 'com.docker.compose';
 
+/** These are no part of any project, and reading them may block. */
+const KERNEL_PATH = /^\/(proc|sys|dev)\//;
+
 interface HandbackDeps {
   readonly engine: Engine;
-  readonly volumes: LocalVolumes;
+  readonly volumes: LocalVolumes & AsideVolumes;
   readonly directoryOf: (volume: string) => Promise<string>;
   readonly emptyImage: () => Promise<string>;
   readonly signal: AbortSignal;
@@ -33,13 +38,28 @@ export async function handBack(order: HandbackOrder, deps: HandbackDeps): Promis
   }
   for (const delivery of copies) await check(delivery, order, deps);
   if (order.dryRun) return [];
-  for (const placeholder of placeholders) await createPlaceholder(placeholder, order, containers, deps);
   const asides: string[] = [];
+  for (const placeholder of placeholders) {
+    // A `docker compose up` beside the stack has left these, with other anonymous volumes, which stay.
+    for (const container of containers.filter(({ service }) => service === placeholder.service))
+      asides.push(...(await removeContainer(container, order, deps)));
+    await createPlaceholder(placeholder, order, deps);
+  }
   for (const delivery of order.deliveries) {
     if (!delivery.isInPlace) asides.push(...(await deliver(delivery, order, deps)));
     if (delivery.to.case === 'directory') await removeUnused(delivery.volume, deps.volumes, deps.signal);
   }
   return asides;
+}
+
+/** Empty if there is no such file. */
+export async function readEnvFile(path: string, engine: Engine): Promise<Uint8Array> {
+  if (!engine.sharedFiles) throw refusal("swarmd does not see the files of its engine's machine");
+  const local = KERNEL_PATH.test(path) ? undefined : await engine.localPath(path);
+  const facts = local === undefined ? undefined : await stat(local);
+  if (local === undefined || facts?.isFile() !== true) return new Uint8Array();
+  if (facts.size > VARIABLES_BYTES_MAX) throw refusal(`${path} has over ${VARIABLES_BYTES_MAX / 1024} KiB`);
+  return readFile(local);
 }
 
 function standsFor(container: ComposeContainer, { service, volumes }: Placeholder): boolean {
@@ -48,15 +68,20 @@ function standsFor(container: ComposeContainer, { service, volumes }: Placeholde
   return container.service === service && Object.entries(volumes).every(isMounted);
 }
 
+/** Returns the old copy with its files and its log, if it has any. */
+async function removeContainer({ id, name }: ComposeContainer, order: HandbackOrder, deps: HandbackDeps) {
+  const volume = await freeAsideName(name, deps);
+  const labels = oldCopyLabels(`the files and the log of the container ${name}`, order.stack);
+  const isKept = await setAside({ id, volume, labels, discardsFiles: false, discardsLog: false }, deps);
+  await deps.engine.callIfPresent({ method: 'DELETE', path: containerPath(id) }, deps.signal);
+  return isKept ? [volume] : [];
+}
+
 async function createPlaceholder(
   { service, volumes }: Placeholder,
   { project, directory }: HandbackOrder,
-  containers: readonly ComposeContainer[],
   { engine, emptyImage, signal }: HandbackDeps,
 ): Promise<void> {
-  // A `docker compose up` beside the stack has left these, with other anonymous volumes, which stay.
-  for (const { id } of containers.filter((one) => one.service === service))
-    await engine.callIfPresent({ method: 'DELETE', path: containerPath(id) }, signal);
   const labels = {
     project,
     service,
@@ -119,7 +144,11 @@ async function deliver({ volume, to }: Delivery, order: HandbackOrder, deps: Han
   await mkdir(target, { recursive: true });
   const aside = (await hasFiles(target)) ? await freeAsideName(isFolder ? volume : to.value, deps) : undefined;
   if (aside !== undefined) {
-    await transferFiles(target, await created(aside), signal);
+    const kept = await created(
+      aside,
+      oldCopyLabels(`the files of ${to.value} before the way back to Compose`, order.stack),
+    );
+    await transferFiles(target, kept, signal);
     await clearFiles(target);
     engine.log.info({ place: to.value, volume: aside }, 'put outdated files aside');
   }

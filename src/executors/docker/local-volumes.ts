@@ -18,7 +18,7 @@ import {
   SwarmError,
   within,
 } from '../../base/index.js';
-import { DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/index.js';
+import { DATA_MOVE_LABEL, DIRECTORY_LABEL, stampFields } from '../../features/data/model/index.js';
 import { PRUNE_LABEL } from '../../features/disks/model/index.js';
 import { MoveProcess } from '../../platform/changed-files/moves/move-process.js';
 import type { Role } from '../../platform/changed-files/moves/protocol.js';
@@ -31,7 +31,7 @@ import { CheckedArchives } from './checked-archives.js';
 import { removeTaskContainer } from './container-files.js';
 import { hasSecurityOption } from './engine-traits.js';
 import { containerPath, type Engine } from './engine.js';
-import { handBack } from './handback.js';
+import { handBack, readEnvFile } from './handback.js';
 import { EngineFiles } from './mounted-files.js';
 import { EngineContainers } from './node-containers.js';
 import { clearFiles, transferFiles } from './transfer-files.js';
@@ -106,8 +106,7 @@ export class EngineVolumes implements LocalVolumes {
         labels: { ...Labels },
         hasDriver: Driver !== 'local' || Object.keys(Options ?? {}).length > 0,
         directory: folderOf({ Labels, Options }),
-        movedTo: stamp?.movedTo ?? '',
-        ...(stamp && { stampId: stamp.id }),
+        ...stampFields(stamp),
       });
     }
     return listed;
@@ -212,6 +211,10 @@ export class EngineVolumes implements LocalVolumes {
     } finally {
       await within(this.engine.clock, CLOSE_MS, NEVER, (limited) => this.removeContainer(id, limited));
     }
+  }
+
+  readEnvFile(path: string): Promise<Uint8Array> {
+    return readEnvFile(path, this.engine);
   }
 
   async open(name: string, outer: AbortSignal): Promise<OpenVolume> {

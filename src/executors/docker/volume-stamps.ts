@@ -54,9 +54,17 @@ export class EngineStamps implements VolumeStamps {
 
 function stampIn(content: Uint8Array): Stamp {
   try {
-    const { id, movedTo, fingerprint } = JSON.parse(Buffer.from(content).toString()) as Record<string, unknown>;
+    const { id, movedTo, fingerprint, outdatedMs } = JSON.parse(Buffer.from(content).toString()) as Record<
+      string,
+      unknown
+    >;
     if (typeof id !== 'string' || typeof movedTo !== 'string') return NO_STAMP;
-    return typeof fingerprint === 'string' ? { id, movedTo, fingerprint } : { id, movedTo };
+    return {
+      id,
+      movedTo,
+      ...(typeof fingerprint === 'string' && { fingerprint }),
+      ...(typeof outdatedMs === 'number' && { outdatedMs }),
+    };
   } catch {
     return NO_STAMP;
   }

@@ -11,6 +11,8 @@ import {
   DATA_SHARED_LABEL,
   DIRECTORY_LABEL,
   IMAGE_VOLUME_LABEL,
+  OLD_COPY_LABEL,
+  OLD_COPY_STACK_LABEL,
 } from './model/index.js';
 
 export const data: Feature = {
@@ -28,12 +30,14 @@ export const data: Feature = {
     [COPY_LABEL]: { deploy: 'free' },
     [DIRECTORY_LABEL]: { deploy: 'admin' },
     [DATA_MOVE_LABEL]: { deploy: 'admin' },
+    [OLD_COPY_LABEL]: { deploy: 'admin' },
+    [OLD_COPY_STACK_LABEL]: { deploy: 'admin' },
   },
   services: () => [
     {
       service: Data,
-      reads: [Data.method.listData, Data.method.listStackData, Data.method.planDrain],
-      freshChanges: [Data.method.removeStackData],
+      reads: [Data.method.listData, Data.method.listStackData, Data.method.listOldCopies, Data.method.planDrain],
+      freshChanges: [Data.method.removeStackData, Data.method.pruneData],
     },
     { service: VolumeChecks, reads: VolumeChecks.methods },
   ],

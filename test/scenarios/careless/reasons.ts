@@ -15,6 +15,8 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     'service run, data backup, data restore',
   ),
 
+  'It deletes only old copies, as test/dialogues/old-copies.test.ts checks.': list('data prune'),
+
   'It has Compose read a file, and then does what stack env set does.': list('stack env import'),
 
   'The users in test/scenarios/folders run it, on the files of a project.': list('stack conflicts'),

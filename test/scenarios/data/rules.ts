@@ -1,6 +1,7 @@
 import assert from 'node:assert';
 
 import { containerOfSpec, type Task } from '../../../src/api/index.js';
+import { isAsideName } from '../../../src/features/data/model/index.js';
 import { DATA_PATH, IMAGE, isStaging } from '../careless/project.js';
 import type { ServiceWorld } from '../service-world.js';
 
@@ -111,6 +112,8 @@ export class DataRules {
     for (const node of NODES) {
       const { volumes } = this.world.host(node).executor.localVolumes;
       for (const volume of new Set([...volumes.keys(), ...this.#latest.keys()])) {
+        // A move keeps the files that it replaces, unless their node can tell that they have not changed.
+        if (isAsideName(volume)) continue;
         this.#checkWhole(node, volume);
         this.#allowed.set(`${node} ${volume}`, new Set([this.#filesOf(node, volume)]));
       }

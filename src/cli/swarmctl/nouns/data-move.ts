@@ -26,6 +26,8 @@ export async function moveAndShow(
   });
   const switchedMs = session.clock.monotonicMs();
   for (const volume of moved.volumes) await session.print(`${volume} is on ${nodeName}`);
+  for (const aside of moved.asides)
+    await session.note(oneLine(`the replaced files are kept in volume ${aside} on ${nodeName}: see swarmctl data ls`));
   const awaited = detach ? [] : moved.serviceIds;
   for (const serviceId of awaited) await followService(session, serviceId, { aim: 'restart', timeoutMs });
   if (moved.stoppedMs === undefined) return moved.serviceIds;

@@ -286,9 +286,7 @@ async function report(session: Session, restore: Restore): Promise<void> {
   for (const line of restore.volumes.flatMap(keptLines)) await session.note(line);
   if (kept.length > 0) {
     const undo = commandLine(argv`swarmctl data restore ${kept.flatMap(({ place }) => place?.volume ?? [])} --undo`);
-    await session.note(
-      `to go back to those files: ${undo}; to free their disk space, run docker volume rm on their node`,
-    );
+    await session.note(`to go back to those files: ${undo}; to free their disk space: swarmctl data prune`);
   }
 }
 

@@ -1,8 +1,14 @@
 import { Option } from 'commander';
 
-import { DataVolumeSchema, msFromTimestamp, type DataVolume } from '../../../api/index.js';
+import { DataVolumeSchema, msFromTimestamp, needsNewerLeader, type DataVolume } from '../../../api/index.js';
 import { argv, commandLine, humanSize, oneLine } from '../../../base/index.js';
-import { assignVolumes, backupStateOf, forgetVolume, listVolumes } from '../../../features/data/client/volumes.js';
+import {
+  assignVolumes,
+  backupStateOf,
+  forgetVolume,
+  listVolumes,
+  listVolumesAndCopies,
+} from '../../../features/data/client/volumes.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
@@ -17,6 +23,7 @@ import { parseMilliseconds } from '../values/duration.js';
 import { addBackupCommand } from './data-backups.js';
 import { addExportCommand } from './data-export.js';
 import { moveAndShow } from './data-move.js';
+import { addPruneCommand, noteOldCopies, printOldCopies } from './data-prune.js';
 import { addRestoreCommand } from './data-restore.js';
 import { addSnapshotsCommand, postponedLine } from './data-snapshots.js';
 
@@ -33,6 +40,11 @@ const COLUMNS: readonly Column[] = [
   { title: 'Last Backup', weight: 3 },
   { title: 'Last Restore', weight: 2 },
 ];
+
+interface ListFlags {
+  readonly quiet?: boolean;
+  readonly old?: boolean;
+}
 
 interface MoveFlags extends WaitFlags {
   readonly to?: string;
@@ -53,8 +65,8 @@ export function addDataCommands(program: Program): void {
     {
       usage: 'ls',
       aliases: ['list'],
-      description: 'List volumes with their nodes, sizes and last backups',
-      options: [quiet],
+      description: 'List volumes with their nodes, sizes and last backups, and their old copies',
+      options: [quiet, new Option('--old', 'list only the old copies, on standard output')],
     },
     list,
   );
@@ -64,7 +76,7 @@ export function addDataCommands(program: Program): void {
       description: 'Copy volumes to another node while their tasks run, then restart the tasks there',
       options: [
         new Option('--to <node>', 'the new node'),
-        new Option('--replace', 'replace volumes of these names that the new node has'),
+        new Option('--replace', 'replace volumes of these names that the new node has; changed files are set aside'),
         new Option('--ignore-room', 'try although the new node seems to lack free space, as when its disk compresses'),
         new Option('--stall-timeout <duration>', 'give up when the copy makes no progress for this time (default: 5m)'),
         new Option(
@@ -95,14 +107,27 @@ export function addDataCommands(program: Program): void {
         await session.print(volume);
       }),
   );
+  addPruneCommand(noun);
   addBackupCommand(noun);
   addSnapshotsCommand(noun);
   addExportCommand(noun);
   addRestoreCommand(noun);
 }
 
-async function list(session: Session, _args: readonly string[], flags: { readonly quiet?: boolean }): Promise<void> {
-  const volumes = await listVolumes(session, flags.quiet !== true);
+async function list(session: Session, _args: readonly string[], flags: ListFlags): Promise<void> {
+  const isQuiet = flags.quiet === true;
+  if (flags.old !== true && (isQuiet || session.flags.json))
+    return printVolumes(session, await listVolumes(session, !isQuiet), isQuiet);
+  const { volumes, oldCopies } = await listVolumesAndCopies(session);
+  if (flags.old === true) {
+    if (oldCopies === undefined) throw needsNewerLeader('list old copies');
+    return printOldCopies(session, oldCopies, isQuiet);
+  }
+  await printVolumes(session, volumes, false);
+  if (oldCopies !== undefined) await noteOldCopies(session, oldCopies);
+}
+
+async function printVolumes(session: Session, volumes: readonly DataVolume[], isQuiet: boolean): Promise<void> {
   const nowMs = session.clock.nowMs();
   const objects = volumes.map((volume) => ({ ...volume, id: volume.name }));
   const rows = async () =>
@@ -116,7 +141,7 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
       backupText(one, nowMs),
       restoreText(one, nowMs),
     ]);
-  await session.printList({ schema: DataVolumeSchema, objects, columns: COLUMNS, rows }, flags.quiet === true);
+  await session.printList({ schema: DataVolumeSchema, objects, columns: COLUMNS, rows }, isQuiet);
   if (session.flags.json) return;
   for (const { name, sizeBytes, sizeNote, isUnavailable } of volumes) {
     if (sizeBytes === undefined && sizeNote !== '' && !isUnavailable)

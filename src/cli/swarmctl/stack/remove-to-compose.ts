@@ -1,6 +1,13 @@
 import { posix } from 'node:path';
 
-import { explainOlderLeader, nameOf, stackOf, type HandbackPlan } from '../../../api/index.js';
+import {
+  explainOlderLeader,
+  nameOf,
+  needsNewerLeader,
+  stackOf,
+  type FinishHandbackResponse,
+  type HandbackPlan,
+} from '../../../api/index.js';
 import { argv, Code, commandLine, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
 import { readAdopted } from '../../../features/adoption/client/adopted-project.js';
 import { recordedVolumes } from '../../../features/data/client/node-volumes.js';
@@ -23,8 +30,9 @@ export async function removeToCompose(
   if (!plan.isAdopted && nodeId === '' && !services.some(({ spec }) => stackOf(spec) === stack))
     return removeAndTell(session, stack, timeoutMs);
   await session.notes(stepsOf(stack, plan).map(oneLine), '');
-  await session.notes([...plan.unseen, ...plan.notes].map(oneLine), 'Warning: ');
+  await session.notes([...plan.unseen, ...plan.notes, ...plan.variableWarnings].map(oneLine), 'Warning: ');
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}? It is down until you start Compose.`);
+  let finished: FinishHandbackResponse;
   try {
     for (const move of plan.moves) {
       // A service that fails must not block the way back, so nothing waits for the new tasks.
@@ -40,14 +48,22 @@ export async function removeToCompose(
     }
     await removeAndTell(session, stack, timeoutMs, { flag: '--to-compose', volumes });
     const request = { stack, placeholders, delivered: deliveries.map(({ volume }) => volume) };
-    const { lines } = await session.handbacks.finishHandback(request, session.stream);
-    for (const line of lines) await session.print(oneLine(line));
+    finished = await session.handbacks.finishHandback(request, session.stream);
+    for (const line of finished.lines) await session.print(oneLine(line));
   } catch (error) {
     await session.note(`swarmctl: do not start Compose yet: to continue, fix any errors, and run ${wayBack(stack)}`);
     throw error;
   }
-  await session.notes(plan.unseen.map(oneLine), 'Warning: ');
-  await session.print(oneLine(startLine(plan)));
+  const question = recreationWarnings(finished);
+  await session.notes([...plan.unseen, ...plan.variableWarnings, ...question], 'Warning: ');
+  // Without input, Compose takes the default answer, which keeps the volume.
+  await session.print(oneLine(startLine(plan)) + (question.length > 0 ? ' </dev/null' : ''));
+}
+
+function recreationWarnings({ removesHashes, hashedVolumes }: FinishHandbackResponse): string[] {
+  if (removesHashes && hashedVolumes.length === 0) return [];
+  const which = removesHashes ? hashedVolumes.join(', ') : 'a volume';
+  return [`Compose may offer to recreate ${which}, which deletes the data: answer no, and never pass it --yes`];
 }
 
 /** After a plain removal. Only admins can ask for a plan, and only a current leader has one. */
@@ -77,17 +93,23 @@ async function checkedPlan({ handbacks, stream }: Session, stack: string): Promi
     throw new SwarmError(error.code, 'nothing was removed: --to-compose needs the role admin');
   });
   if (plan.refusals.length > 0) throw refusal(`nothing was removed: ${plan.refusals.join('; ')}`);
-  return plan;
+  const replaces = plan.moves.flatMap(({ replaced }) => replaced);
+  if (plan.setsCopiesAside || replaces.length === 0) return plan;
+  const move = commandLine(argv`swarmctl data move ${replaces} --to ${plan.hostname} --replace`);
+  throw needsNewerLeader(`keep the copies on ${plan.hostname} if they have changed`, `delete them with ${move}`);
+}
+
+function moveLines({ volumes, replaced, unchanged }: HandbackPlan['moves'][number], hostname: string): string[] {
+  return volumes.map((name) => {
+    const move = `move volume ${name} to ${hostname}`;
+    if (unchanged.includes(name)) return `${move}, and delete the outdated copy there`;
+    return replaced.includes(name) ? `${move}, and set the copy there aside` : move;
+  });
 }
 
 function stepsOf(stack: string, { moves, deliveries, placeholders, backupJobs, hostname }: HandbackPlan): string[] {
   return [
-    ...moves.flatMap(({ volumes, replaced }) =>
-      volumes.map(
-        (name) =>
-          `move volume ${name} to ${hostname}${replaced.includes(name) ? ', and delete the outdated copy there' : ''}`,
-      ),
-    ),
+    ...moves.flatMap((move) => moveLines(move, hostname)),
     ...backupJobs.map((job) => `remove backup job ${job}`),
     `remove stack ${stack}, and keep its data`,
     ...deliveries.map(({ volume, to, isInPlace }) => {

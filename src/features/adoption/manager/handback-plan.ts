@@ -10,6 +10,7 @@ import {
   type Placeholder,
 } from '../../../api/index.js';
 import { argv, commandLine, isSwarmError } from '../../../base/index.js';
+import { hasAbility, SINCE_0_14 } from '../../../specs/abilities.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
@@ -23,6 +24,7 @@ import {
   isMoving,
   localVolumesOf,
   mountsVolume,
+  relabelingName,
   servicesOf,
   volumeUsers,
   withUses,
@@ -84,6 +86,7 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
       ...(data.services.length === 0 ? placeholders.flatMap(unsureName) : []),
     ],
     notes: notesOn(tx, data, deps),
+    setsCopiesAside: true,
   });
 }
 
@@ -106,8 +109,12 @@ function stackData(tx: ReadTransaction, stack: string, { byName }: NodeAnswers, 
       const own = stackOf(service.spec);
       return isDeclared(service) && own !== stack && (own !== undefined || nameOf(service) !== backupOf(volume)?.job);
     });
-    const copies = (byName.get(volume) ?? []).filter(({ name }) => name === volume);
-    return { record, sharer: sharer && nameOf(sharer), copies: new Map(copies.map((one) => [one.nodeId, one])) };
+    const found = byName.get(volume) ?? [];
+    const copies = new Map(found.filter(({ name }) => name === volume).map((one) => [one.nodeId, one]));
+    // An interrupted attempt has left the files there, and the next one brings them back.
+    const holding = found.find(({ name, nodeId }) => name === relabelingName(volume) && nodeId === record.nodeId);
+    if (holding !== undefined) copies.set(holding.nodeId, holding);
+    return { record: holding ? { ...record, check: undefined } : record, sharer: sharer && nameOf(sharer), copies };
   });
   const stored = adoptedProjects.get(tx, stack);
   const isNodeGone = stored !== undefined && tx.get('node', stored.nodeId) === undefined;
@@ -143,8 +150,18 @@ function volumeRefusal(tx: ReadTransaction, held: HeldVolume, { nodeId }: Projec
   if (nodeId === '' || record.nodeId === nodeId) return undefined;
   const move = commandLine(argv`swarmctl data move ${volume} --to ${node}`);
   if (sharer !== undefined) return `service ${sharer} uses volume ${volume} too: to take it along, first run ${move}`;
-  if (!copies.has(nodeId) || record.earlierNodeIds.includes(nodeId)) return undefined;
-  return `${node} has a volume ${volume} that the stack has never used: to delete its files, first run ${move} --replace`;
+  const copy = copies.get(nodeId);
+  if (copy === undefined) return undefined;
+  if (!record.earlierNodeIds.includes(nodeId))
+    return `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${move} --replace`;
+  if (copy.hasDriver || isCurrentRelease(tx, nodeId)) return undefined;
+  return `${node} runs an earlier swarmd, which would delete its copy of ${volume} even if that has changed: upgrade it, or first run ${move} --replace`;
+}
+
+/** Whether the node sets changed copies aside, removes labels, and reads env files. */
+export function isCurrentRelease(tx: ReadTransaction, nodeId: string): boolean {
+  const node = tx.get('node', nodeId);
+  return node !== undefined && hasAbility(node, SINCE_0_14);
 }
 
 function nameRefusal(tx: ReadTransaction, { volume, to }: Delivery): string | undefined {

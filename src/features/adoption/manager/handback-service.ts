@@ -16,12 +16,17 @@ import type { DataServer } from '../../data/manager/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
 import { afterForgetting, nodeName } from '../../data/manager/rules.js';
 import { askNodes, nodesIn, servicesIn } from '../../data/manager/stack-volumes.js';
-import { dataRecord, dataResourceName } from '../../data/model/index.js';
+import { asideName, dataRecord, dataResourceName } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isUnderWay, takeovers } from '../model/takeovers.js';
-import { planHandback, recordsOfStack, type NodeAnswers } from './handback-plan.js';
+import { compareVariables, withCopiesChecked } from './handback-checks.js';
+import { isCurrentRelease, planHandback, recordsOfStack, type NodeAnswers } from './handback-plan.js';
 
 type Data = DataServer['shared'];
+
+/** Compose compares this label of a volume with its file, and offers to delete the volume if they differ. */
+const CONFIG_HASH_LABEL = 'com.docker.compose.config-hash';
+const PROJECT_LABEL = 'com.docker.compose.project';
 
 export function handbackService(data: Data): BoundService {
   return bindService(Handbacks, {
@@ -31,13 +36,14 @@ export function handbackService(data: Data): BoundService {
       if (!checksNode || refusals.length > 0) return plan;
       try {
         await order(plan, { deliveries, placeholders, dryRun: true }, data, signal);
-        return plan;
+        const variableWarnings = await compareVariables(stack, plan, data.deps, signal);
+        return { ...(await withCopiesChecked(plan, data.deps, signal)), variableWarnings };
       } catch (error) {
         if (!isSwarmError(error) || signal.aborted) throw error;
         return { ...plan, refusals: [error.message] };
       }
     },
-    finishHandback: async (request, { signal }) => ({ lines: await finish(request, data, signal) }),
+    finishHandback: async (request, { signal }) => ({ ...(await finish(request, data, signal)), removesHashes: true }),
   });
 }
 
@@ -63,8 +69,9 @@ async function look(stack: string, { deps }: Data, signal: AbortSignal) {
   return { answers, plan: deps.store.view((tx) => planHandback(tx, stack, answers, deps)) };
 }
 
-async function finish(request: FinishHandbackRequest, data: Data, signal: AbortSignal): Promise<string[]> {
-  const [{ stack, placeholders, delivered }, { store, log }] = [request, data.deps];
+async function finish(request: FinishHandbackRequest, data: Data, signal: AbortSignal) {
+  const { stack, placeholders, delivered } = request;
+  const { store, log } = data.deps;
   using _ = data.claims.claim(store.view((tx) => recordsOfStack(tx, stack)).map(({ volume }) => volume));
   const { plan, answers } = await look(stack, data, signal);
   if (plan.refusals.length > 0) throw refusal(plan.refusals.join('; '));
@@ -81,10 +88,11 @@ async function finish(request: FinishHandbackRequest, data: Data, signal: AbortS
     });
   store.view(check);
   const leftBehind = await markOutdated(plan, answers, data, signal);
-  await order(plan, { placeholders }, data, signal);
-  const lines: string[] = [];
+  const hashedVolumes = await removeHashes(plan, data, signal);
+  const ofContainers = await order(plan, { stack, placeholders }, data, signal);
+  const lines = ofContainers.map((aside) => `the files and the log of a replaced container are in volume ${aside}`);
   for (const delivery of plan.deliveries.filter(({ volume }) => delivered.includes(volume))) {
-    const [aside] = await order(plan, { deliveries: [delivery] }, data, signal);
+    const [aside] = await order(plan, { stack, deliveries: [delivery] }, data, signal);
     // Compose may write from now on, so no repetition must deliver it again.
     await forget(delivery.volume);
     if (!delivery.isInPlace) lines.push(deliveredLine(delivery, aside));
@@ -95,19 +103,39 @@ async function finish(request: FinishHandbackRequest, data: Data, signal: AbortS
     adoptedProjects.remove(tx, stack);
   });
   log.info({ stack, project: plan.project, 'node.id': plan.nodeId }, 'handed a stack back to Compose');
-  return [...lines, ...leftBehind];
+  return { lines: [...lines, ...leftBehind], hashedVolumes };
+}
+
+/**
+ * A label for backups is enough to change the hash that Compose expects, and it accepts a volume without one as it is.
+ * Returns the volumes of the project that keep theirs.
+ */
+async function removeHashes(plan: HandbackPlan, { deps }: Data, signal: AbortSignal): Promise<string[]> {
+  const { nodeId, project } = plan;
+  if (nodeId === '') return [];
+  const canRemove = deps.store.view((tx) => isCurrentRelease(tx, nodeId));
+  for (const volume of canRemove ? plan.volumes : []) {
+    const value = { label: CONFIG_HASH_LABEL, aside: asideName(volume, deps.clock.nowMs()) };
+    await new RemoteVolume(volume, nodeId, deps, signal).ask({ case: 'removeLabel', value });
+  }
+  const { byName } = await askNodes([nodeId], deps, signal);
+  return [...byName.values()]
+    .flat()
+    .filter(({ labels }) => labels[PROJECT_LABEL] === project && CONFIG_HASH_LABEL in labels)
+    .map(({ name }) => name)
+    .sort();
 }
 
 /** Returns the volumes in which the node has put files aside. */
 async function order(
   { project, directory, nodeId }: HandbackPlan,
-  { deliveries = [], placeholders = [], dryRun = false }: Partial<HandbackOrder>,
+  { stack = '', deliveries = [], placeholders = [], dryRun = false }: Partial<HandbackOrder>,
   { deps }: Data,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   if (deliveries.length + placeholders.length === 0) return [];
   const node = new RemoteVolume(deliveries[0]?.volume ?? 'all', nodeId, deps, signal);
-  const value = { project, directory, deliveries, placeholders, dryRun };
+  const value = { project, stack, directory, deliveries, placeholders, dryRun };
   return (await node.ask({ case: 'handBack', value })).volumes.map(({ name }) => name);
 }
 
@@ -121,8 +149,9 @@ async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps 
   });
   for (const { name, nodeId } of copies) await new RemoteVolume(name, nodeId, deps, signal).stampIfAble(plan.hostname);
   return [...Map.groupBy(copies, ({ nodeId }) => nodeId)].map(([nodeId, own]) => {
-    const remove = commandLine(argv`docker volume rm ${own.map(({ name }) => name)}`);
-    return `${deps.store.view((tx) => nodeName(tx, nodeId))} keeps outdated copies; to delete them, run there: ${remove}`;
+    const node = deps.store.view((tx) => nodeName(tx, nodeId));
+    const prune = commandLine(argv`swarmctl data prune ${own.map(({ name }) => name)} --node ${node}`);
+    return `${node} keeps outdated copies; to delete them: ${prune}`;
   });
 }
 

@@ -4,7 +4,7 @@ import type { DeletionFacts } from '../model/index.js';
 /** Whether the copy that a move has left on this node was written to since. It looks at every file. */
 export async function otherWritesTo(
   name: string,
-  volumes: LocalVolumes,
+  volumes: Pick<LocalVolumes, 'fingerprint'> & { readonly stamps: Pick<LocalVolumes['stamps'], 'read'> },
   signal: AbortSignal,
 ): Promise<DeletionFacts['otherWrites']> {
   const { stamp } = await volumes.stamps.read(name, signal);

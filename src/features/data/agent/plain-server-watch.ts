@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
-import type { NodeContainers } from '../../../agent/exec/index.js';
+import type { LocalVolumes, NodeContainers } from '../../../agent/exec/index.js';
 import { hasEnded, VolumeChecks, type PlainServer, type Task } from '../../../api/index.js';
 import { errorText, reportBug, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
@@ -12,24 +12,35 @@ import { PlainServerSearch } from './plain-servers.js';
 /** Leaves time for the finding and its alert within a minute. Events would miss a server that a shell starts. */
 const PERIOD_MS = 5_000;
 
+/** A server on an outdated copy corrupts nothing, and the search inspects every plain container that writes. */
+const ROUNDS_PER_OUTDATED_SEARCH = 6;
+
 interface WatchDeps {
+  readonly volumes: Pick<LocalVolumes, 'list'>;
   readonly containers: NodeContainers;
   readonly tasks: () => readonly Task[];
   readonly clock: Clock;
   readonly log: FeatureLog;
 }
 
-/** Tells the leader of second servers that were started at the engine itself. Runs as long as a session. */
+/**
+ * Tells the leader of second servers, and of servers on outdated copies, that were started at the engine itself. Runs as
+ * long as a session.
+ */
 export async function watchPlainServers(channel: RpcChannel, deps: WatchDeps, signal: AbortSignal): Promise<never> {
   const leader = createClient(VolumeChecks, channel);
   let reported: readonly PlainServer[] | undefined;
-  for (;;) {
+  let onOutdated: readonly PlainServer[] = [];
+  for (let round = 0; ; round++) {
     await sleep(deps.clock, PERIOD_MS, signal);
     try {
       const tasks = deps.tasks().filter((task) => !hasEnded(task) && taskAsWriter(task).mounts.length > 0);
-      const servers = tasks.length === 0 ? [] : await new PlainServerSearch(deps.containers, tasks, signal).running();
+      const search = new PlainServerSearch(deps.containers, tasks, signal);
+      const second = tasks.length === 0 ? [] : await search.running();
+      if (round % ROUNDS_PER_OUTDATED_SEARCH === 0) onOutdated = await search.runningOnOutdatedCopies(deps.volumes);
+      const servers = [...second, ...onOutdated];
       if (isDeepStrictEqual(servers, reported)) continue;
-      for (const { container, service } of servers) {
+      for (const { container, service } of second) {
         deps.log.error({ container, service }, "a container is a second server on a service's database: stop it");
       }
       reported = undefined;

@@ -1,7 +1,15 @@
 import { expect, it } from 'vitest';
 
 import type { NodeContainer, NodeContainers } from '../../../agent/exec/index.js';
-import { ContainerSpecSchema, create, Mount_Type, TaskSchema, TaskState, type Task } from '../../../api/index.js';
+import {
+  ContainerSpecSchema,
+  create,
+  Mount_Type,
+  NodeVolumeSchema,
+  TaskSchema,
+  TaskState,
+  type Task,
+} from '../../../api/index.js';
 import { NEVER } from '../../../base/index.js';
 import { PlainServerSearch } from './plain-servers.js';
 
@@ -28,6 +36,14 @@ function container(volumes: string, args = '', directory = DATA): NodeContainer 
 }
 
 const SERVER = { ...container('/srv/pg /dumps:/dumps'), name: 'db.1.t', service: 'db', isRunning: true };
+
+/** The data of `/srv/pg` have moved, and those of `/srv/own` have not. */
+const VOLUMES = {
+  list: async () =>
+    Object.entries({ '/srv/own': '', '/srv/pg': 'w2' }).map(([name, movedTo]) =>
+      create(NodeVolumeSchema, { name, movedTo }),
+    ),
+};
 
 function search(all: readonly NodeContainer[], tasks: readonly Task[] = []): PlainServerSearch {
   const containers: NodeContainers = {
@@ -66,4 +82,21 @@ it('finds a server that was started from a shell', async () => {
   expect(await search([SERVER, shell]).running()).toEqual([]);
   const serving = { ...shell, processes: ['bash', '/usr/bin/postgres -D /x'] };
   expect(await search([SERVER, serving]).running()).toMatchObject([{ container: 'plain', source: '/srv/pg' }]);
+});
+
+const SHARED = container('/srv/pg');
+SHARED.spec.labels['com.swarmkit.data.shared'] = 'true';
+
+it.each([
+  ['a server', container('/srv/pg'), 'w2'],
+  ['a server that mounts the parent directory', container('/srv:/x', '', '/x/pg'), 'w2'],
+  ['a server on a current volume', container('/srv/own'), undefined],
+  ['a server that only keeps its dumps there', container('/srv/own /srv/pg:/dumps'), undefined],
+  ['a shell', container('/srv/pg', 'bash'), undefined],
+  ['a server whose label says that it is meant', SHARED, undefined],
+])('finds out whether %s serves an outdated copy', async (_, plain, movedTo) => {
+  expect((await search([plain]).onOutdatedCopy('plain', VOLUMES))?.movedTo).toBe(movedTo);
+  expect(await search([plain]).runningOnOutdatedCopies(VOLUMES)).toEqual([]);
+  const [running] = await search([{ ...plain, isRunning: true }]).runningOnOutdatedCopies(VOLUMES);
+  expect(running?.movedTo).toBe(movedTo);
 });

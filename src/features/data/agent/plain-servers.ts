@@ -1,4 +1,4 @@
-import type { ContainerSummary, NodeContainer, NodeContainers } from '../../../agent/exec/index.js';
+import type { ContainerSummary, LocalVolumes, NodeContainer, NodeContainers } from '../../../agent/exec/index.js';
 import {
   containerOfSpec,
   create,
@@ -7,6 +7,7 @@ import {
   PlainServerSchema,
   Rivalry,
   NAMESPACE_LABEL,
+  type NodeVolume,
   taskName,
   type PlainServer,
   type Task,
@@ -26,13 +27,16 @@ import {
 
 type Files = WrittenMount & { readonly path: string };
 
+type OutdatedCopy = Pick<NodeVolume, 'name' | 'movedTo'>;
+
 /**
- * One search for plain containers that serve the database files of a task. It compares paths on the node, so the way
- * in which a container mounts the files does not matter. It needs no manager.
+ * One search for plain containers that serve the database files of a task, or an outdated copy. It compares paths on
+ * the node, so the way in which a container mounts the files does not matter. It needs no manager.
  */
 export class PlainServerSearch {
   readonly #paths = new Map<string, string>();
   readonly #inspected = new Map<string, NodeContainer | undefined>();
+  #outdated: readonly OutdatedCopy[] | undefined;
 
   /** @param tasks those of this node. */
   constructor(
@@ -54,6 +58,37 @@ export class PlainServerSearch {
     const found: PlainServer[] = [];
     for (const plain of all.filter(({ service }) => service === undefined)) {
       const server = await this.#beside(plain, all);
+      if (server !== undefined) found.push(server);
+    }
+    return found;
+  }
+
+  /** The outdated copy that this container serves as a database, or would if it started. */
+  async onOutdatedCopy(name: string, volumes: Pick<LocalVolumes, 'list'>): Promise<PlainServer | undefined> {
+    const plain = await this.#inspect(name);
+    if (plain === undefined || plain.service !== undefined || sharesData(plain.spec)) return undefined;
+    const database = servedBy(plain) ?? likelyServedBy(plain);
+    if (database === undefined) return undefined;
+    const served = await this.#filesOf(plain, database);
+    this.#outdated ??= (await volumes.list(this.signal)).filter(({ movedTo }) => movedTo !== '');
+    for (const { name: source, movedTo } of this.#outdated) {
+      const root = await this.#pathOf(source);
+      if (served.some(({ path }) => areNested(path, root)))
+        return create(PlainServerSchema, {
+          container: plain.name,
+          source,
+          isVolume: true,
+          database: database.name,
+          movedTo,
+        });
+    }
+    return undefined;
+  }
+
+  async runningOnOutdatedCopies(volumes: Pick<LocalVolumes, 'list'>): Promise<PlainServer[]> {
+    const found: PlainServer[] = [];
+    for (const { name, service } of await this.containers.writing(this.signal)) {
+      const server = service === undefined ? await this.onOutdatedCopy(name, volumes) : undefined;
       if (server !== undefined) found.push(server);
     }
     return found;

@@ -16,6 +16,7 @@ import { isVolumeName } from '../model/index.js';
 import { fingerprintAtRest, otherWritesTo } from './other-writes.js';
 import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
 import type { VolumeInspector } from './volume-inspector.js';
+import { removeLabel } from './volume-labels.js';
 import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
 
 /** Progress between two reports. The leader takes a long silence for a stall, and this can be 2,048 small files. */
@@ -115,6 +116,10 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
       return discardScratch(volume, volumes, signal);
     case 'remove':
       return removeUnused(volume, volumes, signal);
+    case 'removeLabel':
+      return removeLabel(volume, action.value, volumes, signal);
+    case 'readEnvFile':
+      return sendEnvFile(action.value, work);
     case 'conflicts':
       return report(work, { conflicts: (await volumes.conflicts?.(volume, action.value, signal)) ?? [] });
     case 'handBack':
@@ -156,6 +161,12 @@ async function handBack(order: HandbackOrder, work: Work): Promise<void> {
   const asides = await work.volumes.handBack?.(order, work.signal);
   if (asides === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'it has no engine on which Compose could run');
   await report(work, { volumes: asides.map((name) => ({ name })) });
+}
+
+async function sendEnvFile(path: string, work: Work): Promise<void> {
+  const envFile = await work.volumes.readEnvFile?.(path);
+  if (envFile === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'it has no files of Compose projects');
+  await report(work, { envFile });
 }
 
 async function reportState(name: string, work: Work): Promise<void> {

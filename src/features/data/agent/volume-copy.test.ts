@@ -10,11 +10,14 @@ import { IncomingVolume } from './volume-copy.js';
 /** Each call to the simulated engine ends in one of these intervals. */
 const MOMENTS_MS = Array.from({ length: 60 }, (_, at) => 5 + 10 * at);
 
+const ASIDE = 'pg.swarmkit-old-20270101-000000';
+
 class Target {
   readonly clock = new SimClock();
   readonly engine = new SimVolumes(this.clock);
 
-  constructor() {
+  /** @param aside empty for an older leader. */
+  constructor(private readonly aside = '') {
     this.put('old');
   }
 
@@ -31,7 +34,8 @@ class Target {
       yield new TextEncoder().encode('new');
     };
     return this.#run(
-      (volume) => volume.receive(create(VolumeCopySchema, { moveId: 'm', replace: true }), archive()),
+      (volume) =>
+        volume.receive(create(VolumeCopySchema, { moveId: 'm', replace: true, aside: this.aside }), archive()),
       crashMs,
     );
   }
@@ -111,4 +115,49 @@ it('keeps a half copy while a container mounts it', async () => {
   target.engine.users.clear();
   await target.settle('');
   expect(target.files).toEqual({ pg: 'old' });
+});
+
+it('keeps the files that it replaces in an old copy, after a crash at any moment too', async () => {
+  for (const crashMs of MOMENTS_MS) {
+    const copying = new Target(ASIDE);
+    await copying.receive(crashMs);
+    await copying.settle('');
+    expect(copying.files).toEqual({ pg: 'old' });
+    for (const [kept, files] of [
+      ['', { pg: 'old' }],
+      ['m', { pg: 'new', [ASIDE]: 'old' }],
+    ] as const) {
+      const target = new Target(ASIDE);
+      await target.receive();
+      await target.settle(kept, crashMs);
+      await target.settle(kept);
+      expect(target.files).toEqual(files);
+    }
+  }
+});
+
+it('brings back the files that have reached the old copy, if the move is undone after all', async () => {
+  const target = new Target(ASIDE);
+  await target.receive();
+  await target.settle('m', 145);
+  expect(target.files).toMatchObject({ [ASIDE]: 'old', 'pg.swarmkit-incomplete': '' });
+  await target.settle('');
+  expect(target.files).toEqual({ pg: 'old' });
+});
+
+it('fills the old copy through an engine whose directory is out of reach', async () => {
+  const target = new Target(ASIDE);
+  target.engine.stamps.read = async () => ({ exists: true });
+  target.engine.transfer = () => Promise.reject(new Error('cannot reach the files'));
+  await target.receive();
+  await target.settle('m');
+  expect(target.files).toEqual({ pg: 'new', [ASIDE]: 'old' });
+});
+
+it('never mixes the replaced files with those of another old copy', async () => {
+  const target = new Target(ASIDE);
+  target.engine.volumes.set(ASIDE, { labels: {}, files: ['older'], mounts: [] });
+  expect(await target.receive()).toContain('exists already');
+  await target.settle('');
+  expect(target.files).toEqual({ pg: 'old', [ASIDE]: 'older' });
 });

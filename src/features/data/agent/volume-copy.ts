@@ -1,7 +1,8 @@
 import type { LocalVolume, LocalVolumes, OpenVolume, PassReport } from '../../../agent/exec/index.js';
 import type { VolumeCopy } from '../../../api/index.js';
 import { Code, refusal, SwarmError } from '../../../base/index.js';
-import { DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../model/index.js';
+import { DATA_MOVE_LABEL, DIRECTORY_LABEL, isAsideName, judgeDeletion, oldCopyLabels } from '../model/index.js';
+import { otherWritesTo } from './other-writes.js';
 
 /** Tells how many bytes a step has read. */
 export type Progress = (step: string, bytes: number) => Promise<void>;
@@ -9,7 +10,8 @@ export type Progress = (step: string, bytes: number) => Promise<void>;
 /**
  * One volume on the target of a move. Engines cannot rename volumes, so two others make the copy a transaction that
  * survives a crash at any point: the mark exists until the copy is kept or undone, and the spare holds what the copy
- * replaces. The spare is whole before the mark is made. All three carry the id of the move.
+ * replaces. The spare is whole before the mark is made. If its files must not be deleted, an old copy stands ready for
+ * them too. All carry the id of the move.
  */
 export class IncomingVolume {
   readonly #mark: string;
@@ -42,11 +44,12 @@ export class IncomingVolume {
   }
 
   /** Makes an empty volume, in a way that `settle` can undo. */
-  async prepare({ moveId, labels, replace }: VolumeCopy): Promise<void> {
+  async prepare(copy: VolumeCopy): Promise<void> {
+    const { moveId, labels, replace } = copy;
     const { name, volumes, signal } = this;
     const old = await volumes.inspect(name, signal);
     if (old === undefined) await this.#create(this.#mark, {}, moveId);
-    else if (replace && old.isPlain) await this.#putAside(old, moveId);
+    else if (replace && old.isPlain) await this.#makeRoom(old, copy);
     else throw new SwarmError(Code.ALREADY_EXISTS, `volume ${name} exists already`);
     await this.#create(name, withDirectoryOf(old, labels), moveId);
   }
@@ -58,18 +61,44 @@ export class IncomingVolume {
     const moveId = moveOf(mark ?? spare);
     if (moveId === undefined) return;
     const isKept = moveId === keptMoveId && moveOf(await volumes.inspect(this.name, signal)) === moveId;
+    if (spare !== undefined) await this.#settleOldCopy(moveId, isKept);
     if (!isKept) await this.#undo(moveId, mark !== undefined, spare);
     if (mark !== undefined) await this.#remove(this.#mark);
     if (spare !== undefined) await this.#remove(this.#spare);
   }
 
-  async #putAside(old: LocalVolume, moveId: string): Promise<void> {
+  async #makeRoom(old: LocalVolume, { moveId, aside, stack }: VolumeCopy): Promise<void> {
     const { name, volumes, signal } = this;
     await this.#create(this.#spare, withDirectoryOf(old, old.labels), moveId);
     await this.#copy(name, this.#spare);
+    // An older leader names no old copy, and has told its user that the files are deleted.
+    if (isAsideName(aside) && (await this.#mustKeep(old)))
+      await this.#create(aside, oldCopyLabels(`the files of ${name} that a move has replaced`, stack), moveId);
     for (const user of old.users) if (user.isTask) await volumes.removeContainer(user.name, signal);
     await this.#create(this.#mark, {}, moveId);
     await this.#remove(name);
+  }
+
+  async #mustKeep(old: LocalVolume): Promise<boolean> {
+    if (isBoundToDirectory(old)) return false;
+    const otherWrites = await otherWritesTo(this.name, this.volumes, this.signal);
+    return judgeDeletion({ origin: 'given', otherWrites }).action !== 'delete';
+  }
+
+  /** The old copy of a move that is kept gets the files of the spare. Any other is removed. */
+  async #settleOldCopy(moveId: string, isKept: boolean): Promise<void> {
+    const { volumes, signal } = this;
+    const isOwn = (name: string): boolean => isAsideName(name) && name.startsWith(`${this.name}.`);
+    const aside = (await volumes.list(signal)).find(
+      ({ name, labels }) => isOwn(name) && labels[DATA_MOVE_LABEL] === moveId,
+    )?.name;
+    if (aside === undefined) return;
+    const reachesFiles = (await volumes.stamps.read(aside, signal)).stamp !== undefined;
+    if (isKept && !reachesFiles) return this.#copy(this.#spare, aside);
+    if (isKept && (await volumes.transfer(this.#spare, aside, signal))) return;
+    // An interrupted attempt to keep the move may have brought some files here.
+    if (!isKept && reachesFiles) await volumes.transfer(aside, this.#spare, signal);
+    await this.#remove(aside);
   }
 
   async #undo(moveId: string, isMarked: boolean, spare: LocalVolume | undefined): Promise<void> {
@@ -162,6 +191,11 @@ function withDirectoryOf(old: LocalVolume | undefined, labels: LocalVolume['labe
   return old?.directory || DIRECTORY_LABEL in labels
     ? { ...labels, [DIRECTORY_LABEL]: old?.directory || 'true' }
     : labels;
+}
+
+/** The files of such a volume stay in the directory when it is removed. */
+function isBoundToDirectory({ directory = '', labels }: LocalVolume): boolean {
+  return directory !== '' && labels[DIRECTORY_LABEL] !== directory;
 }
 
 function moveOf(volume: LocalVolume | undefined): string | undefined {

@@ -1,6 +1,6 @@
 import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/index.js';
 import { create, VolumeSightSchema, type VolumeSight } from '../../../api/index.js';
-import { errorText, newId, OneAtATime, type Logger, type Random } from '../../../base/index.js';
+import { errorText, newId, OneAtATime, type Clock, type Logger, type Random } from '../../../base/index.js';
 
 type Change = Readonly<Record<'movedTo' | 'fingerprint', string | undefined>>;
 
@@ -11,7 +11,7 @@ export class VolumeInspector {
 
   constructor(
     private readonly stamps: VolumeStamps,
-    private readonly deps: { readonly random: Random; readonly log: Logger },
+    private readonly deps: { readonly clock: Clock; readonly random: Random; readonly log: Logger },
   ) {}
 
   /**
@@ -33,6 +33,7 @@ export class VolumeInspector {
     const stamp: Stamp = {
       id: old.id || newId(this.deps.random),
       movedTo: movedTo ?? old.movedTo,
+      ...(movedTo && { outdatedMs: old.movedTo === '' ? this.deps.clock.nowMs() : old.outdatedMs }),
       ...(movedTo && noted !== undefined && { fingerprint: noted }),
     };
     try {

@@ -4,6 +4,7 @@ import {
   TaskState,
   type AssignDataRequest,
   type DataVolume,
+  type ListDataResponse,
   type MoveDataRequest,
   type MoveDataResponse,
 } from '../../../api/index.js';
@@ -31,6 +32,11 @@ export type MoveEvent = {
 /** @param measures whether the nodes measure the sizes now. */
 export async function listVolumes({ data, call }: Connection, measures: boolean): Promise<readonly DataVolume[]> {
   return (await data.listData(measures ? { ageMsMax: 0 } : {}, call).catch(explain)).volumes;
+}
+
+/** The same with sizes, and with the old copies on all nodes. An older leader leaves those unset. */
+export function listVolumesAndCopies({ data, call }: Connection): Promise<ListDataResponse> {
+  return data.listData({ ageMsMax: 0, withOldCopies: true }, call).catch(explain);
 }
 
 export function backupStateOf(volume: DataVolume): 'unknown' | 'no job' | 'no run yet' | 'failed' | 'good' {

@@ -26,7 +26,8 @@ import type { DataDeps } from './deps.js';
 import { planDrain } from './drain-plan.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
-import { Move } from './move.js';
+import { Move, type MoveResult } from './move.js';
+import { BRIEFLY, OldCopyService, UNTIL_KNOWN } from './old-copies.js';
 import type { Tell } from './remote-volume.js';
 import { Replacer } from './replacer.js';
 import { afterForgetting, planMove } from './rules.js';
@@ -47,12 +48,14 @@ export class DataServer implements Component {
   readonly #deps: DataDeps;
   readonly #claims = new VolumeClaims();
   readonly #listing: DataListing;
+  readonly #oldCopies: OldCopyService;
   readonly #moves = new Set<LinkedController>();
 
   constructor(deps: DataDeps) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
     this.replacer = new Replacer(this.#deps, this.#claims);
     this.#listing = new DataListing(this.#deps);
+    this.#oldCopies = new OldCopyService(this.#deps, this.#claims);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -61,6 +64,7 @@ export class DataServer implements Component {
         (inner) => new DataKeeper(this.#deps, this.#claims).run(inner),
         (inner) => new Stamper(this.#deps, this.#claims).run(inner),
         (inner) => this.#listing.run(inner),
+        (inner) => this.#oldCopies.run(inner),
       ]);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -82,7 +86,18 @@ export class DataServer implements Component {
   service(): BoundService {
     const { store } = this.#deps;
     return bindService(Data, {
-      listData: async (request, { signal }) => ({ volumes: await this.#listing.list(request, signal) }),
+      listData: async (request, { signal }) => {
+        const [volumes, oldCopies] = await Promise.all([
+          this.#listing.list(request, signal),
+          request.withOldCopies ? this.#oldCopies.list('', BRIEFLY, signal) : undefined,
+        ]);
+        return { volumes, oldCopies };
+      },
+      listOldCopies: ({ nodeId }, { signal }) => this.#oldCopies.list(nodeId, UNTIL_KNOWN, signal),
+      pruneData: async (request, { signal }) => {
+        await this.#oldCopies.delete(request, signal);
+        return {};
+      },
       moveData: (request, { signal }) => this.#follow(request, signal),
       assignData: async (request, { signal }) => {
         using _ = this.#claims.claim(request.volumes);
@@ -132,12 +147,12 @@ export class DataServer implements Component {
           yield create(MoveDataResponseSchema, { step, ...progress, canCopyLive: true });
         }
       }
-      const { copied, stoppedAtMs } = await moving;
+      const { copied, stoppedAtMs, asides } = await moving;
       const volumes = [...new Set([...request.volumes, ...copied])];
       const serviceIds = store.view((tx) => servicesRestartedWith(tx, volumes));
       const ms = stoppedAtMs === undefined ? undefined : Math.round(clock.monotonicMs() - stoppedAtMs);
       const outage = ms !== undefined && { stoppedMs: BigInt(ms), stoppedAt: timestampFromMs(clock.nowMs() - ms) };
-      yield create(MoveDataResponseSchema, { volumes, serviceIds, ...outage });
+      yield create(MoveDataResponseSchema, { volumes, serviceIds, asides: [...asides], ...outage });
     } finally {
       life.abort(canceled('the move'));
       await over;
@@ -156,7 +171,7 @@ export class DataServer implements Component {
     request: MoveDataRequest,
     life: LinkedController,
     tell: Tell,
-  ): Promise<{ readonly copied: readonly string[]; readonly stoppedAtMs?: number | undefined }> {
+  ): Promise<MoveResult & { readonly copied: readonly string[] }> {
     await this.#deps.beforeMove?.(life.signal);
     await this.#untilConnected(request.nodeId, life.signal);
     const records = this.#deps.store.view((tx) => planMove(tx, request, this.#deps.obstacleOn));
@@ -164,8 +179,8 @@ export class DataServer implements Component {
     using _ = this.#claims.claim(volumes);
     this.#moves.add(life);
     try {
-      if (records.length === 0) return { copied: [] };
-      return { copied: volumes, stoppedAtMs: await new Move(request, records, { ...this.#deps, tell }, life).run() };
+      if (records.length === 0) return { copied: [], stoppedAtMs: undefined, asides: [] };
+      return { copied: volumes, ...(await new Move(request, records, { ...this.#deps, tell }, life).run()) };
     } finally {
       this.#moves.delete(life);
     }

@@ -1,3 +1,4 @@
+import type { VolumeCopy } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
 import type { Way } from './readiness.js';
@@ -26,7 +27,7 @@ export class LiveCopy implements Disposable {
 
   constructor(
     private readonly way: Way,
-    private readonly moveId: string,
+    private readonly order: VolumeCopy,
   ) {}
 
   /** Resolves when the changes are on the target's disk. Returns the digests of both nodes. */
@@ -71,9 +72,7 @@ export class LiveCopy implements Disposable {
   }
 
   async #openTarget(watch: StallWatch): Promise<Tunnel> {
-    const { to, source, target } = this.way;
-    const value = { moveId: this.moveId, labels: source.labels, replace: target.exists };
-    this.#target = await to.open({ case: 'receiveChanges', value });
+    this.#target = await this.way.to.open({ case: 'receiveChanges', value: this.order });
     await this.#untilTargetWaits(this.#target, watch);
     return this.#target;
   }

@@ -1,9 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { isOnNode, type DataRecord, type MoveDataRequest } from '../../../api/index.js';
+import {
+  create,
+  isOnNode,
+  VolumeCopySchema,
+  type DataRecord,
+  type MoveDataRequest,
+  type VolumeCopy,
+} from '../../../api/index.js';
 import { Code, newId, refusal, sleep, SwarmError, toSwarmError, type LinkedController } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
-import { dataRecord, nodeTrouble } from '../model/index.js';
+import { hasAbility, SINCE_0_14 } from '../../../specs/abilities.js';
+import { asideName, dataRecord, nodeTrouble } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { LiveCopy, needsAnotherPass } from './live-copy.js';
@@ -20,12 +28,20 @@ const POLL_PERIOD_MS = 25;
 /** A backup may begin during the copy. Waiting for it costs no outage, and failing would waste the copy. */
 const JOB_WAIT = { periodMs: 1_000, limitMs: 3_600_000 };
 
+export interface MoveResult {
+  /** The monotonic time at which the move has stopped the tasks, if any ran. */
+  readonly stoppedAtMs: number | undefined;
+  /** The old copies in which the target keeps the files that were replaced. */
+  readonly asides: readonly string[];
+}
+
 /**
  * One move, from the checks to the switch of all its records. It only ever reads the sources. If it fails, it leaves its
  * marks in the records, as a lost leader would, and the keeper cleans up.
  */
 export class Move {
   readonly #id: string;
+  readonly #beganMs: number;
   readonly #volumes: readonly string[];
   readonly #liveCopies = new Map<Way, LiveCopy>();
   #stoppedAtMs: number | undefined;
@@ -39,17 +55,18 @@ export class Move {
   ) {
     this.signal = life.signal;
     this.#id = newId(deps.random);
+    this.#beganMs = deps.clock.nowMs();
     this.#volumes = records.map(({ volume }) => volume);
   }
 
-  /** Returns the monotonic time at which it has stopped the tasks, if any ran. */
-  async run(): Promise<number | undefined> {
+  async run(): Promise<MoveResult> {
     const found: Way[] = [];
     for (const record of this.records) found.push(await this.#check(record));
     const existing = found.flatMap(({ to, target }) => (target.exists ? to.volume : []));
     checkReplacement(this.request, existing, found[0]?.to.nodeName ?? '');
     const ways = await checkReadiness(found, this.request, this.deps, this.signal);
     this.#warnOfDirectories(ways[0]?.to.nodeName ?? '');
+    this.#warnOfDeletion(existing, ways[0]?.to.nodeName ?? '');
     const sources = [...new Set(ways.map(({ from }) => from.nodeName))].join(' and ');
     await this.#copy(ways).catch(rethrowWith(`The move is abandoned, and the data stay on ${sources}`));
     this.signal.throwIfAborted();
@@ -57,16 +74,19 @@ export class Move {
       ({ movingTo }) => movingTo === this.request.nodeId,
       (record) => switched(record, this.#id),
     );
+    const asides: string[] = [];
     for (const record of arriving) {
       const to = new RemoteVolume(record.volume, record.nodeId, this.deps, this.signal);
-      await to.confirm(record).catch(rethrowWith(`The data are on ${to.nodeName} now, and their tasks wait for it`));
+      const failed = rethrowWith(`The data are on ${to.nodeName} now, and their tasks wait for it`);
+      await to.confirm(record).catch(failed);
+      if (existing.includes(record.volume)) asides.push(...(await this.#asideOf(record).catch(failed)));
     }
     await this.#change(
       ({ moveId }) => moveId === this.#id,
       (record) => settled(record, record.nodeId),
     );
     this.deps.log.info({ volumes: this.#volumes, 'node.id': this.request.nodeId }, 'moved volumes');
-    return this.#stoppedAtMs;
+    return { stoppedAtMs: this.#stoppedAtMs, asides };
   }
 
   async #check(record: DataRecord): Promise<Way> {
@@ -90,8 +110,29 @@ export class Move {
     }
   }
 
+  #warnOfDeletion(replaced: readonly string[], to: string): void {
+    const node = this.deps.store.view((tx) => tx.get('node', this.request.nodeId));
+    if (replaced.length === 0 || (node !== undefined && hasAbility(node, SINCE_0_14))) return;
+    this.deps.tell(`warning: ${to} runs an earlier swarmd, which deletes the replaced files even if they have changed`);
+  }
+
+  #orderFor({ from, source, target }: Way): VolumeCopy {
+    return create(VolumeCopySchema, {
+      moveId: this.#id,
+      labels: source.labels,
+      replace: target.exists,
+      aside: asideName(from.volume, this.#beganMs),
+      stack: this.records.find(({ volume }) => volume === from.volume)?.stack ?? '',
+    });
+  }
+
+  async #asideOf({ volume, nodeId }: DataRecord): Promise<readonly string[]> {
+    const aside = new RemoteVolume(asideName(volume, this.#beganMs), nodeId, this.deps, this.signal);
+    return (await aside.ask({ case: 'inspect', value: true })).exists ? [aside.volume] : [];
+  }
+
   async #copy(ways: readonly Way[]): Promise<void> {
-    for (const way of ways.filter(canCopyLive)) this.#liveCopies.set(way, new LiveCopy(way, this.#id));
+    for (const way of ways.filter(canCopyLive)) this.#liveCopies.set(way, new LiveCopy(way, this.#orderFor(way)));
     try {
       if (this.#liveCopies.size > 0) await this.#copyWhileRunning();
       const markedAtMs = this.deps.clock.monotonicMs();
@@ -171,13 +212,14 @@ export class Move {
   async #copyWhileStopped(ways: readonly Way[]): Promise<void> {
     const sources = new Map<RemoteVolume, Tunnel>();
     using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.life);
-    const sendArchive = async ({ from, to, ...found }: Way): Promise<readonly [string, string]> => {
+    const sendArchive = async (way: Way): Promise<readonly [string, string]> => {
+      const { from, to } = way;
       const step = `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;
       watch.tell(step);
       const source = await from.open({ case: 'send', value: true });
       sources.set(from, source);
-      const value = { moveId: this.#id, labels: found.source.labels, replace: found.target.exists };
-      const totalBytes = found.source.sizeBytes;
+      const value = this.#orderFor(way);
+      const totalBytes = way.source.sizeBytes;
       return from.pour(source, { to, action: { case: 'receive', value }, step, totalBytes }, watch.tell);
     };
     try {

@@ -10,7 +10,7 @@ import {
 } from '../../../api/index.js';
 import { argv, printable, remedy, type Random } from '../../../base/index.js';
 import { by, resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { databaseNamed, filesText, sharesData, TWO_SERVERS } from '../model/index.js';
+import { DATA_SHARED_LABEL, databaseNamed, filesText, sharesData, TWO_SERVERS } from '../model/index.js';
 import { nodeName } from './rules.js';
 
 const KIND = { name: 'com.swarmkit.plain-servers', description: "Plain containers that serve a task's database files" };
@@ -42,6 +42,7 @@ export function plainServerFindings(tx: ReadTransaction, nowMs: number): readonl
 }
 
 function findingOf(tx: ReadTransaction, nodeId: string, server: PlainServer, nowMs: number): Finding | undefined {
+  if (server.movedTo !== '') return outdatedCopyFinding(tx, nodeId, server, nowMs);
   const [service] = tx.find('service', by.name(server.service));
   if (service === undefined || sharesData(service.spec?.annotations)) return undefined;
   if (!tx.find('task', by.service(service.id)).some((task) => task.nodeId === nodeId && isOnNode(task)))
@@ -66,7 +67,27 @@ function findingOf(tx: ReadTransaction, nodeId: string, server: PlainServer, now
   };
 }
 
-function isWellFormed({ container, service, stack, source, database }: PlainServer): boolean {
-  const isShort = (container + service + stack + source).length <= TEXT_LENGTH_MAX;
+function outdatedCopyFinding(tx: ReadTransaction, nodeId: string, server: PlainServer, nowMs: number): Finding {
+  const { container, source, movedTo } = server;
+  const node = nodeName(tx, nodeId);
+  return {
+    id: `data-old-copy:${nodeId}:${container}`,
+    severity: 'warning',
+    code: 'data-old-copy-in-use',
+    subject: printable(source),
+    what: `container ${container} on ${node} serves an outdated copy of ${printable(filesText(server))}`,
+    why: `the data have moved to ${printable(movedTo)}, so its clients read old rows, and their writes stay in that copy`,
+    ...remedy(
+      `stop the container on ${node}:`,
+      argv`docker stop ${container}`,
+      `if it is meant to serve the old files, give it the label ${DATA_SHARED_LABEL}=true`,
+    ),
+    sinceMs: nowMs,
+    nodeId,
+  };
+}
+
+function isWellFormed({ container, service, stack, source, database, movedTo }: PlainServer): boolean {
+  const isShort = (container + service + stack + source + movedTo).length <= TEXT_LENGTH_MAX;
   return isShort && CONTAINER_NAME.test(container) && databaseNamed(database) !== undefined;
 }

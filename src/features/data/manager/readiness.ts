@@ -69,8 +69,9 @@ export function checkCopying({ from, to, source, target }: Way): void {
     throw refusal(`volume ${volume} on ${from.nodeName}: ${source.unreadable}: repair or remove that, or ${byHand}`);
   }
   if (target.unreadable !== '') {
+    const prune = commandLine(argv`swarmctl data prune ${volume} --node ${to.nodeName}`);
     throw refusal(
-      `the old volume ${volume} on ${to.nodeName}: ${target.unreadable}: it cannot be put aside, so remove it there`,
+      `the old volume ${volume} on ${to.nodeName}: ${target.unreadable}: it cannot be put aside, so repair it, or run ${prune}`,
     );
   }
 }

@@ -174,7 +174,7 @@ export function checkReplacement(
   if (existing.every((volume) => replace && volumes.includes(volume))) return;
   throw new SwarmError(
     Code.ALREADY_EXISTS,
-    `${to} has ${existing.join(' and ')} already. To delete those files and put the current ones in their place: ` +
+    `${to} has ${existing.join(' and ')} already. To put the current files in their place: ` +
       commandLine(argv`swarmctl data move ${[...new Set([...volumes, ...existing])]} --to ${to} --replace`),
   );
 }

@@ -8,6 +8,7 @@ export * from './foreseen-servers.js';
 export * from './kept-volumes.js';
 export * from './labels.js';
 export * from './local-volumes.js';
+export * from './old-copies.js';
 export * from './programs.js';
 export * from './restore-volumes.js';
 export * from './server-texts.js';

@@ -1,6 +1,9 @@
 export const DATA_LABEL = 'com.swarmkit.data';
 export const DATA_MOVE_LABEL = 'com.swarmkit.data.move';
 export const DATA_SHARED_LABEL = 'com.swarmkit.data.shared';
+/** Of a volume with files that the swarm has set aside: what they were, and their stack. */
+export const OLD_COPY_LABEL = 'com.swarmkit.data.old-copy';
+export const OLD_COPY_STACK_LABEL = 'com.swarmkit.data.old-copy.stack';
 export const IMAGE_VOLUME_LABEL = 'com.swarmkit.image-volume';
 /** Of a volume that only holds sent files. Each node fills its own, so it ties no task to a node. */
 export const COPY_LABEL = 'com.swarmkit.data.copy';

@@ -32,6 +32,17 @@ export function plainServerRefusal(server: PlainServer): string {
   return `container ${container} cannot start: service ${service} has ${filesText(server)}, and ${TWO_SERVERS}; ${action}`;
 }
 
+/** Why a plain container may not start on an outdated copy, and the ways on. */
+export function outdatedCopyRefusal(server: PlainServer): string {
+  const { container, movedTo } = server;
+  const { action } = remedy(
+    'to go back to Compose with the current data, run this on a manager:',
+    argv`swarmctl stack rm --to-compose STACK`,
+    `to serve the old files, give the container the label ${DATA_SHARED_LABEL}=true`,
+  );
+  return `container ${container} cannot start: ${filesText(server)} are outdated, because they have moved to ${movedTo}; ${action}`;
+}
+
 /**
  * What to do about a service that would be a second server. Whoever means both to run loses nothing by following it.
  * @param handOver how to let `second` take the place of `first`; empty if it cannot be its new name.

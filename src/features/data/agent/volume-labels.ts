@@ -1,0 +1,64 @@
+import type { LocalVolume, LocalVolumes } from '../../../agent/exec/index.js';
+import { create, VolumeSwapSchema, type LabelRemoval } from '../../../api/index.js';
+import { refusal } from '../../../base/index.js';
+import { relabelingName } from '../model/index.js';
+import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
+
+/**
+ * Removes a label from a volume. Engines cannot do that, so the files wait in a second volume while the first is made
+ * anew. They are only renamed, the volume keeps its stamp, and a repetition continues after a crash at any point.
+ * The label stays if the volume has options or no stamp, or if a container outside the swarm mounts it.
+ */
+export async function removeLabel(
+  name: string,
+  { label, aside }: LabelRemoval,
+  volumes: LocalVolumes,
+  signal: AbortSignal,
+): Promise<void> {
+  await bringBack(name, aside, volumes, signal);
+  const volume = await volumes.inspect(name, signal);
+  if (volume === undefined || !(label in volume.labels) || !canMakeAnew(volume)) return;
+  const { stamp } = await volumes.stamps.read(name, signal);
+  if (stamp === undefined || stamp.id === '' || stamp.movedTo !== '') return;
+  const holding = relabelingName(name);
+  const labels = Object.fromEntries(Object.entries(volume.labels).filter(([key]) => key !== label));
+  await volumes.turns.run(() => volumes.create(holding, labels, signal));
+  await volumes.stamps.write(holding, stamp, signal);
+  // No task starts on a volume with another stamp than the recorded one.
+  await volumes.stamps.write(name, { id: leavingId(stamp.id), movedTo: '' }, signal);
+  await bringBack(name, aside, volumes, signal);
+}
+
+/** Does what is left after the holding volume has got the stamp. Without that volume, it does nothing. */
+async function bringBack(name: string, aside: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
+  const holding = relabelingName(name);
+  const held = await volumes.inspect(holding, signal);
+  if (held === undefined) return;
+  const id = (await volumes.stamps.read(holding, signal)).stamp?.id ?? '';
+  const present = await volumes.stamps.read(name, signal);
+  const isLeaving = id !== '' && present.stamp?.id === leavingId(id);
+  if (isLeaving && !(await wouldOverwrite(name, holding, volumes, signal))) {
+    const user = (await volumes.stamps.usersOf(name, signal)).find(({ isRunning }) => isRunning);
+    if (user !== undefined) throw refusal(`container ${user.name} uses volume ${name}: remove that container`);
+    await volumes.transfer(name, holding, signal);
+    await removeUnused(name, volumes, signal);
+  }
+  const swap = create(VolumeSwapSchema, { id, incoming: holding, aside, labels: held.labels });
+  if (id !== '') await swapFiles(name, swap, volumes, signal);
+  await discardScratch(holding, volumes, signal);
+}
+
+/** After a crash, a server may have found the volume empty, and created its files again. */
+async function wouldOverwrite(from: string, to: string, { files }: LocalVolumes, signal: AbortSignal) {
+  const [arriving = []] = await files.namesIn(from, '/', signal);
+  const [present = []] = await files.namesIn(to, '/', signal);
+  return arriving.some((name) => present.includes(name));
+}
+
+function canMakeAnew({ isPlain, directory, users }: LocalVolume): boolean {
+  return isPlain && !directory && users.every(({ isTask, isRunning }) => isTask && !isRunning);
+}
+
+function leavingId(stampId: string): string {
+  return `${stampId}.relabeling`;
+}

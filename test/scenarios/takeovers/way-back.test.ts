@@ -1,0 +1,100 @@
+import { expect, it } from 'vitest';
+
+import { Code, SwarmError } from '../../../src/base/index.js';
+import { checkoutOf, SERVER_DIRECTORY } from './project.js';
+import { ComposeSwarm } from './swarm.js';
+
+const BACK = 'stack rm shop --to-compose --yes';
+const HASH = 'com.docker.compose.config-hash';
+
+/** The stack `shop` has taken over the project on w2. */
+async function begin() {
+  const swarm = await new ComposeSwarm().start();
+  await swarm.composeUp('w2');
+  const volumesOn = (node: string) => swarm.machine(node).executor.localVolumes;
+  const pg = () => volumesOn('w2').volumes.get('app0_pg');
+  Object.assign(pg()?.labels ?? {}, { [HASH]: '1' });
+  pg()?.files.push('row');
+  await swarm.succeed(`stack deploy shop --adopt --yes --file ${swarm.checkOut(checkoutOf())}`);
+  const asides = () =>
+    [...volumesOn('w2').volumes].flatMap(([name, { files }]) => (name.startsWith('app0_pg.') ? [files] : []));
+  const moveAway = async () => {
+    await swarm.succeed('data move app0_pg --to w3');
+    await swarm.cluster.step(5_000);
+  };
+  return { swarm, volumesOn, pg, asides, moveAway };
+}
+
+it('deletes an outdated copy that nobody has written to', async () => {
+  const { swarm, asides, moveAway } = await begin();
+  await moveAway();
+  expect(await swarm.succeed(BACK)).toContain('move volume app0_pg to w2, and delete the outdated copy there');
+  expect(asides()).toEqual([]);
+});
+
+it('sets a copy aside that Compose has written to after the move', async () => {
+  const { swarm, pg, asides, moveAway } = await begin();
+  await moveAway();
+  await swarm.succeed('stack rm shop');
+  pg()?.files.push('newer row');
+  const said = await swarm.succeed(BACK);
+  expect(said).toContain('move volume app0_pg to w2, and set the copy there aside');
+  expect(said).toContain('Warning: app0_pg on w2 was written to after its data had moved');
+  expect(said).toMatch(/the replaced files are kept in volume app0_pg.swarmkit-old-\S+ on w2/);
+  expect(asides()).toEqual([expect.arrayContaining(['newer row'])]);
+  expect(pg()?.files).not.toContain('newer row');
+});
+
+it('does not replace a volume that the stack has never used', async () => {
+  const { swarm, volumesOn } = await begin();
+  const labels = 'com.docker.stack.namespace=shop,com.swarmkit.data=stay';
+  await swarm.succeed('data assign shop_extra --node w3 --yes');
+  await swarm.succeed(`service create --name shop_more --image a --volume shop_extra:/extra --label ${labels}`);
+  volumesOn('w2').volumes.set('shop_extra', { labels: {}, files: ['foreign'], mounts: [] });
+  const text = expect.stringContaining('nothing was removed: w2 has a volume shop_extra that the stack has never used');
+  expect(await swarm.run(BACK)).toEqual({ code: 1, text });
+  expect(swarm.files('w2', 'shop_extra')).toEqual(['foreign']);
+});
+
+it("hands a volume back without Compose's hash", async () => {
+  const { swarm, pg } = await begin();
+  const said = await swarm.succeed(BACK);
+  expect(said).toMatch(/docker compose up -d --build\n?$/);
+  expect(pg()?.labels).toMatchObject({ 'com.docker.compose.project': 'app0' });
+  expect(pg()?.labels).not.toHaveProperty([HASH]);
+  expect(pg()?.files).toContain('row');
+});
+
+it('continues after it was interrupted while the files were in another volume', async () => {
+  const { swarm, volumesOn, pg, asides } = await begin();
+  const volumes = volumesOn('w2');
+  const create = volumes.create.bind(volumes);
+  volumes.create = (name, labels, signal) =>
+    name === 'app0_pg' ? Promise.reject(new SwarmError(Code.INTERNAL, 'disk error')) : create(name, labels, signal);
+  expect(await swarm.run(BACK)).toEqual({ code: 1, text: expect.stringContaining('do not start Compose yet') });
+  expect(await swarm.succeed('data ls')).toMatch(/app0_pg +w2 +missing/);
+  volumes.create = create;
+  expect(await swarm.succeed(BACK)).not.toContain('is gone');
+  expect([pg()?.files, asides()]).toEqual([expect.arrayContaining(['row']), []]);
+});
+
+it('prints a command that takes no answer, if a volume keeps its hash', async () => {
+  const { swarm, volumesOn } = await begin();
+  volumesOn('w2').addUser('dump', { volumes: ['app0_pg'], isTask: false, isRunning: () => false });
+  const said = await swarm.succeed(BACK);
+  expect(said).toContain('Compose may offer to recreate app0_pg, which deletes the data: answer no');
+  expect(said).toContain('docker compose up -d --build </dev/null');
+});
+
+it("compares the server's .env with the stored variables before it asks", async () => {
+  const { swarm, volumesOn } = await begin();
+  await swarm.succeed('stack env set shop SAME=1 PASSWORD=second');
+  const plan = async (text: string) => {
+    volumesOn('w2').envFiles.set(`${SERVER_DIRECTORY}/.env`, text);
+    return (await swarm.run('stack rm shop --to-compose')).text;
+  };
+  const said = await plan('SAME=1\nPASSWORD=first\n');
+  expect(said).toMatch(/Warning: .env on w2 lacks the stored value of PASSWORD: .*nothing was changed/s);
+  expect(said).not.toMatch(/first|second/);
+  expect(await plan('SAME=1\nPASSWORD=second\n')).not.toContain('.env');
+});
