@@ -15,13 +15,15 @@ import { HEAVY } from './support/time-limits.js';
 import { Host } from './support/traffic/host.js';
 import { pagesDuring, visit, waitForPage } from './support/visitors.js';
 
-const ADOPT = 'stack deploy shop --adopt=app --yes';
+const FILES = '--file compose.yaml --file compose.prod.yaml';
+
+const ADOPT = `stack deploy shop --adopt=app --yes ${FILES}`;
 
 const UNDER_COMPOSE = 'app-nginx-1\napp-web-1\nthe-db\n';
 
 const NEEDED = { ...MACHINES, newestClients: true, postgres: true, nginx: true, ssh: true };
 
-requires(NEEDED)('a project that runs under Compose on a worker', () => {
+requires(NEEDED)('a project of two files that runs under Compose on a worker with the containerd image store', () => {
   const lab = useLab();
   const step = useSteps();
   const srv = lab.makeDirectory();
@@ -61,7 +63,8 @@ requires(NEEDED)('a project that runs under Compose on a worker', () => {
 
   beforeAll(async () => {
     const network = await lab.network();
-    const start = async (name: string) => Host.start(lab, name, await network.namespace(), SWARMD);
+    const start = async (name: string) =>
+      Host.start(lab, name, await network.namespace(), SWARMD, [], { imageStore: 'containerd' });
     [manager, server] = await Promise.all([start('m1'), start('w1')]);
     const [m1, w1] = [machineOf(manager), machineOf(server)];
     await Promise.all([
@@ -80,7 +83,7 @@ requires(NEEDED)('a project that runs under Compose on a worker', () => {
     });
     await shell(`cd ${laptop.checkout}; git init --quiet; git add uploads/logo`);
     await shell('docker network create edge; docker compose build; cd ../blog; docker compose up -d');
-    await shell('docker compose up -d');
+    await shell(`docker compose ${FILES} up -d`);
     customer = new Customer(url());
     await manager.docker.ok(words(`swarm init --advertise-addr ${m1.address}`));
     await joinWorker(m1, w1);
@@ -93,6 +96,7 @@ requires(NEEDED)('a project that runs under Compose on a worker', () => {
     const pages = await pagesDuring([url('/keys/key')], async () => {
       expect(await swarmctl('proxy enable --acme-directory none', 1)).toContain('app-nginx-1');
       expect(await swarmctl('stack deploy shop --yes', 1)).toContain('add --adopt=app');
+      expect(await swarmctl('stack deploy shop --adopt=app --yes', 1)).toContain(`deploy with ${FILES}`);
       const steps = /run: (.*); then on a manager: (.*); then on w1: (.*)/.exec(await swarmctl(ADOPT, 1)) ?? [];
       expect(steps).toHaveLength(4);
       for (const [at, host] of [server, manager, server].entries()) await shell(steps[at + 1] ?? '', host);
@@ -124,13 +128,16 @@ requires(NEEDED)('a project that runs under Compose on a worker', () => {
     await customer.checkOrders();
     expect(await visit(url())).toContain('current logo');
     expect(await visit(url('/keys/key'))).toBe('production');
+    expect(told).not.toMatch(/^ {2}(db|nginx): /m);
+    const settings = '{{.HostConfig.ReadonlyRootfs}}{{.HostConfig.ExtraHosts}}';
+    expect(await shell(`docker inspect --format ${settings} app-nginx-1`)).toBe('true[billing.internal:192.0.2.7]\n');
     await waitForPage([url('/blog'), url(':8081')], 'blog');
     expect(await shell('docker compose ps --all --quiet')).toBe('');
   });
 
-  step('keeps its tasks in the next deployment, which needs no flag', async () => {
+  step('keeps its tasks in the next deployment, which needs no --adopt', async () => {
     const before = await server.containers();
-    await swarmctl('stack deploy shop --yes');
+    await swarmctl(`stack deploy shop --yes ${FILES}`);
     expect(await server.containers()).toEqual(before);
   });
 
@@ -152,7 +159,7 @@ requires(NEEDED)('a project that runs under Compose on a worker', () => {
     await swarmctl('data move shop_folder.uploads --to m1');
     await customer.checkOrders();
     await swarmctl('stack rm shop --to-compose --yes');
-    await shell('docker compose up -d');
+    await shell(`docker compose ${FILES} up -d`);
     await customer.checkOrders();
     expect(await running()).toBe(UNDER_COMPOSE);
     await waitForPage([url('/blog'), url(':8081')], 'blog');

@@ -7,6 +7,7 @@ const COMPONENTS = 'src/{agent,executors,manager/{allocator,control-api,dispatch
 /** Before you add a file, see whether one of the extension points in docs/architecture.md fits. */
 const IMPORTERS = [
   'src/agent/feature-parts.ts',
+  'src/executors/docker/compose-comparison.ts',
   'src/executors/docker/compose-projects.ts',
   'src/executors/docker/container-options.ts',
   'src/executors/docker/folder-volumes.ts',

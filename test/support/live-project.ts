@@ -56,6 +56,16 @@ http {
   }
 }`;
 
+/** The second file of production, whose nginx finds the application under the name of its container. */
+const PRODUCTION = `
+services:
+  nginx:
+    read_only: true
+    tmpfs: [/tmp]
+    extra_hosts: ['billing.internal:192.0.2.7']
+    volumes: [./nginx.prod.conf:/nginx.conf:ro]
+`;
+
 /** A POST writes a row and two files. A GET lists all of them. */
 const PAGE = `#!/bin/sh
 if [ "$REQUEST_METHOD" = POST ]; then
@@ -70,7 +80,9 @@ printf 'Content-Type: text/plain\\r\\n\\r\\n%s' "$page"
 /** PostgreSQL, a migration, uploads in a folder, an anonymous volume, and nginx, which reaches another project. */
 export const LIVE_PROJECT = {
   'compose.yaml': COMPOSE,
+  'compose.prod.yaml': PRODUCTION,
   'nginx.conf': NGINX_CONF,
+  'nginx.prod.conf': NGINX_CONF.replace('//web:', '//app-web-1:'),
   'app/Dockerfile': 'FROM postgres:17\nUSER root\nCOPY . /app\nSTOPSIGNAL SIGTERM\nCMD ["sh", "/app/serve"]\n',
   'app/serve': 'trap exit TERM; busybox httpd -f -p 8080 -h /app & wait',
   'app/migrate': 'psql -c "CREATE TABLE IF NOT EXISTS orders (n int)"',

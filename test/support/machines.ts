@@ -44,6 +44,8 @@ export interface MachineOptions extends EngineChoice {
   /** For the files of the engine. */
   readonly directory?: string;
   readonly nameServers?: readonly string[];
+  /** Further flags of the engine. */
+  readonly args?: readonly string[];
   /** Which program takes iptables-legacy for `iptables`. */
   readonly legacyFor?: 'engine' | 'swarmd' | undefined;
 }
@@ -52,7 +54,7 @@ export async function startMachine(
   lab: Lab,
   network: TestNetwork,
   hostname: string,
-  { nameServers = [network.address], legacyFor, ...choice }: MachineOptions = {},
+  { nameServers = [network.address], legacyFor, args = [], ...choice }: MachineOptions = {},
 ): Promise<Machine> {
   const namespace = await network.namespace();
   const legacy = legacyFor === 'engine' ? await linkLegacy(lab.makeDirectory()) : undefined;
@@ -62,7 +64,7 @@ export async function startMachine(
         ? {}
         : { PATH: `${legacy}:${dirname(dockerdPath(choice.engine ?? 'newest'))}:${process.env['PATH']}` },
     netns: namespace.name,
-    args: nameServers.flatMap((server) => ['--dns', server]),
+    args: [...nameServers.flatMap((server) => ['--dns', server]), ...args],
     ...choice,
   });
   const docker = newestCli(lab, dockerd);

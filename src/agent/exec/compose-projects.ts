@@ -1,4 +1,11 @@
-import type { AdoptedFolder, ContainerDetails, ProjectEnvFile, SavedProject } from '../../api/index.js';
+import type {
+  AdoptedFolder,
+  CompareProjectRequest,
+  ContainerDifference,
+  ContainerDetails,
+  ProjectEnvFile,
+  SavedProject,
+} from '../../api/index.js';
 
 export interface PlainContainerState {
   /** Empty if it does not run. */
@@ -25,6 +32,8 @@ export interface ContainerAside {
 /** The containers that Compose has created on this node. A change of one that is gone does nothing. */
 export interface ComposeProjects {
   inspect(project: string, signal: AbortSignal): Promise<ContainerDetails[]>;
+  /** Absent if the executor cannot tell what container it would make for a service. */
+  compare?(request: CompareProjectRequest, signal: AbortSignal): Promise<ContainerDifference[]>;
   /** @param path from the project's folder; empty for the files that Compose has read for interpolation. */
   envFiles(project: string, path: string, signal: AbortSignal): Promise<ProjectEnvFile[]>;
   save(project: string, signal: AbortSignal): Promise<SavedProject>;

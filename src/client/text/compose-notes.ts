@@ -29,8 +29,7 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
       return ['the data come from:', ...event.origins.map(oneLine)].join('\n  ');
     case 'takeover-planned': {
       const { project, differences } = event;
-      const ending =
-        differences.length > 0 ? 'with these differences:' : 'with the same images, variables, commands and ports';
+      const ending = differences.length > 0 ? 'with these differences:' : 'with the same images and settings';
       return [`the stack takes over ${project}, ${ending}`, ...differences].map(oneLine).join('\n  ');
     }
     case 'left-behind':

@@ -10,8 +10,10 @@ import {
   ProjectEnvFileSchema,
   SavedProjectSchema,
   type AdoptedFolder,
+  type CompareProjectRequest,
   type ComposeContainer,
   type ContainerDetails,
+  type ContainerDifference,
   type ProjectEnvFile,
   type SavedProject,
 } from '../../api/index.js';
@@ -28,6 +30,7 @@ import {
 import { DOT_ENV, VARIABLES_BYTES_MAX } from '../../features/variables/model/variables.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { treeAt } from '../../platform/local-files/tree.js';
+import { compareContainers } from './compose-comparison.js';
 import { containerPath, networkPath, type Engine } from './engine.js';
 import { describeOwnFiles, setAside, type AsideVolumes } from './own-files.js';
 import { restoreFolder, trackFolder, untrackFolder } from './tracked-folders.js';
@@ -59,6 +62,10 @@ export class EngineProjects implements ComposeProjects {
   async inspect(project: string, signal: AbortSignal): Promise<ContainerDetails[]> {
     const containers = await this.#containersOf(project, signal);
     return Promise.all(containers.map(([container, inspected]) => this.#detailsOf(container, inspected, signal)));
+  }
+
+  compare(request: CompareProjectRequest, signal: AbortSignal): Promise<ContainerDifference[]> {
+    return compareContainers(this.engine, request, signal);
   }
 
   async envFiles(project: string, wanted: string, signal: AbortSignal): Promise<ProjectEnvFile[]> {
@@ -169,10 +176,13 @@ export class EngineProjects implements ComposeProjects {
     const { Config, HostConfig, Image: imageId = '' } = inspected;
     const find = (name: string) => this.engine.find<InspectedImage>(`/images/${encodeURIComponent(name)}/json`, signal);
     const [image, tagged] = await Promise.all([find(imageId), find(Config.Image)]);
+    // The containerd image store may have lost an image whose tag has moved. Its successor is then the best guess.
+    const imageConfig = (image ?? tagged)?.Config;
     const variables = (Config.Env ?? []).filter((entry) => entry.includes('='));
     const commandOf = (settings?: Settings | null) => [settings?.Entrypoint ?? [], settings?.Cmd ?? []];
     return create(ContainerDetailsSchema, {
       container,
+      composeFiles: await this.#composeFiles(container, inspected),
       image: Config.Image,
       imageId: image?.Id ?? '',
       imageDigests: image?.RepoDigests ?? [],
@@ -180,16 +190,24 @@ export class EngineProjects implements ComposeProjects {
       variables: Object.fromEntries(
         variables.map((entry) => cutAt(entry, '=')).map(([name, value = '']) => [name, digestOfValue(value)]),
       ),
-      imageVariables: variables.flatMap((entry) => (image?.Config?.Env?.includes(entry) ? cutAt(entry, '=')[0] : [])),
+      imageVariables: variables.flatMap((entry) => (imageConfig?.Env?.includes(entry) ? cutAt(entry, '=')[0] : [])),
       entrypoint: Config.Entrypoint ?? [],
       command: Config.Cmd ?? [],
-      hasImageCommand: isDeepStrictEqual(commandOf(Config), commandOf(image?.Config)),
+      hasImageCommand: isDeepStrictEqual(commandOf(Config), commandOf(imageConfig)),
       ports: Object.entries(HostConfig?.PortBindings ?? {}).flatMap(([target, bindings]) =>
         (bindings ?? []).map(({ HostIp, HostPort }) => ({ address: HostIp ?? '', mapping: `${HostPort}:${target}` })),
       ),
       ...(await describeOwnFiles(this.engine, container.id, signal)),
       ...(await this.#boundFiles(container)),
     });
+  }
+
+  #composeFiles({ directory }: ComposeContainer, { Config }: Inspected) {
+    const names = Config.Labels?.[`${PROJECT_LABEL}.config_files`]?.split(',') ?? [];
+    const paths = names.filter((name) => name !== '' && name !== '-').map((name) => posix.resolve(directory, name));
+    const isMissing = async (path: string): Promise<boolean> =>
+      this.engine.sharedFiles && (await this.engine.localPath(path)) === undefined;
+    return Promise.all(paths.map(async (path) => ({ path, isMissing: await isMissing(path) })));
   }
 
   async #boundFiles({ mounts }: ComposeContainer): Promise<Pick<ContainerDetails, 'fileDigests' | 'fileTargets'>> {

@@ -2,7 +2,7 @@ import { readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node
 import { dirname } from 'node:path';
 
 import type { DockerCli } from '../docker-cli.js';
-import type { Dockerd } from '../dockerd.js';
+import type { Dockerd, EngineChoice } from '../dockerd.js';
 import type { Lab } from '../lab.js';
 import type { NetworkNamespace } from '../network.js';
 import { installedClis } from '../requirements.js';
@@ -38,10 +38,11 @@ export class Host {
     namespace: NetworkNamespace,
     swarmd: string,
     flags: readonly string[] = [],
+    choice: EngineChoice = {},
   ): Promise<Host> {
     const directory = lab.makeDirectory('h');
     const args = ['--config-file', configureEngine(directory, true)];
-    const dockerd = await lab.dockerd(name, { netns: namespace.name, args });
+    const dockerd = await lab.dockerd(name, { netns: namespace.name, args, ...choice });
     const host = new Host(lab, name, namespace, dockerd, directory, flags);
     host.install(swarmd);
     await host.swarmd.start();

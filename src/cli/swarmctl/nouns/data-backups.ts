@@ -2,6 +2,7 @@ import { Option } from 'commander';
 
 import { nameOf, type TaskSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, ignoreMissing, isSwarmError, listOf, SwarmError } from '../../../base/index.js';
+import { keptNodePaths } from '../../../features/adoption/client/adopted-project.js';
 import { BackupRuns, notesOfRun, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
 import { lockWaits } from '../../../features/backups/client/lock-waits.js';
 import { taskFrom, type RepositorySettings } from '../../../features/backups/client/repository.js';
@@ -88,6 +89,9 @@ export async function backUp(session: Session, [volume = '']: readonly string[],
   }
   const { covered, uncovered } = await backupsOfStack(session, stack);
   if (uncovered.length > 0) await session.note(`note: no job backs up ${listOf(uncovered, Infinity)}`);
+  const paths = await keptNodePaths(session, stack);
+  if (paths.length > 0)
+    await session.note(`note: only the server has ${listOf(paths, Infinity)}, and no job backs that up: keep a copy`);
   const runs = new BackupRuns(session);
   await forEach(session, covered, (one) => backUpVolume(session, runs, one, flags));
 }

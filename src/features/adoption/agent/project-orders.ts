@@ -36,7 +36,7 @@ const PATHS_MAX = 20;
 type Container = SavedProject_Container;
 
 type Result = Partial<
-  Pick<ProjectReport, 'containers' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles'>
+  Pick<ProjectReport, 'containers' | 'differences' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles'>
 >;
 
 /** Stops, resumes and removes Compose projects for the leader. */
@@ -70,6 +70,9 @@ export class ProjectOrders {
     switch (action.case) {
       case 'inspect':
         return { containers: await projects.inspect(action.value, signal) };
+      case 'compare':
+        if (projects.compare === undefined) throw refusal('its executor cannot compare containers');
+        return { differences: await projects.compare(action.value, signal) };
       case 'read':
         return { envFiles: await projects.envFiles(action.value.project, action.value.path, signal) };
       case 'save':

@@ -1,4 +1,4 @@
-import type { AdoptedProject } from '../../../api/index.js';
+import { containerOfSpec, stackOf, type AdoptedProject } from '../../../api/index.js';
 import type { Connection } from '../../connection.js';
 import { ADOPTED_KIND, adoptedProjects } from '../model/adopted-projects.js';
 
@@ -6,4 +6,15 @@ import { ADOPTED_KIND, adoptedProjects } from '../model/adopted-projects.js';
 export async function readAdopted({ control, call }: Connection, stack: string): Promise<AdoptedProject | undefined> {
   const { resources } = await control.listResources({ filters: { kind: ADOPTED_KIND } }, call);
   return resources.map(adoptedProjects.recordIn).find((record) => record?.stack === stack);
+}
+
+/** The paths of its server that a stack still mounts since a takeover, because the checkout had other files. */
+export async function keptNodePaths(connection: Connection, stack: string): Promise<readonly string[]> {
+  const { binds = [] } = (await readAdopted(connection, stack)) ?? {};
+  if (binds.length === 0) return [];
+  const { services } = await connection.control.listServices({}, connection.call);
+  const own = services.filter(({ spec }) => stackOf(spec) === stack);
+  const mounts = own.flatMap(({ spec }) => containerOfSpec(spec?.task)?.mounts ?? []);
+  const kept = new Set(binds.map(({ source }) => source));
+  return [...kept.intersection(new Set(mounts.map(({ source }) => source)))];
 }

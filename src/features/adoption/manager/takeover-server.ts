@@ -5,12 +5,13 @@ import {
   Takeover_State,
   TakeoverSchema,
   type Acceptance,
+  type CompareProjectRequest,
   type DeployStackRequest,
   type Takeover,
 } from '../../../api/index.js';
 import { errorText, invalid, refusal, RetryByKey, type Component } from '../../../base/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
-import type { ReadTransaction } from '../../../store/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
 import { supplyImage, type SupplyDeps } from '../../data/manager/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 import { checkVariables } from '../../variables/model/variables.js';
@@ -57,6 +58,10 @@ export class TakeoverServer implements Component {
     return bindService(Adoptions, {
       inspectProject: (request, { signal }) =>
         this.#nodes.ask(request, { case: 'inspect', value: request.project }, signal),
+      compareProject: (request, { signal }) => {
+        const value = this.deps.store.view((tx) => withLogDrivers(tx, request));
+        return this.#nodes.ask(request, { case: 'compare', value }, signal);
+      },
       readEnvFiles: (request, { signal }) => this.#nodes.ask(request, { case: 'read', value: request }, signal),
       prepareTakeover: async ({ nodeId, folders, images }, { signal }) => {
         for (const image of images) await supplyImage(image, nodeId, this.deps, signal);
@@ -125,6 +130,16 @@ export class TakeoverServer implements Component {
       return takeover;
     });
   }
+}
+
+/** A task gets the swarm's log driver unless its service names one. */
+function withLogDrivers(tx: ReadTransaction, request: CompareProjectRequest): CompareProjectRequest {
+  const logDriver = tx.find('cluster', by.all())[0]?.spec?.taskDefaults?.logDriver;
+  const replacements = Object.entries(request.replacements).map(([id, spec]) => {
+    const task = spec.task && { ...spec.task, logDriver: spec.task.logDriver ?? logDriver };
+    return [id, { ...spec, task }] as const;
+  });
+  return { ...request, replacements: Object.fromEntries(replacements) };
 }
 
 function checkTurn(tx: ReadTransaction, { stack, order, adoption }: DeployStackRequest): void {

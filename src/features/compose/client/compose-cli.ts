@@ -260,6 +260,15 @@ export class ComposeCli {
     return (await nameBy(['config', '--format=json'])) ?? (await nameBy(RAW)) ?? stack;
   }
 
+  /** The whole paths of the Compose files that it reads. Undefined if one is standard input, which may hold any. */
+  async files(): Promise<readonly string[] | undefined> {
+    const { selection, input } = this.invocation;
+    if (input !== undefined) return undefined;
+    const named = selection.flatMap((flag) => /^--file=(.*)/s.exec(flag)?.[1] ?? []);
+    const paths = named.length > 0 ? named : await this.#foundFiles();
+    return paths.map((path) => this.deps.machine.files.absolute(path));
+  }
+
   /** The value of a variable in the shell or in the project's files of variables. Empty if it is not set. */
   async variable(name: string): Promise<string> {
     return (await this.#values([name]))[name] ?? '';

@@ -32,7 +32,6 @@ import { neededServices } from '../model/named-services.js';
 import { membersOf } from '../model/project.js';
 import { stackText, withImages } from '../model/stack-file.js';
 import { swarmName } from '../model/swarm-names.js';
-import { takeoverDifferences } from '../model/takeover-differences.js';
 import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from './compose-cli.js';
 import type { Toolchain } from './deps.js';
 import { ImageFinder } from './image-finder.js';
@@ -43,7 +42,7 @@ import { prepare, type Prepared } from './prepare.js';
 import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
 import { projectSteps } from './project-plan.js';
-import { fetchImages, takeoverObstacles, takeoverRequest, takeoverTimeMs } from './takeover.js';
+import { compareWithCompose, fetchImages, takeoverObstacles, takeoverRequest, takeoverTimeMs } from './takeover.js';
 
 export interface ProjectOptions extends ProjectFlags, BuildFlags {
   /** Only these are built and changed. None stands for all. */
@@ -175,7 +174,7 @@ async function agreeOn(
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
   const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
   const shown = await plan(tools, translated, finder);
-  await reportData(tools, translated);
+  await reportData(tools, translated, shown.items);
   await review(
     shown.planned.plan,
     [...shown.messages, ...(await pushNotes(images, finder))],
@@ -202,12 +201,13 @@ async function agreeOn(
 }
 
 /** Tells what a first deployment begins with. */
-async function reportData({ report, docker }: ProjectDeps, prepared: TranslatedProject): Promise<void> {
+async function reportData(tools: ProjectDeps, prepared: TranslatedProject, items: readonly StackItem[]): Promise<void> {
+  const { report, docker } = tools;
   const { project, site, opened, folders, directories, flags } = prepared;
   if (containersOfStack(project.name, site).length > 0) return;
   if (opened.takeover !== undefined) {
     const { found, twins } = opened.takeover;
-    const differences = takeoverDifferences(project, twins);
+    const differences = await compareWithCompose(tools, prepared, twins, items);
     await report({ kind: 'takeover-planned', project: describeProject(found), differences });
     await report({ kind: 'left-behind', lines: leftBehindLines(twins, found.node.hostname, flags.largeFiles) });
   }
@@ -242,8 +242,12 @@ async function showOnly(tools: ProjectDeps, prepared: TranslatedProject, review:
     return report({ kind: 'stack-file', text: stackText(prepared.file, images), messages: printNotes(prepared.file) });
   }
   const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPlan: true });
-  const { planned, messages } = await plan(tools, { ...prepared, file: withImages(prepared.file, images) }, finder);
-  await reportData(tools, prepared);
+  const { planned, items, messages } = await plan(
+    tools,
+    { ...prepared, file: withImages(prepared.file, images) },
+    finder,
+  );
+  await reportData(tools, prepared, items);
   await review(planned.plan, [...messages, ...(await pushNotes(images, finder))], viewOf(prepared), true);
 }
 

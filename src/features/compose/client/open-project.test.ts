@@ -9,7 +9,9 @@ import {
   Data,
   DataRecordSchema,
   Inventory,
+  ServiceSchema,
   Takeover_State,
+  type CompareProjectRequest,
   type ContainerDetailsSchema,
   type NodeInventorySchema,
 } from '../../../api/index.js';
@@ -17,8 +19,10 @@ import { Code, SwarmError } from '../../../base/index.js';
 import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
 import { bindService } from '../../../rpc/index.js';
 import { SeededRandom } from '../../../sim/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
 import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
 import { digestOfFiles, digestOfValue } from '../../adoption/model/digests.js';
+import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import { putDataRecord } from '../../data/model/index.js';
 import { variablesService } from '../../variables/manager/service.js';
 import { putVariables } from '../../variables/model/records.js';
@@ -39,6 +43,9 @@ let project: object;
 let nodes: Record<'alpha' | 'beta' | 'gamma', OnNode>;
 let details: Details[];
 let assigned: string[];
+let compare: (request: CompareProjectRequest) => Promise<object>;
+/** Older images that the registry still has. */
+let olderDigests: string[];
 /** The states in which the command sees an earlier takeover. */
 let earlier: Takeover_State[];
 
@@ -79,6 +86,12 @@ function runs(more: Details = {}, mounted: object[] = [], facts = {}): void {
   };
 }
 
+/** Stores what the leader stores at a takeover. */
+function rememberAdopted(more: MessageInitShape<typeof AdoptedProjectSchema>): Promise<unknown> {
+  const record = { ...create(AdoptedProjectSchema, more), stack: 'shop', nodeId: more.nodeId ?? 'beta' };
+  return world.store.update((tx) => adoptedProjects.put(tx, random, record));
+}
+
 function serving(service: typeof Inventory | typeof Adoptions | typeof Data, handlers: object) {
   const unknown = () => Promise.reject(new SwarmError(Code.UNIMPLEMENTED, 'not in this test'));
   return bindService(service, {
@@ -94,6 +107,8 @@ beforeEach(async () => {
   for (const name of Object.keys(nodes)) await world.put('node', workerNode(name, name));
   write(DB);
   earlier = [];
+  olderDigests = [];
+  compare = async () => ({});
   world.terminal.readFile = async () => KEY.read();
   world.extraServices = [
     serving(Inventory, {
@@ -103,6 +118,7 @@ beforeEach(async () => {
     }),
     serving(Adoptions, {
       inspectProject: async () => ({ containers: details }),
+      compareProject: (request: CompareProjectRequest) => compare(request),
       readEnvFiles: async () => ({}),
       prepareTakeover: async () => ({}),
       getTakeover: async () =>
@@ -126,7 +142,7 @@ beforeEach(async () => {
       return { code: 0, out, err: '' };
     },
     lend: () => '/lent',
-    exists: (path) => path.endsWith('/key'),
+    exists: (path) => /\/(key|compose(\.prod)?\.yaml)$/.test(path),
     treeAt: (path) => (path.endsWith('/key') ? [KEY] : []),
     filesAt: (path) => (path.endsWith('/key') ? [KEY] : undefined),
     trackedIn: () => undefined,
@@ -139,6 +155,8 @@ beforeEach(async () => {
   world.openEngine = () => ({
     json: async <T>({ path }: { readonly path: string }) => {
       if (path === '/info') return { Swarm: { NodeID: 'alpha', Cluster: { ID: 'cluster1' } } } as T;
+      const digest = /^\/distribution\/.*@(.*)\/json/.exec(path)?.[1];
+      if (digest !== undefined && !olderDigests.includes(digest)) throw new SwarmError(Code.NOT_FOUND, 'unknown');
       if (path.startsWith('/distribution')) return { Descriptor: { digest: NEWEST } } as T;
       return (path.startsWith('/images') ? { Id: 'i' } : []) as T;
     },
@@ -245,6 +263,10 @@ describe('--adopt', () => {
       ['SAME', 'OTHER', 'GONE', 'BLANK', 'PATH'].map((name) => [name, digestOfValue('x')]),
     );
     runs({ variables, imageVariables: ['PATH'], ports: [{ address: '127.0.0.1', mapping: '5432:5432/tcp' }] });
+    compare = async (request) => {
+      expect(containerOfSpec(request.replacements['c0']?.task)).toMatchObject({ env: [], args: ['-c', 'a=b'] });
+      return { differences: [{ containerId: 'c0', text: 'command changes' }] };
+    };
     write({ ...DB, command: ['-c', 'a=b'], environment: { SAME: 'x', OTHER: 'sesame', BLANK: '', NEW: 'sesame' } });
     const { err, out } = await world.run('stack deploy shop --plan --adopt=app');
     expect(err.match(/(?<=^ {2}db: ).*/gm)).toEqual([
@@ -252,10 +274,72 @@ describe('--adopt', () => {
       'removed variables: GONE',
       'added variables: NEW',
       'changed variables: OTHER',
-      'its command or entrypoint changes',
       'ports: 127.0.0.1:5432:5432/tcp -> none',
+      'command changes',
     ]);
     expect(err + out).not.toContain('sesame');
+  });
+
+  it.each([
+    [Code.UNIMPLEMENTED, 'upgrade the managers'],
+    [Code.FAILED_PRECONDITION, 'too old'],
+  ])('says what it has not compared under an older leader or node', async (code, reason) => {
+    runs();
+    compare = () => Promise.reject(new SwarmError(code, 'too old'));
+    const { err } = await deploy('--adopt=app');
+    expect(err).toContain(`warning: only images, variables, ports and replicas were compared: ${reason}`);
+    expect(err).not.toContain('the same images');
+  });
+
+  it('asks for every file that Compose has used, and reminds later deployments of them', async () => {
+    runs({ composeFiles: [{ path: '/srv/app/compose.yaml' }, { path: '/srv/app/compose.prod.yaml' }] });
+    const flags = '--file compose.yaml --file compose.prod.yaml';
+    const refused = await deploy('--adopt=app --file compose.yaml');
+    expect(refused.err).toMatch(/Compose has used \/srv\/app\/compose.prod.yaml on beta, .* deploy with --file .*prod/);
+    expect([refused.code, assigned]).toEqual([1, []]);
+    expect(await deploy(`--adopt=app ${flags}`)).toMatchObject({ code: 0 });
+    await rememberAdopted({ composeFiles: ['/srv/app/compose.yaml', '/srv/app/compose.prod.yaml'] });
+    expect((await deploy(`${flags} --plan`)).err).not.toContain('--file');
+    expect((await deploy('--file compose.yaml --plan')).err).toMatch(/leaves out .*compose.prod.yaml: to keep that/);
+  });
+
+  it('keeps the names of the containers, also in later deployments', async () => {
+    const aliases = () => world.service().spec?.task?.networks.map((one) => one.aliases);
+    runs();
+    write({ ...DB, networks: { default: null, back: { aliases: ['pg'] } } });
+    await deploy('--adopt=app');
+    const wanted = [
+      ['pg', 'app-db-1', 'db'],
+      ['app-db-1', 'db'],
+    ];
+    expect(aliases()).toEqual(wanted);
+    await rememberAdopted({ aliases: [{ service: 'db', name: 'app-db-1' }] });
+    expect(await deploy('--take-over')).toMatchObject({ code: 0 });
+    expect(aliases()).toEqual(wanted);
+  });
+
+  it.each([
+    ['by its digest if the registry has it', [RUNNING], `app:1@${RUNNING}`, []],
+    ['by its id, on its node, if not', [], RUNNING, ['node.id==beta']],
+  ])('keeps an image that has lost its tag and digest %s', async (_, digests, image, constraints) => {
+    olderDigests = digests;
+    runs({ image: 'app:1', imageDigests: [], hasTagMoved: true }, [], { mounts: [] });
+    write({ image: 'app:1' });
+    expect(await deploy('--adopt=app')).toMatchObject({ code: 0 });
+    expect([spec()?.image, world.service().spec?.task?.placement?.constraints]).toEqual([image, constraints]);
+  });
+
+  it('says that the files which it kept were on a node that has left, and in no backup', async () => {
+    await rememberAdopted({ nodeId: 'gone', binds: [{ written: '/etc/a.ini', source: '/srv/app/a.ini' }] });
+    write({
+      ...DB,
+      volumes: [...DB.volumes, { type: 'bind', source: '/etc/a.ini', target: '/a.ini', read_only: true }],
+    });
+    expect((await deploy()).err).toMatch(/has left the swarm, .* a copy of \/srv\/app\/a.ini: .* from: here/);
+    const annotations = { name: 'job', labels: { [BACKUP_OF_LABEL]: 'shop_pg', [CRON_LABEL]: '@daily' } };
+    const task = world.service().spec?.task;
+    await world.put('service', create(ServiceSchema, { id: 'job', spec: { annotations, task } }));
+    expect((await world.run('data backup --stack shop --detach')).err).toContain('only the server has /srv/app/a.ini');
   });
 
   it.each([true, false])("sends a secret's file only if the server has the same: %s", async (isSame) => {

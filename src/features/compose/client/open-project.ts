@@ -10,10 +10,11 @@ import {
 import { argv, commandLine, refusal } from '../../../base/index.js';
 import { hasAbility, SINCE_0_11, SINCE_0_13, SINCE_0_14 } from '../../../specs/abilities.js';
 import { longCall } from '../../connection.js';
+import { withoutTag } from '../../data/model/index.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { swarmctlFor } from '../../manager-address.js';
 import { withAdopted } from '../model/adopted.js';
-import { adoptionOf, runningDigest, twinsOf, type Twin } from '../model/adoption.js';
+import { adoptionOf, composeFilesOf, runningDigest, twinsOf, type Twin } from '../model/adoption.js';
 import { asPreview } from '../model/as-preview.js';
 import { managersHave } from '../model/defaults.js';
 import { containersOfStack, type ProjectPaths } from '../model/folder-roots.js';
@@ -29,6 +30,7 @@ import { checkExternalBridges, checkGuests } from '../model/local-networks.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
+import { checkComposeFiles, noteUnreadFiles, type ComposeFiles } from '../model/takeover-files.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { isInRegistry } from './image-sources.js';
 import { adoptVariables } from './import-variables.js';
@@ -144,7 +146,8 @@ async function takenOver(
   const { connection, docker } = tools;
   const request = { nodeId: found.node.nodeId, project: found.name };
   const { containers } = await connection.adoptions.inspectProject(request, longCall(connection));
-  const twins = await Promise.all(twinsOf(project, containers, remarks).map((twin) => withRegistrysTag(tools, twin)));
+  const twins = await Promise.all(twinsOf(project, containers, remarks).map((twin) => withRegistrysImage(tools, twin)));
+  checkComposeFiles(composeFilesOf(twins), await checkoutOf(tools), found.node.hostname, remarks);
   checkGuests(project, found, remarks);
   const home = homeAt(site, { ...request, directory: found.directory });
   const target = { ...home, leaving: twins.map(({ container }) => container) };
@@ -158,13 +161,26 @@ async function takenOver(
   };
 }
 
-/** An image that was loaded from a file has no digest, and a node would pull another under its name. */
-async function withRegistrysTag(tools: ProjectDeps, twin: Twin): Promise<Twin> {
+/** Asks the registry about a running image for which its engine lists no digest. */
+async function withRegistrysImage(tools: ProjectDeps, twin: Twin): Promise<Twin> {
   const { member, details } = twin;
-  const isDoubtful = member.service.build === undefined && runningDigest(details) === undefined;
-  return isDoubtful && (await isInRegistry(tools, details.image))
-    ? { ...twin, details: { ...details, hasTagMoved: true } }
-    : twin;
+  if (member.service.build !== undefined || runningDigest(details) !== undefined) return twin;
+  // The containerd image store lists none for an image that has lost its tag, but there the id is the digest.
+  const byDigest = `${withoutTag(details.image)}@${details.imageId}`;
+  if (details.hasTagMoved && details.imageId !== '' && (await isInRegistry(tools, byDigest)))
+    return { ...twin, details: { ...details, imageDigests: [byDigest] } };
+  // An image that was loaded from a file has none, and a node would pull another under its name.
+  const hasTagMoved = details.hasTagMoved || (await isInRegistry(tools, details.image));
+  return { ...twin, details: { ...details, hasTagMoved } };
+}
+
+async function checkoutOf({ compose, docker, machine }: ProjectDeps): Promise<ComposeFiles> {
+  return {
+    read: await compose.files(),
+    directory: compose.invocation.directory,
+    workingDirectory: machine.files.absolute('.'),
+    exists: (path) => docker.exists(path),
+  };
 }
 
 async function continued(
@@ -175,6 +191,7 @@ async function continued(
 ): Promise<Pick<OpenedProject, 'project' | 'target'>> {
   const { adopted, inventory = [] } = site;
   if (adopted !== undefined) {
+    if (adopted.composeFiles.length > 0) noteUnreadFiles(adopted.composeFiles, await checkoutOf(tools), remarks);
     const target = homeAt(site, adopted);
     const paths = await pathsOf(tools, project, { ...site, ...target }, adopted.binds.length > 0);
     return { project: withAdopted(project, adopted, paths, remarks), target };

@@ -9,9 +9,13 @@ import {
   type TakeoverRequest,
 } from '../../../api/index.js';
 import { discardedOf, type LargeFiles } from '../model/left-behind.js';
+import { Code, errorText, isSwarmError } from '../../../base/index.js';
+import { longCall } from '../../connection.js';
+import type { Twin } from '../model/adoption.js';
 import { homeIdOf, nodePathOf } from '../model/placement.js';
 import { localVolumesOf } from '../model/mounts.js';
 import { membersOf } from '../model/project.js';
+import { comparisonRequest, takeoverDifferences } from '../model/takeover-differences.js';
 import type { ProjectDeps } from './compose-cli.js';
 import type { Prepared } from './prepare.js';
 
@@ -39,6 +43,26 @@ export function takeoverRequest(
     variables: opened.variables,
     ...discardedOf(opened.takeover?.twins ?? [], largeFiles),
   });
+}
+
+/** Where the stack would differ from the containers that it takes over. */
+export async function compareWithCompose(
+  { connection }: ProjectDeps,
+  { project, site }: Prepared,
+  twins: readonly Twin[],
+  items: readonly StackItem[],
+): Promise<readonly string[]> {
+  const request = comparisonRequest(project, { nodeId: homeIdOf(site), twins }, items);
+  try {
+    const { differences } = await connection.adoptions.compareProject(request, longCall(connection));
+    return takeoverDifferences(project, twins, differences);
+  } catch (error) {
+    const isOlderLeader = isSwarmError(error, Code.UNIMPLEMENTED);
+    if (!isOlderLeader && !isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
+    const reason = isOlderLeader ? 'upgrade the managers' : errorText(error);
+    const warning = `warning: only images, variables, ports and replicas were compared: ${reason}`;
+    return [...takeoverDifferences(project, twins, []), warning];
+  }
 }
 
 /** Another deployment may wait for a node. A takeover would do so with the application down. */

@@ -26,7 +26,7 @@ import {
 } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Gives the project the volumes, files and images that its stack has taken over, as if its files named them. */
+/** Gives the project the volumes, files, images and names that its stack has taken over, as if its files named them. */
 export function withAdopted(given: Project, adopted: AdoptedProject, paths: ProjectPaths, remarks: Remarks): Project {
   const volumes: Record<string, Declared> = mapValues(given.volumes, (volume) => ({
     ...volume,
@@ -36,6 +36,7 @@ export function withAdopted(given: Project, adopted: AdoptedProject, paths: Proj
   const steps: readonly ((member: NamedService) => ProjectService)[] = [
     (member) => withAnonymousVolumes(member, adopted, volumes),
     (member) => withNodeFiles(member, adopted, paths, remarks),
+    (member) => withAliases(member, adopted),
     (member) => withRunningImage(member, adopted, paths.site, remarks),
     (member) => onProjectNode(member, adopted, paths.site),
   ];
@@ -87,7 +88,11 @@ function withNodeFiles(
     const { type, source = '' } = mount;
     const kept = type === 'bind' ? binds.find(({ written }) => written === writtenSource(source, paths)) : undefined;
     if (kept === undefined || paths.settings.get(source)?.from === HERE) return undefined;
-    const text = `nothing is sent, because the services keep what ${paths.site.hostnames.get(nodeId) ?? 'their node'} has in`;
+    const hostname = paths.site.hostnames.get(nodeId);
+    const text =
+      hostname === undefined
+        ? 'nothing is sent, and its server has left the swarm, so a task fails unless its own node has a copy of'
+        : `nothing is sent, because the services keep what ${hostname} has in`;
     const remedy = `to use this checkout's instead, write ${settingText(kept.written, 'from', HERE)}`;
     remarks.note('node-files', kept.written, text, { about: kept.source, remedy });
     return { ...mount, source: kept.source, 'x-on-node': true };
@@ -100,6 +105,16 @@ function withNodeFiles(
       return mount === undefined;
     });
   return { ...service, secrets: stillSent('secrets'), configs: stillSent('configs'), volumes };
+}
+
+function withAliases({ name, service }: NamedService, { aliases }: AdoptedProject): ProjectService {
+  const names = aliases.flatMap((alias) => (alias.service === name ? alias.name : [])).sort();
+  if (names.length === 0 || service.network_mode !== undefined) return service;
+  const networks = mapValues(service.networks ?? { default: null }, (attachment) => ({
+    ...attachment,
+    aliases: [...(attachment?.aliases ?? []), ...names],
+  }));
+  return { ...service, networks };
 }
 
 /** Once a service has run another image, it never gets this one back: a database may have upgraded its files. */

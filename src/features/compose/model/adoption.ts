@@ -7,6 +7,7 @@ import {
   type ComposeContainer,
   type ComposeContainer_Mount,
   type ContainerDetails,
+  type ContainerDetails_ComposeFile,
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
@@ -50,6 +51,13 @@ export function twinsOf(project: Project, all: readonly ContainerDetails[], rema
   return twins.toSorted((a, b) => Number(b.container.isRunning) - Number(a.container.isRunning));
 }
 
+/** The running containers, and one for each service that has none. */
+export function comparedTwins(twins: readonly Twin[]): readonly Twin[] {
+  const isFirstOfService = (twin: Twin): boolean =>
+    twins.find(({ member }) => member.name === twin.member.name) === twin;
+  return twins.filter((twin) => twin.container.isRunning || isFirstOfService(twin));
+}
+
 /** What the stack must use instead of what the files name, so that it continues where the containers stop. */
 export function adoptionOf(
   project: Project,
@@ -83,6 +91,8 @@ export function adoptionOf(
     anonymousVolumes: [...byService.values()].flatMap((replicas) => anonymousVolumesOf(replicas, remarks)),
     binds: keptBinds(project, firsts, facts),
     images: firsts.flatMap(keptImage),
+    aliases: twins.flatMap(keptName),
+    composeFiles: composeFilesOf(twins).flatMap(({ path, isMissing }) => (isMissing ? [] : path)),
   });
 }
 
@@ -105,6 +115,13 @@ export function isDatabase({ member, container, details: { image, entrypoint, co
     serverIn([...entrypoint, ...command].join(' ')) !== undefined ||
     DATABASES.some(({ images }) => images.test(posix.basename(withoutTag(image))));
   return !isJob(member) && written.length > 0 && (hasPath || isServer);
+}
+
+/** Compose keeps a container whose settings have not changed, so each may know only some of the project's files. */
+export function composeFilesOf(twins: readonly Twin[]): readonly ContainerDetails_ComposeFile[] {
+  const lists = comparedTwins(twins).map(({ details }) => details.composeFiles);
+  const files = lists.toSorted((a, b) => b.length - a.length).flat();
+  return [...new Map(files.map((file) => [file.path, file])).values()];
 }
 
 const SAME_FILES = 'deploy the files that Compose runs, or apply these with docker compose up first';
@@ -169,14 +186,25 @@ function keptBinds(project: Project, twins: readonly Twin[], facts: Facts) {
   });
 }
 
-/** A database keeps its image. Where the files have the same name for it, a digest or its tag usually sees to that. */
+/**
+ * A service keeps the image that it runs while the files have the same name for it. A digest or its tag usually sees to
+ * that, and otherwise its id. A database keeps its image in any case.
+ */
 function keptImage(twin: Twin) {
   const { member, details } = twin;
   const { image, imageId, hasTagMoved } = details;
-  const [written, digest] = [member.service.image ?? '', runningDigest(details)];
-  const isLocal = repositoryFor(member) !== undefined;
-  const isNamed = !isLocal && (digest !== undefined || !hasTagMoved);
-  if (!isDatabase(twin) || imageId === '' || (isNamed && plainName(written) === plainName(image))) return [];
+  const written = member.service.image ?? '';
+  const digest = runningDigest(details);
+  const isFromHere = repositoryFor(member) !== undefined;
+  const hasSameName = !isFromHere && plainName(written) === plainName(image);
+  const isFoundByName = !isFromHere && (digest !== undefined || !hasTagMoved);
+  const needsRecord = hasSameName ? !isFoundByName : isDatabase(twin);
+  if (!needsRecord || imageId === '') return [];
   const exact = digest === undefined || image.includes('@') ? image : `${image}@${digest}`;
-  return { service: member.name, written, image: isNamed ? exact : imageId };
+  return { service: member.name, written, image: isFoundByName ? exact : imageId };
+}
+
+/** A name such as `shop-db-1` may be in a variable, a database, or the settings of another project. */
+function keptName({ member, container }: Twin) {
+  return container.name === member.service.container_name ? [] : { service: member.name, name: container.name };
 }

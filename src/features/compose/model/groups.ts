@@ -12,7 +12,9 @@ import { argv, commandLine, compareTexts, listOf } from '../../../base/index.js'
 import { GROUP_LABEL } from '../../../specs/labels.js';
 import { meetsNeeds, rightsNeeds } from '../../../specs/needs.js';
 import { hasComposeDefaults } from './defaults.js';
+import { hostDependencyConstraints } from './host-dependencies.js';
 import { hostPortConstraints } from './host-ports.js';
+import { lostHomeOf, reportLostHome } from './lost-home.js';
 import { networkModeSettings, ownerOf } from './network-mode.js';
 import { isConstrained, isSpread, staysWithData, tyingVolumesOf, type DeployTarget } from './placement.js';
 import { mapValues, membersOf, type NamedService, type Project } from './project.js';
@@ -65,10 +67,17 @@ export function withGroups(file: StackFile, project: Project, site: DeployTarget
     const [first, second] = group.members;
     const name = group.members.map(writtenGroupOf).find(Boolean) ?? (second && first?.name);
     for (const member of group.members) names.set(member.name, name);
-    if (second !== undefined || added.get(first?.name ?? '')?.needsProxy === true)
+    const lostHome = lostHomeOf(group.members, nodesOf, site);
+    if (lostHome !== undefined) reportLostHome(lostHome, recordsOf(group.members, site), site, remarks);
+    else if (second !== undefined || added.get(first?.name ?? '')?.needsProxy === true)
       checkOneNode(group, nodesOf, site, remarks);
-    for (const member of group.members)
-      added.get(member.name)?.constraints.unshift(...hostPortConstraints(member, group, site, remarks));
+    for (const member of group.members) {
+      const ofHost = new Set([
+        ...hostPortConstraints(member, group, site, remarks),
+        ...hostDependencyConstraints(member, group, site, remarks),
+      ]);
+      added.get(member.name)?.constraints.unshift(...ofHost);
+    }
   }
   const services = mapValues(file.services, ({ labels, deploy, ...rest }, name) => ({
     ...rest,

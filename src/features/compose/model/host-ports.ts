@@ -21,7 +21,7 @@ import { replicasOf, type NamedService, type Port } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The services that share a node, and the nodes that their constraints and volumes allow. */
-interface Group {
+export interface Group {
   readonly members: readonly NamedService[];
   readonly nodes: readonly Node[];
 }

@@ -54,6 +54,7 @@ export interface ProjectService {
   readonly privileged?: boolean;
   readonly post_start?: readonly { readonly command?: readonly string[] | null }[];
   readonly ulimits?: Named<number | object>;
+  readonly logging?: Logging;
   readonly restart?: string;
   readonly scale?: number;
   readonly cpus?: Amount;

@@ -1,24 +1,79 @@
-import { isDeepStrictEqual } from 'node:util';
-
+import {
+  CompareProjectRequestSchema,
+  containerOfSpec,
+  create,
+  nameOf,
+  type CompareProjectRequest,
+  type ContainerDifference,
+  type ServiceSpec,
+  type StackItem,
+} from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
 import { digestOfValue } from '../../adoption/model/digests.js';
 import { isImageOf, plainName } from '../../images/model/image-names.js';
-import { mountedAs, runningDigest, type Twin } from './adoption.js';
+import { comparedTwins, runningDigest, type Twin } from './adoption.js';
 import { repositoryFor } from './builds.js';
 import { hasAddress } from './ports.js';
 import { isGlobal, isJob, membersOf, replicasOf, type NamedService, type Project } from './project.js';
 
-/** Where the stack would differ from Compose's containers, as `SERVICE: text`. Variables appear only by name. */
-export function takeoverDifferences(project: Project, twins: readonly Twin[]): readonly string[] {
+/**
+ * Where the stack would differ from Compose's containers, as `SERVICE: text`. Variables appear only by name.
+ * @param reported what the project's node has found: it compares all other settings.
+ */
+export function takeoverDifferences(
+  project: Project,
+  twins: readonly Twin[],
+  reported: readonly ContainerDifference[],
+): readonly string[] {
+  const compared = comparedTwins(twins);
+  const ofContainer = (member: NamedService, twin: Twin): readonly Text[] => [
+    ofImage(member, twin),
+    ...ofVariables(twin),
+    ofPorts(twin),
+    ...reported.flatMap(({ containerId, text }) => (containerId === twin.container.id ? text : [])),
+  ];
   return membersOf(project).flatMap((member) => {
-    const own = twins.filter((twin) => twin.member.name === member.name);
-    const [twin] = own;
+    const own = compared.filter((twin) => twin.member.name === member.name);
     const texts =
-      twin === undefined
-        ? ['is new']
-        : [ofReplicas(member, own), ofImage(member, twin), ...ofVariables(twin), ...ofSettings(twin)];
-    return texts.flatMap((text) => (text ? `${member.name}: ${text}` : []));
+      own.length === 0 ? ['is new'] : [ofReplicas(member, own), ...own.flatMap((twin) => ofContainer(member, twin))];
+    return [...new Set(texts)].flatMap((text) => (text ? `${member.name}: ${text}` : []));
   });
+}
+
+/** Asks the project's node to compare each container with its service. The request holds no variables and no logins. */
+export function comparisonRequest(
+  project: Project,
+  { nodeId, twins }: { readonly nodeId: string; readonly twins: readonly Twin[] },
+  items: readonly StackItem[],
+): CompareProjectRequest {
+  const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
+  const replacements = comparedTwins(twins).flatMap(({ member, container }) => {
+    const spec = specs.find((one) => nameOf({ spec: one }) === `${project.name}_${member.name}`);
+    return spec === undefined ? [] : [[container.id, comparedPart(spec, project)] as const];
+  });
+  return create(CompareProjectRequestSchema, {
+    nodeId,
+    replacements: Object.fromEntries(replacements),
+    networks: items.flatMap(({ object }) => (object.case === 'network' ? object.value : [])),
+  });
+}
+
+/** Compose mounts only the secrets and configs that are files. It copies the others into the container. */
+function comparedPart(spec: ServiceSpec, project: Project): ServiceSpec {
+  const container = containerOfSpec(spec.task);
+  if (spec.task === undefined || container === undefined) return spec;
+  const isCopied = (kind: 'secrets' | 'configs', name: string): boolean =>
+    Object.values(project[kind] ?? {}).some(
+      (payload) => payload.name === name && (payload.environment ?? payload.content) !== undefined,
+    );
+  const value = {
+    ...container,
+    env: [],
+    pullOptions: undefined,
+    secrets: container.secrets.filter(({ secretName }) => !isCopied('secrets', secretName)),
+    configs: container.configs.filter(({ configName }) => !isCopied('configs', configName)),
+  };
+  return { ...spec, task: { ...spec.task, runtime: { case: 'container', value } } };
 }
 
 type Text = string | false;
@@ -52,24 +107,15 @@ function ofVariables({ member, details: { variables, imageVariables } }: Twin): 
   return [...byKind].map(([kind, names]) => kind !== '' && `${kind} variables: ${names.join(', ')}`);
 }
 
-function ofSettings({ member: { service }, container, details }: Twin): readonly Text[] {
-  const given = (['entrypoint', 'command'] as const).filter((key) => Array.isArray(service[key]));
-  const hasSameCommand =
-    given.length === 0 ? details.hasImageCommand : given.every((key) => isDeepStrictEqual(service[key], details[key]));
+function ofPorts({ member: { service }, details }: Twin): Text {
   const portText = (host_ip: string, mapping: string): string =>
     hasAddress({ host_ip, target: 0 }) ? `${host_ip}:${mapping}` : mapping;
-  const [before, after] = [
-    details.ports.map(({ address, mapping }) => portText(address, mapping)),
+  const listed = (ports: readonly string[]): string => listOf([...new Set(ports)], Infinity) || 'none';
+  const before = listed(details.ports.map(({ address, mapping }) => portText(address, mapping)));
+  const after = listed(
     (service.ports ?? []).map(({ host_ip = '', published = '', target, protocol = 'tcp' }) =>
       portText(host_ip, `${published}:${target}/${protocol}`),
     ),
-  ].map((ports) => listOf([...new Set(ports)], Infinity) || 'none');
-  const added = (service.volumes ?? []).filter((mount) => mount.type !== 'tmpfs' && !mountedAs(container, mount));
-  return [
-    !hasSameCommand && 'its command or entrypoint changes',
-    before !== after && `ports: ${before} -> ${after}`,
-    added.length > 0 && `new mounts: ${listOf(added.map(({ target }) => target))}`,
-    details.writtenDirectories.length > 0 &&
-      `files outside its volumes are discarded, in ${listOf(details.writtenDirectories)}`,
-  ];
+  );
+  return before !== after && `ports: ${before} -> ${after}`;
 }

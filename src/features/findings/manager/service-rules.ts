@@ -41,6 +41,7 @@ import { dataRemedy } from '../../data/manager/index.js';
 import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 import { previewsInTheWay } from '../../previews/model/in-the-way.js';
 import { incumbents, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
+import { lostNodeRemedy } from './lost-node.js';
 import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
 /** How long a service may lack replicas, because starting takes time. */
@@ -315,7 +316,7 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   const inspect = hasRun ? argv`swarmctl service logs ${name}` : argv`swarmctl service ps ${name}`;
   const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
   const ofData = hasEnded(task) ? undefined : dataRemedy(tx, task, lastBackups(tx));
-  const fix = ofData ?? remedy('see', inspect, 'then correct the service');
+  const fix = ofData ?? lostNodeRemedy(tx, task) ?? remedy('see', inspect, 'then correct the service');
   const previews = previewsInTheWay(tx, task);
   if (previews === undefined) return { why, ...fix, taskId: task.id };
   return { why: joinReasons(why, previews.why), ...remedy(previews, fix), taskId: task.id };

@@ -1,0 +1,91 @@
+import { posix } from 'node:path';
+
+import type { ContainerDetails_ComposeFile } from '../../../api/index.js';
+import { listOf, shellWord } from '../../../base/index.js';
+import { isWithin } from './mounts.js';
+import type { Remarks } from './remarks.js';
+
+/** The Compose files on the machine that deploys. */
+export interface ComposeFiles {
+  /** The whole paths of those that the command reads. Undefined if that is not known. */
+  readonly read: readonly string[] | undefined;
+  /** The folder of the first one. */
+  readonly directory: string;
+  readonly workingDirectory: string;
+  exists(path: string): boolean;
+}
+
+/** A file that Compose has used on the server. */
+interface UsedFile {
+  readonly onServer: string;
+  /** Where this machine has it, or would have it. */
+  readonly here: string;
+  readonly isRead: boolean;
+}
+
+/** Refuses a takeover that would drop the settings of a file. One that exists nowhere cannot be asked for. */
+export function checkComposeFiles(
+  files: readonly Pick<ContainerDetails_ComposeFile, 'path' | 'isMissing'>[],
+  checkout: ComposeFiles,
+  hostname: string,
+  remarks: Remarks,
+): void {
+  const paths = files.map(({ path }) => path);
+  const used = usedFiles(paths, checkout);
+  const isAvailable = ({ onServer, here, isRead }: UsedFile): boolean =>
+    isRead || checkout.exists(here) || files.some(({ path, isMissing }) => path === onServer && !isMissing);
+  const unread = used.filter(({ isRead }) => !isRead);
+  const needed = checkout.read === undefined ? [] : unread.filter(isAvailable);
+  for (const { onServer } of unread.filter((file) => !needed.includes(file))) {
+    const text = `the stack may lack settings, because Compose has used on ${hostname}`;
+    remarks.note('compose-file', '--file', text, { about: onServer, remedy: 'check the differences in the plan' });
+  }
+  if (needed.length === 0) return;
+  const absent = needed.filter(({ here }) => !checkout.exists(here));
+  const copies = absent.map(({ onServer, here }) => `copy ${onServer} to ${shownPath(here, checkout)}, and `);
+  const names = needed.map(({ onServer }) => onServer);
+  const cause = `Compose has used ${listOf(names, Infinity)} on ${hostname}, which this command has not read`;
+  remarks.refuse('--file', `${cause}: ${copies.join('')}deploy with ${flagsFor(used.filter(isAvailable), checkout)}`);
+}
+
+/** A later deployment may leave a file out on purpose. Deleting or renaming that file ends the note. */
+export function noteUnreadFiles(paths: readonly string[], checkout: ComposeFiles, remarks: Remarks): void {
+  if (checkout.read === undefined) return;
+  const present = usedFiles(paths, checkout).filter(({ here, isRead }) => isRead || checkout.exists(here));
+  for (const { here } of present.filter(({ isRead }) => !isRead)) {
+    remarks.note('compose-file', '--file', 'this deployment leaves out what the project had under Compose from', {
+      about: shownPath(here, checkout),
+      remedy: `to keep that, deploy with ${flagsFor(present, checkout)}`,
+    });
+  }
+}
+
+/** Paths count from the folder of the first file, as in Compose. A file outside that folder is known by its name. */
+function usedFiles(paths: readonly string[], checkout: ComposeFiles): readonly UsedFile[] {
+  const folder = posix.dirname(paths[0] ?? '/');
+  return paths.map((onServer) => {
+    const expected = posix.resolve(checkout.directory, posix.relative(folder, onServer));
+    const isInside = isWithin(onServer, folder);
+    const read = checkout.read?.find((path) =>
+      isInside ? withUsualName(path) === withUsualName(expected) : posix.basename(path) === posix.basename(onServer),
+    );
+    const beside = posix.join(checkout.directory, posix.basename(onServer));
+    const present = (isInside ? [expected] : [expected, onServer, beside]).find((path) => checkout.exists(path));
+    const here = read ?? present ?? (isInside ? expected : beside);
+    return { onServer, here, isRead: read !== undefined };
+  });
+}
+
+/** Compose finds its main file and its override file under four names each. */
+function withUsualName(path: string): string {
+  return path.replace(/\/(?:docker-)?compose(\.override)?\.ya?ml$/, '/compose$1.yaml');
+}
+
+function flagsFor(files: readonly UsedFile[], checkout: ComposeFiles): string {
+  const paths = new Set(files.map(({ here }) => shownPath(here, checkout)));
+  return [...paths].map((path) => `--file ${shellWord(path)}`).join(' ');
+}
+
+function shownPath(path: string, { workingDirectory }: ComposeFiles): string {
+  return isWithin(path, workingDirectory) ? posix.relative(workingDirectory, path) : path;
+}
