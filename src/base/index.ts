@@ -31,6 +31,7 @@ export * from './scratch.js';
 export * from './set-map.js';
 export * from './shell.js';
 export * from './size.js';
+export * from './steady-clock.js';
 export * from './swarm-error.js';
 export * from './text-lines.js';
 export * from './text.js';

@@ -70,6 +70,19 @@ it('removes what no spec or revision names, but not on hold or without a leader'
   expect(await left(60)).toBe('mine v1 v3 v4 w2 w3');
 });
 
+it('removes no image by a clock that is wrong after a reboot', async () => {
+  const { cluster, run, worker, pull, left } = await withWorker();
+  await pull('v1');
+  await run('cluster update --keep-images 2m');
+  // The second round notes that the image is idle.
+  expect(await left(130)).toBe('v1');
+  await cluster.stop(worker);
+  worker.jumpClock(24 * HOUR_MS);
+  cluster.start(worker);
+  expect(await left(60)).toBe('v1');
+  expect(await left(300)).toBe('');
+});
+
 it('makes room above 85 %, oldest first and down to 75 %, after the first hour', async () => {
   const { worker, disk, pull, left } = await withWorker();
   await pull('v1', 'v2', 'v3', 'v4');

@@ -71,6 +71,22 @@ async function start(...programs: readonly Program[]) {
 }
 
 describe('the history', () => {
+  it('outlasts a clock that is far ahead after a reboot', async () => {
+    const { cluster, service, entries } = await start(PRESENT);
+    const { manager } = cluster;
+    await service('create --name web --image web');
+    await cluster.step(70_000);
+    cluster.crash(manager, 'machine');
+    manager.jumpClock(40 * 86_400_000);
+    cluster.start(manager);
+    await cluster.step(70_000);
+    manager.jumpClock(-manager.clockJumpMs);
+    await cluster.step(5_000);
+    expect(await entries()).toContainEqual(
+      expect.objectContaining({ what: expect.stringContaining('web was created') }),
+    );
+  });
+
   it('is the same on all managers after a change of leader and a power cut of all, which is reported once', async () => {
     const { cluster, managers, run, service, entries, addAlert, posts, dial } = await start(
       MEASURED,

@@ -234,6 +234,35 @@ it('deletes old lines, but shows them while their container has them', async () 
   expect(await ok('stack logs shop --since 1h')).toMatchObject({ out: 'new', err: expect.stringContaining('only 1m') });
 });
 
+it.each(['jumps', 'is wrong after a reboot'])('deletes no line by a clock that %s', async (fault) => {
+  const { cluster, worker, print, logs, ok } = await begin();
+  await print('web', 'kept');
+  await ok('stack rm shop');
+  await cluster.step(70_000);
+  if (fault !== 'jumps') cluster.crash(worker, 'machine');
+  worker.jumpClock(15 * 86_400_000);
+  if (fault !== 'jumps') cluster.start(worker);
+  await cluster.step(70_000);
+  worker.jumpClock(-worker.clockJumpMs);
+  await cluster.step(30_000);
+  expect(await logs()).toBe('kept');
+});
+
+it('stores each line once if the clock is set back before swarmd restarts', async () => {
+  const { cluster, worker, print, logs, ok } = await begin();
+  await cluster.step(400_000);
+  await print('web', 'a', 'e1');
+  cluster.clock.jump(-300_000);
+  await print('web', 'b');
+  await logs();
+  cluster.crash(worker, 'process');
+  await print('web', 'c', 'e2');
+  cluster.start(worker);
+  await cluster.step(5_000);
+  await ok('stack rm shop');
+  expect((await logs()).split(' ').sort()).toEqual(['a', 'b', 'c', 'e1', 'e2']);
+});
+
 it('reports a damaged file until it is deleted', async () => {
   const { cluster, store, directory, print, ok } = await begin();
   const { after } = operated(cluster);

@@ -29,6 +29,7 @@ export function logFile(path: string, clock: Pick<Clock, 'nowMs'>, hasSpace = ()
         tables.trim(nowMs, limits);
         return unlessExpired(`${path}.damaged`, nowMs - tables.limits.keepMs);
       }),
+    trimmedMs: async () => file.use((tables) => tables.trimmedMs()),
     close: async () => file.close(),
   };
 }

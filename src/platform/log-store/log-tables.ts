@@ -45,6 +45,9 @@ export const LOG_FORMAT: SqliteFormat = {
     END`,
 };
 
+/** It is no part of the format, so that the files of earlier releases keep their version. */
+const LAST_TRIM = 'CREATE TABLE IF NOT EXISTS last_trim (key INTEGER PRIMARY KEY, at_ms REAL)';
+
 /** Blocks in one scan, during which new lines wait, and in one transaction that deletes, which needs free space. */
 const BATCH_BLOCKS = 128;
 
@@ -139,8 +142,15 @@ export class LogTables {
 
   trim(nowMs: number, { keepMs, bytesMax } = this.limits): void {
     this.#rows('UPDATE limits SET keep_ms = ?, bytes_max = ?', [keepMs, bytesMax]);
+    this.database.exec(LAST_TRIM);
+    this.#rows('REPLACE INTO last_trim VALUES (0, ?)', [nowMs]);
     for (const { key } of [{ key: ALL_REPLICAS }, ...this.#replicas()]) this.#deleteBefore(key, nowMs - keepMs);
     while (!inTransaction(this.database, () => this.#evict()));
+  }
+
+  trimmedMs(): number | undefined {
+    const exists = this.#rows("SELECT 1 FROM sqlite_schema WHERE name = 'last_trim'").length > 0;
+    return exists ? this.#rows<{ atMs: number }>('SELECT at_ms AS atMs FROM last_trim')[0]?.atMs : undefined;
   }
 
   #blocksOf({ replica, lastBlock, sinceMs, untilMs, from, isBackward = false }: Scan): Iterable<BlockRow> {

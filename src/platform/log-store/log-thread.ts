@@ -30,6 +30,7 @@ export function logThread(path: string): LogStore {
     removeStack: (...given) => thread.call('removeStack', given),
     // A node that has never run a task needs no thread.
     trim: async (...given) => (existsSync(path) ? thread.call('trim', given) : undefined),
+    trimmedMs: async () => (existsSync(path) ? thread.call('trimmedMs', []) : undefined),
     close: () => thread.close(),
   };
 }

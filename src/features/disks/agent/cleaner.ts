@@ -183,6 +183,7 @@ export class Cleaner implements RequestTaker {
       kept: new Set(imageIds),
       keepMs: Number(keepMs),
       nowMs: clock.nowMs(),
+      steadyMs: this.#ledger.steadyMs(),
     };
     return { survey, isOff: held || keepMs === 0n };
   }

@@ -15,7 +15,15 @@ function image(id: string, more: Partial<StoredImage> = {}): StoredImage {
 function removable(given: Partial<Survey>, takesForeign = false): readonly string[] {
   const records = new Map([['app', { id: 'app', names: ['app'], wantedMs: 0 }]]);
   const empty = { containers: [], tasks: [], kept: new Set<string>(), recordsSinceMs: 0 };
-  const survey = { ...empty, images: [image('app')], records, keepMs: 168 * HOUR_MS, nowMs: NOW_MS, ...given };
+  const survey = {
+    ...empty,
+    images: [image('app')],
+    records,
+    keepMs: 168 * HOUR_MS,
+    nowMs: NOW_MS,
+    steadyMs: NOW_MS,
+    ...given,
+  };
   return planCleanup(survey, takesForeign).removals.flatMap((each) =>
     [...each.containers, each.image ?? []].flat().map(({ id }) => id),
   );

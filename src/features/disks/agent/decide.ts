@@ -17,6 +17,8 @@ export interface Survey {
   /** 0: forever. */
   readonly keepMs: number;
   readonly nowMs: number;
+  /** The same, unless the clock has jumped ahead. */
+  readonly steadyMs: number;
 }
 
 /** An image with the containers that hold it, or containers alone. */
@@ -44,14 +46,14 @@ export function graceMs(keepMs: number): number {
 
 /** @param takesForeign whether a person has asked for what swarmd did not bring, too. */
 export function planCleanup(survey: Survey, takesForeign: boolean): CleanupPlan {
-  const { images, containers, records, kept, keepMs, nowMs } = survey;
+  const { images, containers, records, kept, keepMs, nowMs, steadyMs } = survey;
   const spare = new Set(spareContainers(survey, takesForeign));
   const users = Map.groupBy(containers, ({ imageId }) => imageId);
   const idle = images.filter(({ id }) => !kept.has(id) && (users.get(id) ?? []).every((each) => spare.has(each)));
   const others = new Set(takesForeign ? [] : images.filter((image) => !isOurs(image, records.get(image.id))));
   const ours = idle.filter((image) => !others.has(image) && ![...others].some((other) => isBuiltOn(other, image)));
   const wantedMs = ({ id, taggedMs }: StoredImage): number => Math.max(records.get(id)?.wantedMs ?? 0, taggedMs);
-  const idleMs = ({ id }: StoredImage): number => nowMs - (records.get(id)?.idleSinceMs ?? nowMs);
+  const idleMs = ({ id }: StoredImage): number => steadyMs - (records.get(id)?.idleSinceMs ?? steadyMs);
   const ofImages = ours
     .filter((image) => nowMs - wantedMs(image) >= graceMs(keepMs))
     .sort((a, b) => idleMs(b) - idleMs(a) || wantedMs(a) - wantedMs(b))

@@ -1,6 +1,15 @@
 import type { EngineStorage, NamedImage } from '../../../agent/exec/index.js';
 import { isSwarmImage, type Task } from '../../../api/index.js';
-import { Code, errorText, invalid, isSwarmError, type Clock, type Disk, type FeatureLog } from '../../../base/index.js';
+import {
+  Code,
+  errorText,
+  invalid,
+  isSwarmError,
+  SteadyClock,
+  type Clock,
+  type Disk,
+  type FeatureLog,
+} from '../../../base/index.js';
 import { ImageNames } from '../model/index.js';
 
 /** An image that swarmd brought to this node, with the names that swarmd gave it. */
@@ -22,10 +31,15 @@ export interface LedgerDeps {
 export class Ledger {
   readonly #records = new Map<string, ImageRecord>();
   #sinceMs = Infinity;
+  #steadyClock: SteadyClock;
+  /** The last reading of that clock. */
+  #checkedMs: number | undefined;
   #written = '';
   #writing = Promise.resolve();
 
-  constructor(private readonly deps: LedgerDeps) {}
+  constructor(private readonly deps: LedgerDeps) {
+    this.#steadyClock = new SteadyClock(deps.clock);
+  }
 
   get records(): ReadonlyMap<string, ImageRecord> {
     return this.#records;
@@ -36,16 +50,26 @@ export class Ledger {
     return this.#sinceMs;
   }
 
+  /** The time by which an image has been idle for too long. */
+  steadyMs(): number {
+    this.#checkedMs = this.#steadyClock.nowMs();
+    return this.#checkedMs;
+  }
+
   async load(): Promise<void> {
     const { file, clock, log } = this.deps;
     // Engines tell in whole seconds when a container was created.
     this.#sinceMs = Math.floor(clock.nowMs() / 1_000) * 1_000;
     try {
       this.#written = new TextDecoder().decode(await file.disk.readFile(file.path));
-      const { sinceMs, images } = JSON.parse(this.#written) as Record<string, unknown>;
+      const { sinceMs, checkedMs, images } = JSON.parse(this.#written) as Record<string, unknown>;
       if (typeof sinceMs !== 'number' || !Array.isArray(images) || !images.every(isRecord))
         throw invalid('it has another format');
       this.#sinceMs = sinceMs;
+      if (typeof checkedMs === 'number') {
+        this.#checkedMs = checkedMs;
+        this.#steadyClock = new SteadyClock(clock, checkedMs);
+      }
       for (const record of images) this.#records.set(record.id, record);
     } catch (error) {
       if (isSwarmError(error, Code.NOT_FOUND)) return;
@@ -60,7 +84,11 @@ export class Ledger {
   save(): Promise<void> {
     const { file, log } = this.deps;
     this.#writing = this.#writing.then(async () => {
-      const text = JSON.stringify({ sinceMs: this.#sinceMs, images: [...this.#records.values()] });
+      const text = JSON.stringify({
+        sinceMs: this.#sinceMs,
+        checkedMs: this.#checkedMs,
+        images: [...this.#records.values()],
+      });
       try {
         if (text !== this.#written) await file.disk.writeFileAtomic(file.path, new TextEncoder().encode(text), 0o600);
         this.#written = text;
@@ -121,7 +149,7 @@ export class Ledger {
   }
 
   noteIdle(idle: ReadonlySet<string>): void {
-    const nowMs = this.deps.clock.nowMs();
+    const nowMs = this.steadyMs();
     for (const [id, record] of this.#records) {
       this.#records.set(id, { ...record, idleSinceMs: idle.has(id) ? (record.idleSinceMs ?? nowMs) : undefined });
     }

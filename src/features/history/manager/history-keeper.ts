@@ -1,5 +1,5 @@
 import { History, type Finding } from '../../../api/index.js';
-import { errorText, isSwarmError, Pace, runTogether, sleep, type Component } from '../../../base/index.js';
+import { errorText, isSwarmError, Pace, runTogether, sleep, SteadyClock, type Component } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { by, type Store } from '../../../store/index.js';
 import { actsForLeader, type PastProblem } from '../../alerts/manager/index.js';
@@ -23,6 +23,9 @@ const TICK_MS = 1_000;
 
 /** Entries that wait in memory while the disk fails. */
 const WAITING_MAX = 20_000;
+
+/** The note with the last time by which records have expired. */
+const EXPIRY_NOTE = 'expiry';
 
 /** What the history needs of a manager's machine. */
 export interface HistoryMachine {
@@ -52,6 +55,7 @@ export class HistoryKeeper implements Component {
   #recording: { readonly findings: FindingRecorder; readonly sampler: Sampler } | undefined;
   #isStandIn = false;
   #minute: number | undefined;
+  #steadyClock: SteadyClock | undefined;
   #failure: FileFailure | undefined;
 
   constructor(deps: HistoryDeps) {
@@ -142,9 +146,19 @@ export class HistoryKeeper implements Component {
     this.#outages.save();
     await this.#write(pace);
     await this.#recording?.findings.record(latestFindings(), pace);
-    const [before, minute] = [this.#minute, Math.floor(clock.nowMs() / MINUTE_MS)];
-    this.#minute = minute;
-    if (before !== undefined && before !== minute) await this.#endMinute(before * MINUTE_MS, pace);
+    this.#steadyClock ??= new SteadyClock(clock, Number(this.#file.note(EXPIRY_NOTE)) || undefined);
+    const before = this.#minute;
+    this.#minute = Math.floor(clock.nowMs() / MINUTE_MS);
+    if (before === undefined || before === this.#minute) return;
+    await this.#expire(this.#steadyClock.nowMs(), pace);
+    await this.#endMinute(before * MINUTE_MS, pace);
+  }
+
+  async #expire(steadyMs: number, pace: Pace): Promise<void> {
+    this.#file.setNote(EXPIRY_NOTE, String(steadyMs));
+    expireSamples(this.#file, steadyMs);
+    this.#file.expire(BOOTS, steadyMs - KEPT_MS, PAGE);
+    await this.#timeline.trim(steadyMs, pace);
   }
 
   /** Adds the deployments that the store still has, because they may have ended while nobody recorded. */
@@ -162,9 +176,6 @@ export class HistoryKeeper implements Component {
 
   async #endMinute(startMs: number, pace: Pace): Promise<void> {
     const nowMs = this.#deps.clock.nowMs();
-    expireSamples(this.#file, nowMs);
-    this.#file.expire(BOOTS, nowMs - KEPT_MS, PAGE);
-    await this.#timeline.trim(pace);
     const boots = this.#deps.usage.takeBoots();
     if (this.#recording === undefined) return;
     await addSample(this.#file, this.#recording.sampler.take(), startMs, pace);

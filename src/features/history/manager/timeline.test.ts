@@ -46,7 +46,7 @@ it('evicts only the subject with the most entries, and keeps ongoing ones beyond
   while (file.evict('timeline', 4));
   expect((await read()).map(({ what }) => what)).toEqual(['quiet', 'lasting', 'loud 448', 'loud 449']);
   await clock.advance(35 * DAY_MS + HOUR_MS);
-  await timeline.trim(pace());
+  await timeline.trim(clock.nowMs(), pace());
   expect((await read()).map(({ what }) => what)).toEqual(['lasting', 'loud 448', 'loud 449']);
 });
 

@@ -87,8 +87,8 @@ export class Timeline {
     return [...entries.values()];
   }
 
-  async trim(pace: Pace): Promise<void> {
-    this.file.expire(SERIES, this.clock.nowMs() - KEPT_MS, PAGE);
+  async trim(nowMs: number, pace: Pace): Promise<void> {
+    this.file.expire(SERIES, nowMs - KEPT_MS, PAGE);
     while (this.file.evict(SERIES, ENTRIES_MAX)) await pace.rest();
   }
 }

@@ -1,13 +1,10 @@
 import type { Controller, ControllerLogMessage } from '../../../agent/exec/index.js';
 import { create, LogSubscriptionOptionsSchema, msFromTimestamp, timestampFromMs } from '../../../api/index.js';
-import { endOf, newAfter, type Cursor } from '../model/cursor.js';
+import { endOf, isPast, newAfter, OVERLAP_MS, type Cursor, type StepBack } from '../model/cursor.js';
 import type { Gap } from '../model/log-store.js';
 
 /** To find a time, an engine reads its whole log. So the cursor is first looked for among so many last lines. */
 const RECENT_LINES = 200;
-
-/** How much earlier than its predecessor a line of the other stream may be stamped. */
-const OVERLAP_MS = 1_000;
 
 const ROTATED = "the container's log was rotated before the node had read it";
 
@@ -44,8 +41,18 @@ export async function* linesAfter(
 ): AsyncGenerator<ControllerLogMessage, void, undefined> {
   const fromMs = endOf(cursor);
   const sinceMs = fromMs - OVERLAP_MS;
-  for (const reading of [{ tail: RECENT_LINES }, { sinceMs }]) {
-    const isNew = newAfter(cursor);
+  const isNew = newAfter(cursor);
+  const { stepBack } = cursor;
+  if (stepBack !== undefined && (await hasStepBack(controller, stepBack, signal))) {
+    for await (const line of linesFrom(controller, { stepBack, follow }, signal))
+      if (isNew(line.stream, msFromTimestamp(line.timestamp))) yield line;
+    return;
+  }
+  // Older times among the last lines do not show that the cursor is there too: the clock may have been set back since.
+  const recent = { tail: RECENT_LINES };
+  const isRecent = await someLine(engineLines(controller, recent, signal), (_, atMs) => atMs === fromMs);
+  const readings: readonly Reading[] = isRecent ? [recent, { sinceMs }] : [{ sinceMs }];
+  for (const reading of readings) {
     let isJoined = false;
     for await (const line of engineLines(controller, { ...reading, follow }, signal)) {
       const atMs = msFromTimestamp(line.timestamp);
@@ -56,6 +63,30 @@ export async function* linesAfter(
     }
     if (isJoined) return;
   }
+}
+
+/** Whether the log still has the place at which the clock was set back. */
+function hasStepBack(controller: Controller, stepBack: StepBack, signal: AbortSignal): Promise<boolean> {
+  return someLine(engineLines(controller, { sinceMs: stepBack.toMs - OVERLAP_MS }, signal), isPast(stepBack));
+}
+
+/** The lines from that place on. Those before it have times that say nothing about their order. */
+async function* linesFrom(
+  controller: Controller,
+  { stepBack, follow }: { stepBack: StepBack; follow: boolean },
+  signal: AbortSignal,
+): AsyncGenerator<ControllerLogMessage, void, undefined> {
+  const isAfterStep = isPast(stepBack);
+  for await (const line of engineLines(controller, { sinceMs: stepBack.toMs - OVERLAP_MS, follow }, signal)) {
+    const atMs = msFromTimestamp(line.timestamp);
+    // The second condition ends the wait for a place that was rotated away just now.
+    if (isAfterStep(line.stream, atMs) || atMs > stepBack.peakMs) yield line;
+  }
+}
+
+async function someLine(lines: EngineLines, test: (stream: number, atMs: number) => boolean): Promise<boolean> {
+  for await (const { stream, timestamp } of lines) if (test(stream, msFromTimestamp(timestamp))) return true;
+  return false;
 }
 
 /**

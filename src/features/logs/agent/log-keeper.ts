@@ -10,7 +10,15 @@ import {
   type LogSearch,
   type Task,
 } from '../../../api/index.js';
-import { errorText, refusal, reportBug, WakeUp, type Clock, type FeatureLog } from '../../../base/index.js';
+import {
+  errorText,
+  refusal,
+  reportBug,
+  SteadyClock,
+  WakeUp,
+  type Clock,
+  type FeatureLog,
+} from '../../../base/index.js';
 import type { RpcChannel } from '../../../rpc/index.js';
 import { DAMAGED_LOGS_LABEL } from '../model/labels.js';
 import { DEFAULT_LIMITS, isInScope, type Limits, type LogStore } from '../model/log-store.js';
@@ -40,6 +48,7 @@ export class LogKeeper {
   readonly #recorders = new Map<string, Recorder>();
   /** Undefined until a leader has announced them. */
   #limits: Limits | undefined;
+  #steadyClock: SteadyClock | undefined;
   #searches = 0;
   #isClosed = false;
   readonly #wakeUp = new WakeUp();
@@ -70,7 +79,7 @@ export class LogKeeper {
     for (;;) {
       await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + PERIOD_MS, signal);
       try {
-        this.#damagedPath = await store.trim(clock.nowMs(), this.#limits);
+        this.#damagedPath = await store.trim(await this.#steadyMs(), this.#limits);
         for (const recorder of this.#recorders.values()) await recorder.flush();
       } catch (error) {
         reportBug(log, error);
@@ -99,10 +108,17 @@ export class LogKeeper {
     };
   }
 
+  /** The time by which lines are too old. */
+  async #steadyMs(): Promise<number> {
+    const { store, clock } = this.deps;
+    this.#steadyClock ??= new SteadyClock(clock, await store.trimmedMs());
+    return this.#steadyClock.nowMs();
+  }
+
   #add(task: Task, controller: Controller): Recorder | undefined {
     if (this.#isClosed || controller.logs === undefined || !this.#isSearched(task) || !isStored(task)) return undefined;
-    const keepMs = (): number => (this.#limits ?? DEFAULT_LIMITS).keepMs;
-    const recorder = new Recorder(originOf(task), controller, { ...this.deps, keepMs });
+    const oldestMs = async () => (await this.#steadyMs()) - (this.#limits ?? DEFAULT_LIMITS).keepMs;
+    const recorder = new Recorder(originOf(task), controller, { ...this.deps, oldestMs });
     this.#recorders.set(task.id, recorder);
     return recorder;
   }

@@ -136,7 +136,8 @@ export class NodeSearch {
     }
     if (isCaughtUp || endOf(cursor) > untilMs) return;
     const onGap = (gap: Gap) => gap.toMs >= sinceMs && this.#noteGap(originOf(task), gap);
-    if (tail === 0) return yield* linesAfter(controller, { cursor, follow: false, onGap }, this.signal);
+    if (tail === 0 || cursor.stepBack !== undefined)
+      return yield* linesAfter(controller, { cursor, follow: false, onGap }, this.signal);
     const isNew = newAfter(cursor);
     for await (const line of read()) if (isNew(line.stream, msFromTimestamp(line.timestamp))) yield line;
   }

@@ -30,7 +30,8 @@ const BACK_OFF = { factorMs: 1_000, maxMs: 60_000 };
 
 interface RecorderDeps {
   readonly store: LogStore;
-  readonly keepMs: () => number;
+  /** The time of the oldest lines that the store keeps. */
+  readonly oldestMs: () => Promise<number>;
   readonly clock: Clock;
   readonly log: FeatureLog;
 }
@@ -138,13 +139,13 @@ export class Recorder {
 
   /** Returns early if the log must be opened again. */
   async #copy(follow: boolean, signal: AbortSignal): Promise<void> {
-    const { store, clock, keepMs } = this.deps;
+    const { store, clock, oldestMs } = this.deps;
     const cursor = (this.#cursor ??= (await store.extent(this.origin.id))?.cursor ?? {});
     await this.flush();
     const onGap = (gap: Gap) => store.addGap(this.origin, gap);
     const lines =
       endOf(cursor) === 0
-        ? engineLines(this.controller, { follow, sinceMs: clock.nowMs() - keepMs() }, signal)
+        ? engineLines(this.controller, { follow, sinceMs: await oldestMs() }, signal)
         : linesAfter(this.controller, { cursor, follow, onGap }, signal);
     const [skips, throttle] = [new SkipDetector(clock.nowMs()), new LogThrottle(clock, BYTES_PER_SECOND_MAX)];
     for await (const { timestamp, stream, data } of lines) {

@@ -80,6 +80,8 @@ export interface LogStore {
   removeStack(stack: string): Promise<void>;
   /** Deletes what exceeds the limits, by default the last ones. Returns the path of a damaged file that was set aside. */
   trim(nowMs: number, limits: Limits | undefined): Promise<string | undefined>;
+  /** The time that was last given to `trim`. */
+  trimmedMs(): Promise<number | undefined>;
   close(): Promise<void>;
 }
 

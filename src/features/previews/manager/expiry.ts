@@ -1,9 +1,10 @@
-import { Deployment_State, type Preview } from '../../../api/index.js';
+import { Deployment_State } from '../../../api/index.js';
 import { errorText, RetryByKey, runTogether, type Component, type Isolation } from '../../../base/index.js';
 import { by, runReconciler, type ObjectEvent, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { deploymentsOf, servicesOfStack } from '../../stacks/model/index.js';
 import { PREVIEW_KIND, previewNamed, previews } from '../model/records.js';
+import { Countdown } from './countdown.js';
 import { removePreview, type RemovalDeps } from './removal.js';
 
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 300_000, perLaneMax: 4 };
@@ -30,11 +31,12 @@ export class PreviewExpiry implements Component {
       },
       onFailure: (stack, attempts) => failures.set(stack, attempts),
     });
+    const countdown = new Countdown(this.deps.clock);
     const reconciler: Reconciler = {
       tables: ['resource', 'service', 'cluster', 'node'],
       filter: isRelevant,
       observe: ({ table }) => table === 'node' && failures.forEach((_, stack) => removals.push(stack)),
-      act: (_pace, isolation) => this.#endDue(isolation, (stack) => removals.push(stack)),
+      act: (_pace, isolation) => this.#endDue(countdown, isolation, (stack) => removals.push(stack)),
     };
     const begin = (tx: ReadTransaction): Reconciler => {
       for (const { stack, isRemoving } of previews.all(tx)) if (isRemoving) removals.push(stack);
@@ -49,15 +51,23 @@ export class PreviewExpiry implements Component {
   }
 
   /** From the transaction that marks a preview, nothing can renew or change it. */
-  async #endDue(isolation: Isolation, remove: (stack: string) => void): Promise<number | undefined> {
+  async #endDue(
+    countdown: Countdown,
+    isolation: Isolation,
+    remove: (stack: string) => void,
+  ): Promise<number | undefined> {
     const { store, clock, random } = this.deps;
     const startMs = clock.nowMs();
     const live = store.view(previews.all).filter(({ isRemoving }) => !isRemoving);
+    countdown.keepOnly(live);
     for (const { stack } of live) {
       const isEnded = await isolation.run(stack, () =>
         store.update((tx) => {
           const preview = previewNamed(tx, stack);
-          if (preview === undefined || !isDue(tx, preview, clock.nowMs())) return false;
+          if (preview === undefined) return false;
+          const counted = countdown.toStore(preview);
+          if (counted !== undefined) previews.put(tx, random, counted);
+          if (!isDue(tx, stack, countdown.isOver(preview))) return false;
           previews.put(tx, random, { ...preview, isRemoving: true, hasExpired: servicesOfStack(tx, stack).length > 0 });
           return true;
         }),
@@ -86,9 +96,10 @@ export class PreviewExpiry implements Component {
   }
 }
 
-function isDue(tx: ReadTransaction, { stack, expiresMs }: Preview, nowMs: number): boolean {
+/** A deployment that is being written may not have created its first service yet. */
+function isDue(tx: ReadTransaction, stack: string, isTimeUp: boolean): boolean {
   if (deploymentsOf(tx, stack).at(-1)?.state === Deployment_State.WRITING) return false;
-  return servicesOfStack(tx, stack).length === 0 || (nowMs >= expiresMs && !isHeld(tx.find('cluster', by.all())[0]));
+  return servicesOfStack(tx, stack).length === 0 || (isTimeUp && !isHeld(tx.find('cluster', by.all())[0]));
 }
 
 function isRelevant(event: ObjectEvent): boolean {
