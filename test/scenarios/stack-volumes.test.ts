@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { Control, Mount_Type, NAMESPACE_LABEL } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
+import { oldCopyLabels, RESTORE_ASIDE_CONTENT } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import { CONTROL_SOCKET } from '../../src/sim/machine.js';
@@ -41,7 +42,7 @@ async function begin() {
 it('deletes a volume with its record and the files that a restore has put aside, also after stack rm', async () => {
   const { run, deploy, create, volumes } = await begin();
   await deploy('staging', 'staging_pg');
-  await create('staging_pg.swarmkit-old-20270101-030000');
+  await create('staging_pg.swarmkit-old-20270101-030000', oldCopyLabels(RESTORE_ASIDE_CONTENT, 'staging'));
   await create('staging_notes');
   await create('staging_eu_pg', of('staging_eu'));
   await run('stack rm staging');
@@ -71,6 +72,19 @@ it.each<[string, (swarm: Awaited<ReturnType<typeof begin>>) => Promise<unknown>]
     expect(await swarm.run(REMOVE)).toMatchObject({ code: 0, err: expect.stringContaining(reason) });
     expect(swarm.volumes()).toEqual(['pg']);
   }
+});
+
+it.each([
+  ['has only the name of an old copy', {}],
+  ['was set aside because somebody had written to it', oldCopyLabels('files that a move has replaced', 'staging')],
+  ['a restore has put aside for another stack', oldCopyLabels(RESTORE_ASIDE_CONTENT, 'shop')],
+])('keeps and names a volume that %s', async (_, labels) => {
+  const { run, deploy, create, volumes } = await begin();
+  const name = 'staging_pg.swarmkit-old-20270101-030000';
+  await deploy('staging', 'staging_pg');
+  await create(name, labels);
+  expect(await run(REMOVE)).toMatchObject({ code: 0, err: expect.stringContaining(`keep volume ${name} on`) });
+  expect(volumes()).toEqual([name]);
 });
 
 it('fails for a node that is down, and finishes when that is back', async () => {

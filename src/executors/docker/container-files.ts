@@ -3,6 +3,7 @@ import { posix } from 'node:path';
 import type { ContainerFiles, ImageVolumes } from '../../agent/exec/index.js';
 import { NAMESPACE_LABEL, type Task } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
+import { judgeDeletion } from '../../features/data/model/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { isAnonymousName, keptMountsOf } from '../../specs/kept-mounts.js';
 import { containerPath, type Engine } from './engine.js';
@@ -60,7 +61,10 @@ async function keptVolumes(engine: Engine, container: Inspected, task: Task | un
   for (const volume of Object.values(imageVolumesOf(container))) {
     const { stamp } = await stamps.read(volume, signal);
     const isMounted = keptMountsOf(task?.spec).some(({ source }) => source === volume);
-    if (isMounted || (stamp === undefined ? mayBeKept : stamp.id !== '')) kept.push(volume);
+    const mayBeRecorded = isMounted || (stamp === undefined ? mayBeKept : stamp.id !== '');
+    // A recorded volume is the service's, and no longer part of this container. The engine spares what others mount.
+    const verdict = judgeDeletion({ origin: mayBeRecorded ? 'unknown' : 'made', otherWrites: 'none' });
+    if (verdict.action !== 'delete') kept.push(volume);
   }
   return kept;
 }

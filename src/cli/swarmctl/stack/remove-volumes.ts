@@ -46,7 +46,7 @@ export async function removeWithVolumes(
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
   // A volume that stays may need its password.
   const { variables = [] } = (await askForVariables(session, stack)) ?? {};
-  const keepsData = chosen.length < volumes.length;
+  let keepsData = chosen.length < volumes.length;
   if (variables.length > 0) await session.note(`${keepsData ? 'keep' : 'delete'} the stored variables of ${stack}`);
   const count = chosen.length === 1 ? '1 volume' : `${chosen.length} volumes`;
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete its logs and ${count}?`);
@@ -55,8 +55,15 @@ export async function removeWithVolumes(
   let hasFailed = false;
   for (const one of chosen) {
     try {
-      await data.removeStackData({ stack, volume: nameOf(one), nodeIds: one.nodeIds }, stream);
-      await session.print(`removed ${titleOf(one)}`);
+      const { kept } = await data.removeStackData({ stack, volume: nameOf(one), nodeIds: one.nodeIds }, stream);
+      // Somebody may have written to an old copy since the listing.
+      const spared = kept.filter(
+        (copy) => nameOf(copy) === nameOf(one) && copy.nodeIds.every((id) => one.nodeIds.includes(id)),
+      );
+      const nodeIds = one.nodeIds.filter((id) => !spared.some((copy) => copy.nodeIds.includes(id)));
+      await session.print(`removed ${titleOf({ ...one, nodeIds })}`);
+      for (const copy of spared) await session.print(oneLine(`kept ${titleOf(copy)}: ${copy.keepReason}`));
+      keepsData ||= spared.length > 0;
     } catch (error) {
       if (!isSwarmError(error) || session.signal.aborted) throw error;
       hasFailed = true;

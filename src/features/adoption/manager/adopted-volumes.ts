@@ -4,9 +4,9 @@ import { adoptedProjects } from '../model/adopted-projects.js';
 import { isAdoptedVolume } from '../model/handback-places.js';
 
 export const adoptedVolumes: AdoptedVolumes = {
-  has: (tx, stack, { name, labels }) => {
+  nodeOf: (tx, stack, { name, labels }) => {
     const adopted = adoptedProjects.get(tx, stack);
-    return adopted !== undefined && isAdoptedVolume(adopted, name, labels);
+    return adopted !== undefined && isAdoptedVolume(adopted, name, labels) ? adopted.nodeId : undefined;
   },
   forget: (tx, random, stack, volume) => {
     const adopted = adoptedProjects.get(tx, stack);

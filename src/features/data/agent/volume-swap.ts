@@ -1,7 +1,14 @@
 import type { LocalVolumes } from '../../../agent/exec/index.js';
-import type { VolumeSwap } from '../../../api/index.js';
+import { NAMESPACE_LABEL, type VolumeSwap } from '../../../api/index.js';
 import { Code, invalid, refusal, SwarmError } from '../../../base/index.js';
-import { isAsideName, isScratchName, isVolumeName } from '../model/index.js';
+import {
+  isAsideName,
+  isScratchName,
+  isVolumeName,
+  judgeDeletion,
+  oldCopyLabels,
+  RESTORE_ASIDE_CONTENT,
+} from '../model/index.js';
 
 /**
  * Gives a volume the files of another, and keeps its own in a third. Before each step, the volume's stamp notes that
@@ -20,7 +27,7 @@ export async function swapFiles(
   const create = (volume: string, own: VolumeSwap['labels']) =>
     volumes.turns.run(() => volumes.create(volume, own, signal));
   const putAside = async (): Promise<void> => {
-    await create(aside, {});
+    await create(aside, oldCopyLabels(RESTORE_ASIDE_CONTENT, labels[NAMESPACE_LABEL] ?? ''));
     if (!(await volumes.transfer(name, aside, signal))) await removeWithTasks(aside, volumes, signal);
   };
   const steps: readonly (readonly [stampId: string, work: () => Promise<unknown>])[] = [
@@ -55,7 +62,7 @@ export async function discardScratch(name: string, volumes: LocalVolumes, signal
 }
 
 export async function removeUnused(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
-  const user = (await volumes.inspect(name, signal))?.users.find(({ isTask, isRunning }) => isRunning || !isTask);
+  const user = (await volumes.inspect(name, signal))?.users.find(({ isRunning }) => isRunning);
   if (user !== undefined) throw refusal(`container ${user.name} mounts volume ${name}: remove that container`);
   await removeWithTasks(name, volumes, signal);
 }
@@ -67,9 +74,13 @@ async function checkUnused(names: readonly string[], volumes: LocalVolumes, sign
   }
 }
 
+/** For a volume that a record of the leader names. A container that is no task may have written to it since. */
 async function removeWithTasks(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
   const volume = await volumes.inspect(name, signal);
   if (volume === undefined) return;
-  for (const user of volume.users) if (user.isTask) await volumes.removeContainer(user.name, signal);
+  const other = volume.users.find(({ isTask }) => !isTask);
+  if (judgeDeletion({ origin: 'made', otherWrites: other === undefined ? 'none' : 'unknown' }).action !== 'delete')
+    throw refusal(`container ${other?.name} mounts volume ${name}: remove that container`);
+  for (const user of volume.users) await volumes.removeContainer(user.name, signal);
   await volumes.turns.run(() => volumes.remove(name, signal));
 }

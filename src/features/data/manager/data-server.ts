@@ -107,8 +107,7 @@ export class DataServer implements Component {
       listStackData: ({ stack }, { signal }) => listStackVolumes(stack, this.#deps, signal),
       removeStackData: async (request, { signal }) => {
         using _ = this.#claims.claim([request.volume]);
-        await removeStackVolume(request, this.#deps, signal);
-        return {};
+        return await removeStackVolume(request, this.#deps, signal);
       },
       forgetData: async ({ volume }) => {
         using _ = this.#claims.claim([volume]);

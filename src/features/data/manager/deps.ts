@@ -13,7 +13,8 @@ export interface TrialScheduler {
 
 /** The volumes that stacks have taken over from Compose, and that count as their own. */
 export interface AdoptedVolumes {
-  has(tx: ReadTransaction, stack: string, volume: NodeVolume): boolean;
+  /** The node of the project, if the stack has taken a volume like this one over. Other nodes may have one too. */
+  nodeOf(tx: ReadTransaction, stack: string, volume: NodeVolume): string | undefined;
   /** After the volume was deleted. */
   forget(tx: WriteTransaction, random: Random, stack: string, volume: string): void;
 }

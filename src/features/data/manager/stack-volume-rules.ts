@@ -80,10 +80,8 @@ export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolum
   const [borrower] = record?.externalIn ?? [];
   if (borrower !== undefined) return `stack ${borrower} has used it as an external volume`;
   const special = instances.find(({ hasDriver }) => hasDriver);
-  if (special !== undefined)
-    return DIRECTORY_LABEL in special.labels ? 'it is a folder of the host' : 'it has a driver or driver options';
-  const isAdopted = creatorsOf(found).includes(undefined) && !name.startsWith(`${stack}_`);
-  return isAdopted && record?.keptFor === undefined ? 'the stack did not create it' : undefined;
+  if (special === undefined) return undefined;
+  return DIRECTORY_LABEL in special.labels ? 'it is a folder of the host' : 'it has a driver or driver options';
 }
 
 /** An engine gives a volume the labels of its first mount. */

@@ -1,12 +1,12 @@
 import {
   create,
   nameOf,
-  NAMESPACE_LABEL,
   stackOf,
   StackVolumeSchema,
   type DataRecord,
   type RemoveStackDataRequest,
   type Service,
+  type StackVolume,
 } from '../../../api/index.js';
 import { errorText, invalid, refusal, within } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
@@ -14,83 +14,101 @@ import { CONTAINERS_ABILITY, hasAbility, SINCE_0_9 } from '../../../specs/abilit
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, removeResource, type ReadTransaction } from '../../../store/index.js';
 import {
-  DATA_MOVE_LABEL,
   dataRecord,
   dataRecords,
   dataResourceName,
   isVolumeName,
+  judgeDeletion,
   localVolumesOf,
+  type DeletionFacts,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { backupFields } from './listing.js';
+import { askForOtherWrites } from './other-writes.js';
 import { RemoteVolume } from './remote-volume.js';
 import { afterForgetting, nodeName } from './rules.js';
-import { baseName, keepReason, obstacleTo, type VolumeInstance } from './stack-volume-rules.js';
+import { isLeftBehind, originOf } from './stack-volume-origins.js';
+import { baseName, keepReason, obstacleTo, type FoundVolume, type VolumeInstance } from './stack-volume-rules.js';
 
 const LIST_TIMEOUT_MS = 20_000;
 const NODES_AT_ONCE = 32;
 
-/** The local volumes of a stack on all nodes, and which of them may be removed with it. */
+/** A volume on one node, and why it stays. The reason is empty if the rule for deleting lets it go with the stack. */
+type JudgedCopy = VolumeInstance & { readonly keepReason: string };
+
+/**
+ * The local volumes of a stack on all nodes, and which of them may be removed with it. If only some copies of a volume
+ * may, each of the others has an entry of its own.
+ */
 export async function listStackVolumes(stack: string, deps: DataDeps, signal: AbortSignal) {
   if (stack === '') throw invalid('stack: must not be empty');
-  const nodeIds = deps.store.view((tx) => tx.find('node', by.all())).map(({ id }) => id);
+  const { store } = deps;
+  const nodeIds = store.view((tx) => tx.find('node', by.all())).map(({ id }) => id);
   const { byName, failures } = await askNodes(nodeIds, deps, signal);
-  return deps.store.view((tx) => {
-    const [services, backupOf] = [servicesIn(tx, stack), deps.lastBackups(tx)];
-    const unseen = services
-      .flatMap(({ id }) => tx.find('task', by.service(id)))
-      .filter(({ nodeId }) => failures.has(nodeId));
-    const names = new Set([
-      ...byName.keys(),
-      ...dataRecords(tx).map(({ volume }) => volume),
-      ...unseen.flatMap(localVolumesOf),
-    ]);
-    const volumes = [...names].sort().flatMap((name) => {
-      const instances = byName.get(name) ?? [];
-      const reason = keepReason(tx, stack, services, { name, instances: asOwn(tx, stack, instances, deps) });
-      if (reason === undefined) return [];
-      const holders = [...instances, ...unseen.filter((task) => localVolumesOf(task).includes(name))].map(
-        ({ nodeId }) => nodeId,
-      );
-      return create(StackVolumeSchema, {
-        volume: { name, ...backupFields(backupOf(name)) },
-        nodeIds: [...new Set([...holders, ...nodesIn(dataRecord(tx, name)).filter((id) => failures.has(id))])],
-        keepReason: reason,
-        leftovers: [...new Set(instances.flatMap((one) => (one.name === name ? [] : one.name)))].sort(),
-      });
+  const services = store.view((tx) => servicesIn(tx, stack));
+  const unseen = store
+    .view((tx) => services.flatMap(({ id }) => tx.find('task', by.service(id))))
+    .filter(({ nodeId }) => failures.has(nodeId));
+  const recorded = store.view(dataRecords).map(({ volume }) => volume);
+  const backupOf = store.view(deps.lastBackups);
+  const volumes: StackVolume[] = [];
+  for (const name of [...new Set([...byName.keys(), ...recorded, ...unseen.flatMap(localVolumesOf)])].sort()) {
+    const found = { name, instances: byName.get(name) ?? [] };
+    const reason = store.view((tx) => keepReason(tx, stack, services, found));
+    if (reason === undefined) continue;
+    const record = store.view((tx) => dataRecord(tx, name));
+    const copies = reason === '' ? await judgeCopies(stack, found, deps, signal) : [];
+    const wholeReason = reason || (copies.find((copy) => isHome(copy, record))?.keepReason ?? '');
+    const listed = wholeReason === '' ? copies.filter((copy) => copy.keepReason === '') : found.instances;
+    const silentIds = [
+      ...unseen.filter((task) => localVolumesOf(task).includes(name)).map(({ nodeId }) => nodeId),
+      ...nodesIn(record).filter((id) => failures.has(id)),
+    ];
+    const whole = create(StackVolumeSchema, {
+      volume: { name, ...backupFields(backupOf(name)) },
+      nodeIds: [...new Set([...listed.map(({ nodeId }) => nodeId), ...silentIds])],
+      keepReason: wholeReason,
+      leftovers: [...new Set(listed.flatMap((one) => (one.name === name ? [] : one.name)))].sort(),
     });
-    return {
-      volumes,
-      warnings: [...failures]
-        .map(([id, why]) => `volumes on ${nodeName(tx, id)} cannot be listed or removed: ${why}`)
-        .sort(),
-    };
-  });
+    if (whole.nodeIds.length > 0 || record !== undefined) volumes.push(whole);
+    if (wholeReason === '') volumes.push(...copies.filter((copy) => copy.keepReason !== '').map(entryOf));
+  }
+  const warnings = [...failures].map(
+    ([id, why]) => `volumes on ${store.view((tx) => nodeName(tx, id))} cannot be listed or removed: ${why}`,
+  );
+  return { volumes, warnings: warnings.sort() };
 }
 
-/** The current files and the record go last, so that a repetition finds what a failure has left. */
+/**
+ * Deletes the copies that the rule allows, and returns the others. The current files and the record go last, so that a
+ * repetition finds what a failure has left.
+ */
 export async function removeStackVolume(
   { stack, volume, nodeIds }: RemoveStackDataRequest,
   deps: DataDeps,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<{ kept: StackVolume[] }> {
   const { store, log } = deps;
   if (stack === '' || !isVolumeName(volume)) throw invalid('stack and volume: must be names');
   const record = store.view((tx) => dataRecord(tx, volume));
   const { byName, failures } = await askNodes([...new Set([...nodeIds, ...nodesIn(record)])], deps, signal);
   if (failures.size > 0) throw refusal([...failures.values()].join('; '));
-  const instances = byName.get(volume) ?? [];
+  const found = { name: volume, instances: byName.get(volume) ?? [] };
   const check = (tx: ReadTransaction): void => {
     const [service] = servicesIn(tx, stack);
-    const obstacle = service
-      ? `stack ${stack} has service ${nameOf(service)}`
-      : obstacleTo(tx, stack, { name: volume, instances: asOwn(tx, stack, instances, deps) });
+    const obstacle = service ? `stack ${stack} has service ${nameOf(service)}` : obstacleTo(tx, stack, found);
     if (obstacle !== undefined) throw refusal(obstacle);
     if (dataRecord(tx, volume) !== undefined) afterForgetting(tx, volume);
   };
-  const rank = ({ name, nodeId }: VolumeInstance): number =>
-    name === volume ? 1 + Number(nodeId === record?.nodeId) : 0;
-  for (const { name, nodeId } of instances.toSorted((a, b) => rank(a) - rank(b))) {
+  const copies = await judgeCopies(stack, found, deps, signal);
+  const home = copies.find((copy) => isHome(copy, record));
+  if (home?.keepReason) throw refusal(home.keepReason);
+  const rank = (copy: JudgedCopy): number => Number(copy.name === volume) + Number(copy === home);
+  // An old copy that the user was told stays must not go because its node can now vouch for it.
+  const wasListedAsKept = (copy: JudgedCopy): boolean =>
+    isLeftBehind(copy, record) && nodeIds.length > 0 && !nodeIds.includes(copy.nodeId);
+  const deletable = copies.filter((copy) => copy.keepReason === '' && !wasListedAsKept(copy));
+  for (const { name, nodeId } of deletable.toSorted((a, b) => rank(a) - rank(b))) {
     store.view(check);
     await new RemoteVolume(name, nodeId, deps, signal).ask({ case: 'remove', value: true });
     log.info({ stack, volume: name, 'node.id': nodeId }, 'removed a volume');
@@ -100,17 +118,35 @@ export async function removeStackVolume(
     if (dataRecord(tx, volume) !== undefined) removeResource(tx, dataResourceName(volume));
     deps.adopted?.forget(tx, deps.random, stack, volume);
   });
+  return { kept: copies.filter((copy) => copy.keepReason !== '').map(entryOf) };
 }
 
-/** Compose has created what a stack has taken over, and the labels of a volume cannot be changed. */
-function asOwn(tx: ReadTransaction, stack: string, instances: readonly VolumeInstance[], { adopted }: DataDeps) {
-  return instances.map((one) => {
-    // Another node may run a project of the same name. What a move has created there is no part of that.
-    const record = dataRecord(tx, one.name);
-    const isKnown = record !== undefined && (nodesIn(record).includes(one.nodeId) || DATA_MOVE_LABEL in one.labels);
-    const isAdopted = isKnown && adopted?.has(tx, stack, one) === true;
-    return isAdopted ? { ...one, labels: { [NAMESPACE_LABEL]: stack, ...one.labels } } : one;
-  });
+async function judgeCopies(stack: string, found: FoundVolume, deps: DataDeps, signal: AbortSignal) {
+  const { store, adopted } = deps;
+  const record = store.view((tx) => dataRecord(tx, found.name));
+  const judged: JudgedCopy[] = [];
+  for (const copy of found.instances) {
+    const projectNodeId = store.view((tx) => adopted?.nodeOf(tx, stack, copy));
+    const origin = originOf(copy, { stack, record, projectNodeId });
+    // The copy that the tasks use is the stack's data, whoever has put them there.
+    let otherWrites: DeletionFacts['otherWrites'] = copy.name === found.name ? 'none' : 'unknown';
+    if (origin !== 'unknown' && isLeftBehind(copy, record))
+      otherWrites = await askForOtherWrites(new RemoteVolume(copy.name, copy.nodeId, deps, signal));
+    const verdict = judgeDeletion({ origin, otherWrites, isRequested: true });
+    const isLent = verdict.action === 'refuse' && isHome(copy, record);
+    if (verdict.action === 'delete') judged.push({ ...copy, keepReason: '' });
+    else judged.push({ ...copy, keepReason: isLent ? 'the stack did not create it' : verdict.reason });
+  }
+  return judged;
+}
+
+/** Whether it is the copy that the record means. If it stays, so do the record and all other copies. */
+function isHome({ name, nodeId }: VolumeInstance, record: DataRecord | undefined): boolean {
+  return name === record?.volume && nodeId === record.nodeId;
+}
+
+function entryOf({ name, nodeId, keepReason: reason }: JudgedCopy): StackVolume {
+  return create(StackVolumeSchema, { volume: { name }, nodeIds: [nodeId], keepReason: reason });
 }
 
 /** Nodes that were removed, or that run processes, have no volumes. The failures are by node id. */

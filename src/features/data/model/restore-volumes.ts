@@ -28,3 +28,6 @@ export function asideTimeMs(name: string): number | undefined {
   const ms = time.test(name) ? Date.parse(name.replace(time, '$1-$2-$3T$4:$5:$6Z')) : NaN;
   return Number.isNaN(ms) ? undefined : ms;
 }
+
+/** What the label of such a volume says about it. */
+export const RESTORE_ASIDE_CONTENT = 'the files that a restore has replaced';

@@ -1,0 +1,69 @@
+import { NAMESPACE_LABEL, type DataRecord } from '../../../api/index.js';
+import { PREVIEW_LABEL } from '../../../specs/labels.js';
+import {
+  checkOf,
+  DATA_MOVE_LABEL,
+  OLD_COPY_LABEL,
+  OLD_COPY_STACK_LABEL,
+  RESTORE_ASIDE_CONTENT,
+  type DeletionFacts,
+} from '../model/index.js';
+import { wasRemoved } from './checks.js';
+import { baseName, type VolumeInstance } from './stack-volume-rules.js';
+
+type Origin = DeletionFacts['origin'];
+
+/** What the swarm has stored about a volume. */
+export interface VolumeRecords {
+  readonly stack: string;
+  readonly record: DataRecord | undefined;
+  /** The node on which the stack has taken the volume over from Compose, if it has. */
+  readonly projectNodeId: string | undefined;
+}
+
+/** How the stack has come by what one node has under the name of a volume, or of one of its leftovers. */
+export function originOf(copy: VolumeInstance, records: VolumeRecords): Origin {
+  const { stack, record, projectNodeId } = records;
+  const isAdopted = copy.nodeId === projectNodeId;
+  if (copy.name !== baseName(copy)) return isOwnLeftover(copy, records) ? 'made' : 'unknown';
+  // An engine gives a volume the labels of its first mount.
+  const isMadeByTask = copy.labels[NAMESPACE_LABEL] === stack;
+  if (isMadeByTask && PREVIEW_LABEL in copy.labels) return 'made';
+  if (record === undefined) {
+    if (isAdopted) return 'given';
+    return isMadeByTask ? 'made' : 'unknown';
+  }
+  // On another node, even the stack's label may be from an earlier stack that has gone back to Compose.
+  if (copy.nodeId !== record.nodeId && !record.earlierNodeIds.includes(copy.nodeId)) return 'unknown';
+  if (isMadeByTask) return 'made';
+  if (isReplaced(copy, record)) return 'unknown';
+  if (isAdopted && !isMadeByMove(copy)) return 'given';
+  if (record.keptFor?.stack === stack) return 'made';
+  // A recorded volume with a name of its own may only be lent to the stack.
+  const isHandedOver = projectNodeId !== undefined || (record.stack === stack && copy.name.startsWith(`${stack}_`));
+  if (!isHandedOver) return 'unknown';
+  return isMadeByMove(copy) ? 'made' : 'given';
+}
+
+/** A failed move brings back what it has replaced, under another id. */
+function isMadeByMove({ labels }: VolumeInstance): boolean {
+  return labels[DATA_MOVE_LABEL]?.endsWith('.undone') === false;
+}
+
+/** Whether the tasks have gone on to another node's copy, so that this one has been open to others since. */
+export function isLeftBehind(copy: VolumeInstance, record: DataRecord | undefined): boolean {
+  return record?.volume === copy.name && record.nodeId !== copy.nodeId;
+}
+
+/** Whether somebody has removed the recorded volume, and made another of its name. */
+function isReplaced({ nodeId, stampId }: VolumeInstance, record: DataRecord): boolean {
+  if (nodeId !== record.nodeId) return false;
+  const recorded = checkOf(record)?.stampId ?? '';
+  return wasRemoved(record) || (recorded !== '' && stampId !== undefined && stampId !== recorded);
+}
+
+/** Other old copies have been set aside because somebody else had written to them. */
+function isOwnLeftover({ name, nodeId, labels }: VolumeInstance, { stack, record }: VolumeRecords): boolean {
+  if (record?.replaced?.volume === name && record.replaced.nodeId === nodeId) return true;
+  return labels[OLD_COPY_LABEL] === RESTORE_ASIDE_CONTENT && labels[OLD_COPY_STACK_LABEL] === stack;
+}
