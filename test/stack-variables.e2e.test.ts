@@ -32,6 +32,21 @@ services:
 
 const ENV_FILES = { '.env': "export PASSWORD='sesame$1' # ours\r\nMODE=live\r\n", 'web.env': 'TOKEN=sesame-${MODE}\n' };
 const AWKWARD = 'sesame "a" \'b\' \\n \\$c ${d} $$ # é\n\\0123 \\';
+const KEY = '-----BEGIN KEY-----\r\nsesame-in-a-key\n-----END KEY-----\n';
+const TEMPLATE = '{{.Node.Hostname}} {{ .Task.Title }} {{"{{"}}';
+
+const KEYS = `
+services:
+  app:
+    image: busybox
+    command: sleep 9999
+    stop_signal: SIGKILL
+    env_file: keys.env
+    environment: { KEY: "\${KEY}", BOTH: "{{.Task.Slot}} \${TEMPLATE}" }
+    secrets: [key]
+secrets:
+  key: { environment: KEY }
+`;
 
 requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored variables", () => {
   const lab = useLab();
@@ -123,6 +138,40 @@ requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored
     expect(await shell('swarmctl stack env import shop', { cwd: server })).toContain('of PASSWORD differ, and stay');
     await shell('swarmctl stack deploy shop --yes');
     expect(await printenv('web', 'PASSWORD MODE API_KEY TOKEN')).toBe(`${AWKWARD},live,sesame,sesame-live,`);
+  });
+
+  it('say which of them are deployed, and refuse a change that no service would read', async () => {
+    const states = async () => {
+      const listed = JSON.parse(await shell('swarmctl stack env ls shop --json')) as Record<string, string>[];
+      return listed.map(({ name, deployed }) => `${name} ${deployed}`).join(', ');
+    };
+    expect(await states()).toBe('API_KEY yes, MODE yes, PASSWORD yes, TOKEN yes');
+    expect(await shell('swarmctl stack env set shop TOKEN=sesame', { code: 1 })).toContain('--for web.env TOKEN=');
+    expect(await shell('swarmctl stack env set shop MOOD=a MODE=next')).toContain('did not read MOOD');
+    expect(await shell('swarmctl stack deploy shop worker --yes')).toContain(
+      'reads these stored variables for .env: MOOD',
+    );
+    expect(await states()).toBe('API_KEY yes, MODE no, MOOD unused, PASSWORD yes, TOKEN yes');
+    await shell(
+      'swarmctl stack env rm shop MOOD; swarmctl stack env set shop MODE=live; swarmctl stack deploy shop --yes',
+    );
+  });
+
+  it('arrive byte for byte, and stay out of the output of a failed deployment', async () => {
+    const deploy = 'swarmctl stack deploy keys --yes --file keys.yaml';
+    await writeFiles(clone, { 'keys.yaml': KEYS });
+    await shell('swarmctl stack env set keys KEY', { stdin: KEY });
+    await shell('swarmctl stack env set keys --for keys.env INNER', { stdin: TEMPLATE });
+    await shell('swarmctl stack env set keys TEMPLATE', { stdin: TEMPLATE });
+    expect(await shell(deploy)).toContain('environment.BOTH: the swarm fills in its template');
+    const script = 'cat /run/secrets/key; printf %s, "$KEY" "$INNER" "$BOTH"';
+    expect(await shell(`swarmctl stack exec keys app sh -c '${script}'`)).toBe(
+      `${KEY}${KEY},${TEMPLATE},1 ${TEMPLATE},`,
+    );
+    expect(await shell('swarmctl stack env ls keys')).not.toMatch(/ (no|unknown|unused)$/m);
+    await writeFiles(clone, { 'keys.yaml': KEYS.replace('sleep 9999', '["worker --key ${KEY}"]') });
+    expect(await shell(deploy, { code: 1 })).toMatch(/exec: "worker .*\(hidden\)/);
+    await shell('swarmctl stack rm keys');
   });
 
   it('let a clean clone plan no change against a restored swarm, also with Compose 5', async () => {

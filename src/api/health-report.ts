@@ -58,6 +58,12 @@ export function healthReportIn(error: string): string {
   return at < 0 ? '' : error.slice(at);
 }
 
+/** Changes the text before, between and after the words with which reports begin. */
+export function aroundReports(text: string, change: (part: string) => string): string {
+  const parts = text.split(new RegExp(`(${REPORT_START}|${HOOK_REPORT_START}|${LOG_REPORT_START})`));
+  return parts.map((part, at) => (at % 2 === 0 ? change(part) : part)).join('');
+}
+
 function hasReport(text: string): boolean {
   return text.includes(REPORT_START) || text.includes(HOOK_REPORT_START) || text.includes(LOG_REPORT_START);
 }

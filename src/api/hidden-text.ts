@@ -88,12 +88,26 @@ export function withoutValues(text: string, values: readonly string[], names: re
     .flatMap((value) => [value, value.replace(/^["']|["']?;?$/g, ''), JSON.stringify(value).slice(1, -1)])
     .filter((value) => value !== '' && text.includes(value))
     .sort((a, b) => b.length - a.length);
-  let parts = text.split(HIDDEN);
+  let parts = withoutCutValues(text, values).split(HIDDEN);
   for (const value of new Set(quoted)) {
     const place = value.length >= TELLING_LENGTH_MIN ? value : quotedOrAssigned(value);
     parts = parts.flatMap((part) => part.split(place));
   }
   return parts.join(HIDDEN);
+}
+
+/** The lines of a value that has several, such as a key. Logs show them one by one, and reports join them anew. */
+export function linesOf(value: string): readonly string[] {
+  const lines = value.includes('\n') ? value.split('\n').map((line) => line.trim()) : [];
+  return lines.filter(({ length }) => length >= TELLING_LENGTH_MIN);
+}
+
+/** A report is cut at `…`, which may be in the middle of a value. */
+function withoutCutValues(text: string, values: readonly string[]): string {
+  if (!text.includes('…')) return text;
+  const isPart = (part: string): boolean =>
+    part.length >= TELLING_LENGTH_MIN && values.some((value) => value.includes(part));
+  return text.replace(/(?<=…)[\w+/-]+|[\w+/-]+(?=…)/g, (part) => (isPart(part) ? HIDDEN : part));
 }
 
 function quotedOrAssigned(value: string): RegExp {

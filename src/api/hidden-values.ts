@@ -1,7 +1,8 @@
-import { withoutHealthReport } from './health-report.js';
+import { aroundReports, withoutHealthReport } from './health-report.js';
 import {
   HIDDEN,
   isSecretName,
+  linesOf,
   maskedCommand,
   maskedSettings,
   maskedText,
@@ -9,7 +10,7 @@ import {
   type Hide,
 } from './hidden-text.js';
 import { Mount_Type, type ContainerSpec, type TaskSpec } from './messages.js';
-import { containerOfSpec, imageOfSpec } from './task.js';
+import { containerOfSpec } from './task.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 type Texts = Readonly<Record<string, string>>;
@@ -54,6 +55,20 @@ export function masked<T>(value: T, rules: MaskRules = {}): T {
  * volumes.
  */
 export function textMask(messages: unknown, spec?: TaskSpec): (text: string) => string {
+  const mask = valueMask(messages, spec === undefined ? [] : [spec]);
+  return (text) => mask(withoutHealthReport(text));
+}
+
+/**
+ * As {@link textMask}, for those who may see the values, and only must not spread them: the report of a health check
+ * stays, without the values in it.
+ * @param more further values to hide, and further names that stay readable.
+ */
+export function valueMask(
+  messages: unknown,
+  specs: readonly TaskSpec[],
+  more: { readonly values?: readonly string[]; readonly names?: readonly string[] } = {},
+): (text: string) => string {
   const values = new Set<string>();
   const note: Hide = (value) => {
     values.add(value);
@@ -63,15 +78,25 @@ export function textMask(messages: unknown, spec?: TaskSpec): (text: string) => 
   const hide: Hide = (value) => {
     maskedSettings(value, note);
     for (const [, password = ''] of value.matchAll(/(?:^|\/\/)[\w.-]*:([^@/\s]+)(?:@|$)/g)) note(password);
+    for (const line of linesOf(value)) note(line);
     return note(value);
   };
   walk(messages, { hide, rules: {} });
-  const image = imageOfSpec(spec);
-  const known = [...values].filter((value) => !image.includes(value));
-  const volumes = (containerOfSpec(spec)?.mounts ?? [])
+  for (const value of more.values ?? []) hide(value);
+  const containers = specs.flatMap((spec) => containerOfSpec(spec) ?? []);
+  // The engine quotes a program that it cannot find, and that may be a whole command line.
+  for (const { command, args } of containers) note((command[0] ?? args[0] ?? '').replace(/^\S*\s*/, ''));
+  const known = [...values].filter((value) => !containers.some(({ image }) => image.includes(value)));
+  const volumes = containers
+    .flatMap(({ mounts }) => mounts)
     .flatMap(({ type, source }) => (type === Mount_Type.VOLUME && source !== '' ? source : []))
     .filter((volume) => !known.some((value) => value.includes(volume)));
-  return (text) => maskedSettings(withoutValues(withoutHealthReport(text), known, volumes), placeholder);
+  // A name within a value would keep the value from being recognized.
+  const others = (more.names ?? []).filter((name) => !known.some((value) => value !== name && value.includes(name)));
+  const names = [...volumes, ...others];
+  const mask = (text: string): string => maskedSettings(withoutValues(text, known, names), placeholder);
+  // Masking a whole text would drop its report.
+  return (text) => aroundReports(text, mask);
 }
 
 function placeholder(value: string): string {

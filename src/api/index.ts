@@ -9,13 +9,14 @@ export * from './find-objects.js';
 export { serviceFindingId, SEVERITY_ORDER, type Finding, type FindingCode, type Severity } from './finding.js';
 export {
   hookReport,
+  healthReportIn,
   logReport,
   joinReasons,
   unhealthyText,
   withoutHealthReport,
   type FailedProbe,
 } from './health-report.js';
-export { HIDDEN, maskedSettings, maskedText, withoutValues } from './hidden-text.js';
+export { HIDDEN, linesOf, maskedSettings, maskedText, withoutValues } from './hidden-text.js';
 export * from './hidden-values.js';
 export * from './internal-secret.js';
 export * from './labels.js';

@@ -109,6 +109,8 @@ export class Connection {
   readonly call: CallOptions;
   /** Options for a stream, which has no timeout. */
   readonly stream: CallOptions;
+  /** Whether progress and errors may show what plans hide. */
+  showsValues = false;
 
   constructor(
     channel: RpcChannel,

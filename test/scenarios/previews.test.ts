@@ -103,7 +103,7 @@ it('is renewed by a deployment, waits for the end of a hold, and expires under a
   const { cluster, run, deploy, volumes, objects } = await begin(3);
   const before = objects();
   await deploy('shop-pr-1', 1);
-  await run('stack env set shop-pr-1 A=1');
+  expect(await run('stack env set shop-pr-1 A=1')).toContain('stack deploy shop-pr-1 --preview');
   await cluster.step(40_000);
   await deploy('shop-pr-1', 1);
   await cluster.step(40_000);

@@ -1,11 +1,15 @@
 import { expect, it } from 'vitest';
 
+import { hookReport } from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { SimCluster } from '../../src/sim/cluster.js';
+import type { SimScript } from '../../src/sim/executor.js';
 import { CONTROL_SOCKET } from '../../src/sim/machine.js';
+import { by } from '../../src/store/index.js';
 
-async function begin() {
-  const cluster = new SimCluster({ seed: 1 });
+async function begin(script: () => SimScript = () => ({})) {
+  const cluster = new SimCluster({ seed: 1, script });
   await cluster.wait(cluster.addManager().life?.node.ready ?? Promise.resolve());
   const run = async (command: string, expected = 0): Promise<string> => {
     const channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
@@ -37,6 +41,34 @@ it('keeps variables out of lists, and as long as the volumes of their stack', as
   expect(await run('stack env ls shop --print')).toBe('A="sesame,b=c"\n');
   expect(await run('stack rm shop --volumes --yes')).toContain('delete the stored variables');
   expect(await run('stack env ls shop --print')).toBe('');
+});
+
+it('refuses to store a variable where the services do not read it, and names the right file', async () => {
+  const { run } = await begin();
+  await run('stack env set shop --for app.env SMTP_KEY=old');
+  const said = await run('stack env set shop A=1 SMTP_KEY=sesame', 1);
+  expect(said).toContain('swarmctl stack env set shop --for app.env SMTP_KEY=VALUE');
+  expect(said).not.toContain('sesame');
+  expect(await run('stack env ls shop')).toMatch(/^Name +For +Deployed\nSMTP_KEY +app.env +unknown\n$/i);
+  expect(await run('stack env set shop --for .env SMTP_KEY=new')).toContain('warning: the services get SMTP_KEY');
+});
+
+it('keeps values out of the progress and the error of a service', async () => {
+  const { cluster, run } = await begin(() => ({ startError: 'exec: "worker sesame-env sesame-stored": not found' }));
+  await run('stack env set shop TOKEN=sesame-stored');
+  const flags = '--env KEY=sesame-env --label com.docker.stack.namespace=shop --restart-condition none';
+  const said = await run(`service create --name shop_web --image web ${flags}`, 1);
+  expect(said).toContain('exec: "worker (hidden) (hidden)": not found');
+  expect([said.includes('sesame'), cluster.errors]).toEqual([false, []]);
+});
+
+it('stores no secret that a hook has printed', async () => {
+  const { cluster, run } = await begin(() => ({ startError: `hook 1 ended with 1${hookReport('key: sesame-file')}` }));
+  const spec = { annotations: { name: 'key' }, data: Buffer.from('sesame-file\n') };
+  await cluster.wait(cluster.control().createSecret({ spec }, { signal: NEVER }));
+  await run('service create --name web --image web --secret key --restart-condition none', 1);
+  const errors = cluster.view((tx) => tx.find('task', by.all()).map(({ status }) => status?.err));
+  expect(errors).toEqual(['hook 1 ended with 1; the hook printed: key: (hidden)']);
 });
 
 it.each([

@@ -198,6 +198,7 @@ export class Program {
     const channel: ContextChannel =
       context === undefined ? this.#world.dial(socket) : await this.#world.dialContext(context);
     const session = new Session(flags, channel, terminal, clock, signal, environment, timeLimit);
+    session.showsValues = command.opts()['showValues'] === true;
     this.#session = session;
     try {
       await body(session, command.args, command.opts<O & object>());

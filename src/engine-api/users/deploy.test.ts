@@ -244,6 +244,8 @@ test('a container_name opens a task only to those who may enter it, and only whi
     expect(await world.ask('deploy', route, { Cmd: ['sh'] })).toEqual(refusal('bind mount'));
     expect(await world.ask('view', route, { Cmd: ['sh'] })).toMatchObject({ status: 403 });
   }
+  for (const route of ['GET /containers/site/json', 'GET /containers/site/logs?stdout=1'])
+    expect(await world.ask('view', route)).toEqual(refusal('docker service logs'));
   await world.make('services', spec({}, {}, { Name: 'shop_copy', Labels }));
   await world.runTask('shop_copy', TaskState.RUNNING);
   const exec = () => world.ask('deploy', 'POST /containers/site/exec', { Cmd: ['sh'] });

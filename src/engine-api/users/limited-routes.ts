@@ -19,6 +19,8 @@ import { roleOfRoute, WITH_MACHINE } from './route-roles.js';
 /** `docker inspect` tries these before services, and continues only after a 404. */
 const TRIED_BY_INSPECT = /^\/(images|plugins)\/.+\/json$/;
 
+const ASKED_BY_LOGS = ['GET /containers/:id/json', 'GET /containers/:id/logs'];
+
 /** The routes for a user with the role view or deploy: the usual handlers, with guarded clients and no machine. */
 export function limitedRoutes(whole: RouteContext, events: EventLog, pass: Pass): readonly Route[] {
   const guard = new Guard(pass, whole.node.manager());
@@ -33,9 +35,10 @@ export function limitedRoutes(whole: RouteContext, events: EventLog, pass: Pass)
     const [name, role] = [nameOf(route), roleOfRoute(nameOf(route))];
     const handle = WITH_MACHINE.includes(name) ? route.handler : onlyInSwarm(handlers.get(name), pass);
     const entersTask = role === 'deploy' && route.path.startsWith('/containers/');
+    const hint = ASKED_BY_LOGS.includes(name) ? '; every role may read logs with docker service logs SERVICE' : '';
     const handler: HttpHandler = async (request) => {
       if (role === 'admin' || !hasRole(pass.user, role)) {
-        const { message } = needsRole(pass.user, nameOf(request), role);
+        const message = needsRole(pass.user, nameOf(request), role).message + hint;
         throw new ApiError(
           request.method === 'GET' && TRIED_BY_INSPECT.test(request.path) ? 'not-found' : 'forbidden',
           message,
@@ -45,7 +48,9 @@ export function limitedRoutes(whole: RouteContext, events: EventLog, pass: Pass)
         if (entersTask) await checkTask(context, request, guard);
         return await handle(request);
       } catch (error) {
-        throw isSwarmError(error, Code.PERMISSION_DENIED) ? new ApiError('forbidden', error.message) : error;
+        const isDenied =
+          isSwarmError(error, Code.PERMISSION_DENIED) || (error instanceof ApiError && error.kind === 'forbidden');
+        throw isDenied ? new ApiError('forbidden', error.message + hint) : error;
       }
     };
     return { ...route, handler };

@@ -1,5 +1,10 @@
 import { Code, SwarmError } from '../../base/index.js';
 import {
+  containerOfSpec,
+  healthReportIn,
+  linesOf,
+  withoutValues,
+  type Task,
   ServerWaitSchema,
   TaskState,
   toBinary,
@@ -50,9 +55,20 @@ export function checkReports(
     else if (task.nodeId !== nodeId) throw foreignTask(taskId);
     else if (!REPORTABLE.has(status.state)) ignored.unknownState++;
     else if ((task.status?.state ?? TaskState.NEW) > status.state) ignored.regression++;
-    else valid.push({ taskId, status: trimmed(taskId, status) });
+    else valid.push({ taskId, status: withoutSecrets(trimmed(taskId, status), task, view) });
   }
   return { valid, ignored };
+}
+
+/** A health check or a hook may print a secret, which nobody may read back from the swarm. */
+function withoutSecrets(status: TaskStatus, { spec }: Task, view: ReadTransaction): TaskStatus {
+  const report = status.err === '' ? '' : healthReportIn(status.err);
+  if (report === '') return status;
+  const values = (containerOfSpec(spec)?.secrets ?? []).flatMap(({ secretId }) => {
+    const text = new TextDecoder().decode(view.get('secret', secretId)?.spec?.data).trim();
+    return [text, ...linesOf(text)];
+  });
+  return { ...status, err: status.err.slice(0, -report.length) + withoutValues(report, values) };
 }
 
 function foreignTask(taskId: string): SwarmError {

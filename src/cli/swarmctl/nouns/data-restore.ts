@@ -8,6 +8,7 @@ import {
   RestoreMethod,
   RestoreMode,
   RestoreRequestSchema,
+  stackOf,
   type Node,
   type PlanRestoreResponse,
   type Restore,
@@ -20,6 +21,7 @@ import { awaitRestore, planRestore, startRestore } from '../../../features/backu
 import { stacksWithVolumes } from '../../../features/backups/client/stack-volumes.js';
 import { isVolumeName } from '../../../features/data/model/index.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
+import { HiddenValues } from '../../../features/deployments/client/hidden-values.js';
 import { endOfLog } from '../../../features/logs/model/end-of-log.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
@@ -213,7 +215,8 @@ async function followRestored(session: Session, restore: Restore, serviceId: str
     const task = crashes.lastFailed;
     if (task === undefined || session.signal.aborted) throw error;
     const { lastLines } = await endOfLog(session.logs, task.id, session.signal);
-    await tellLastLines(session, task.serviceAnnotations?.name ?? task.id, lastLines);
+    const hidden = new HiddenValues(stackOf({ annotations: task.serviceAnnotations }));
+    await tellLastLines(session, task.serviceAnnotations?.name ?? task.id, await hidden.lines(session, lastLines));
     const failure = { id: restore.id, restore, failingServiceId: serviceId };
     if (isSwarmError(error, Code.ABORTED)) await session.restores.closeRestore(failure, session.call);
     throw error;

@@ -2,13 +2,17 @@ import { posix } from 'node:path';
 
 import { Option } from 'commander';
 
-import { explainOlderLeader, NAMESPACE_LABEL, type StackVariable } from '../../../api/index.js';
-import { argv, Code, commandLine, cutAt, decodeText, invalid, oneLine, SwarmError } from '../../../base/index.js';
+import { explainOlderLeader, NAMESPACE_LABEL, VariableState, type StackVariable } from '../../../api/index.js';
+import { argv, Code, commandLine, cutAt, invalid, oneLine, refusal, SwarmError } from '../../../base/index.js';
+import { readPreview } from '../../../features/previews/client/previews.js';
+import { judgeSetting } from '../../../features/variables/model/set-checks.js';
 import {
+  checkVariables,
   differing,
   DOT_ENV,
   envFileText,
   keyOf,
+  valueIn,
   variableOf,
   VARIABLES_BYTES_MAX,
 } from '../../../features/variables/model/variables.js';
@@ -25,6 +29,15 @@ interface Flags {
   readonly file?: readonly string[];
 }
 
+/** Whether a variable is deployed, in the table and in JSON. */
+const STATE_WORDS: Readonly<Record<VariableState, string>> = {
+  [VariableState.UNKNOWN]: 'unknown',
+  [VariableState.DEPLOYED]: 'yes',
+  [VariableState.NOT_DEPLOYED]: 'no',
+  [VariableState.UPDATING]: 'partly',
+  [VariableState.UNUSED]: 'unused',
+};
+
 const forOption = (description = 'a path under env_file, whose variables are meant (default: .env)'): Option =>
   new Option('--for <path>', description).argParser((path) => posix.normalize(path));
 
@@ -33,7 +46,7 @@ export function addEnvCommands(noun: Noun, world: World): void {
     {
       usage: 'ls <stack>',
       aliases: ['list'],
-      description: 'List the names of the stored variables of a stack',
+      description: 'List the stored variables of a stack, and whether they are deployed',
       options: [
         forOption('only those for this file (default: all, and .env with --print)'),
         new Option('--print', 'print them with their values, as an env file'),
@@ -47,8 +60,7 @@ export function addEnvCommands(noun: Noun, world: World): void {
       description: 'Store variables, given as NAME=value; NAME alone takes its value from standard input',
       options: [forOption()],
     },
-    async (session, [stack = '', ...words], flags) =>
-      update(session, stack, 'set', await given(session, words, flags.for ?? DOT_ENV)),
+    (session, [stack = '', ...words], flags) => set(session, stack, words, flags),
   );
   noun.command<Flags>(
     {
@@ -86,10 +98,11 @@ async function importFiles(
   }: Flags & { readonly stack: string; readonly path: string | undefined },
   world: World,
 ): Promise<void> {
-  const stored = await read(session, stack, undefined);
+  const { variables: stored } = await read(session, stack);
   const { importedVariables } = await import('../stack/import-variables.js');
   const variables = await importedVariables(session, { stack, file, path, target }, world);
   if (variables.length === 0) throw invalid(`${path ?? DOT_ENV} has no variables, so nothing was stored`);
+  checkVariables(variables);
   const kept = replace === true ? [] : differing(variables, stored);
   const names = kept.map(({ name }) => name).join(', ');
   if (names !== '')
@@ -109,29 +122,47 @@ function checkStack(stack: string): void {
   if (stack.includes('=')) throw new UsageError('name the stack first, as in swarmctl stack env set shop NAME=value');
 }
 
-async function read(session: Session, stack: string, file: string | undefined): Promise<StackVariable[]> {
+async function read(session: Session, stack: string) {
   checkStack(stack);
-  const { variables } = await session.variables.readVariables({ stack }, session.call).catch(explain);
-  return variables.filter((one) => file === undefined || one.file === file);
+  return session.variables.readVariables({ stack }, session.call).catch(explain);
 }
 
 async function list(session: Session, stack: string, { print = false, for: only }: Flags): Promise<void> {
-  const variables = await read(session, stack, only ?? (print ? DOT_ENV : undefined));
-  if (session.flags.json)
-    return session.print(
-      renderJson(variables.map(({ file, name, value }) => ({ name, file, ...(print && { value }) }))),
-    );
-  if (print) return session.terminal.write(envFileText(variables));
-  const rows = variables.map(({ name, file }) => [name, file]);
-  return session.print(
-    session.table(
-      [
-        { title: 'Name', weight: 2 },
-        { title: 'For', weight: 1 },
-      ],
-      rows,
-    ),
-  );
+  const { variables, states } = await read(session, stack);
+  const wanted = only ?? (print ? DOT_ENV : undefined);
+  const listed = variables
+    .map((one, at) => ({ ...one, deployed: STATE_WORDS[states[at] ?? VariableState.UNKNOWN] ?? 'unknown' }))
+    .filter(({ file }) => wanted === undefined || file === wanted);
+  if (session.flags.json) {
+    const objects = listed.map(({ name, file, deployed, value }) => ({
+      name,
+      file,
+      deployed,
+      ...(print && { value }),
+    }));
+    return session.print(renderJson(objects));
+  }
+  if (print) return session.terminal.write(envFileText(listed));
+  const columns = [
+    { title: 'Name', weight: 2 },
+    { title: 'For', weight: 1 },
+    { title: 'Deployed', weight: 1 },
+  ];
+  const rows = listed.map(({ name, file, deployed }) => [name, file, deployed]);
+  return session.print(session.table(columns, rows));
+}
+
+async function set(session: Session, stack: string, words: readonly string[], flags: Flags): Promise<void> {
+  const variables = await given(session, words, flags.for ?? DOT_ENV);
+  // The messages below quote the names, and a wrong one may be a misplaced value.
+  checkVariables(variables);
+  const setting = { stack, variables, isFileGiven: flags.for !== undefined };
+  const { obstacles, warnings } = judgeSetting(setting, await read(session, stack));
+  if (obstacles.length > 0) {
+    throw refusal(`nothing was stored: ${obstacles.join('; ')}; to store it for ${DOT_ENV}, add --for ${DOT_ENV}`);
+  }
+  await update(session, stack, 'set', variables);
+  await session.notes(warnings, 'warning: ');
 }
 
 async function given(session: Session, words: readonly string[], file: string): Promise<StackVariable[]> {
@@ -139,8 +170,7 @@ async function given(session: Session, words: readonly string[], file: string): 
   if (words.every((word) => word.includes('='))) return pairs.map(([name, value]) => variableOf(file, name, value));
   if (words.length > 1) throw new UsageError('write NAME=value, or one NAME alone with its value on standard input');
   if (session.terminal.isInputTyped) await session.note('type the value, and then Enter and Ctrl-D');
-  const text = decodeText(await session.terminal.readInput(VARIABLES_BYTES_MAX), 'standard input');
-  const value = text.replace(/\r?\n$/, '');
+  const value = valueIn(await session.terminal.readInput(VARIABLES_BYTES_MAX));
   if (value === '') throw invalid('standard input is empty, so nothing was stored: for an empty value, write NAME=');
   return words.map((name) => variableOf(file, name, value));
 }
@@ -149,7 +179,7 @@ async function remove(session: Session, stack: string, names: readonly string[],
   const { all = false, for: file = DOT_ENV } = flags;
   if (all === names.length > 0 || names.some((name) => name.includes('=')))
     throw new UsageError('give either the names of the variables, or --all');
-  const stored = await read(session, stack, flags.for);
+  const stored = (await read(session, stack)).variables.filter((one) => one.file === (flags.for ?? one.file));
   const named = names.map((name) => variableOf(file, name));
   const unknown = named.find((one) => !stored.map(keyOf).includes(keyOf(one)));
   if (unknown !== undefined) {
@@ -165,7 +195,6 @@ async function update(
   verb: 'set' | 'remove',
   variables: StackVariable[],
 ): Promise<void> {
-  checkStack(stack);
   await session.variables.updateVariables({ stack, [verb]: variables }, session.call).catch(explain);
   const lines = [...Map.groupBy(variables, ({ file }) => file)].map(([file, own]) =>
     oneLine(`${verb === 'set' ? 'stored' : 'removed'} for ${file}: ${own.map(({ name }) => name).join(', ')}`),
@@ -178,7 +207,8 @@ async function update(
   if (variables.length === 0) return;
   const filters = { labels: { [NAMESPACE_LABEL]: stack } };
   const { services } = await session.control.listServices({ filters }, session.call);
-  const deploy = commandLine(argv`swarmctl stack deploy ${stack}`);
+  const flags = (await readPreview(session, stack)) === undefined ? [] : ['--preview', 'DURATION'];
+  const deploy = commandLine([...argv`swarmctl stack deploy ${stack}`, ...flags]);
   await session.note(
     services.length > 0 ? `to apply the change, run ${deploy}` : `note: stack ${stack} is not deployed`,
   );

@@ -147,5 +147,5 @@ function mounts(): readonly Option[] {
 }
 
 export function showValuesOption(): Option {
-  return new Option('--show-values', 'show the values that the plan hides; they may be passwords');
+  return new Option('--show-values', 'show the values that the plan and errors hide; they may be passwords');
 }

@@ -1,6 +1,7 @@
 import type { Takeover } from '../../../api/index.js';
 import { Code, isSwarmError, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { withRetries, type Connection, type Report } from '../../connection.js';
+import { HiddenValues } from '../../deployments/client/hidden-values.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import { isUnderWay } from '../model/takeovers.js';
 
@@ -25,13 +26,34 @@ export async function followTakeover(
   report: Report<Takeover>,
 ): Promise<Takeover> {
   const { clock, signal, adoptions, call } = connection;
+  const shown = withoutValues(connection, stack);
   for (let soundMs = clock.monotonicMs(); ; await sleep(clock, POLL_MS, signal)) {
-    const { takeover } = await withRetries(connection, () => adoptions.getTakeover({ stack }, call));
-    if (takeover === undefined) throw refusal(`the leader knows no takeover by ${stack}`);
+    const { takeover: read } = await withRetries(connection, () => adoptions.getTakeover({ stack }, call));
+    if (read === undefined) throw refusal(`the leader knows no takeover by ${stack}`);
+    const takeover = await shown(read);
     await report(takeover);
     if (takeover.trouble === '') soundMs = clock.monotonicMs();
     if (!isUnderWay(takeover) || clock.monotonicMs() - soundMs >= TROUBLE_MS_MAX) return takeover;
     if (connection.timeLimit.leftMs === 0)
       throw new SwarmError(Code.DEADLINE_EXCEEDED, `gave up waiting for the takeover by ${stack}`);
   }
+}
+
+/** A failed takeover removes its services, so their values are read as soon as they exist. */
+function withoutValues(connection: Connection, stack: string): (takeover: Takeover) => Promise<Takeover> {
+  const hidden = new HiddenValues(stack);
+  let knownServices = -1;
+  let mask = (text: string): string => text;
+  return async (takeover) => {
+    const { reason, logs, deployment } = takeover;
+    const services = deployment?.services.length ?? 0;
+    if (services !== knownServices) mask = await hidden.maskOfStack(connection);
+    knownServices = services;
+    return {
+      ...takeover,
+      reason: mask(reason),
+      logs: logs.map((log) => ({ ...log, lastLines: log.lastLines.map(mask) })),
+      deployment: deployment && (await hidden.deployment(connection, deployment)),
+    };
+  };
 }

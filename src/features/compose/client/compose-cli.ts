@@ -19,6 +19,7 @@ import {
 } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { swarmName, withKeys, withSwarmNames } from '../model/swarm-names.js';
+import type { WrittenProject } from '../model/variable-readers.js';
 import { failureText, messageOf } from './compose-messages.js';
 import type { Toolchain } from './deps.js';
 import type { DockerCommand, DockerResult, RunOptions } from './docker-command.js';
@@ -58,6 +59,9 @@ const OVERRIDE_FILES = [
 /** Shorter values are no secrets, and hiding them would garble a message. */
 const HIDDEN_LENGTH_MIN = 6;
 
+/** Any character that is no brace, and that Compose takes wherever a template may stand. */
+const BRACE_MARK = '_';
+
 /** Compose's warning about a key that has no effect. */
 const OBSOLETE_VERSION = /`version` is obsolete/;
 
@@ -65,10 +69,10 @@ const OBSOLETE_VERSION = /`version` is obsolete/;
  * What Compose prints only if it fills in no variables: the files under `env_file`, and the values of secrets. Nothing
  * else tells a value from the .env of an included project.
  */
-interface RawProject {
+interface RawProject extends WrittenProject {
   readonly name?: string;
-  readonly services?: Named<ProjectService>;
-  readonly secrets?: Named<{ readonly 'x-#value'?: string }>;
+  readonly services?: Named<Pick<ProjectService, 'environment' | 'env_file'>>;
+  readonly secrets?: Named<{ readonly environment?: string; readonly 'x-#value'?: string }>;
 }
 
 const RAW = ['config', '--no-interpolate', '--format=json'];
@@ -192,7 +196,7 @@ export class ComposeCli {
     const [plain, last, raw, byService] = await Promise.all([
       mayBePlain ? this.#runWith([], words) : undefined,
       this.#standIns(),
-      this.#uninterpolated(),
+      this.written(),
       this.serviceFiles(),
     ]);
     const { printed: whole, warnings } = await this.#parsed(
@@ -210,7 +214,7 @@ export class ComposeCli {
     }
     await noteStoredPayloads(this.deps.connection, printed, remarks);
     for (const name of Object.keys(printed.services)) this.#writtenNames.set(swarmName(name), name);
-    const project = withSwarmNames(printed, remarks);
+    const project = withSwarmNames(await this.#withStoredBraces(printed), remarks);
     return {
       ...project,
       services: await this.#withHostPathRules(project.services),
@@ -290,13 +294,31 @@ export class ComposeCli {
     return (await this.#runWith([...(await this.#standIns()), last], words, { isShown: true })).code === 0;
   }
 
-  #uninterpolated(): Promise<RawProject> {
+  /** The project with its references to variables. Empty if Compose cannot print that. */
+  written(): Promise<RawProject> {
     return (this.#cached.raw ??= this.#runWith([], RAW).then(rawProjectIn));
+  }
+
+  /** Only a second reading, with a mark for each brace of the stored variables, tells them from the files' templates. */
+  async #withStoredBraces(project: Project): Promise<Project> {
+    const known = await this.known();
+    if (!known.variables.some(({ value }) => value.includes('{{'))) return project;
+    const variables = known.variables.map((one) =>
+      one.value.includes('{{') ? { ...one, value: one.value.replaceAll('{', BRACE_MARK) } : one,
+    );
+    const second = new ComposeCli(this.deps, this.invocation);
+    second.#known = Promise.resolve({ ...known, variables });
+    const { printed } = await second.#parsed(await second.#run(['config', '--format=json']));
+    const services = mapValues(project.services, (service, name) => ({
+      ...service,
+      'x-#stored': printed.services[name]?.environment ?? {},
+    }));
+    return { ...project, services };
   }
 
   async #readServiceFiles(): Promise<Named<readonly EnvFile[]>> {
     const [{ docker, machine }, { directory }] = [this.deps, this.invocation];
-    const written = mapValues((await this.#uninterpolated()).services, ({ env_file = [] }) =>
+    const written = mapValues((await this.written()).services, ({ env_file = [] }) =>
       [env_file].flat().map((one) => (typeof one === 'string' ? { path: one } : one)),
     );
     const paths = [...new Set(Object.values(written).flatMap((files) => files.map(({ path }) => path)))];

@@ -43,6 +43,7 @@ import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
 import { projectSteps } from './project-plan.js';
 import { compareWithCompose, fetchImages, takeoverObstacles, takeoverRequest, takeoverTimeMs } from './takeover.js';
+import { variableUses } from './variable-uses.js';
 
 export interface ProjectOptions extends ProjectFlags, BuildFlags {
   /** Only these are built and changed. None stands for all. */
@@ -260,6 +261,7 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
   const loginFor = flags.withRegistryAuth === true ? await machineLogins(deps) : undefined;
   const { items, messages } = await projectItems(tools, { stack, file, site, find, loginFor });
   const { declared, notes } = declare(items, translated, flags.prune === true ? translated.spared : undefined);
+  const variables = await variableUses(tools, translated);
   const wanted = {
     stack,
     declared: { ...declared, previewMs: flags.previewMs ?? 0 },
@@ -269,7 +271,7 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
       takeoverTimeMs(flags.timeoutMs, connection.timeLimit.leftMs),
       flags.largeFiles,
     ),
-    variableSources: { files: translated.opened.envFiles },
+    variableSources: { files: translated.opened.envFiles, uses: variables.uses },
   };
   const planned = await planDeployment(connection, wanted, machine.files.random);
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
@@ -289,7 +291,7 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
   return {
     planned: { ...planned, plan: { ...planned.plan, steps, obstacles } },
     items,
-    messages: [...messages, ...notes, ...losses],
+    messages: [...messages, ...variables.notes, ...notes, ...losses],
   };
 }
 

@@ -2,7 +2,7 @@ import type { StackVariable } from '../../../api/index.js';
 import { invalid } from '../../../base/index.js';
 import { longCall } from '../../connection.js';
 import { swarmctlFor } from '../../manager-address.js';
-import { checkVariables, differing, DOT_ENV, merged } from '../../variables/model/variables.js';
+import { checkFileSize, checkVariables, differing, DOT_ENV, merged } from '../../variables/model/variables.js';
 import type { FoundProject } from '../model/found-projects.js';
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
@@ -34,17 +34,20 @@ export async function localVariables(
     }
     return variables;
   };
-  const byService = await compose.serviceFiles();
   if (path !== undefined) {
     const bytes = await (path === '-' ? machine.readInput(FILE_BYTES_MAX) : machine.readFile(path, FILE_BYTES_MAX));
-    const named = distinctFiles(byService).find((one) =>
+    const source = path === '-' ? 'standard input' : path;
+    checkFileSize(source, bytes);
+    const named = distinctFiles(await compose.serviceFiles()).find((one) =>
       target === undefined ? one.path === machine.files.absolute(path) : one.file === target,
     );
     const file = target ?? named?.file ?? DOT_ENV;
     const known = file === DOT_ENV ? [] : merged(await parse(DOT_ENV, envFiles), stored);
-    return parse(file, [{ ...named, file: path === '-' ? 'standard input' : path, bytes }], known);
+    return parse(file, [{ ...named, file: source, bytes }], known);
   }
-  const files = untrackedFiles(tools, byService).filter(({ bytes }) => bytes !== undefined);
+  for (const { file, bytes } of envFiles) checkFileSize(file, bytes);
+  const files = untrackedFiles(tools, await compose.serviceFiles()).filter(({ bytes }) => bytes !== undefined);
+  for (const { file, bytes } of files) checkFileSize(file, bytes);
   if (envFiles.length + files.length === 0) throw invalid(`${directory} has no ${DOT_ENV}: name the file to import`);
   const own = await parse(DOT_ENV, envFiles);
   return merged(own, ...(await Promise.all(files.map((one) => parse(one.file, [one], merged(stored, own))))));
@@ -67,6 +70,7 @@ export async function adoptVariables(
       file: `${path} on ${node.hostname}`,
       bytes: content,
     }));
+    for (const { file, bytes } of files) checkFileSize(file, bytes);
     const known = wanted === undefined ? [] : (await compose.known()).variables;
     const parsing = { stack, file: wanted?.file ?? DOT_ENV, known, shell: { PWD: directory } };
     const { variables } = await parseEnvFiles(tools, files, parsing);

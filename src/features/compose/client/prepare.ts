@@ -36,6 +36,8 @@ export interface Prepared extends NodeData {
   readonly project: Project;
   readonly site: DeployTarget;
   readonly file: StackFile;
+  /** With the services that this deployment does not name. */
+  readonly whole: StackFile;
   /** Sources of bind mounts to create, as Compose would. */
   readonly directories: readonly string[];
   readonly notes: readonly Note[];
@@ -93,7 +95,7 @@ export async function prepare(
   const notes = remarks.noted;
   const said = new Set(earlier?.notes.map((note) => JSON.stringify(note)));
   await tools.report({ kind: 'translated', notes: notes.filter((note) => !said.has(JSON.stringify(note))) });
-  return { ...data, opened, folders, written, project, site, file, directories, notes };
+  return { ...data, opened, folders, written, project, site, file, whole, directories, notes };
 }
 
 export async function refuseObstacles({ report }: ComposeDeps, stack: string, { obstacles }: Remarks): Promise<void> {

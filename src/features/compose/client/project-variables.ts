@@ -2,11 +2,13 @@ import { join, relative, resolve, sep } from 'node:path';
 
 import { Deployment_Origin, needsNewerLeader, type StackVariable } from '../../../api/index.js';
 import { decodeText, encodingOf, invalid } from '../../../base/index.js';
+import { emptyStack, planDeployment } from '../../deployments/client/index.js';
 import { readDeployments } from '../../deployments/client/records.js';
 import { askForVariables, type KnownVariables } from '../../variables/client/stored-variables.js';
 import { VARIABLES_KIND, variableSources } from '../../variables/model/records.js';
 import { DOT_ENV, envFileText, namesIn, variableOf } from '../../variables/model/variables.js';
 import type { Named, Project } from '../model/project.js';
+import { messageOf } from './compose-messages.js';
 import type { Toolchain } from './deps.js';
 import type { Environment } from './docker-command.js';
 
@@ -25,7 +27,10 @@ export interface EnvFile {
 }
 
 /** Refuses a stack whose stored variables cannot be read. */
-export async function knownVariables({ connection, isAdmin }: Toolchain, stack: string): Promise<KnownVariables> {
+export async function knownVariables(
+  { connection, machine, isAdmin }: Toolchain,
+  stack: string,
+): Promise<KnownVariables> {
   const known = await askForVariables(connection, stack);
   if (known !== undefined) return known;
   const { resources } = await connection.control.listResources({ filters: { kind: VARIABLES_KIND } }, connection.call);
@@ -34,8 +39,9 @@ export async function knownVariables({ connection, isAdmin }: Toolchain, stack: 
   const deployments = isAdmin ? [] : await readDeployments(connection, stack);
   const last = deployments.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
   if (!(sources?.hasStored ?? last?.order?.hasStoredVariables)) return { variables: [], files: sources?.files ?? [] };
-  const otherwise = isAdmin ? undefined : 'check that you may deploy this stack';
-  throw needsNewerLeader(`read the stored variables of ${stack}`, otherwise);
+  // If the stack is not the user's, any leader says so in the answer to a plan.
+  if (!isAdmin) await planDeployment(connection, emptyStack(stack), machine.files.random);
+  throw needsNewerLeader(`read the stored variables of ${stack}`);
 }
 
 /** Compose prints only whole paths. One that has nothing in common with the project's was written that way. */
@@ -127,11 +133,18 @@ export async function parseEnvFiles(
   });
   if (entries.length === 0) return { variables: [], hasUnsetReference: false };
   const context = docker.lend(envFileText(known.filter((one) => one.file === DOT_ENV)));
-  const args = ['compose', `--project-name=${stack}`, '--file=-', `--env-file=${context}`, 'config', '--format=json'];
-  const input = JSON.stringify({ services: { s: { image: 'i', env_file: entries } } });
-  const { code, out, err } = await docker.run(args, { input, variables: shell }, connection.signal);
+  const read = (interpolating: string, env_file: typeof entries) => {
+    const flags = [`--project-name=${stack}`, '--file=-', `--env-file=${interpolating}`];
+    const input = JSON.stringify({ services: { s: { image: 'i', env_file } } });
+    return docker.run(['compose', ...flags, 'config', '--format=json'], { input, variables: shell }, connection.signal);
+  };
+  const { code, out, err } = await read(context, entries);
   if (code !== 0) {
-    const [names, where] = [files.map((one) => one.file).join(', '), /line \d+/.exec(err)?.[0] ?? 'it'];
+    // If Compose fails without any variable too, the files are not to blame, and its message can quote no value.
+    const bare = await read(docker.lend(''), []);
+    if (bare.code !== 0) throw invalid(`docker compose: ${messageOf(bare.err.trim())}`);
+    const names = files.map((one) => one.file).join(', ');
+    const where = /line \d+/.exec(err)?.[0] ?? 'it';
     throw invalid(
       `${names}: Compose cannot read ${where}: write NAME=value, close all quotes, and put a $ in single quotes`,
     );

@@ -21,6 +21,7 @@ export interface ProjectService {
     readonly context?: string;
     readonly dockerfile?: string;
     readonly dockerfile_inline?: string;
+    readonly args?: Named<string | null>;
     readonly platforms?: readonly string[];
     readonly additional_contexts?: Named<string>;
     /** Ours: the image is copied to the nodes although its name has a registry. */
@@ -31,6 +32,8 @@ export interface ProjectService {
   readonly command?: readonly string[] | null;
   readonly entrypoint?: readonly string[] | null;
   readonly environment?: Named<string | null>;
+  /** Ours: the environment with another character for each `{` that comes from a stored variable. */
+  readonly 'x-#stored'?: Named<string | null>;
   readonly env_file?: readonly (string | { readonly path: string })[];
   readonly labels?: Named<string>;
   readonly healthcheck?: { readonly disable?: boolean; readonly test?: readonly string[] };

@@ -51,6 +51,7 @@ export type NoteKind =
   | 'selinux'
   | 'stored-secret'
   | 'stored-variable'
+  | 'template'
   | 'unsent-files'
   | 'unset-variable'
   | 'volume-per-node';

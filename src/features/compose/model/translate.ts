@@ -21,12 +21,10 @@ import { mapValues, picked, type NamedService, type Payload, type Project, type 
 import type { Remarks } from './remarks.js';
 import { securityOptionsOf } from './security.js';
 import type { StackFile, StackService } from './stack-file.js';
+import { environmentOf } from './templates.js';
 
 /** Versions that stay of a secret or config. With the label, its data may change. */
 const VERSIONS_KEPT = '3';
-
-/** Braces that begin none of the swarm's templates, such as `{{.Task.Slot}}`. */
-const LITERAL_BRACES = /\{\{(?![^{}]*\.(Service|Node|Task)\.)/g;
 
 /** Turns a Compose project into a stack file. Secrets and configs must be files by now. */
 export function translate(project: Project, site: DeployTarget, remarks: Remarks): StackFile {
@@ -58,7 +56,7 @@ function translateService(member: NamedService, site: DeployTarget, remarks: Rem
     hostname: hostnameOf(member, site, remarks),
     entrypoint: entrypointOf(member, remarks),
     environment: {
-      ...mapValues(service.environment, (value) => value?.replaceAll(LITERAL_BRACES, '{{"{{"}}') ?? null),
+      ...environmentOf(member, site, remarks),
       ...hooks.environment,
     },
     labels: {

@@ -1,10 +1,11 @@
-import { isJob, UpdateStatus_UpdateState, type Service, type Task } from '../../../api/index.js';
+import { isJob, stackOf, UpdateStatus_UpdateState, type Service, type Task } from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import { THRESHOLDS } from '../../../specs/replicas.js';
 import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import { hasClosedPort, PORT_CORRECTION_MS } from '../../../specs/waits.js';
 import { pollBy, withRetries, readService, type Connection, type Report } from '../../connection.js';
+import { HiddenValues } from './hidden-values.js';
 
 /** Minimum poll interval. */
 const POLL_PERIOD_MS = 250;
@@ -39,12 +40,17 @@ export async function awaitService(
   let since: Pick<Progress, 'state' | 'reasons'> = { state: 'working', reasons: [] };
   let sinceMs = startMs;
   let cause = '';
+  let hidden: HiddenValues | undefined;
   while (true) {
     const polledMs = clock.monotonicMs();
     const seen = await pollBy(connection, deadlineMs, (limited) => readViewWithRetries(limited, serviceId));
     const judged = withVersion(judgeProgress(seen, options.aim), seen.service);
     const waits = (await options.waitsOf?.(seen.tasks)) ?? [];
-    const progress = { ...judged, reasons: [...judged.reasons, ...waits] };
+    const hiding = (hidden ??= new HiddenValues(stackOf(seen.service.spec)));
+    const masked = await pollBy(connection, deadlineMs, (limited) =>
+      hiding.reasons(limited, seen.service, judged.reasons),
+    );
+    const progress = { ...judged, reasons: [...masked, ...waits] };
     cause = rollbackCause(seen.service) ?? cause;
     await report(progress);
     const nowMs = clock.monotonicMs();

@@ -12,6 +12,7 @@ import { pollBy, withRetries, type Connection, type Report } from '../../connect
 import { endOfLog } from '../../logs/model/end-of-log.js';
 import { failedUrls } from '../../proxy/model/url-checks.js';
 import { isFinished, witnessOf } from '../../stacks/model/index.js';
+import { HiddenValues } from './hidden-values.js';
 import { readRecord, readDeployments, type ReadDeployment } from './records.js';
 
 /** Polling interval. It grows with the time that the deployment has taken. */
@@ -41,18 +42,20 @@ export function followingRecord(connection: Connection, deployment: Deployment, 
   return { deployment, reread: readRecord, deadlineMs: connection.timeLimit.deadlineMs(timeoutMs) };
 }
 
-/** Reports the record after each check, and returns it when the deployment has ended, well or not. */
+/** Reports the record after each check, without hidden values, and returns it when the deployment has ended, well or not. */
 export async function followDeployment(
   connection: Connection,
   { deployment, reread, deadlineMs }: Following,
   report: Report<{ readonly kind: 'progress'; readonly deployment: Deployment }>,
 ): Promise<Deployment> {
   const { clock, signal } = connection;
+  const hidden = new HiddenValues(deployment.stack);
   const startMs = clock.monotonicMs();
   for (let seen = deployment; ; seen = await pollBy(connection, deadlineMs, (limited) => reread(limited, seen))) {
-    await report({ kind: 'progress', deployment: seen });
-    if (isFinished(seen)) return seen;
-    if (clock.monotonicMs() >= deadlineMs) throw timedOut(seen);
+    const shown = await pollBy(connection, deadlineMs, (limited) => hidden.deployment(limited, seen));
+    await report({ kind: 'progress', deployment: shown });
+    if (isFinished(shown)) return shown;
+    if (clock.monotonicMs() >= deadlineMs) throw timedOut(shown);
     await sleep(clock, Math.min(POLL_MS_MAX, POLL_MS_MIN + (clock.monotonicMs() - startMs) * POLL_MS_PER_MS), signal);
   }
 }
@@ -72,6 +75,7 @@ export async function examineFailure(
   const next = (await readDeployments(connection, stack)).find((one) => one.number > number && number > 0);
   const goesBack = next?.origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
   const failedTasks: FailedTask[] = [];
+  const hidden = new HiddenValues(stack);
   for (const failed of services) {
     const failsRequests = failedUrls(urls, failed.name).length > 0;
     if (failed.state !== DeployedService_State.FAILED || (failed.endedTaskIds.length === 0 && !failsRequests)) continue;
@@ -85,7 +89,8 @@ export async function examineFailure(
       witness !== undefined && (isUndone || failsRequests) ? witness.id : `${failed.name}.${failed.endedSlot}`;
     const log =
       witness === undefined ? { lastLines: [] } : await endOfLog(connection.logs, witness.id, connection.signal);
-    failedTasks.push({ service: failed.name, task, ...log });
+    const lastLines = await hidden.lines(connection, log.lastLines);
+    failedTasks.push({ service: failed.name, task, ...log, lastLines });
   }
   return { failedTasks, goesBack };
 }

@@ -11,7 +11,7 @@ import {
   type StackItem,
   type StackPlan,
   type TakeoverRequest,
-  type UsedEnvFile,
+  type VariableSources,
 } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
 import { longCall, withRetries, type Connection } from '../../connection.js';
@@ -40,7 +40,7 @@ export interface StackToPlan {
   /** Volumes that will be assigned first, with the id of their node. */
   readonly claims: Readonly<Record<string, string>>;
   readonly adoption?: TakeoverRequest | undefined;
-  readonly variableSources?: { readonly files: UsedEnvFile[] };
+  readonly variableSources?: Pick<VariableSources, 'files' | 'uses'>;
 }
 
 /** Has the leader plan the stack. In the place of a stock or older one, this program does its work. */

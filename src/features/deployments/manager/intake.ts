@@ -15,7 +15,7 @@ import {
 import { errorText, orAborted, refusal, WakeUp } from '../../../base/index.js';
 import { isStopped, resumed } from '../../../specs/stops.js';
 import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
-import { putUsedFiles } from '../../variables/model/records.js';
+import { putSources } from '../../variables/model/records.js';
 import type { StackAutomation } from './deps.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
 import { deployedService, digestOf } from './history/stack-deployments.js';
@@ -210,7 +210,7 @@ export class Intake {
           permits: this.deps.permitsOf(tx, user, stack),
         });
       }
-      if (request.variableSources !== undefined) putUsedFiles(tx, random, stack, request.variableSources.files);
+      if (request.variableSources !== undefined) putSources(tx, random, stack, request.variableSources);
       const begun = startWriting(tx, { stack, origin, user, order }, { random, nowMs: clock.nowMs() });
       return { case: 'accepted', value: write(tx, begun) };
     });

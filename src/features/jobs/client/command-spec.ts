@@ -15,6 +15,7 @@ import { refusal } from '../../../base/index.js';
 import { pinOf } from '../../../specs/data-pin.js';
 import { oneOffPrefix } from '../../../specs/job-kinds.js';
 import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
+import { withEscapedBraces } from '../../../specs/template-braces.js';
 import {
   byLastUse,
   DATA_LABEL,
@@ -87,7 +88,7 @@ function containerFor({ id, spec }: Service, container: ContainerSpec, overrides
     args: overrides.args.length > 0 || overrides.entrypoint !== undefined ? [...overrides.args] : container.args,
     env: [
       ...container.env.filter((entry) => !given.has(nameOf(entry))).map(expanded),
-      ...overrides.env.map((entry) => entry.replaceAll('{{', '{{"{{"}}')),
+      ...overrides.env.map(withEscapedBraces),
     ],
     mounts: container.mounts.map((mount) => ({
       ...mount,

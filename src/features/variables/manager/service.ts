@@ -1,19 +1,17 @@
-import { Variables } from '../../../api/index.js';
+import { Deployment_Origin, Variables } from '../../../api/index.js';
 import { invalid, type Random } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
-import type { Store } from '../../../store/index.js';
+import { by, type ReadTransaction, type Store } from '../../../store/index.js';
+import { deploymentsOf } from '../../stacks/model/index.js';
 import { putVariables, storedVariables, variableSources } from '../model/records.js';
+import { stateOf } from '../model/uses.js';
 import { checkVariables, keyOf, merged } from '../model/variables.js';
 
 const STACK_NAME = /^[a-z0-9][\w-]{0,62}$/i;
 
 export function variablesService({ store, random }: { readonly store: Store; readonly random: Random }): BoundService {
   return bindService(Variables, {
-    readVariables: async ({ stack }) =>
-      store.view((tx) => ({
-        variables: storedVariables(tx, stack),
-        files: variableSources.get(tx, stack)?.files ?? [],
-      })),
+    readVariables: async ({ stack }) => store.view((tx) => readVariables(tx, stack)),
     updateVariables: async ({ stack, set, remove }) => {
       if (!STACK_NAME.test(stack)) throw invalid('stack: must be a name of up to 63 letters, digits, "_" and "-"');
       const removed = new Set(remove.map(keyOf));
@@ -26,4 +24,16 @@ export function variablesService({ store, random }: { readonly store: Store; rea
       return {};
     },
   });
+}
+
+function readVariables(tx: ReadTransaction, stack: string) {
+  const variables = storedVariables(tx, stack);
+  const { files = [], uses } = variableSources.get(tx, stack) ?? {};
+  const origin = deploymentsOf(tx, stack).at(-1)?.origin;
+  const deployed = {
+    uses: uses?.uses,
+    serviceOf: (name: string) => tx.find('service', by.name(name))[0],
+    isChangedSince: origin !== Deployment_Origin.DEPLOY,
+  };
+  return { variables, files, uses, states: variables.map((variable) => stateOf(variable, deployed)) };
 }

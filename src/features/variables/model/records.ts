@@ -8,7 +8,7 @@ import {
   VariableSourcesSchema,
   withCaseKept,
   type StackVariable,
-  type UsedEnvFile,
+  type VariableSources,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { resourceKind, secretKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
@@ -35,18 +35,26 @@ export function putVariables(tx: WriteTransaction, random: Random, stack: string
   const key = withCaseKept(stack);
   if (variables.length === 0) secrets.remove(tx, key);
   else secrets.put(tx, random, key, toBinary(StoredVariablesSchema, create(StoredVariablesSchema, { variables })));
-  putUsedFiles(tx, random, stack, variableSources.get(tx, stack)?.files ?? []);
+  const { files = [], uses } = variableSources.get(tx, stack) ?? {};
+  putSources(tx, random, stack, { files, uses: variables.length + files.length > 0 ? uses : undefined });
 }
 
-/** Leaves out the names that are stored, for which no deployment needs a file. */
-export function putUsedFiles(tx: WriteTransaction, random: Random, stack: string, used: readonly UsedEnvFile[]): void {
+/** Leaves out of the files the names that are stored, for which no deployment needs a file. */
+export function putSources(
+  tx: WriteTransaction,
+  random: Random,
+  stack: string,
+  { files: used, uses }: Pick<VariableSources, 'files' | 'uses'>,
+): void {
   const stored = new Set(storedVariables(tx, stack).map(keyOf));
   const files = used.flatMap((one) => {
     const names = one.names.filter((name) => !stored.has(keyOf({ file: one.interpolates ? DOT_ENV : one.file, name })));
     return names.length === 0 ? [] : { ...one, names };
   });
   const old = variableSources.get(tx, stack);
-  const next = create(VariableSourcesSchema, { stack, files, hasStored: stored.size > 0 });
-  if (stored.size + files.length === 0) variableSources.remove(tx, stack);
+  const next = create(VariableSourcesSchema, { stack, files, uses, hasStored: stored.size > 0 });
+  // A takeover stores its variables only when it has succeeded.
+  const expectsStored = uses?.uses.some(({ digest }) => digest !== '') === true;
+  if (stored.size + files.length === 0 && !expectsStored) variableSources.remove(tx, stack);
   else if (old === undefined || !equals(VariableSourcesSchema, old, next)) variableSources.put(tx, random, next);
 }

@@ -1,8 +1,24 @@
 import { expect, it } from 'vitest';
 
-import { namesIn } from './variables.js';
+import { checkFileSize, namesIn, valueIn } from './variables.js';
 
 it('takes no comment, empty variable or line of a value for a name', () => {
   const text = '# A=1\r\nexport B = 1\r\nC=\r\nD=""\nKEY="x\\"\nc2VzYW1l==\n"\nE: \'\nF=1\'';
   expect(namesIn(text)).toEqual(['B', 'E', 'KEY']);
+});
+
+it.each([
+  ['key', 'key'],
+  ['key\n', 'key'],
+  ['key\r\n', 'key'],
+  ['-----BEGIN\nc2VzYW1l\n-----END\n', '-----BEGIN\nc2VzYW1l\n-----END\n'],
+  ['a\r\nb\r\n', 'a\r\nb\r\n'],
+  ['key\n\n', 'key\n\n'],
+])('stores the input %j as %j', (input, value) => {
+  expect(valueIn(Buffer.from(input))).toBe(value);
+});
+
+it('refuses a file that cannot fit before Compose reads it, but not for its comments', () => {
+  expect(() => checkFileSize('.env', Buffer.from('A=1\n'.repeat(500_000)))).toThrow(/^\.env: .* 256 KiB/);
+  expect(() => checkFileSize('.env', Buffer.from('# A=1\n'.repeat(200_000)))).not.toThrow();
 });

@@ -1,11 +1,13 @@
 import { create, StackVariableSchema, type StackVariable } from '../../../api/index.js';
-import { compareTexts, invalid } from '../../../base/index.js';
+import { compareTexts, decodeText, encodingOf, invalid } from '../../../base/index.js';
 
 /** The file whose variables serve interpolation. */
 export const DOT_ENV = '.env';
 
 /** Of a stack's variables together. A takeover writes them in one transaction with its own record. */
 export const VARIABLES_BYTES_MAX = 256 * 1024;
+
+const TOO_LARGE = `the variables of a stack may have ${VARIABLES_BYTES_MAX / 1024} KiB: put large values into secrets`;
 
 /** The names that Compose takes in an env file. */
 const NAME = /^[\p{L}\p{N}_.[\]-]+$/u;
@@ -47,8 +49,21 @@ export function checkVariables(variables: readonly StackVariable[]): void {
     if (value.includes('\0')) throw invalid(`variable ${name}: it has a NUL byte: use a secret for binary data`);
     bytes += Buffer.byteLength(file + name + value);
   }
-  if (bytes <= VARIABLES_BYTES_MAX) return;
-  throw invalid(`the variables of a stack may have ${VARIABLES_BYTES_MAX / 1024} KiB: put large values into secrets`);
+  if (bytes > VARIABLES_BYTES_MAX) throw invalid(TOO_LARGE);
+}
+
+/** Refuses an env file that cannot fit, however much of it is quotes and escapes. Compose would take minutes for it. */
+export function checkFileSize(file: string, bytes: Uint8Array | undefined): void {
+  if (bytes === undefined || bytes.length <= VARIABLES_BYTES_MAX) return;
+  const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
+  if (text.replace(/^[ \t]*#.*/gm, '').length > 2 * VARIABLES_BYTES_MAX) throw invalid(`${file}: ${TOO_LARGE}`);
+}
+
+/** The value in what a user has typed or piped. One line loses its line end. Several, as of a key, stay as they are. */
+export function valueIn(input: Uint8Array): string {
+  const decoded = decodeText(input, 'standard input');
+  if (!decoded.slice(0, -1).includes('\n')) return decoded.replace(/\n$/, '');
+  return new TextDecoder(encodingOf(input)).decode(input);
 }
 
 /** An env file from which Compose reads exactly these values. */

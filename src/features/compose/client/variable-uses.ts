@@ -1,0 +1,99 @@
+import {
+  create,
+  VariableUseSchema,
+  VariableUsesSchema,
+  type StackVariable,
+  type VariableUse,
+  type VariableUses,
+} from '../../../api/index.js';
+import { argv, commandLine, listOf, oneLine } from '../../../base/index.js';
+import { withPlainBraces } from '../../../specs/template-braces.js';
+import { swarmctlFor } from '../../manager-address.js';
+import { fingerprintOf, useOf, WHOLE_PROJECT, type Environment } from '../../variables/model/uses.js';
+import { DOT_ENV, keyOf } from '../../variables/model/variables.js';
+import { mapValues, type Project } from '../model/project.js';
+import type { StackFile } from '../model/stack-file.js';
+import { swarmName } from '../model/swarm-names.js';
+import { variableReaders, type VariableReaders } from '../model/variable-readers.js';
+import type { ProjectDeps } from './compose-cli.js';
+import { namesOfFile, type EnvFile } from './project-variables.js';
+
+/** Pairs of a variable and a service. The record is written in one transaction with the deployment's own. */
+const PAIRS_MAX = 4_000;
+
+/** A project with all its services translated, also those that a deployment leaves out. */
+interface Translation {
+  readonly project: Project;
+  readonly whole: StackFile;
+}
+
+/**
+ * What reads the project's variables, for the swarm's record, and notes about the stored ones that nothing reads.
+ * There is no record if Compose does not print the project as written, or if it would be too large.
+ */
+export async function variableUses(
+  tools: ProjectDeps,
+  translation: Translation,
+): Promise<{ readonly uses: VariableUses | undefined; readonly notes: readonly string[] }> {
+  const { compose } = tools;
+  const written = await compose.written();
+  if (written.services === undefined) return { uses: undefined, notes: [] };
+  const { variables: stored } = await compose.known();
+  const readers = variableReaders({
+    written,
+    interpolating: compose.invocation.envFiles.map(textOf),
+    envFiles: mapValues(await compose.serviceFiles(), (files) => files.map((one) => ({ ...one, text: textOf(one) }))),
+    buildArguments: mapValues(written.services, (_, key) =>
+      Object.keys(translation.project.services[swarmName(key)]?.build?.args ?? {}),
+    ),
+    stored,
+  });
+  const isSmall = readers.reduce((pairs, { services }) => pairs + Math.max(1, services.length), 0) <= PAIRS_MAX;
+  const values = new Map((isSmall ? stored : []).map((one) => [keyOf(one), one]));
+  const uses = readers.map((one) => recorded(tools, translation, one, values.get(keyOf(one))));
+  const unused = stored.filter((one) => useOf(uses, one) === undefined);
+  return {
+    uses: isSmall ? create(VariableUsesSchema, { uses }) : undefined,
+    notes: [...Map.groupBy(unused, ({ file }) => file)].map(([file, own]) => unusedNote(tools, file, own)),
+  };
+}
+
+function recorded(
+  { compose, machine, services: named }: ProjectDeps,
+  { project, whole }: Translation,
+  { file, name, services }: VariableReaders,
+  stored: StackVariable | undefined,
+): VariableUse {
+  // A service whose profile is off is not deployed, but the variable is still needed.
+  const active = services.map(swarmName).filter((key) => key in whole.services);
+  const names = active.map((key) => `${project.name}_${key}`);
+  const isOnlyOfProject = services.length > 0 && active.length === 0;
+  const use = create(VariableUseSchema, { file, name, services: isOnlyOfProject ? [WHOLE_PROJECT] : names });
+  if (stored === undefined) return use;
+  const { areEnvFilesGiven, envFiles } = compose.invocation;
+  const inShell = file === DOT_ENV ? machine.environment[name] : undefined;
+  const deployed = { ...stored, value: inShell ?? stored.value };
+  const environments = (keys: readonly string[]) => keys.map((key) => environmentOf(whole, key));
+  const leftOut = named === undefined ? [] : active.filter((key) => !named.includes(key));
+  const isInGivenFile = file === DOT_ENV && areEnvFilesGiven && envFiles.some((one) => namesOfFile(one).includes(name));
+  const isUncertain = isInGivenFile || fingerprintOf(deployed, environments(leftOut)).hasOtherPlaces;
+  return { ...use, ...fingerprintOf(deployed, environments(active)), isUncertain };
+}
+
+function environmentOf({ services }: StackFile, key: string): Environment {
+  const entries = Object.entries(services[key]?.environment ?? {});
+  return new Map(entries.map(([name, value]) => [name, withPlainBraces(value ?? '')]));
+}
+
+function unusedNote({ compose, manager }: ProjectDeps, file: string, unused: readonly StackVariable[]): string {
+  const names = listOf(
+    unused.map(({ name }) => name),
+    10,
+  );
+  const list = commandLine(argv`swarmctl stack env ls ${compose.invocation.stack}`, swarmctlFor(manager));
+  return oneLine(`note: nothing reads these stored variables for ${file}: ${names}; see ${list}`);
+}
+
+function textOf({ bytes }: EnvFile): string {
+  return new TextDecoder().decode(bytes);
+}

@@ -1,0 +1,59 @@
+import { ESCAPED_BRACES, withEscapedBraces } from '../../../specs/template-braces.js';
+import { deployedContainer, type DeployTarget } from './placement.js';
+import { mapValues, type Named, type NamedService } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** Two braces, or the template that stands for them. */
+const BRACES = /\{\{(?:"\{\{"\}\})?/g;
+
+/** What follows the braces in a template of the swarm, such as `{{.Task.Slot}}`. */
+const SWARM_FIELD = /^[^{}]*\.(Service\.(ID|Name|Labels)|Node\.(ID|Hostname|Platform)|Task\.(ID|Name|Slot))\b/;
+
+/** The same with any field, so it may be mistyped. */
+const ANY_FIELD = /^[^{}]*\.(Service|Node|Task)\./;
+
+/**
+ * The environment of a service for its spec. The swarm fills in the templates that name its fields, unless they come
+ * from a stored variable. All other braces reach the container as they are.
+ */
+export function environmentOf(member: NamedService, site: DeployTarget, remarks: Remarks): Named<string | null> {
+  const { name: service, service: written } = member;
+  const deployed = deployedContainer(member, site)?.env ?? [];
+  return mapValues(written.environment, (value, name) => {
+    if (value === null || !value.includes('{{')) return value;
+    const key = `services.${service}.environment.${name}`;
+    const { text, isFilled, isDoubtful } = escaped(value, written['x-#stored']?.[name] ?? value);
+    if (deployed.includes(`${name}=${text}`)) return text;
+    if (deployed.includes(`${name}=${inEarlierForm(value)}`) && site.wantsNewDefaults !== true) {
+      const remedy = 'to get it now, add --new-defaults';
+      remarks.note('kept-difference', key, 'its tasks have this value with other braces, until it changes', { remedy });
+      return inEarlierForm(value);
+    }
+    const remedy = `to keep the braces, write ${ESCAPED_BRACES} for {{, or store the variable`;
+    if (isFilled) remarks.note('template', key, 'the swarm fills in its template', { remedy });
+    else if (isDoubtful) remarks.note('template', key, 'its template names no field of the swarm, and stays as it is');
+    return text;
+  });
+}
+
+/** @param marked the value with another character for each `{` of a stored variable. */
+function escaped(value: string, marked: string) {
+  let isFilled = false;
+  let isDoubtful = false;
+  const text = value.replace(BRACES, (braces, at: number) => {
+    const isStored = marked.length === value.length && !marked.startsWith(braces, at);
+    if (isStored) return withEscapedBraces(braces);
+    if (braces === ESCAPED_BRACES) return braces;
+    const rest = value.slice(at + braces.length);
+    const isOurs = SWARM_FIELD.test(rest);
+    isFilled ||= isOurs;
+    isDoubtful ||= !isOurs && ANY_FIELD.test(rest);
+    return isOurs ? braces : ESCAPED_BRACES;
+  });
+  return { text, isFilled, isDoubtful };
+}
+
+/** What releases up to 0.13.0 made of a value. An unchanged project keeps that, so that no task is replaced. */
+function inEarlierForm(value: string): string {
+  return value.replaceAll(/\{\{(?![^{}]*\.(Service|Node|Task)\.)/g, ESCAPED_BRACES);
+}

@@ -1,0 +1,119 @@
+import { cutAt } from '../../../base/index.js';
+import { WHOLE_PROJECT } from '../../variables/model/uses.js';
+import { DOT_ENV, namesIn } from '../../variables/model/variables.js';
+import type { Named } from './project.js';
+
+/** `$$` is a dollar sign. */
+const REFERENCE = /\$(?:\$|\{?([A-Za-z_]\w*))/g;
+
+/** A line of an env file without a value passes a variable on. */
+const BARE_LINE = /^[ \t]*(?:export[ \t]+)?(\w+)[ \t\r]*$/gm;
+
+/** Compose and the programs that it starts read these themselves. */
+const SETTING = /^(COMPOSE|DOCKER|BUILDX|BUILDKIT)_/;
+
+interface WrittenPayload {
+  readonly environment?: string;
+}
+
+interface WrittenService {
+  readonly environment?: Named<unknown> | readonly string[];
+  readonly secrets?: readonly (string | { readonly source: string })[];
+  readonly configs?: readonly (string | { readonly source: string })[];
+}
+
+/** A project as Compose prints it without filling in variables. It has the services of all profiles. */
+export interface WrittenProject {
+  readonly services?: Named<WrittenService>;
+  readonly secrets?: Named<WrittenPayload>;
+  readonly configs?: Named<WrittenPayload>;
+}
+
+/** What a project takes its variables from. */
+export interface VariableInputs {
+  readonly written: WrittenProject;
+  /** The texts of the files for interpolation. */
+  readonly interpolating: readonly string[];
+  /** By service. The text is empty if this machine lacks the file. */
+  readonly envFiles: Named<readonly { readonly file: string; readonly text: string }[]>;
+  /** By service. Compose leaves those without a value out of the written project. */
+  readonly buildArguments: Named<readonly string[]>;
+  readonly stored: readonly { readonly file: string; readonly name: string }[];
+}
+
+/** The services that read a variable, as the project names them. An empty name stands for any variable of the file. */
+export interface VariableReaders {
+  readonly file: string;
+  readonly name: string;
+  readonly services: readonly string[];
+}
+
+/** Who reads which variable. In doubt a variable counts as read, because a user may remove one that does not. */
+export function variableReaders(inputs: VariableInputs): readonly VariableReaders[] {
+  const { written, interpolating, envFiles, buildArguments, stored } = inputs;
+  const found = new Map<string, Map<string, Set<string>>>();
+  const readersOf = (file: string, name: string): Set<string> => {
+    const names = found.get(file) ?? new Map<string, Set<string>>();
+    const readers = names.get(name) ?? new Set<string>();
+    found.set(file, names.set(name, readers));
+    return readers;
+  };
+  for (const [key, service] of Object.entries(written.services ?? {})) {
+    const environment = environmentOf(service);
+    const payloads = payloadsOf(service, written);
+    const files = envFiles[key] ?? [];
+    const interpolated = [
+      ...referencesIn(JSON.stringify([service, payloads])),
+      ...payloads.flatMap((payload) => payload.environment ?? []),
+      ...[...environment].flatMap(([name, hasValue]) => (hasValue ? [] : name)),
+      ...(buildArguments[key] ?? []),
+      ...files.flatMap(({ text }) => namesReadBy(text)),
+    ];
+    for (const name of interpolated) readersOf(DOT_ENV, name).add(key);
+    // `environment` overrides the env files, and a later file an earlier one.
+    const overridden = new Set([...environment].flatMap(([name, hasValue]) => (hasValue ? name : [])));
+    for (const { file, text } of files.toReversed()) {
+      readersOf(file, '').add(key);
+      const referred = new Set(files.flatMap((one) => namesReadBy(one.text)));
+      for (const name of new Set([...namesIn(text), ...stored.flatMap((one) => (one.file === file ? one.name : []))])) {
+        const readers = readersOf(file, name);
+        if (!overridden.has(name) || referred.has(name)) readers.add(key);
+        overridden.add(name);
+      }
+    }
+  }
+  const ofProject = [
+    ...referencesIn(JSON.stringify({ ...written, services: undefined })),
+    ...Object.values({ ...written.secrets }).flatMap(({ environment }) => environment ?? []),
+    ...interpolating.flatMap(referencesIn),
+    ...stored.flatMap(({ file, name }) => (file === DOT_ENV && SETTING.test(name) ? name : [])),
+  ];
+  for (const readers of ofProject.map((name) => readersOf(DOT_ENV, name))) {
+    if (readers.size === 0) readers.add(WHOLE_PROJECT);
+  }
+  return [...found].flatMap(([file, names]) =>
+    [...names].map(([name, services]) => ({ file, name, services: [...services].sort() })),
+  );
+}
+
+/** By name: whether the file gives it a value. */
+function environmentOf({ environment = [] }: WrittenService): ReadonlyMap<string, boolean> {
+  const entries = Array.isArray(environment)
+    ? environment.map((entry: string) => cutAt(entry, '='))
+    : Object.entries(environment ?? {});
+  return new Map(entries.map(([name, value]) => [name, value !== undefined && value !== null]));
+}
+
+function payloadsOf(service: WrittenService, written: WrittenProject): readonly WrittenPayload[] {
+  return (['secrets', 'configs'] as const).flatMap((kind) =>
+    (service[kind] ?? []).flatMap((use) => written[kind]?.[typeof use === 'string' ? use : use.source] ?? []),
+  );
+}
+
+function referencesIn(text: string): readonly string[] {
+  return [...text.matchAll(REFERENCE)].flatMap(([, name]) => name ?? []);
+}
+
+function namesReadBy(envFile: string): readonly string[] {
+  return [...referencesIn(envFile), ...[...envFile.matchAll(BARE_LINE)].flatMap(([, name]) => name ?? [])];
+}
