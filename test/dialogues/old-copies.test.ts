@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { Data } from '../../src/api/index.js';
-import { NEVER, orAborted } from '../../src/base/index.js';
+import { NEVER, orAborted, sleep } from '../../src/base/index.js';
 import { oldCopyLabels } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
@@ -143,6 +143,28 @@ describe('data prune', () => {
     expect(await dialogue.answer(PRUNE_NAMED)).toContain(`keep pg on w1: ${reason}`);
     await expect(prune('pg', 'w1')).rejects.toThrow(reason);
     expect([namesOn('w1'), namesOn('w2')]).toEqual([['pg'], ['pg']]);
+  });
+
+  it('deletes a copy as soon as the container that has kept it is gone', async () => {
+    volumesOn('w1').addUser('dump', { volumes: ['pg'], isTask: false, isRunning: () => false });
+    const measure = volumesOn('w1').measure.bind(volumesOn('w1'));
+    volumesOn('w1').measure = (name, signal) =>
+      sleep(dialogue.world.clock, 10_000, signal).then(() => measure(name, signal));
+    expect(await dialogue.answer('data prune --yes')).toContain('container dump mounts it');
+    volumesOn('w1').users.delete('dump');
+    expect(await dialogue.answer('data prune --yes')).toContain('deleted pg on w1');
+  });
+
+  it('keeps the copies of a volume while that is being moved', async () => {
+    await run('nodes w3');
+    volumesOn('w3').disk = 'stuck';
+    const { world } = dialogue;
+    const move = createClient(Data, world.channel()).moveData({ volumes: ['pg'], nodeId: 'w3' }, { signal: NEVER });
+    const steps = move[Symbol.asyncIterator]();
+    await world.wait(steps.next());
+    await world.pass(5_000);
+    expect(await dialogue.answer(PRUNE_NAMED)).toContain('keep pg on w1: volume pg is being moved');
+    await world.wait(steps.return?.() ?? Promise.resolve());
   });
 
   it('never deletes the current volume, even if it looks like an old copy', async () => {

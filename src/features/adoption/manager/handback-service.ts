@@ -114,9 +114,13 @@ async function removeHashes(plan: HandbackPlan, { deps }: Data, signal: AbortSig
   const { nodeId, project } = plan;
   if (nodeId === '') return [];
   const canRemove = deps.store.view((tx) => isCurrentRelease(tx, nodeId));
-  for (const volume of canRemove ? plan.volumes : []) {
+  const isThere = (volume: string): boolean => deps.store.view((tx) => dataRecord(tx, volume))?.nodeId === nodeId;
+  for (const volume of canRemove ? plan.volumes.filter(isThere) : []) {
+    const remote = new RemoteVolume(volume, nodeId, deps, signal);
+    // The removal needs a stamp, which a volume that has just arrived lacks.
+    await remote.stamp();
     const value = { label: CONFIG_HASH_LABEL, aside: asideName(volume, deps.clock.nowMs()) };
-    await new RemoteVolume(volume, nodeId, deps, signal).ask({ case: 'removeLabel', value });
+    await remote.ask({ case: 'removeLabel', value });
   }
   const { byName } = await askNodes([nodeId], deps, signal);
   return [...byName.values()]

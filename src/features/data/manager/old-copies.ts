@@ -15,13 +15,15 @@ import { askNodes } from './stack-volumes.js';
 interface Patience {
   readonly listMs: number;
   readonly detailsMs: number;
+  /** Whether recent sizes, users and changes will do. */
+  readonly reusesDetails: boolean;
 }
 
 /** `data ls` must stay quick, above all while a node is failing. Later sizes serve the next listing. */
-export const BRIEFLY: Patience = { listMs: 3_000, detailsMs: 2_000 };
+export const BRIEFLY: Patience = { listMs: 3_000, detailsMs: 2_000, reusesDetails: true };
 
 /** A deletion depends on a look at every file. */
-export const UNTIL_KNOWN: Patience = { listMs: 30_000, detailsMs: 30 * 60_000 };
+export const UNTIL_KNOWN: Patience = { listMs: 30_000, detailsMs: 30 * 60_000, reusesDetails: false };
 
 /** Finds the old copies on all nodes, and deletes them. The nodes are the only record of them. */
 export class OldCopyService {
@@ -46,6 +48,7 @@ export class OldCopyService {
     const found = store.view((tx) => volumes.filter((volume) => isOldCopy(tx, volume)));
     this.#survey.keepOnly(found);
     const wanted = found.filter(isWanted);
+    if (!patience.reusesDetails) this.#survey.expire(wanted);
     await this.#survey.refresh(wanted, patience.detailsMs, signal);
     return store.view((tx) => {
       const earlierNodeIds = new Set(dataRecords(tx).flatMap((record) => record.earlierNodeIds));

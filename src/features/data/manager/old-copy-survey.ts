@@ -46,6 +46,10 @@ export class OldCopySurvey {
     for (const key of this.#entries.keys()) if (!keys.has(key)) this.#entries.delete(key);
   }
 
+  expire(copies: readonly VolumeInstance[]): void {
+    for (const entry of copies.flatMap((copy) => this.#entries.get(keyOf(copy)) ?? [])) entry.restsUntilMs = -Infinity;
+  }
+
   /** Asks again about the copies that have rested, and waits at most `waitMs` for the answers. */
   async refresh(copies: readonly VolumeInstance[], waitMs: number, signal: AbortSignal): Promise<void> {
     const answers = Promise.all(copies.map((copy) => this.#renew(copy)));
