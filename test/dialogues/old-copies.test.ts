@@ -164,7 +164,7 @@ describe('data prune', () => {
     await world.wait(steps.next());
     await world.pass(5_000);
     expect(await dialogue.answer(PRUNE_NAMED)).toContain('keep pg on w1: volume pg is being moved');
-    await world.wait(steps.return?.() ?? Promise.resolve());
+    await world.wait(Promise.resolve(steps.return?.()));
   });
 
   it('never deletes the current volume, even if it looks like an old copy', async () => {

@@ -1,5 +1,3 @@
-import { posix } from 'node:path';
-
 import {
   explainOlderLeader,
   nameOf,
@@ -10,6 +8,7 @@ import {
 } from '../../../api/index.js';
 import { argv, Code, commandLine, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
 import { readAdopted } from '../../../features/adoption/client/adopted-project.js';
+import { startLine } from '../../../features/adoption/client/compose-start.js';
 import { recordedVolumes } from '../../../features/data/client/node-volumes.js';
 import { folderOfVolume } from '../../../features/folders/model/folder-names.js';
 import { confirm } from '../confirm.js';
@@ -122,16 +121,4 @@ function stepsOf(stack: string, { moves, deliveries, placeholders, backupJobs, h
         `leave a stopped container of ${service}, from which Compose takes ${Object.keys(volumes).join(', ')}`,
     ),
   ];
-}
-
-function startLine({ project, hostname, directory, isAdopted }: HandbackPlan): string {
-  const isUsualName = isAdopted && posix.basename(directory) === project;
-  // A deployment gives its builds Compose's names too, so those may stand for a version that was rolled back.
-  const up = commandLine(
-    isUsualName ? argv`docker compose up -d --build` : argv`docker compose -p ${project} up -d --build`,
-  );
-  const where = `To start the project, add your usual profiles and files, and run${hostname && ` on ${hostname}`}`;
-  return directory === ''
-    ? `${where} in its folder: ${up}`
-    : `${where}: ${commandLine(argv`cd ${directory}`)} && ${up}`;
 }

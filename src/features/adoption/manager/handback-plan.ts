@@ -87,6 +87,7 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
     ],
     notes: notesOn(tx, data, deps),
     setsCopiesAside: true,
+    composeFiles: data.adopted?.composeFiles ?? [],
   });
 }
 
