@@ -75,7 +75,10 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
     const oldCopyOf = async (name: string) =>
       (await shell(server, `docker volume ls --quiet --filter name=${name}.swarmkit-old`)).trim();
     const inOldCopy = async (name: string, script: string) =>
-      shell(server, `docker run --rm --network none -v ${await oldCopyOf(name)}:/old:ro -w /old busybox ${script}`);
+      shell(
+        server,
+        `docker run --rm --network none -v ${await oldCopyOf(name)}:/old:ro -w /old busybox sh -ec '${script}'`,
+      );
 
     beforeAll(async () => {
       const directory = lab.makeDirectory();
@@ -119,10 +122,11 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
 
     step('names a changed file of the image in the plan, and stops nothing until the user has chosen', async () => {
       await writeFiles(checkout, { 'conf.d/new.conf': 'true' });
-      await shell(server, 'docker exec app-cache-1 fallocate -l 1100M /large');
+      await shell(server, 'fallocate -l 1100M /proc/$(docker inspect -f {{.State.Pid}} app-cache-1)/root/large');
       const plan = await shell(checkout, `git add .; ${ADOPT} --plan`);
       expect(plan).toContain('app-web-1: the stack starts without its files in /srv/ledger\n');
       expect(await shell(checkout, ADOPT, 1)).toMatch(/app-cache-1 has 1.\d+ GiB .* --large-files keep/);
+      await shell(server, 'docker exec app-cache-1 sh -c "rm /large"');
       await untilServed();
     });
 
@@ -133,7 +137,7 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
            ln blob twin; ln -s /etc/nowhere link; echo latin >"$(printf "caf\\351")"'
          touch conf.d/hold`,
       );
-      await shell(checkout, `${ADOPT} --large-files discard --detach`);
+      await shell(checkout, `${ADOPT} --detach`);
       await untilServed();
       await disk.fill(30 * 2 ** 20);
       await shell(server, 'rm conf.d/hold');
@@ -153,8 +157,8 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
       expect(await inOldCopy('app-web-1', 'cat container.log')).toMatch(/^\d{4}-\S+ serving$/m);
       const script =
         'cd files/srv/ledger; stat -c "%a %u:%g %h %s" twin; readlink link; cat "$(printf "caf\\351")"; ls | wc -l';
-      expect(await inOldCopy('app-web-1', `sh -ec '${script}'`)).toBe('640 7:8 2 40000000\n/etc/nowhere\nlatin\n5\n');
-      expect(await inOldCopy('app-cache-1', "sh -c 'ls files; cat container.log'")).toMatch(/^\d{4}-\S+ warming/);
+      expect(await inOldCopy('app-web-1', script)).toBe('640 7:8 2 40000000\n/etc/nowhere\nlatin\n5\n');
+      expect(await inOldCopy('app-cache-1', 'ls files; cat container.log')).toMatch(/^\d{4}-\S+ warming/);
       expect(await shell(server, 'cat conf.d/new.conf')).toBe('true');
     });
   });
