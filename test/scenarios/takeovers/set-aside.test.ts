@@ -31,7 +31,8 @@ it('says in the plan and in the result where the files and the log are', async (
   const { swarm, adopt, states, oldCopies } = await begin();
   const told = await swarm.succeed(adopt());
   expect(told).toMatch(/are set aside on w2.*\n {2}app0-web-1: the stack starts without its files in \/srv\/ledger\n/);
-  expect(told).toMatch(/in these volumes on w2:\n {4}app0-web-1\.swarmkit-old-[\d-]+\n/);
+  for (const result of [told, await swarm.succeed('stack follow app0')])
+    expect(result).toMatch(/in these volumes on w2:\n {2}app0-web-1\.swarmkit-old-[\d-]+\n/);
   expect([states(), oldCopies()]).toEqual([[], [KEPT]]);
 });
 

@@ -31,7 +31,7 @@ import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { conflictsCommand, type ConflictFlags } from '../stack/conflicts.js';
 import { followStack } from '../stack/follow-stack.js';
-import { followAdoption } from '../stack/follow-takeover.js';
+import { followAdoption, tellOldCopies } from '../stack/follow-takeover.js';
 import { expiryText, listPreviews } from '../stack/previews.js';
 import { rollBack, type RollbackFlags } from '../stack/rollback.js';
 import { parseCount } from '../values/amounts.js';
@@ -209,6 +209,7 @@ async function follow(session: Session, name: string, flags: WaitFlags): Promise
   const by = deployedBy(last) === '' ? '' : ` by ${oneLine(deployedBy(last))}`;
   await session.note(`the last deployment${by} ${since}${isFinished(last) ? ', and has ended as follows' : ''}`);
   await followStack(session, followingRecord(session, last, timeoutMs), session.flags.json);
+  if (takeover !== undefined && takeover.orderId === last.order?.id) await tellOldCopies(session, takeover);
 }
 
 async function rollback(session: Session, name: string, flags: RollbackFlags, world: World): Promise<void> {

@@ -37,11 +37,16 @@ export async function followAdoption(session: Session, stack: string): Promise<v
     state === ADOPTED
       ? `the containers of the Compose project ${project} are removed`
       : `warning: Compose's containers are stopped, and the swarm keeps trying to remove them: ${trouble}`,
-    ...oldCopyLines(takeover, await hostnameOf(session, takeover), session.command),
     `  change scripts and cron lines that call docker compose: docker exec takes a container_name, or on a manager ${example}.1`,
     `  to go back to Compose: ${session.command} stack rm ${shellWord(stack)} --to-compose`,
   ];
   await session.note(lines.join('\n'));
+  await tellOldCopies(session, takeover);
+}
+
+export async function tellOldCopies(session: Session, takeover: Takeover): Promise<void> {
+  if (takeover.oldCopies.length === 0) return;
+  await session.note(oldCopyLines(takeover, await hostnameOf(session, takeover), session.command).join('\n'));
 }
 
 /** A command that is repeated after an interruption can make its plan only when the stack or Compose runs. */

@@ -4,11 +4,10 @@ import { projectOf } from '../../../features/adoption/model/takeovers.js';
 
 /** After a success: where the logs and files of the removed containers are. */
 export function oldCopyLines({ oldCopies }: Takeover, hostname: string, command: string): readonly string[] {
-  if (oldCopies.length === 0) return [];
   return [
-    `  their logs (container.log) and files outside volumes (files/) are in these volumes on ${oneLine(hostname)}:`,
-    ...oldCopies.toSorted().map((volume) => `    ${oneLine(volume)}`),
-    `  to delete one that you no longer need: ${command} data prune VOLUME`,
+    `Compose's logs (container.log) and files outside volumes (files/) are in these volumes on ${oneLine(hostname)}:`,
+    ...oldCopies.toSorted().map((volume) => `  ${oneLine(volume)}`),
+    `to delete one that you no longer need: ${command} data prune VOLUME`,
   ];
 }
 

@@ -23,7 +23,7 @@ import {
 } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { asideName } from '../../data/model/index.js';
-import { oldCopyLabels } from '../model/own-files.js';
+import { asideLabels } from '../model/own-files.js';
 import { failingAmong } from './staying-up.js';
 
 /** How long a container waits for the health of one that it depends on. Then it starts anyway. */
@@ -113,7 +113,7 @@ export class ProjectOrders {
       if (runsAgain && !(await projects.runsTasksOf(stack, signal)))
         return projects.setRestartPolicy(id, container.restartPolicy, container.restartAttempts, signal);
       if (runsAgain) await projects.stop(id, signal);
-      const aside = { id, volume, labels: oldCopyLabels(container, stack), discardsFiles, discardsLog };
+      const aside = { id, volume, labels: asideLabels(container, stack), discardsFiles, discardsLog };
       if (await projects.setAside(aside, signal)) oldCopies.push(volume);
       await projects.remove(id, signal);
     };

@@ -1,5 +1,5 @@
 import type { SavedProject, SavedProject_Container, TakeoverRequest } from '../../../api/index.js';
-import { OLD_COPY_LABEL } from '../../data/model/old-copies.js';
+import { oldCopyLabels } from '../../data/model/old-copies.js';
 
 /** Above this size, the user chooses whether a container's own files, or its log, are set aside. */
 export const LARGE_BYTES = 2 ** 30;
@@ -22,8 +22,8 @@ export function withChoices(saved: SavedProject, request: TakeoverRequest): Save
   return { ...saved, containers, folderVolumes: request.project?.folders.map(({ volume }) => volume) ?? [] };
 }
 
-export function oldCopyLabels(container: SavedProject_Container, stack: string): Record<string, string> {
+export function asideLabels(container: SavedProject_Container, stack: string): Record<string, string> {
   const log = container.discardsLog ? 'the end of the log' : 'the log';
   const content = container.discardsFiles ? log : `the files and ${log}`;
-  return { [OLD_COPY_LABEL]: `${content} of the container ${container.name}`, [`${OLD_COPY_LABEL}.stack`]: stack };
+  return oldCopyLabels(`${content} of the container ${container.name}`, stack);
 }
