@@ -46,7 +46,7 @@ export function planOf(plan: StackPlan, messages: readonly string[], view: PlanV
   const steps = shownSteps(plan, view);
   const refusal = refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
-  const warnings = steps.flatMap((step) => [...(step.plan?.warnings ?? []), ...step.volumeSwitches]);
+  const warnings = steps.flatMap((step) => [...(step.plan?.warnings ?? []), ...step.volumeSwitches, ...step.risks]);
   return {
     steps: steps.map(({ kind, name, action }) => ({
       kind: PlannedStep_Kind[kind].toLowerCase() as PlanStep['kind'],
@@ -59,10 +59,7 @@ export function planOf(plan: StackPlan, messages: readonly string[], view: PlanV
 }
 
 /** Throws if the leader would refuse the rollback. */
-export function rollbackPlanOf(
-  { stack, target, changes, obstacle, volumeSwitches }: PlannedRollback,
-  prune: boolean,
-): Plan {
+export function rollbackPlanOf({ stack, target, changes, obstacle, risks }: PlannedRollback, prune: boolean): Plan {
   if (obstacle !== '') throw new ClientError('refused', `nothing was changed: ${obstacle}`);
   const step = (name: string, action: PlanStep['action']): PlanStep => ({ kind: 'service', name, action });
   return {
@@ -71,7 +68,7 @@ export function rollbackPlanOf(
       ...changes.created.map((service) => step(nameOf(service), 'create')),
       ...changes.kept.map((service) => step(nameOf(service), prune ? 'remove' : 'keep')),
     ],
-    warnings: volumeSwitches,
+    warnings: risks,
     text: rollbackChangesText(stack.names, target, changes, { prune }),
   };
 }

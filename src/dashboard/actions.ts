@@ -8,6 +8,7 @@ import {
   type ServiceSpec,
 } from '../api/index.js';
 import { argv, Code, commandLine, invalid, refusal, shellWord, SwarmError } from '../base/index.js';
+import { checkServiceChange } from '../features/deployments/client/service-checks.js';
 import { specChanges } from '../features/explain/manager/index.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
@@ -119,10 +120,12 @@ async function planService(action: ServiceAction, context: ActionContext): Promi
     const request = { serviceId: real.id, spec: changedSpec(action, real), rollback };
     const { networks } = rollback ? await manager.control.listNetworks({}, callOf(context)) : { networks: [] };
     const networkName = (id: string) => networks.find((network) => network.id === id)?.spec?.annotations?.name;
+    const { obstacles, risks } = await checkServiceChange({ ...manager, call: callOf(context) }, request);
+    if (obstacles.length > 0) throw refusal(obstacles.join('. '));
     return {
       service: real,
       fields: rollback ? specChanges(real.spec, real.previousSpec, { networkName }).map(changeStep) : [],
-      doubts: rollback ? await rollbackDoubts(real, { ...context, manager }) : [],
+      doubts: [...risks, ...(rollback ? await rollbackDoubts(real, { ...context, manager }) : [])],
       plan: await manager.explain.planService(request, callOf(context)).catch(unlessUnknown),
     };
   });

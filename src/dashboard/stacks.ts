@@ -52,7 +52,7 @@ export async function planStackRollback(action: Rollback, context: ActionContext
   const { stack: name, revision, prune = false } = action;
   await needOurLeader(context, 'roll stacks back');
   return context.manager.unmasked(async (manager) => {
-    const { stack, target, changes, basis, volumeSwitches, obstacle } = await planned(action, { ...context, manager });
+    const { stack, target, changes, basis, risks, obstacle } = await planned(action, { ...context, manager });
     if (obstacle !== '') throw refusal(obstacle);
     const { changed, created, kept } = changes;
     const steps = [
@@ -72,7 +72,7 @@ export async function planStackRollback(action: Rollback, context: ActionContext
       ),
       steps: steps.length === 0 ? ['nothing would change'] : shortened(steps, STEPS_MAX),
       warnings: [
-        ...volumeSwitches,
+        ...risks,
         ...(target.state === 'good' ? [] : [`revision ${revision} ${doubt}`]),
         ...running.map((one) => `this takes over from the deployment by ${deployedBy(one) || 'somebody'}`),
       ],

@@ -107,5 +107,8 @@ export async function writeDependencyFiles(
 }
 
 function missing(kind: string, name: string): SwarmError {
-  return new SwarmError(Code.NOT_FOUND, `${kind} ${JSON.stringify(name)} was not assigned to this task`);
+  return new SwarmError(
+    Code.NOT_FOUND,
+    `${kind} ${JSON.stringify(name)} was not assigned to this task: check that it has not been removed`,
+  );
 }

@@ -1,6 +1,7 @@
 import { nameServerWarnings, type TaskSpec } from '../api/index.js';
 import { featureLog, type Clock, type Component, type Logger, type Random, type Supervisor } from '../base/index.js';
 import { ownerWarnings } from '../features/data/model/index.js';
+import { checkServiceRequest, needsForecast } from '../features/deployments/manager/index.js';
 import { ExplainServer, type ExplainDeps } from '../features/explain/manager/index.js';
 import { labelWarnings } from '../features/labels/manager/index.js';
 import { loginLosses } from '../features/logins/model/index.js';
@@ -49,6 +50,8 @@ export function createPlanning(deps: PlanningDeps): Planning {
       ...deps.store.view((tx) => ownerWarnings(tx, { id: '', spec })),
       ...deps.store.view((tx) => olderManagerWarnings(spec, tx.find('node', by.all()), loginLosses(tx, spec))),
     ],
+    check: checkServiceRequest,
+    needsForecast,
     mover: rebalancer,
     networkProblemsOf: deps.networkProblemsOf ?? (() => []),
   });

@@ -31,7 +31,7 @@ afterEach(() => dialogue.stop());
 async function run(commands: string): Promise<void> {
   for (const command of commands.split('; ')) {
     const text = command.replace(/^(\w+)=/, 'service update $1 --image ').replace(/^\d/, 'advance $&');
-    expect(await dialogue.answer(text)).not.toContain('swarmctl:');
+    expect(await dialogue.answer(text)).not.toMatch(/swarmctl: (?!warning: no node can take)/);
   }
 }
 

@@ -1,4 +1,4 @@
-import { CA, Control, Logs, Tunnels, type Service, type ServiceSpec } from '../../src/api/index.js';
+import { CA, Control, Explain, Logs, Tunnels, type Service, type ServiceSpec } from '../../src/api/index.js';
 import { Code, SILENT_LOGGER, SwarmError } from '../../src/base/index.js';
 import {
   engineRoutes,
@@ -11,6 +11,8 @@ import {
   type HttpAnswer,
   type RouteContext,
 } from '../../src/engine-api/index.js';
+import { serviceToJson } from '../../src/engine-api/convert/index.js';
+import { ApiVersion } from '../../src/engine-api/http/index.js';
 import { Node } from '../../src/node/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import type { Life, SimMachine } from '../../src/sim/machine.js';
@@ -59,6 +61,15 @@ export class DockerClient {
     return { ...spec, mode: { case: 'replicated', value: { ...spec.mode.value, replicas } } };
   }
 
+  /** `docker service update`, or without a spec `docker service rollback`. Returns the warnings. */
+  async update(service: Service, spec?: ServiceSpec): Promise<readonly string[]> {
+    const wanted = { ...service, spec: spec ?? service.spec };
+    const { Spec } = serviceToJson(wanted, ApiVersion.parse(API.apiVersion));
+    const query = { version: String(service.meta?.version?.index), rollback: spec === undefined ? 'previous' : '' };
+    const answer = await this.#request('POST', `/services/${service.id}/update`, query, Spec);
+    return (answer as { readonly Warnings: readonly string[] | null }).Warnings ?? [];
+  }
+
   async #request(method: string, path: string, query: Record<string, string> = {}, body?: unknown): Promise<unknown> {
     const bytes = new TextEncoder().encode(body === undefined ? '' : printJson(body));
     const answer = this.#router.handle({
@@ -101,6 +112,7 @@ function contextOf({ node, clock }: Life): RouteContext {
         if (channel === undefined || store === undefined) throw new SwarmError(Code.UNAVAILABLE, 'it is no manager');
         const control = createClient(Control, channel);
         const rest = {
+          explain: createClient(Explain, channel),
           ca: createClient(CA, channel),
           logs: createClient(Logs, channel),
           tunnels: createClient(Tunnels, channel),

@@ -30,6 +30,7 @@ interface Stored {
   readonly id: string;
   readonly key: string;
   readonly host?: string;
+  readonly time?: string;
   readonly tags?: readonly string[];
 }
 
@@ -222,9 +223,9 @@ export class RestoreSwarm {
   #listing(): string {
     const own = `shop@${this.cluster.view(lineageOf).at(-1)}`;
     return JSON.stringify(
-      this.snapshots.map(({ id, key, host = own, tags = [] }, at) => ({
+      this.snapshots.map(({ id, key, host = own, tags = [], time }, at) => ({
         id,
-        time: `2026-01-0${at + 1}T03:00:00Z`,
+        time: time ?? `2026-01-0${at + 1}T03:00:00Z`,
         hostname: host,
         paths: [`/data/${key}`],
         tags: ['complete', `volume:${host.split('@')[0]}_${key}`, ...tags],

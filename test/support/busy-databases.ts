@@ -30,6 +30,8 @@ export interface BackupHost extends OurMachine {
   readonly network: TestNetwork;
   /** Runs bash with swarmctl, restic and the engine's docker, and returns all that it has printed. */
   run(script: string, exitCode?: number): Promise<string>;
+  /** Writes a project with its `restic.env` into a folder with the stack's name. */
+  write(stack: string, project: object): Promise<void>;
   /** Deploys a project with the service `db` and the volume `data`, in a folder with the stack's name. */
   deploy(stack: string, db: object, labels?: Readonly<Record<string, string>>, exitCode?: number): Promise<string>;
 }
@@ -56,14 +58,14 @@ export async function startBackupHost(lab: Lab, machine?: MachineOptions): Promi
     if (code !== exitCode) throw new Error(`${script} has ended with ${code}: ${stdout}${stderr}`);
     return (stdout + stderr).trim();
   };
+  const write: BackupHost['write'] = async (stack, project) => {
+    await mkdir(`${cwd}/${stack}`, { recursive: true });
+    await writeFile(`${cwd}/${stack}/compose.yaml`, JSON.stringify(project));
+    await writeFile(`${cwd}/${stack}/restic.env`, s3.resticEnv(stack));
+  };
   const deploy: BackupHost['deploy'] = async (stack, db, labels = {}, exitCode = 0) => {
     const volumes = { data: { labels: { 'com.swarmkit.backup': '@yearly', ...labels } } };
-    await mkdir(`${cwd}/${stack}`, { recursive: true });
-    await writeFile(
-      `${cwd}/${stack}/compose.yaml`,
-      JSON.stringify({ services: { db }, volumes }).replaceAll('$', '$$$$'),
-    );
-    await writeFile(`${cwd}/${stack}/restic.env`, s3.resticEnv(stack));
+    await write(stack, JSON.parse(JSON.stringify({ services: { db }, volumes }).replaceAll('$', '$$$$')) as object);
     return run(`cd ${stack}; DOCKER_HOST=unix://${swarmd.socketPath} swarmctl stack deploy ${stack} --yes`, exitCode);
   };
   await Promise.all([
@@ -72,7 +74,7 @@ export async function startBackupHost(lab: Lab, machine?: MachineOptions): Promi
     run(IMPORT_SQLITE),
     docker.ok(words(`swarm init --advertise-addr ${address}`)),
   ]);
-  return { ...host, network, run, deploy };
+  return { ...host, network, run, write, deploy };
 }
 
 /** For bash: the running container of a stack's service `db`. */

@@ -24,7 +24,7 @@ const CARRIER = /_(files\.[\da-f]{8}\.\w+-\d+|file\..*\.[\da-f]{8})$/;
 const SPARED = 'stays as it is, because its profile is not selected with --profile';
 
 /**
- * What a deployment would do, object by object. Changes of volumes come last, where the user is asked.
+ * What a deployment would do, object by object. The risks come last, where the user is asked.
  * @param spared the services whose profile is not selected.
  */
 export function deployPlanText(
@@ -33,11 +33,12 @@ export function deployPlanText(
   files?: readonly FileChange[],
 ): string {
   const sorted = inOrder(steps).filter((step) => files === undefined || !carriesFiles(step));
+  const risks = new Set(inOrder(steps).flatMap((step) => [...step.risks, ...step.volumeSwitches]));
   return [
     ...sorted.flatMap((step) => [...linesOf(step, spared), ...warningLines(step)]),
     ...fileChangeLines(files ?? []),
     ...forecastLines(steps.flatMap(({ action, plan }) => (action === NONE ? [] : (plan?.slots ?? [])))),
-    ...sorted.flatMap(({ volumeSwitches }) => volumeSwitches.map((text) => `warning: ${text}`)),
+    ...[...risks].map((text) => `warning: ${text}`),
   ]
     .map(printable)
     .join('\n');
@@ -51,8 +52,8 @@ export function inOrder(steps: readonly ShownStep[]): readonly ShownStep[] {
   return steps.toSorted((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || compareTexts(a.name, b.name));
 }
 
-function warningLines({ plan }: PlannedStep): readonly string[] {
-  return plan?.warnings.map((warning) => `  warning: ${warning}`) ?? [];
+function warningLines({ plan, risks }: PlannedStep): readonly string[] {
+  return (plan?.warnings ?? []).filter((warning) => !risks.includes(warning)).map((warning) => `  warning: ${warning}`);
 }
 
 function linesOf({ kind, name, action, detail, plan }: ShownStep, spared: readonly string[]): readonly string[] {

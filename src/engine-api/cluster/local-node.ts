@@ -2,6 +2,7 @@ import type { ContainerAttachments } from '../../agent/index.js';
 import {
   CA,
   Control,
+  Explain,
   Logs,
   Tunnels,
   type ListSparedRequest,
@@ -87,6 +88,8 @@ export type Resumption = Pick<NodeOptions, 'unlockKey' | 'forceNewCluster'>;
 /** Clients of the local manager. Calls are made as this node. */
 export interface ManagerAccess {
   readonly control: RpcClient<typeof Control>;
+  /** Without it, changes of services get no checks. */
+  readonly explain?: Pick<RpcClient<typeof Explain>, 'checkService'> | undefined;
   readonly ca: RpcClient<typeof CA>;
   readonly logs: RpcClient<typeof Logs>;
   readonly tunnels: RpcClient<typeof Tunnels>;
@@ -355,6 +358,7 @@ export class LocalNode {
       this.#manager = {
         channel,
         control: createClient(Control, channel),
+        explain: createClient(Explain, channel),
         ca: createClient(CA, channel),
         logs: createClient(Logs, channel),
         tunnels: createClient(Tunnels, channel),

@@ -10,6 +10,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
+import { checkServiceChange } from '../../features/deployments/client/service-checks.js';
 import { portWarnings } from '../../features/deployments/client/service-warnings.js';
 import { rollbackWarnings } from '../../features/deployments/manager/index.js';
 import { databasesLeftBy } from '../../features/data/manager/index.js';
@@ -115,18 +116,23 @@ async function createService(context: RouteContext, request: HttpRequest): Promi
   const given = serviceSpecFromJson(body, request.version, () => randomName(context.random));
   const spec = withPullOptions(await resolveNetworks(given, context, request), registryAuth(request));
   await checkLeaderKnowsAuth({ control: call.control, call: call.options }, spec);
+  const ofChecks = await checkWarnings(context, request, { spec });
   const created = call.control.createService({ spec }, call.options);
   // The warnings are made while the disk writes the service.
   const [{ service }, warnings] = await Promise.all([created, warningsOfNew(context, request, spec)]);
-  return jsonResponse(201, { ID: service?.id ?? '', ...warnings });
+  return jsonResponse(201, { ID: service?.id ?? '', ...warningsToJson([...ofChecks, ...warnings]) });
 }
 
-async function warningsOfNew(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<object> {
+async function warningsOfNew(
+  context: RouteContext,
+  request: HttpRequest,
+  spec: ServiceSpec,
+): Promise<readonly string[]> {
   const { control, options } = managerCall(context, request);
   const ofPorts = await portWarnings({ control, call: options }, spec, HOST_MODE);
   const ofManagers = await managerWarnings(context, request, spec);
   const ofOrder = await orderWarnings(control, spec, options);
-  return warningsToJson([
+  return [
     ...digestWarnings(request, spec),
     ...labelWarnings(spec),
     ...nameServerWarnings(spec),
@@ -134,7 +140,19 @@ async function warningsOfNew(context: RouteContext, request: HttpRequest, spec: 
     ...ofManagers,
     ...ofOrder,
     ...volumeWarnings(context, spec, undefined),
-  ]);
+  ];
+}
+
+/** Stock accepts these changes, so what swarmctl refuses is only a warning here. */
+async function checkWarnings(
+  context: RouteContext,
+  request: HttpRequest,
+  change: Parameters<typeof checkServiceChange>[1],
+): Promise<readonly string[]> {
+  const { manager, options } = managerCall(context, request);
+  if (manager.explain === undefined) return [];
+  const { obstacles, risks } = await checkServiceChange({ explain: manager.explain, call: options }, change);
+  return [...obstacles, ...risks];
 }
 
 /** They come last, so that the docker command ends with them. */
@@ -198,6 +216,8 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   const rollback = rollbackOption(request.query.get('rollback') ?? '');
   await checkLeaderKnowsAuth({ control, call: options }, spec);
   const ofRollback = await rollbackWarnings({ control, call: options }, spec, current);
+  const isRollback = rollback === UpdateServiceRequest_Rollback.PREVIOUS;
+  const ofChecks = await checkWarnings(context, request, { serviceId: current.id, spec, rollback: isRollback });
   const { service: stored } = await control.updateService(
     {
       serviceId: current.id,
@@ -209,11 +229,11 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   );
   const samePorts = sameEndpointSpec(spec.endpoint, current.spec?.endpoint);
   const warnings = [
-    ...ofRollback,
+    ...new Set([...ofRollback, ...ofChecks]),
     ...digestWarnings(request, spec),
     ...labelWarnings(spec),
     ...nameServerWarnings(spec),
-    ...(rollback === UpdateServiceRequest_Rollback.NONE ? networkWarnings(spec, current.spec) : []),
+    ...(isRollback ? [] : networkWarnings(spec, current.spec)),
     ...(await managerWarnings(context, request, spec)),
     ...(await orderWarnings(control, spec, options)),
     ...(samePorts ? [] : await portWarnings({ control, call: options }, spec, HOST_MODE)),

@@ -120,7 +120,7 @@ describe('the control connection', () => {
       if (answer !== undefined) answers.set(method.name, answer);
     }
     expect([...answers.keys()].sort().join(' ')).toBe(
-      'Check ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
+      'Check CheckService ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
         `ListConfigs ListData ${role === 'deploy' ? 'ListInventory ' : ''}` +
         'ListNetworks ListNodes ListResources ListSecrets ListServiceStatuses ListServices ' +
         'ListTasks ListVolumes ReadChart ReadProxy ReadTimeline ReadUsage ReadUsageHistory SearchLogs SubscribeLogs',

@@ -2,6 +2,7 @@ import { CA } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import {
   Guard,
+  guardedChecks,
   guardedControl,
   guardedLogs,
   guardedTunnels,
@@ -81,9 +82,10 @@ function onlyInSwarm(handler: HttpHandler | undefined, pass: Pass): HttpHandler 
 }
 
 function guardedNode(node: LocalSwarm, guard: Guard): LocalSwarm {
-  const { logs, tunnels, store, nodeId } = node.manager();
+  const { explain, logs, tunnels, store, nodeId } = node.manager();
   const manager = {
     control: guardedControl(guard),
+    explain: explain && guardedChecks(explain, guard),
     ca: refusingClient(CA, guard),
     logs: guardedLogs(logs, guard),
     tunnels: guardedTunnels(tunnels, guard),

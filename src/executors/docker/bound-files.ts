@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs';
-import { chmod, rm } from 'node:fs/promises';
-import { join, posix } from 'node:path';
+import { chmod, rm, writeFile } from 'node:fs/promises';
+import { dirname, join, posix } from 'node:path';
 
 import type { Dependencies } from '../../agent/exec/index.js';
 import { containerSpec } from '../../agent/exec/index.js';
 import type { Task } from '../../api/index.js';
-import { Code, SwarmError } from '../../base/index.js';
+import { Code, OneAtATime, refusal, SwarmError } from '../../base/index.js';
 import { dependencyFiles, writeDependencyFiles } from '../dependency-files.js';
 import { checkKept } from '../kept-in-memory.js';
+import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 import type { BoundFile } from './container-config.js';
 import { containerOptions } from './container-options.js';
@@ -63,4 +64,42 @@ export function hasBoundFiles(taskId: string, engine: Engine): boolean {
 /** Removes the files of {@link writeBoundFiles}. */
 export async function removeBoundFiles(taskId: string, engine: Engine): Promise<void> {
   await rm(join(engine.runtimeDir, taskId), { recursive: true, force: true });
+}
+
+/**
+ * Empty files in the place of the secrets and configs of a task that has ended. The engine mounts everything before it
+ * copies files from or to a container, and fails if a source is missing.
+ */
+export class StandInFiles {
+  readonly #turns = new OneAtATime();
+  #users = 0;
+
+  constructor(
+    private readonly taskId: string,
+    private readonly engine: Pick<Engine, 'runtimeDir'>,
+  ) {}
+
+  /**
+   * The files stay until the last copy has ended.
+   * @throws SwarmError FailedPrecondition if the path is one of them.
+   */
+  async provide({ Mounts }: Pick<ContainerInspect, 'Mounts'>, path: string): Promise<AsyncDisposable> {
+    const dir = join(this.engine.runtimeDir, this.taskId);
+    const isOwn = (source = ''): boolean => ['secrets', 'configs'].some((kind) => dirname(source) === join(dir, kind));
+    const mounts = (Mounts ?? []).filter(({ Source }) => isOwn(Source));
+    if (mounts.some(({ Destination }) => Destination === posix.resolve('/', path))) {
+      throw refusal(`${path} is a secret or config, which a task has only while it runs: start the service first`);
+    }
+    await this.#turns.run(async () => {
+      for (const { Source: source = '' } of mounts) {
+        await makeDirectories(dirname(source), 0o700);
+        if (!existsSync(source)) await writeFile(source, '');
+      }
+      this.#users++;
+    });
+    const release = async (): Promise<void> => {
+      if (--this.#users === 0) await rm(dir, { recursive: true, force: true });
+    };
+    return { [Symbol.asyncDispose]: () => this.#turns.run(release) };
+  }
 }

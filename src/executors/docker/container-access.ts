@@ -180,6 +180,12 @@ export class ContainerAccess {
   }
 }
 
+/** The path in the container, if the action copies files. */
+export function copiedPath(action: AccessAction): string | undefined {
+  if (action.case === 'writeArchive') return action.value.directory;
+  return action.case === 'statPath' || action.case === 'readArchive' ? action.value : undefined;
+}
+
 function execConfig({ command, env, user, dir, tty, size, takesInput, detach, detachKeys }: TaskExec): object {
   return {
     Cmd: command,

@@ -44,8 +44,8 @@ import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { oneOffOf } from '../../specs/job-kinds.js';
 import { isPreviewTask } from '../../specs/labels.js';
 import { portCheck, type PortCheck } from './awaited-ports.js';
-import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.js';
-import { ContainerAccess, errorOutput } from './container-access.js';
+import { hasBoundFiles, removeBoundFiles, StandInFiles, writeBoundFiles } from './bound-files.js';
+import { ContainerAccess, copiedPath, errorOutput } from './container-access.js';
 import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';
 import { removeTaskContainer } from './container-files.js';
 import { ContainerLog } from './container-logs.js';
@@ -86,6 +86,7 @@ type State = ContainerInspect['State']['Status'];
 /** Drives one task as a container of a Docker Engine. After a restart it finds the container by its name. */
 export class DockerController implements Controller {
   #task: Task;
+  #standIns: StandInFiles | undefined;
   #pull: Promise<string | undefined> | undefined;
   /** The pending creation of the container. The engine completes it even if the operation was aborted. */
   #making: Promise<unknown> = Promise.resolve();
@@ -258,6 +259,9 @@ export class DockerController implements Controller {
     }
     const asksForLog = action.case === 'attach' && action.value.noStream && hasEnded(container.State.Status);
     if (asksForLog && this.#client !== undefined) return yield* this.#client.lastErrors(signal);
+    const path = hasEnded(container.State.Status) ? copiedPath(action) : undefined;
+    this.#standIns ??= new StandInFiles(this.#task.id, this.#engine);
+    await using _ = path === undefined ? undefined : await this.#standIns.provide(container, path);
     const parts = new ContainerAccess(this.#engine.client, container, input, signal).serve(action);
     const isUnstarted = async (): Promise<boolean> => (await this.#find(signal))?.State.Status === 'created';
     yield* action.case === 'attach' ? (this.#client?.serve(parts, isUnstarted, signal) ?? parts) : parts;

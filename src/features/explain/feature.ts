@@ -3,7 +3,9 @@ import type { Feature } from '../feature.js';
 
 export const explain: Omit<Feature, 'labels'> = {
   services() {
-    const { explainTask, planService, compareSecret, rebalance } = Explain.method;
-    return [{ service: Explain, reads: [explainTask, planService, compareSecret], freshChanges: [rebalance] }];
+    const { explainTask, planService, checkService, compareSecret, rebalance } = Explain.method;
+    return [
+      { service: Explain, reads: [explainTask, planService, checkService, compareSecret], freshChanges: [rebalance] },
+    ];
   },
 };

@@ -24,6 +24,7 @@ it('repeats no change of a user', () => {
     'PlanDrain',
     'ExplainTask',
     'PlanService',
+    'CheckService',
     'CompareSecret',
   ]);
 });

@@ -88,6 +88,7 @@ export interface ContainerInspect {
     readonly RestartPolicy?: { readonly Name?: string };
     readonly Runtime?: string;
   };
+  readonly Mounts?: readonly { readonly Source?: string; readonly Destination?: string }[] | null;
   readonly NetworkSettings?: {
     readonly SandboxKey?: string;
     readonly Ports?: PortMap | null;

@@ -16,6 +16,7 @@ import { argv, Code, commandLine, compareTexts, cutAt, oneLine, refusal, SwarmEr
 import { skippedBy } from '../../../features/jobs/client/cron.js';
 import { checkOneServer } from '../../../features/data/client/second-server.js';
 import { mountsLocalVolumes } from '../../../features/data/model/index.js';
+import { checkServiceChange } from '../../../features/deployments/client/service-checks.js';
 import { portWarnings, serviceWarnings } from '../../../features/deployments/client/service-warnings.js';
 import { rollbackWarnings } from '../../../features/deployments/manager/index.js';
 import { surroundingsOf, tasksWithRuns } from '../../../features/jobs/manager/index.js';
@@ -24,7 +25,6 @@ import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { isCronJob, isDeclared, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { updateWait } from '../../../specs/waits.js';
-import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
@@ -39,6 +39,7 @@ import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { resolveService } from '../../../features/resolve.js';
 import { showRoutes } from '../routes.js';
+import { Consent, yesOption, type YesFlag } from '../service/consent.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { followService } from '../service/follow.js';
 import { createOptions, listOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../service/options.js';
@@ -67,7 +68,8 @@ const COLUMNS: readonly Column[] = [
 /** An example spec that accepts every flag, for checking flags. */
 const ANY_SPEC = create(ServiceSpecSchema, { mode: { case: 'replicated', value: {} } });
 
-type UpdateFlags = ServiceFlags & WaitFlags & { readonly yes?: boolean };
+type ChangeFlags = WaitFlags & YesFlag;
+type UpdateFlags = ServiceFlags & ChangeFlags;
 
 export function addServiceCommands(program: Program): void {
   const noun = program.noun('service', 'Services', ['svc']);
@@ -101,25 +103,24 @@ function addChanges(noun: Noun): void {
     {
       usage: 'update <service>',
       description: 'Update a service, and wait for it to converge',
-      options: [
-        ...updateOptions(),
-        ...serviceOptions(),
-        new Option('-y, --yes', 'do not prompt when a flag removes other settings (prompts appear only on a terminal)'),
-        ...WAIT_OPTIONS(),
-      ],
+      options: [...updateOptions(), ...serviceOptions(), yesOption(), ...WAIT_OPTIONS()],
     },
     (session, [given = ''], flags) => update(session, given, flags),
   );
-  noun.command<WaitFlags>(
+  noun.command<ChangeFlags>(
     {
       usage: 'scale <service=replicas...>',
       description: 'Scale replicated services',
-      options: WAIT_OPTIONS(),
+      options: [yesOption(), ...WAIT_OPTIONS()],
     },
     scale,
   );
-  noun.command<WaitFlags>(
-    { usage: 'rollback <service>', description: 'Roll a service back to its previous spec', options: WAIT_OPTIONS() },
+  noun.command<ChangeFlags>(
+    {
+      usage: 'rollback <service>',
+      description: 'Roll a service back to its previous spec',
+      options: [yesOption(), ...WAIT_OPTIONS()],
+    },
     (session, [given = ''], flags) => rollback(session, given, flags),
   );
   noun.command<WaitFlags>(
@@ -176,6 +177,7 @@ async function createService(session: Session, given: ServiceFlags & WaitFlags):
   const spec = newServiceSpec(flags, await lookUpReferences(session, flags));
   await checkOneServer(session, spec);
   await checkLeaderKnowsAuth(session, spec);
+  await new Consent(session, { yes: true }).require('Create it?', await checkServiceChange(session, { spec }));
   const { service } = await session.control.createService({ spec }, session.call);
   if (flags.ports !== undefined) await warnOfPorts(session, service);
   await finish(session, service, 'forward', given, timeoutMs);
@@ -191,7 +193,7 @@ async function restart(session: Session, given: string, flags: WaitFlags): Promi
   if (wait !== undefined) {
     await session.note(oneLine(`note: the update of ${given} ${wait.text}; until it resumes, no task is restarted`));
   }
-  await update(session, service.id, { ...flags, force: true });
+  await update(session, service.id, { ...flags, force: true, yes: true });
 }
 
 async function warnOfPorts(session: Session, service: Service | undefined): Promise<void> {
@@ -204,20 +206,14 @@ async function update(session: Session, given: string, changes: UpdateFlags): Pr
   // Check the flags before asking the cluster.
   withFlags(ANY_SPEC, flags);
   const references = await lookUpReferences(session, flags);
-  const accepted = new Set<string>();
+  const consent = new Consent(session, flags);
   const outcome = await onLatest(
     () => resolveService(session, given),
     async (service) => {
       const spec = withFlags(specOf(service), flags, references);
       if (equals(ServiceSpecSchema, specOf(service), spec)) return 'unchanged';
       const networks = await networkNames(session, flags.network === undefined ? [] : networkTargets(service.spec));
-      const effects = sideEffects(specOf(service), spec, flags, networks).filter((effect) => !accepted.has(effect));
-      await session.notes(effects, 'swarmctl: warning: ');
-      if (effects.length > 0 && session.terminal.isInputTyped && flags.yes !== true) {
-        await confirm(session, `Update ${oneLine(nameOf(service))}?`);
-      }
-      for (const effect of effects) accepted.add(effect);
-      return send(session, service, spec);
+      return send(session, service, spec, consent, sideEffects(specOf(service), spec, flags, networks));
     },
   );
   if (outcome === 'unchanged') await session.note(`service ${given}: nothing to change`);
@@ -227,14 +223,15 @@ async function update(session: Session, given: string, changes: UpdateFlags): Pr
   }
 }
 
-async function scale(session: Session, requests: readonly string[], flags: WaitFlags): Promise<void> {
+async function scale(session: Session, requests: readonly string[], flags: ChangeFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
   requests.forEach(parseScale);
   const services: (Service | undefined)[] = [];
   const sent = forEach(session, requests, async (desired) => {
     const { name, replicas } = parseScale(desired);
+    const consent = new Consent(session, flags);
     const change = (service: Service): Promise<Service | undefined> =>
-      send(session, service, withReplicas(name, specOf(service), replicas));
+      send(session, service, withReplicas(name, specOf(service), replicas), consent);
     services.push(await onLatest(() => resolveService(session, name), change));
   });
   try {
@@ -250,9 +247,11 @@ function parseScale(desired: string): { readonly name: string; readonly replicas
   return { name, replicas: parseCount(desired, text) };
 }
 
-async function rollback(session: Session, given: string, flags: WaitFlags): Promise<void> {
+async function rollback(session: Session, given: string, flags: ChangeFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
   const service = await resolveService(session, given);
+  const verdict = await checkServiceChange(session, { serviceId: service.id, spec: specOf(service), rollback: true });
+  await new Consent(session, flags).require(`Roll ${nameOf(service)} back?`, verdict);
   const reply = await session.control.updateService(
     {
       serviceId: service.id,
@@ -265,14 +264,21 @@ async function rollback(session: Session, given: string, flags: WaitFlags): Prom
   await finish(session, reply.service, 'rollback', flags, timeoutMs);
 }
 
-async function send(session: Session, service: Service, spec: ServiceSpec): Promise<Service | undefined> {
+/** @param effects what the flags remove besides. */
+async function send(
+  session: Session,
+  service: Service,
+  spec: ServiceSpec,
+  consent: Consent,
+  effects: readonly string[] = [],
+): Promise<Service | undefined> {
   await checkOneServer(session, spec, service);
   await checkLeaderKnowsAuth(session, spec);
+  const { obstacles, risks } = await checkServiceChange(session, { serviceId: service.id, spec });
+  const switches = await rollbackWarnings(session, spec, service);
+  await consent.require(`Update ${nameOf(service)}?`, { obstacles, risks: [...effects, ...risks, ...switches] });
   const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
-  const warnings = await rollbackWarnings(session, spec, service);
-  const reply = await session.control.updateService(request, session.call);
-  for (const warning of warnings) await session.note(`swarmctl: warning: ${warning}`);
-  return reply.service;
+  return (await session.control.updateService(request, session.call)).service;
 }
 
 /** Prints the service, then follows its progress unless detached. */

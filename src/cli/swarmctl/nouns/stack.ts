@@ -87,10 +87,7 @@ export function addStackCommands(program: Program, world: World): void {
         new Option('--plan', 'only show what would change'),
         showValuesOption(),
         new Option('--prune', 'remove services that are not in the revision'),
-        new Option(
-          '-y, --yes',
-          'do not prompt when a service changes to another volume (prompts appear only on a terminal)',
-        ),
+        new Option('-y, --yes', 'do not prompt after a warning (prompts appear only on a terminal)'),
         ...WAIT_OPTIONS(),
       ],
     },

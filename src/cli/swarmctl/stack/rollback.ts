@@ -30,7 +30,7 @@ export interface RollbackFlags extends WaitFlags {
   readonly yes?: boolean;
 }
 
-/** Shows the leader's plan, asks if a volume changes, rolls back and waits. */
+/** Shows the leader's plan, asks if it has risks, rolls back and waits. */
 export async function rollBack(
   session: Session,
   { stack, revision }: { readonly stack: string; readonly revision: number },
@@ -42,7 +42,7 @@ export async function rollBack(
   let asks = false;
   const agree = async (planned: PlannedRollback): Promise<void> => {
     await show(session, planned, flags);
-    asks ||= planned.volumeSwitches.length > 0 && flags.yes !== true && session.terminal.isInputTyped;
+    asks ||= planned.risks.length > 0 && flags.yes !== true && session.terminal.isInputTyped;
     if (asks) await confirm(session, `Roll ${stack} back?`);
   };
   const submission = { ...request, order: await newOrder(session, world), agree };
@@ -55,14 +55,14 @@ export async function rollBack(
 
 /** Throws if the leader would refuse it. */
 async function show(session: Session, plan: PlannedRollback, flags: RollbackFlags): Promise<void> {
-  const { stack, target, changes, obstacle, volumeSwitches } = plan;
+  const { stack, target, changes, obstacle, risks } = plan;
   await session.print(rollbackChangesText(stack.names, target, changes, flags));
   if (obstacle !== '') throw refusal(`nothing was changed: ${obstacle}`);
   for (const service of stoppedExcept(stack.services, changes.kept))
     await session.print(`${nameOf(service)}: is stopped, and starts again`);
   for (const line of fileChangeLines(await rollbackChanges(session, stack, target.number)))
     await session.print(printable(line));
-  for (const text of volumeSwitches) await session.note(oneLine(`warning: ${text}`));
+  for (const text of risks) await session.note(oneLine(`warning: ${text}`));
   for (const line of earlierDataLines(stack.deployments, target.number, session.command)) await session.note(line);
 }
 

@@ -27,6 +27,7 @@ import {
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
+import { passwordWarnings } from './restore-passwords.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
 import { refillOf } from './restore-refill.js';
@@ -73,6 +74,7 @@ export class RestorePlanner {
       throw new SwarmError(Code.NOT_FOUND, `${placeOf(first).volume}: ${first.lack}`);
     }
     const changing = volumes.filter((one) => this.#changes(one));
+    this.#plan.notes.push(...this.#passwordWarnings(changing));
     const restore = create(RestoreSchema, {
       id: this.#plan.id,
       request,
@@ -81,6 +83,16 @@ export class RestorePlanner {
     const snapshotsIn = this.#snapshotsIn.bind(this);
     const settings = await planSettings({ ...restore, request, snapshotsIn }, deps, this.signal);
     return { restore: { ...restore, settings }, notes: this.#plan.notes };
+  }
+
+  #passwordWarnings(volumes: readonly RestoredVolume[]): readonly string[] {
+    const { mode } = this.request;
+    if (mode !== RestoreMode.REPLACE && mode !== RestoreMode.UNDO) return [];
+    const listed = this.#listings.flatMap(({ snapshots }) => snapshots);
+    return volumes.flatMap((one) => {
+      const series = listed.filter(({ host, path }) => host === one.snapshot?.host && path === one.snapshot.path);
+      return this.deps.store.view((tx) => passwordWarnings(tx, one, series));
+    });
   }
 
   #withSources(placed: readonly RestoredVolume[]): Promise<readonly RestoredVolume[]> {

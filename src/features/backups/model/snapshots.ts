@@ -25,6 +25,7 @@ export const TAGS = {
   together: 'together:',
   needs: 'needs:',
   fingerprint: 'fingerprint:',
+  otherPasswords: 'other-passwords',
   volume: 'volume:',
   dump: 'dump:',
   /** What the volume took on its disk, in KiB. */
@@ -55,6 +56,8 @@ export interface Snapshot extends Series {
   readonly changesId: string;
   /** Of the database that has written the files, from `fingerprintOf`. */
   readonly fingerprint: string;
+  /** Whether that database rejected a password in its service's variables. */
+  readonly hasOtherPasswords?: boolean;
   /** The same for the backups of several volumes whose files show one instant. Empty for a volume alone. */
   readonly together: string;
   /** Where PostgreSQL had further files: the targets of links, or `pg_wal` if that was a mount point. */
@@ -227,6 +230,7 @@ function snapshotIn(printed: ResticSnapshot, changesOfRun: ResticSnapshot | unde
     run: tagValue(printed, TAGS.run) ?? '',
     changesId: changes?.id ?? '',
     fingerprint: tagValue(printed, TAGS.fingerprint) ?? '',
+    ...(has(TAGS.otherPasswords) && { hasOtherPasswords: true }),
     together: tagValue(printed, TAGS.together) ?? '',
     needs: (printed.tags ?? []).flatMap((tag) =>
       tag.startsWith(TAGS.needs) ? unescape(tag.slice(TAGS.needs.length)) : [],

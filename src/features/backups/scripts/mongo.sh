@@ -35,6 +35,7 @@ with_member() {
 }
 
 dump() {
+  [ -z "$user" ] || ! is_denied || rejected "$user"
   member=$(tool mongoexport --db local --collection system.replset 2>/dev/null | grep -o '"host":"[^"]*' | cut -d '"' -f 4)
   # With several members, each would become a set of its own.
   case $member in ''|*[!]A-Za-z0-9_.:[-]*) tool mongodump --archive; exit ;; esac

@@ -18,7 +18,17 @@ if [ -n "$MARIADB_RANDOM_ROOT_PASSWORD$MYSQL_RANDOM_ROOT_PASSWORD$(setting MARIA
   set -- --no-tablespaces --databases "$(setting MARIADB_DATABASE MYSQL_DATABASE)"
 fi
 
+# A client would prefer the password in ~/.my.cnf.
+try_passwords() {
+  ! is_denied || rejected "$user"
+  password=$(setting MARIADB_PASSWORD MYSQL_PASSWORD)
+  [ -n "$own" ] && [ -n "$password" ] && [ "$user" != "$own" ] || return 0
+  ! HOME=/nonexistent MYSQL_PWD=$password "$client" --user="$own" --execute 'SELECT 1' 2>&1 | grep -q '^ERROR 1045 ' ||
+    rejected "$own"
+}
+
 dump() {
+  try_passwords
   [ "$user" = root ] || echo "note: the password of root is not known, so the dump has only the database of $user" >&2
   ! "$dumper" --help | grep -q set-gtid-purged || set -- --set-gtid-purged=OFF "$@"
   "$dumper" --user="$user" --single-transaction --routines --events --hex-blob --max-allowed-packet=1G "$@"
@@ -35,6 +45,7 @@ is_denied() { sql --execute 'SELECT 1' 2>&1 | grep -Eq '^ERROR (1045|1698) '; }
 is_started() { ready || is_denied || { grep -Eqx 'mysqld|mariadbd' /proc/1/comm && sql --execute 'SELECT 1'; }; }
 
 check() {
+  try_passwords
   ! is_denied || passed "it refuses the service's account"
   mode=$(sql --execute 'SELECT @@read_only') || exit
   case $mode in 0|OFF) ;; *) passed 'it is read-only' ;; esac

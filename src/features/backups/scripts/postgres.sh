@@ -19,7 +19,24 @@ unset PGHOST PGHOSTADDR PGDATABASE
 started() { sed -n "$1p" "$PGDATA/postmaster.pid" 2>/dev/null; }
 [ -z "$(started 4)" ] || { PGPORT=$(started 4) PGHOST=$(started 5); export PGPORT PGHOST; }
 
+own_address() {
+  host=$(content /etc/hostname)
+  content /etc/hosts | while read -r address names; do
+    case " $names " in *" $host "*) echo "$address"; break ;; esac
+  done
+}
+
+# The official image asks for no password on its socket and on the loopback address.
+try_password() {
+  [ -n "$PGPASSWORD" ] || return 0
+  address=$(own_address)
+  case $(PGCONNECT_TIMEOUT=10 sql --host "${address:-127.0.0.1}" -c '' 2>&1 </dev/null) in
+    *'password authentication failed'*) rejected "$PGUSER" ;;
+  esac
+}
+
 dump() {
+  try_password
   [ -z "$is_superuser" ] || { pg_dumpall --no-password; exit; }
   database=$(setting POSTGRESQL_DATABASE POSTGRES_DATABASE POSTGRES_DB)
   [ "${database:-postgres}" != postgres ] || { echo 'give the service the password of postgres in POSTGRESQL_POSTGRES_PASSWORD' >&2; exit 1; }
@@ -140,6 +157,7 @@ check_files() {
 }
 
 check() {
+  try_password
   if ! is_standby=$(sql -Atc 'SELECT pg_is_in_recovery()' 2>&1); then
     case $is_standby in
       *password*|*authentication*|*pg_hba.conf*|*'role "'*|*'database "postgres" does not exist') passed "it refuses the service's account" ;;

@@ -18,6 +18,7 @@ import {
 } from '../../deployments/client/index.js';
 import type { PlanView } from '../../deployments/client/plan-view.js';
 import { newOrder } from '../../deployments/client/submit.js';
+import { lossWarnings } from '../../deployments/manager/index.js';
 import { readPreview } from '../../previews/client/previews.js';
 import { checkPreviewFlag } from '../../previews/model/renewal.js';
 import type { Images } from '../model/builds.js';
@@ -26,9 +27,8 @@ import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { describeProject } from '../model/found-projects.js';
 import { leftBehindLines, openChoice, type LargeFiles } from '../model/left-behind.js';
-import { lossWarnings } from '../model/losses.js';
 import { hostPathsOf } from '../model/mounts.js';
-import { neededServices } from '../model/named-services.js';
+import { neededServices, unsharedValues } from '../model/named-services.js';
 import { membersOf } from '../model/project.js';
 import { stackText, withImages } from '../model/stack-file.js';
 import { swarmName } from '../model/swarm-names.js';
@@ -278,6 +278,7 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
   const deployed = site.services.filter(({ spec }) => stackOf(spec) === stack);
   const obstacles = [...planned.plan.obstacles, ...takeoverObstacles(translated, planned.plan)];
   let { steps } = planned.plan;
+  const unshared = tools.services === undefined ? [] : unsharedValues(specs, steps, { project, deployed });
   if (tools.services !== undefined) {
     obstacles.push(...neededServices(specs, steps, { stack, deployed, all: Object.keys(project.services) }));
     steps = steps.filter(({ action, detail }) => action !== PlannedStep_Action.KEEP || detail !== '');
@@ -287,11 +288,14 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
     ...steps.flatMap(({ action, name }) => (action === PlannedStep_Action.REMOVE ? name : [])),
   ]);
   const before = deployed.flatMap(({ spec }) => spec ?? []);
-  const losses = lossWarnings(before, [...specs, ...before.filter((spec) => !replaced.has(nameOf({ spec })))]);
+  const after = [...specs, ...before.filter((spec) => !replaced.has(nameOf({ spec })))];
+  // An older leader does not look for them.
+  const risks = steps.flatMap((step) => step.risks);
+  const losses = lossWarnings(before, after, 'deployment').filter((text) => !risks.includes(text));
   return {
     planned: { ...planned, plan: { ...planned.plan, steps, obstacles } },
     items,
-    messages: [...messages, ...variables.notes, ...notes, ...losses],
+    messages: [...messages, ...variables.notes, ...notes, ...[...losses, ...unshared].map((text) => `warning: ${text}`)],
   };
 }
 

@@ -402,6 +402,25 @@ describe('a deployment of some services', () => {
     expect(await deploy('web migrate --plan')).toMatchObject({ code: 0 });
   });
 
+  it('warns of a new value that only some of its services would get', async () => {
+    const withName = (name: string) => ({
+      services: {
+        web: { image: 'app:1', environment: { QUEUE: name } },
+        worker: { image: 'app:1', command: ['work', `--queue=${name}`] },
+        other: { image: 'app:1' },
+      },
+    });
+    project = withName('first');
+    await deploy();
+    project = withName('second');
+    const { code, err } = await deploy('web --plan');
+    expect([code, err.match(/warning: .*QUEUE.*/g)]).toEqual([
+      0,
+      ['warning: shop_web gets the new QUEUE, but shop_worker does not: name the service worker too'],
+    ]);
+    expect((await deploy('web worker --plan')).err).not.toContain('QUEUE');
+  });
+
   it('gives no other service a new secret', async () => {
     const service = { image: 'app:1', secrets: [{ source: 'key' }] };
     project = { services: { a: service, b: service }, secrets: { key: { name: 'shop_key', file: '/p/key' } } };

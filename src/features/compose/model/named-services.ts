@@ -11,8 +11,9 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
+import { cutAt, listOf } from '../../../base/index.js';
 import { isSameImage, upstreamOf } from '../../start-order/model/index.js';
-import type { Named } from './project.js';
+import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import type { StackFile } from './stack-file.js';
 
@@ -74,5 +75,40 @@ export function neededServices(
   return all.flatMap((name) => {
     const reason = named.has(`${stack}_${name}`) ? undefined : reasons.get(`${stack}_${name}`);
     return reason === undefined ? [] : `name the service ${name} too, because ${reason}`;
+  });
+}
+
+/**
+ * Warns of new values of variables that the named services get, and that a whole deployment would give others too.
+ * @param steps the leader's plan, which may have said so already.
+ */
+export function unsharedValues(
+  specs: readonly ServiceSpec[],
+  steps: readonly PlannedStep[],
+  { project, deployed }: { readonly project: Project; readonly deployed: readonly Service[] },
+): readonly string[] {
+  const present = new Map(deployed.map((service) => [nameOf(service), service]));
+  const named = new Set(specs.map((spec) => nameOf({ spec })));
+  const others = Object.entries(project.services).flatMap(([key, { environment = {}, entrypoint, command }]) => {
+    const name = `${project.name}_${key}`;
+    const service = present.get(name);
+    if (service === undefined || named.has(name) || isJob(service)) return [];
+    const { env = [], command: program = [], args = [] } = containerOfSpec(service.spec?.task) ?? {};
+    const declared = [...Object.values(environment), ...(entrypoint ?? []), ...(command ?? [])].join('\n');
+    const running = [...env.map((variable) => cutAt(variable, '=')[1]), ...program, ...args].join('\n');
+    return { key, name, lacks: (value: string) => declared.includes(value) && !running.includes(value) };
+  });
+  return specs.flatMap((spec) => {
+    const name = nameOf({ spec });
+    const earlier = containerOfSpec(present.get(name)?.spec?.task)?.env ?? [];
+    const changed = (containerOfSpec(spec.task)?.env ?? []).filter((variable) => !earlier.includes(variable));
+    const said = steps.flatMap((step) => (step.name === name ? step.risks : [])).join();
+    return others.flatMap((other) => {
+      const variables = changed
+        .map((one) => cutAt(one, '='))
+        .flatMap(([key, value]) => (value && other.lacks(value) ? key : []));
+      if (variables.length === 0 || said.includes(other.name)) return [];
+      return `${name} gets the new ${listOf(variables)}, but ${other.name} does not: name the service ${other.key} too`;
+    });
   });
 }

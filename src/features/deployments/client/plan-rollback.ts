@@ -45,7 +45,8 @@ export interface PlannedRollback {
   readonly target: StackRevision;
   readonly changes: RollbackChanges;
   readonly basis: string;
-  readonly volumeSwitches: readonly string[];
+  /** What the rollback may break, such as a volume that takes the place of another. */
+  readonly risks: readonly string[];
   /** Empty if the rollback would be accepted. */
   readonly obstacle: string;
   /**
@@ -65,10 +66,11 @@ export async function planRollback(access: RollbackAccess, request: RollbackRequ
   const target = rollbackTarget(stack, request.revision);
   const read = { stack, target, changes: rollbackChanges(target, stack.services) };
   if (plan === undefined) return planForOlderLeader(access, request, read);
-  const { basis, volumeSwitches, obstacle } = plan;
+  const { basis, obstacle } = plan;
+  const risks = [...new Set([...plan.risks, ...plan.volumeSwitches])];
   const send: PlannedRollback['send'] = async (order, seen) =>
     (await deployments.rollbackStack({ ...request, order, basis: seen }, call)).outcome;
-  return { ...read, basis, volumeSwitches, obstacle, send };
+  return { ...read, basis, risks, obstacle, send };
 }
 
 /** An older leader makes no checks, so the leader's run here. */
@@ -91,7 +93,7 @@ async function planForOlderLeader(
       fits && (await access.deployments.rollbackStack({ ...request, order }, access.call).catch(unlessUnknown));
     return answer ? answer.outcome : rollBackByLabel(access, request, changes);
   };
-  return { ...read, basis: basisOf(stack.name, stack), volumeSwitches: verdict.switches, obstacle, send };
+  return { ...read, basis: basisOf(stack.name, stack), risks: verdict.switches, obstacle, send };
 }
 
 async function rollBackByLabel(

@@ -3,7 +3,6 @@ import {
   DeclaredStackSchema,
   Deployments,
   encodedLength,
-  RollbackPlanSchema,
   StackServicesResponseSchema,
   type DeclaredStack,
   type DeploymentOrder,
@@ -16,7 +15,7 @@ import {
   type StackServicesResponse,
   type StoreSnapshot,
 } from '../../../api/index.js';
-import { Code, invalid, isSwarmError, Pace, SwarmError, type Component } from '../../../base/index.js';
+import { Code, invalid, Pace, SwarmError, type Component } from '../../../base/index.js';
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { by, runReconciler, type Store } from '../../../store/index.js';
@@ -26,6 +25,7 @@ import { basisOf } from './basis.js';
 import type { Rehearsal, Rehearse, StackAutomation } from './deps.js';
 import { StackRevisions } from './history/stacks.js';
 import { Intake, type IntakeResult } from './intake.js';
+import { planRollback } from './plan-rollback.js';
 import { planStack, refusalOf, type DesiredStack } from './plan-stack.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 
@@ -144,22 +144,11 @@ export class DeploymentServer implements Component {
     return late;
   }
 
-  /** Makes the rollback on a copy of the swarm, so the plan is refused for whatever the rollback would be. */
   async #planRollback(request: RollbackStackRequest, signal: AbortSignal): Promise<RollbackPlan> {
-    const { store, permitsOf, readBarrier, rehearse } = this.#deps;
+    const { store, permitsOf, readBarrier } = this.#deps;
     await readBarrier(signal);
-    const swarm = store.save();
-    const rehearsal = await rehearse(swarm, () => undefined, signal);
-    rehearsal.limitTransactions();
-    const intake = new Intake({ ...rehearsal.context, store: rehearsal.store, permitsOf });
-    const plan = create(RollbackPlanSchema, { basis: basisOf(request.stack, swarm) });
-    try {
-      const outcome = await intake.rollBack({ ...request, order: undefined, basis: '' }, signal);
-      return { ...plan, volumeSwitches: outcome.case === 'accepted' ? outcome.value.volumeSwitches : [] };
-    } catch (error) {
-      if (!isSwarmError(error) || signal.aborted || error.code === Code.PERMISSION_DENIED) throw error;
-      return { ...plan, obstacle: error.message };
-    }
+    const rehearse: Rehearse = (swarm, successorOf) => this.#deps.rehearse(swarm, successorOf, signal);
+    return planRollback(store.save(), request, { rehearse, permitsOf }, signal);
   }
 }
 

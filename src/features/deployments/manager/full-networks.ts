@@ -20,14 +20,18 @@ import { storedSettings } from '../../proxy/model/index.js';
 /**
  * The networks that the deployment would overfill, whose last tasks would wait forever. It counts only the addresses
  * that are certain to be needed.
- * @param tx the swarm after the deployment.
+ * @param tx has the networks after the change.
  */
-export function fullNetworks(tx: ReadTransaction, before: readonly Service[]): readonly string[] {
+export function fullNetworks(
+  tx: ReadTransaction,
+  before: readonly Service[],
+  after = tx.find('service', by.all()),
+): readonly string[] {
   const networks = tx
     .find('network', by.all())
     .filter(({ spec }) => networkDriverScope(spec?.driverConfig) === 'global');
   const ingressId = networks.find(isIngressNetwork)?.id ?? '';
-  const [earlier, later] = [demandOf(before, ingressId), demandOf(tx.find('service', by.all()), ingressId)];
+  const [earlier, later] = [demandOf(before, ingressId), demandOf(after, ingressId)];
   const { subnetSize } = clusterPools(tx.find('cluster', by.all())[0]);
   return networks.flatMap((network) => {
     const [needed, capacity] = [later.get(network.id) ?? 0, capacityOf(network, subnetSize)];

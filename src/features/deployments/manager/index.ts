@@ -1,5 +1,9 @@
 /** Deployments of whole stacks: the leader plans them, writes them, and follows them to their end. */
 export { basisOf } from './basis.js';
+export { firstStartSecretWarnings } from './checks/first-start-variables.js';
+export { lossWarnings } from './checks/losses.js';
+export { checkServiceRequest } from './check-service.js';
+export { needsForecast } from './checks/stranded.js';
 export { DeploymentServer, type DeploymentDeps } from './deployment-server.js';
 export type { Rehearsal } from './deps.js';
 export { deployedService } from './history/stack-deployments.js';

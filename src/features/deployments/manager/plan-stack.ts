@@ -1,7 +1,6 @@
 import {
   create,
   DataRecordSchema,
-  nameOf,
   PlannedStep_Action,
   PlannedStep_Kind,
   PlannedStepSchema,
@@ -14,18 +13,14 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, LONG_STEP, refusal, type Pace, type SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { DATA_KIND, dataRecordIn, dataRecords, dataResource, volumeSwitches } from '../../data/model/index.js';
+import { DATA_KIND, dataRecordIn, dataResource } from '../../data/model/index.js';
 import { outageWarnings } from '../../proxy/model/site-states.js';
+import { forecastsOf } from './checks/change.js';
+import { checkChange, verdictOf, type CheckResult } from './checks/checks.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
-import { withFirstStartWarnings } from './first-start-variables.js';
-import { fullNetworks } from './full-networks.js';
 import { foreseeGroups, withGroupMoves } from './group-moves.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
-import { withLeftDatabases } from './left-databases.js';
 import { leftWaiting } from './left-waiting.js';
-import { rivalWriters } from './renames.js';
-import { withStranded } from './stranded.js';
-import { withTraefikClashes } from './traefik-names.js';
 import { writeItem } from './write-item.js';
 import { writePreview } from './write-preview.js';
 import { desiredServiceOf } from './write-service.js';
@@ -60,7 +55,7 @@ export async function planStack(
     // Every service would be refused for what it then lacks.
     if (item.object.case === 'service' && steps.some(({ kind, action }) => kind !== SERVICE && action === REFUSE))
       break;
-    steps.push({ ...(await planItem(item, rehearsal, writerIn)), volumeSwitches: switchesIn(item, swarm) });
+    steps.push(await planItem(item, rehearsal, writerIn));
     if (pace.isDue(LONG_STEP)) await pace.rest();
   }
   const placedLate = await rehearsal.placeWaiting();
@@ -68,20 +63,40 @@ export async function planStack(
     const kept = undeclared(tx, stack, items).map((name) =>
       create(PlannedStepSchema, { name, action: KEEP, detail: leftWaiting(name, swarm, steps) }),
     );
-    const obstacles = rivalWriters({
+    const planned = steps.flatMap(({ name, plan }) => (plan === undefined ? [] : [[name, plan.slots] as const]));
+    const results = checkChange({
+      way: 'deployment',
       stack,
       before: swarm.services,
       after: tx.find('service', by.all()),
       written: new Set(items.filter(({ object }) => object.case === 'service').map(itemName)),
-      records: dataRecords(tx),
+      tx,
+      facts: swarm,
+      forecasts: forecastsOf(new Map(planned), placedLate),
     });
-    const routed = withTraefikClashes(withFirstStartWarnings(steps, swarm, tx), swarm.services, tx);
-    const judged = withStranded(withLeftDatabases(routed.steps, swarm, tx), swarm, placedLate);
+    const byStep = Map.groupBy(results, ({ service }) => stepFor(service, steps));
+    const judged = steps.map((step) => withResults(step, byStep.get(step) ?? []));
     return create(StackPlanSchema, {
       steps: [...withGroupMoves(judged, rehearsal, tx), ...kept],
-      obstacles: [...obstacles, ...routed.obstacles, ...fullNetworks(tx, swarm.services)],
+      // Clients word the refusal for stranded tasks themselves.
+      obstacles: verdictOf(results.filter(({ stranded }) => stranded === undefined)).obstacles,
     });
   });
+}
+
+/** Older clients know no risks, so they find each among the warnings or the volume switches too. */
+function withResults(step: PlannedStep, own: readonly CheckResult[]): PlannedStep {
+  const volumeSwitches = own.filter(({ check }) => check === 'volume').map(({ text }) => text);
+  const { risks } = verdictOf(own);
+  const warnings = risks.filter((text) => !volumeSwitches.includes(text));
+  const plan = step.plan && { ...step.plan, warnings: [...step.plan.warnings, ...warnings] };
+  const stranded = own.reduce((sum, result) => sum + (result.stranded ?? 0), 0);
+  return { ...step, plan, risks, volumeSwitches, stranded };
+}
+
+/** What is about no service of the plan goes to its last step. */
+function stepFor(service: string, steps: readonly PlannedStep[]): PlannedStep | undefined {
+  return steps.find(({ kind, name }) => kind === SERVICE && name === service) ?? steps.at(-1);
 }
 
 async function planItem(
@@ -103,12 +118,6 @@ async function planItem(
     if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
     return { ...step, action: REFUSE, detail: errorText(error) };
   }
-}
-
-function switchesIn(item: StackItem, swarm: StoreSnapshot): string[] {
-  const now = swarm.services.find((service) => nameOf(service) === itemName(item));
-  if (item.object.case !== 'service' || now === undefined) return [];
-  return volumeSwitches(now, item.object.value, swarm).map(({ text }) => text);
 }
 
 function withClaims(swarm: StoreSnapshot, claims: Readonly<Record<string, string>>): StoreSnapshot {

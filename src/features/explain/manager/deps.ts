@@ -1,4 +1,4 @@
-import type { ReportedProblem, Service, ServiceSpec, Task } from '../../../api/index.js';
+import type { PlannedSlot, ReportedProblem, Service, ServiceSpec, Task } from '../../../api/index.js';
 import type { Clock } from '../../../base/index.js';
 import type { ReadTransaction, Store } from '../../../store/index.js';
 import type { SchedulerView } from './explain-task.js';
@@ -27,6 +27,17 @@ export interface ExplainDeps {
     desired: DesiredService,
   ) => { readonly before: Service | undefined; readonly after: Service };
   readonly warningsOf: (spec: Service['spec']) => readonly string[];
+  /** The checks that every change of a service passes. */
+  readonly check: (
+    tx: ReadTransaction,
+    request: ReturnType<ExplainDeps['review']> & {
+      readonly requested: ServiceSpec | undefined;
+      readonly rollback: boolean;
+      readonly slots: readonly PlannedSlot[];
+    },
+  ) => { readonly obstacles: string[]; readonly risks: string[] };
+  /** Whether those checks need to know where the new tasks would go. */
+  readonly needsForecast: (before: Service | undefined, after: Service) => boolean;
   readonly mover: Mover;
   readonly networkProblemsOf: (nodeId: string) => readonly ReportedProblem[];
 }

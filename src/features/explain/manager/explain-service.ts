@@ -34,7 +34,9 @@ export class ExplainServer {
   service(): BoundService {
     return bindService(Explain, {
       explainTask: async ({ taskId }) => this.#explainTask(taskId),
-      planService: ({ serviceId, spec, rollback }, { signal }) => this.plan({ serviceId, spec, rollback }, signal),
+      planService: ({ serviceId, spec, rollback }, { signal }) =>
+        this.#checkedPlan({ serviceId, spec, rollback }, signal),
+      checkService: ({ serviceId, spec, rollback }, { signal }) => this.#check({ serviceId, spec, rollback }, signal),
       compareSecret: async ({ secretId, data }) => ({ same: this.#hasData(secretId, data) }),
       rebalance: rebalanceHandler(this.#deps),
     });
@@ -61,7 +63,21 @@ export class ExplainServer {
 
   /** The plan as text, for clients that can only show an error. */
   async planText(desired: DesiredService, signal: AbortSignal): Promise<string> {
-    return planText(shownPlan(await this.plan(desired, signal)));
+    return planText(shownPlan(await this.#checkedPlan(desired, signal)));
+  }
+
+  async #checkedPlan(desired: DesiredService, signal: AbortSignal): Promise<PlanServiceResponse> {
+    const plan = await this.plan(desired, signal);
+    const { obstacles, risks } = await this.#check(desired, signal, plan);
+    return { ...plan, warnings: [...plan.warnings, ...obstacles, ...risks] };
+  }
+
+  async #check(desired: DesiredService, signal: AbortSignal, known?: PlanServiceResponse) {
+    const { store, review, check, needsForecast } = this.#deps;
+    const { before, after } = store.view((tx) => review(tx, desired));
+    const plan = known ?? (needsForecast(before, after) ? await this.plan(desired, signal) : undefined);
+    const request = { before, after, requested: desired.spec, rollback: desired.rollback, slots: plan?.slots ?? [] };
+    return store.view((tx) => check(tx, request));
   }
 
   /** The time that it takes reveals only the length of the data. */

@@ -17,7 +17,7 @@ import { backupFindings, trustFindings } from '../../backups/manager/index.js';
 import { dataFindings } from '../../data/manager/index.js';
 // Not through the index of that folder: swarmctl would then load the Control service at every start.
 import { deploymentFindings } from '../../deployments/manager/deployment-rules.js';
-import { traefikFindings } from '../../deployments/manager/traefik-names.js';
+import { traefikFindings } from '../../deployments/manager/checks/traefik-names.js';
 import { encryptionFindings } from '../../encryption/model/findings.js';
 import { loginFindings } from '../../logins/manager/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';

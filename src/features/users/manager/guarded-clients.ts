@@ -9,6 +9,7 @@ import {
 
 import {
   CheckRemovalResponseSchema,
+  CheckServiceResponseSchema,
   Control,
   create,
   CreateServiceRequestSchema,
@@ -141,6 +142,8 @@ function changing<I, O>(
   };
 }
 
+type ServiceChecks = Pick<RpcClient<typeof Explain>, 'checkService'>;
+
 /** A plan shows what a spec changes, so it needs the right to make that change. */
 export function guardedExplain(explain: RpcClient<typeof Explain>, guard: Guard): Partial<RpcClient<typeof Explain>> {
   return {
@@ -160,18 +163,40 @@ export function guardedExplain(explain: RpcClient<typeof Explain>, guard: Guard)
       await guard.allow((asker) => judgeStored(asker, 'secret', request.secretId ?? ''), options);
       return explain.compareSecret(request, options);
     },
-    planService: async ({ serviceId = '', spec: given, rollback = false }, options) => {
-      const spec = withStoredLogin(guard, create(ServiceSpecSchema, given), serviceId);
-      const { PREVIOUS, NONE } = UpdateServiceRequest_Rollback;
-      const update = create(UpdateServiceRequestSchema, { serviceId, spec, rollback: rollback ? PREVIOUS : NONE });
-      await guard.allow(
-        (asker) => (serviceId === '' ? judgeNew(asker, 'service', spec) : judgeServiceUpdate(asker, update)),
-        options,
-      );
-      const old = guard.swarm.store.view((tx) => tx.get('service', serviceId));
-      return explain.planService({ serviceId, spec: writtenBy(guard.user.name, spec, old?.spec), rollback }, options);
+    planService: async (request, options) => explain.planService(await allowedChange(request, guard, options), options),
+    ...guardedChecks(explain, guard),
+  };
+}
+
+/** A change that the user may not make gets no verdict. The change itself is then refused, and logged once. */
+export function guardedChecks(explain: ServiceChecks, guard: Guard): ServiceChecks {
+  return {
+    checkService: async (request, options) => {
+      try {
+        return await explain.checkService(await allowedChange(request, guard, options), options);
+      } catch (error) {
+        if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
+        return create(CheckServiceResponseSchema);
+      }
     },
   };
+}
+
+/** The request as the leader would get the change, if the user may make it. */
+async function allowedChange(
+  { serviceId = '', spec: given, rollback = false }: Parameters<ServiceChecks['checkService']>[0],
+  guard: Guard,
+  options: CallOptions,
+) {
+  const spec = withStoredLogin(guard, create(ServiceSpecSchema, given), serviceId);
+  const { PREVIOUS, NONE } = UpdateServiceRequest_Rollback;
+  const update = create(UpdateServiceRequestSchema, { serviceId, spec, rollback: rollback ? PREVIOUS : NONE });
+  await guard.allow(
+    (asker) => (serviceId === '' ? judgeNew(asker, 'service', spec) : judgeServiceUpdate(asker, update)),
+    options,
+  );
+  const old = guard.swarm.store.view((tx) => tx.get('service', serviceId));
+  return { serviceId, spec: writtenBy(guard.user.name, spec, old?.spec), rollback };
 }
 
 /**

@@ -1,5 +1,5 @@
 export { Guard } from './guard.js';
-export { guardedControl, guardedLogs, guardedTunnels, refusingClient } from './guarded-clients.js';
+export { guardedChecks, guardedControl, guardedLogs, guardedTunnels, refusingClient } from './guarded-clients.js';
 export { judgeEntry } from './judge-entry.js';
 export { ManagerUsers, type ControlClient, type ManagerUsersDeps } from './manager-users.js';
 export type { Pass } from './passes.js';

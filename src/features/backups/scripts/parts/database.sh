@@ -29,6 +29,9 @@ passed() {
   exit 0
 }
 
+# files.sh looks for these words, and marks the files of the backup.
+rejected() { echo "warning: the database rejects the password that the service's variables give user $1" >&2; }
+
 is_bitnami() { [ -n "$BITNAMI_APP_NAME" ]; }
 
 action=$1 spelled='' piece='' server_port='' server_password='' server_file='' server_set=''

@@ -170,9 +170,14 @@ fingerprint_tag() {
     echo ",fingerprint:$BACKUP_FINGERPRINT"
 }
 
+# The script of the database says so before its dump, which may then fail.
+passwords_tag() {
+  ! grep -qs 'the database rejects the password' "$pipe/notes" "$pipe/verdict" || echo ,other-passwords
+}
+
 # model/snapshots.ts explains the tags.
 finish_files() {
-  added=${1:-$state}$(fingerprint_tag)$together
+  added=${1:-$state}$(fingerprint_tag)$(passwords_tag)$together
   [ "$state" = complete,changing ] || added=$added,verified
   [ "$state" != instant ] || added=$added,split
   locked tag --quiet --tag "$pass" --remove unfinished --add "$added"

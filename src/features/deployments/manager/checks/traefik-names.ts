@@ -10,12 +10,12 @@ import {
   serviceNetworks,
   stackOf,
   type Finding,
-  type PlannedStep,
   type Service,
-} from '../../../api/index.js';
-import { remedy } from '../../../base/index.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
-import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../proxy/model/own-traefik.js';
+} from '../../../../api/index.js';
+import { remedy } from '../../../../base/index.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../../proxy/model/own-traefik.js';
+import type { Change, Objection } from './change.js';
 
 const DEFINITION = /^traefik\.(http|tcp|udp)\.(router|middleware|service)s\.([^.]+)\.(.+)$/i;
 const REMEDY =
@@ -43,26 +43,26 @@ interface Clash {
   readonly isCertain: boolean;
 }
 
-/** Refuses a deployment that would certainly take a site down, and warns of the other clashes of its services. */
-export function withTraefikClashes(
-  steps: readonly PlannedStep[],
-  before: readonly Service[],
-  after: ReadTransaction,
-): { readonly steps: readonly PlannedStep[]; readonly obstacles: readonly string[] } {
-  const known = new Set(clashesIn(before).map(({ id }) => id));
-  const own = clashesIn(after.find('service', by.all())).filter(({ services }) =>
-    steps.some(({ name, plan }) => plan !== undefined && services.includes(name)),
-  );
-  const isRefused = ({ id, isCertain }: Clash): boolean => isCertain && !known.has(id);
-  const textOf = ({ what, effect }: Clash): string => `${what}, and ${effect}: ${REMEDY}`;
-  return {
-    obstacles: own.filter(isRefused).map(textOf),
-    steps: steps.map((step) => {
-      const warnings = own.filter((clash) => !isRefused(clash) && clash.services.includes(step.name)).map(textOf);
-      if (step.plan === undefined || warnings.length === 0) return step;
-      return { ...step, plan: { ...step.plan, warnings: [...step.plan.warnings, ...warnings] } };
-    }),
-  };
+/** Finds the clashes of the written services. A deployment also repeats those that the swarm has already. */
+export function traefikClashes({
+  way,
+  before,
+  after,
+  written,
+}: Pick<Change, 'way' | 'before' | 'after' | 'written'>): readonly Objection[] {
+  const clashes = clashesIn(after);
+  const known = new Set(clashes.length === 0 ? [] : clashesIn(before).map(({ id }) => id));
+  return clashes
+    .filter(({ id }) => way === 'deployment' || !known.has(id))
+    .flatMap(({ id, services, what, effect, isCertain }) =>
+      services
+        .filter((service) => written.has(service))
+        .map((service) => ({
+          service,
+          text: `${what}, and ${effect}: ${REMEDY}`,
+          isCertain: isCertain && !known.has(id),
+        })),
+    );
 }
 
 export function traefikFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { create, ServiceSpecSchema } from '../../../api/index.js';
+import { create, ServiceSpecSchema } from '../../../../api/index.js';
 import { lossWarnings } from './losses.js';
 
 const HOST = { 'com.swarmkit.host': 'shop.example.org:80' };
@@ -23,10 +23,10 @@ it.each([
   ['the domain shop.example.org', spec(HOST), spec({ 'com.swarmkit.host': '' })],
   ['the backup schedule of the volume shop_pg', spec(BACKUP, [], 'job'), spec({})],
 ])('warns of removing %s', (what, before, after) => {
-  expect(lossWarnings([before], [after])).toEqual([`warning: this deployment removes ${what}`]);
+  expect(lossWarnings([before], [after], 'deployment')).toEqual([`this deployment removes ${what}`]);
 });
 
 it('does not warn of what only moves', () => {
   const after = [spec({}, ['PASSWORD_FILE=/run/secrets/a']), spec(HOST, [], 'front')];
-  expect(lossWarnings([spec(HOST, ['PASSWORD=a'])], after)).toEqual([]);
+  expect(lossWarnings([spec(HOST, ['PASSWORD=a'])], after, 'deployment')).toEqual([]);
 });

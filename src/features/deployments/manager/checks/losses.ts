@@ -1,13 +1,30 @@
-import { containerOfSpec, nameOf, type ServiceSpec } from '../../../api/index.js';
-import { cutAt } from '../../../base/index.js';
-import { CRON_LABEL } from '../../../specs/labels.js';
-import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
-import { AUTH_LABEL, hostsOf } from '../../proxy/model/labels.js';
+import { containerOfSpec, nameOf, stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
+import { cutAt } from '../../../../base/index.js';
+import { CRON_LABEL } from '../../../../specs/labels.js';
+import { BACKUP_OF_LABEL } from '../../../backups/model/index.js';
+import { isPasswordVariable } from '../../../data/model/passwords.js';
+import { AUTH_LABEL, hostsOf } from '../../../proxy/model/labels.js';
+import { isRollback, type Change, type Objection } from './change.js';
 
-const PASSWORD = /(PASSWORD|PASSWD|PASSPHRASE|(^|_)(PASS|SECRET|TOKEN)|_PWD|_KEY(_BASE)?)$/i;
+/** Warns of the passwords, domains and backup schedules that a stack or service has before a change, and lacks after it. */
+export function losses({ way, stack, before, after, written }: Change): readonly Objection[] {
+  const specsOf = (services: readonly Service[]): readonly ServiceSpec[] =>
+    services
+      .filter((service) => written.has(nameOf(service)) || (stack !== undefined && stackOf(service.spec) === stack))
+      .flatMap(({ spec }) => spec ?? []);
+  const [service = ''] = written;
+  return lossWarnings(specsOf(before), specsOf(after), isRollback(way) ? 'rollback' : way).map((text) => ({
+    service,
+    text,
+  }));
+}
 
-/** Warns of the passwords, domains and backup schedules that a stack has before a deployment, and lacks after it. */
-export function lossWarnings(before: readonly ServiceSpec[], after: readonly ServiceSpec[]): readonly string[] {
+/** @param subject what makes the change, such as "deployment". */
+export function lossWarnings(
+  before: readonly ServiceSpec[],
+  after: readonly ServiceSpec[],
+  subject: string,
+): readonly string[] {
   const lost = (of: (spec: ServiceSpec) => readonly string[]) => [
     ...new Set(before.flatMap(of)).difference(new Set(after.flatMap(of))),
   ];
@@ -18,7 +35,7 @@ export function lossWarnings(before: readonly ServiceSpec[], after: readonly Ser
     ...before.flatMap((spec) => lostPasswords(spec, successors.get(nameOf({ spec })) ?? spec)),
     ...lost(domainsOf).map((domain) => `the domain ${domain}`),
     ...lost(scheduledVolumes).map((volume) => `the backup schedule of the volume ${volume}`),
-  ].map((what) => `warning: this deployment removes ${what}`);
+  ].map((what) => `this ${subject} removes ${what}`);
 }
 
 function domainsOf(spec: ServiceSpec): readonly string[] {
@@ -37,7 +54,7 @@ function scheduledVolumes({ annotations }: ServiceSpec): readonly string[] {
 function lostPasswords(spec: ServiceSpec, next: ServiceSpec): readonly string[] {
   const kept = filledVariables(next);
   return filledVariables(spec)
-    .filter((name) => PASSWORD.test(name) && !kept.includes(name) && !kept.includes(`${name}_FILE`))
+    .filter((name) => isPasswordVariable(name) && !kept.includes(name) && !kept.includes(`${name}_FILE`))
     .map((name) => `the password in ${name} of ${nameOf({ spec })}`);
 }
 

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 
-import { create, PlannedStepSchema, ServiceSchema, type Service } from '../../../api/index.js';
-import { SimClock } from '../../../sim/index.js';
-import { MemoryStore } from '../../../store/index.js';
-import { traefikFindings, withTraefikClashes } from './traefik-names.js';
+import { create, ServiceSchema, type Service } from '../../../../api/index.js';
+import { SimClock } from '../../../../sim/index.js';
+import { MemoryStore } from '../../../../store/index.js';
+import { traefikClashes, traefikFindings } from './traefik-names.js';
 
 function serviceOf(name: string, labels: object, { args = [] as string[], network = 'proxy', replicas = 1n } = {}) {
   const annotations = { name, labels: { ...labels, 'com.docker.stack.namespace': name.split('_')[0] ?? '' } };
@@ -27,10 +27,12 @@ const COPY = serviceOf('staging_web', site('staging'));
 async function judge(before: readonly Service[], written: Service) {
   const store = new MemoryStore({}, { clock: new SimClock() });
   for (const service of new Set([...before, written])) await store.update((tx) => tx.create('service', service));
-  const step = create(PlannedStepSchema, { name: written.id, plan: {} });
-  const { steps, obstacles } = store.view((tx) => withTraefikClashes([step], before, tx));
+  const after = [...new Set([...before, written])];
+  const clashes = traefikClashes({ way: 'deployment', before, after, written: new Set([written.id]) });
+  const obstacles = clashes.filter(({ isCertain }) => isCertain).map(({ text }) => text);
+  const warnings = clashes.filter(({ isCertain }) => !isCertain).map(({ text }) => text);
   const found = store.view((tx) => traefikFindings(tx, 0)).map(({ severity }) => severity);
-  return { obstacles, warnings: steps[0]?.plan?.warnings ?? [], found };
+  return { obstacles, warnings, found };
 }
 
 it("refuses a second copy of a stack that would take Traefik's router away, and names it once it is there", async () => {

@@ -1,0 +1,35 @@
+import { Option } from 'commander';
+
+import { oneLine, refusal } from '../../../base/index.js';
+import type { ServiceVerdict } from '../../../features/deployments/client/service-checks.js';
+import { confirm } from '../confirm.js';
+import type { Session } from '../session.js';
+
+export interface YesFlag {
+  readonly yes?: boolean | undefined;
+}
+
+export function yesOption(): Option {
+  return new Option('-y, --yes', 'do not prompt after a warning (prompts appear only on a terminal)');
+}
+
+/** The user's consent to one change. If the change is tried again after a conflict, it asks only about new risks. */
+export class Consent {
+  readonly #accepted = new Set<string>();
+
+  constructor(
+    private readonly session: Session,
+    private readonly flags: YesFlag,
+  ) {}
+
+  /** Throws if there is an obstacle. Prints the risks, and at a terminal throws unless the user answers yes. */
+  async require(question: string, { obstacles, risks }: ServiceVerdict): Promise<void> {
+    const { session, flags } = this;
+    if (obstacles.length > 0) throw refusal(`nothing was changed: ${obstacles.join('. ')}`);
+    const unseen = [...new Set(risks).difference(this.#accepted)];
+    await session.notes(unseen, 'swarmctl: warning: ');
+    const asks = unseen.length > 0 && session.terminal.isInputTyped && flags.yes !== true;
+    if (asks) await confirm(session, oneLine(question));
+    for (const risk of unseen) this.#accepted.add(risk);
+  }
+}

@@ -1,0 +1,62 @@
+import { nameOf, stackOf, type PlannedSlot, type Service, type ServiceSpec } from '../../../api/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { DATA_KIND } from '../../data/model/index.js';
+import { withPresentNames } from '../../secret-versions/manager/index.js';
+import { revisionsOf, servicesOfStack } from '../../stacks/model/index.js';
+import { PREVIOUS, requestedRollback } from './history/stack-requests.js';
+import { defaultTarget, rollbackChanges } from './history/stack-rollback.js';
+import type { Change } from './checks/change.js';
+import { checkChange, verdictOf } from './checks/checks.js';
+
+/** A request to create, update or roll back one service, and what would come of it. */
+interface ServiceRequest {
+  readonly before: Service | undefined;
+  readonly after: Service;
+  readonly requested: ServiceSpec | undefined;
+  readonly rollback: boolean;
+  /** Empty without a forecast. */
+  readonly slots: readonly PlannedSlot[];
+}
+
+/** Runs the checks for a request to the Control service. */
+export function checkServiceRequest(tx: ReadTransaction, request: ServiceRequest): ReturnType<typeof verdictOf> {
+  const restored = restoredByLabel(tx, request);
+  const written = restored ?? [request.after];
+  const names = new Set(written.map(nameOf));
+  const before = tx.find('service', by.all());
+  const ownWay = request.rollback ? 'rollback' : 'update';
+  const change: Change = {
+    way: restored === undefined ? ownWay : 'stack rollback',
+    stack: stackOf(request.after.spec),
+    before,
+    after: [...before.filter((service) => !names.has(nameOf(service))), ...written],
+    written: names,
+    tx,
+    facts: {
+      resources: [...tx.find('resource', by.resourceKind(DATA_KIND))],
+      tasks: written.flatMap(({ id }) => tx.find('task', by.service(id))),
+      nodes: [...tx.find('node', by.all())],
+    },
+    forecasts: new Map([[nameOf(request.after), { slots: request.slots, placedLate: 0 }]]),
+  };
+  return verdictOf(checkChange(change));
+}
+
+/** The services that go back if the request's label asks for a rollback of the whole stack. */
+function restoredByLabel(tx: ReadTransaction, { requested, before }: ServiceRequest): readonly Service[] | undefined {
+  const toRevision = requestedRollback(requested, before);
+  const stack = stackOf(requested);
+  if (toRevision === undefined || stack === undefined) return undefined;
+  const revisions = revisionsOf(tx, stack);
+  const services = servicesOfStack(tx, stack);
+  const target =
+    toRevision === PREVIOUS
+      ? defaultTarget(revisions, services)
+      : revisions.find(({ number }) => number === Number(toRevision));
+  if (target === undefined) return [];
+  const { changed, created } = rollbackChanges(target, services);
+  return [
+    ...changed.map(({ earlier, now }) => ({ ...now, spec: earlier.spec })),
+    ...created.map((service) => ({ ...service, id: nameOf(service) })),
+  ].map((service) => ({ ...service, spec: service.spec && withPresentNames(tx, service.spec) }));
+}

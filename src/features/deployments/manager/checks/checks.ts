@@ -1,0 +1,67 @@
+import { fullNetworks } from '../full-networks.js';
+import type { Change, Objection, Way } from './change.js';
+import { firstStartVariables } from './first-start-variables.js';
+import { losses } from './losses.js';
+import { missingObjects } from './missing-objects.js';
+import { clientPasswords, sharedPasswords, unsavedPasswords } from './passwords.js';
+import { secondServers } from './second-servers.js';
+import { stoppedDependencies } from './stopped-dependencies.js';
+import { strandedTasks } from './stranded.js';
+import { traefikClashes } from './traefik-names.js';
+import { changedVolumes } from './volumes.js';
+
+interface Check {
+  readonly find: (change: Change) => readonly Objection[];
+  /**
+   * The ways that are refused if the objection is certain. The others warn: a rollback or a scaling is often the way
+   * out of an outage, and scripts rely on them.
+   */
+  readonly refuses: readonly Way[];
+}
+
+/** The checks that every change of a service passes. What must never be stored is refused by the admission instead. */
+export const CHECKS = {
+  'missing object': { find: missingObjects, refuses: ['rollback'] },
+  'second server': { find: secondServers, refuses: ['deployment', 'update', 'rollback'] },
+  'Traefik name': { find: traefikClashes, refuses: ['deployment'] },
+  'full network': { find: overfilledNetworks, refuses: ['deployment'] },
+  'no node': { find: strandedTasks, refuses: ['deployment'] },
+  'stopped dependency': { find: stoppedDependencies, refuses: ['deployment'] },
+  loss: { find: losses, refuses: [] },
+  'unsaved password': { find: unsavedPasswords, refuses: [] },
+  'shared password': { find: sharedPasswords, refuses: [] },
+  'client password': { find: clientPasswords, refuses: [] },
+  'database password': { find: firstStartVariables, refuses: [] },
+  volume: { find: changedVolumes, refuses: [] },
+} as const satisfies Record<string, Check>;
+
+export type CheckName = keyof typeof CHECKS;
+
+export interface CheckResult extends Objection {
+  readonly check: CheckName;
+  readonly refuses: boolean;
+}
+
+export function checkChange(change: Change): readonly CheckResult[] {
+  return (Object.entries(CHECKS) as [CheckName, Check][]).flatMap(([check, { find, refuses }]) =>
+    find(change).map((objection) => ({
+      ...objection,
+      check,
+      refuses: objection.isCertain === true && refuses.includes(change.way),
+    })),
+  );
+}
+
+/** The texts of the results: why the change is refused, and what its user must know before. */
+export function verdictOf(results: readonly CheckResult[]): { obstacles: string[]; risks: string[] } {
+  const textsOf = (some: readonly CheckResult[]): string[] => [...new Set(some.map(({ text }) => text))];
+  return {
+    obstacles: textsOf(results.filter(({ refuses }) => refuses)),
+    risks: textsOf(results.filter(({ refuses }) => !refuses)),
+  };
+}
+
+function overfilledNetworks({ tx, before, after, written }: Change): readonly Objection[] {
+  const [service = ''] = written;
+  return fullNetworks(tx, before, after).map((text) => ({ service, text, isCertain: true }));
+}

@@ -1,0 +1,78 @@
+import {
+  nameOf,
+  stackOf,
+  TaskState,
+  taskState,
+  UpdateConfig_FailureAction,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '../../../../api/index.js';
+import { listOf } from '../../../../base/index.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { dataRecord, lastServer, servedFiles } from '../../../data/model/index.js';
+import { firstStartVariablesOf } from '../../../data/model/passwords.js';
+import { revisionsOf, servicesIn, stackSettings } from '../../../stacks/model/index.js';
+import { isRollback, writtenServices, type Change, type Objection, type WrittenService } from './change.js';
+
+/** Warns of variables that a database's image reads only while its directory is empty, if they may not fit its files. */
+export function firstStartVariables(change: Change): readonly Objection[] {
+  return writtenServices(change).flatMap((written) =>
+    warningsFor(written, change).map((text) => ({ service: written.name, text })),
+  );
+}
+
+/** The same for new data of a secret, which the swarm gives to these services by itself. */
+export function firstStartSecretWarnings(services: readonly Service[], secretId: string): readonly string[] {
+  return services.flatMap(({ spec }) => {
+    const names = [...firstStartVariablesOf(spec)].flatMap(([name, value]) => (value === secretId ? name : []));
+    return names.length === 0 ? [] : warningOf(spec, names);
+  });
+}
+
+function warningsFor({ name, old, next }: WrittenService, change: Change): readonly string[] {
+  const variables = firstStartVariablesOf(next.spec);
+  const files = servedFiles(next.spec);
+  if (files === undefined || variables.size === 0) return [];
+  const servesTheFiles = ({ spec }: Service): boolean => {
+    const own = servedFiles(spec);
+    return own?.source === files.source && own.directory === files.directory;
+  };
+  // A renamed service takes over the files of the old one.
+  const server = old !== undefined && servesTheFiles(old) ? old : change.before.find(servesTheFiles);
+  if (server === undefined) {
+    // Nothing tells the variables of a server that was removed.
+    const record = dataRecord(change.tx, files.source);
+    const hasDatabase = record !== undefined && lastServer(record) !== undefined;
+    return hasDatabase ? [warningOf(next.spec, [...variables.keys()])] : [];
+  }
+  const earlier = firstStartVariablesOf(server.spec);
+  const changed = [...variables.keys()].filter((one) => earlier.get(one) !== variables.get(one));
+  if (changed.length === 0 || hasOnlyFailed(change.tx, server, files.source)) return [];
+  const rollback = `if this update fails, ${name} rolls back to the old ${listOf(changed)}, but its database does not`;
+  return [warningOf(next.spec, changed), ...(rollsBackByItself(next, change) ? [rollback] : [])];
+}
+
+function warningOf(spec: ServiceSpec | undefined, variables: readonly string[]): string {
+  return (
+    `${nameOf({ spec })} reads ${listOf(variables)} only at its first start, so the database in ` +
+    `${servedFiles(spec)?.source} stays as it is, and may lock its clients out: ` +
+    'unless it matches already, make the same change in the database, with swarmctl task exec'
+  );
+}
+
+/** A server that has only failed, as for lack of a password, has no database yet. One without tasks may well have one. */
+function hasOnlyFailed(tx: ReadTransaction, server: Service, volume: string): boolean {
+  const tasks = tx.find('task', by.service(server.id));
+  const hasServed = (task: Task): boolean => [TaskState.RUNNING, TaskState.SHUTDOWN].includes(taskState(task));
+  if (tasks.length === 0 || tasks.some(hasServed) || dataRecord(tx, volume)?.database) return false;
+  return !revisionsOf(tx, stackOf(server.spec) ?? '').some(
+    (revision) => revision.hasRun && servicesIn(revision).some((one) => nameOf(one) === nameOf(server)),
+  );
+}
+
+function rollsBackByItself({ spec }: Service, { way, stack, after }: Change): boolean {
+  if (isRollback(way)) return false;
+  if (spec?.update?.failureAction === UpdateConfig_FailureAction.ROLLBACK) return true;
+  return stackSettings(after.filter((service) => stackOf(service.spec) === stack))?.goesBack === true;
+}

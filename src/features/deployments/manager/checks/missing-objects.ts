@@ -1,0 +1,23 @@
+import { serviceNetworks } from '../../../../api/index.js';
+import { listOf } from '../../../../base/index.js';
+import { referencesOf } from '../../../secret-versions/manager/index.js';
+import { writtenServices, type Change, type Objection } from './change.js';
+
+/** Finds secrets, configs and networks that were removed. The admission checks them in all specs but a previous one. */
+export function missingObjects(change: Change): readonly Objection[] {
+  return writtenServices(change).flatMap(({ name, next }) => {
+    const networks = serviceNetworks(next.spec).map(({ target }) => ({
+      table: 'network' as const,
+      id: target,
+      name: target,
+    }));
+    const missing = [...referencesOf(next.spec), ...networks]
+      .filter(({ table, id }) => change.tx.get(table, id) === undefined)
+      .map((object) => `${object.table} ${object.name}`);
+    if (missing.length === 0) return [];
+    const text =
+      `${name} would need the removed ${listOf(missing)}, so no task could start, even with a new one of that name: ` +
+      'update or deploy the service with the earlier settings instead';
+    return { service: name, text, isCertain: true };
+  });
+}

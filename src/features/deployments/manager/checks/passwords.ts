@@ -1,0 +1,94 @@
+import { isJob, nameOf, stackOf, type Service } from '../../../../api/index.js';
+import { argv, commandLine, listOf } from '../../../../base/index.js';
+import { isCronJob, isDeclared } from '../../../../specs/job-kinds.js';
+import { firstStartVariablesOf, isForDatabase, passwordsOf } from '../../../data/model/passwords.js';
+import { storedVariables } from '../../../variables/model/records.js';
+import { isRollback, writtenServices, type Change, type Objection, type WrittenService } from './change.js';
+
+interface ChangedPassword {
+  readonly variable: string;
+  readonly before: string;
+  readonly after: string;
+}
+
+/** Warns if a service gives up a password that another service of its stack keeps. */
+export function sharedPasswords(change: Change): readonly Objection[] {
+  return writtenServices(change).flatMap((written) => {
+    const { name, next } = written;
+    const dropped = changedPasswords(written).filter(({ before }) => !holds(next, before));
+    if (dropped.length === 0) return [];
+    const peers = change.after.filter((other) => stackOf(other.spec) === change.stack && runsAgain(other));
+    const shared = dropped.filter(({ before }) => peers.some((other) => holds(other, before)));
+    if (shared.length === 0) return [];
+    const keepers = peers.filter((other) => shared.some(({ before }) => holds(other, before))).map(nameOf);
+    const text =
+      `${name} gets another password in ${listOf(shared.map(({ variable }) => variable))}, ` +
+      `but the old one stays in ${listOf(keepers)}: if they must match, change them together`;
+    return { service: name, text };
+  });
+}
+
+/** Warns if only the client of a database gets another password. Whatever the database's variables say, it may reject it. */
+export function clientPasswords(change: Change): readonly Objection[] {
+  const changed = writtenServices(change).flatMap((written) =>
+    changedPasswords(written).map((password) => ({ ...password, client: written.next })),
+  );
+  if (changed.length === 0) return [];
+  const databases = change.after.filter(
+    ({ spec }) => stackOf(spec) === change.stack && firstStartVariablesOf(spec).size > 0,
+  );
+  // If a database's password changes too, or is the one that the client gives up, another check says so.
+  const unchanged = databases.filter((database) => !changed.some(({ client }) => client === database));
+  return changed.flatMap(({ client, variable, before, after }) => {
+    if (databases.includes(client) || databases.some((database) => holds(database, before))) return [];
+    const holder = databases.find((database) => holds(database, after));
+    const meant = unchanged.filter((database) =>
+      holder === undefined ? isForDatabase(variable) : database === holder,
+    );
+    if (meant.length === 0) return [];
+    const text =
+      `${nameOf(client)} gets another password in ${variable}: ` +
+      `unless it is set already, set it in the database of ${meant.map(nameOf).join(' or ')}, with swarmctl task exec`;
+    return { service: nameOf(client), text };
+  });
+}
+
+/** Warns if a password no longer is the one that a deployment takes from the stored variables or from `.env`. */
+export function unsavedPasswords(change: Change): readonly Objection[] {
+  const { way, stack, tx } = change;
+  if (way === 'deployment' || stack === undefined) return [];
+  const changed = writtenServices(change).flatMap((written) =>
+    changedPasswords(written).map((password) => ({ ...password, service: written.name })),
+  );
+  const stored = changed.length === 0 ? [] : storedVariables(tx, stack);
+  const unsaved = changed.filter(({ after }) => !stored.some(({ value }) => value === after));
+  const service = unsaved[0]?.service;
+  if (service === undefined) return [];
+  const subject = `this ${way} changes the password in ${listOf([...new Set(unsaved.map(({ variable }) => variable))])}`;
+  const outdated = stored.filter(({ value }) => unsaved.some(({ before }) => before === value)).map(({ name }) => name);
+  if (outdated.length > 0) {
+    const set = commandLine(argv`swarmctl stack env set ${stack} ${outdated[0] ?? ''}`);
+    const text = `${subject}, but not the stored ${listOf(outdated)}, so the next deployment undoes that: run ${set}`;
+    return [{ service, text }];
+  }
+  // An update may be a part of `docker stack deploy`, which has just read the files.
+  if (!isRollback(way)) return [];
+  return [{ service, text: `${subject}, but not your files, such as .env, nor a server that checks it` }];
+}
+
+function changedPasswords({ old, next }: WrittenService): readonly ChangedPassword[] {
+  const passwords = passwordsOf(next.spec);
+  return [...passwordsOf(old?.spec)].flatMap(([variable, before]) => {
+    const after = passwords.get(variable);
+    return after === undefined || after === before ? [] : { variable, before, after };
+  });
+}
+
+function holds({ spec }: Service, password: string): boolean {
+  return [...passwordsOf(spec).values()].includes(password);
+}
+
+/** A plain job runs again only when it is deployed again. */
+function runsAgain(service: Service): boolean {
+  return isDeclared(service) && (!isJob(service) || isCronJob(service));
+}

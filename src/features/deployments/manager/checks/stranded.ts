@@ -1,0 +1,38 @@
+import { isDeepStrictEqual } from 'node:util';
+
+import { containerOfSpec, NodeStatus_State, taskState, TaskState, type Service } from '../../../../api/index.js';
+import type { Change, Objection } from './change.js';
+
+/**
+ * Finds the services with running tasks whose replacements find no node. Tasks that wait already
+ * do not count, and it does not matter which slots get the capacity that there is.
+ */
+export function strandedTasks({ facts: { tasks, nodes }, forecasts }: Change): readonly Objection[] {
+  const ready = new Set(nodes.flatMap(({ id, status }) => (status?.state === NodeStatus_State.READY ? id : [])));
+  const running = new Set(
+    tasks.flatMap((task) => (taskState(task) === TaskState.RUNNING && ready.has(task.nodeId) ? task.id : [])),
+  );
+  return [...forecasts].flatMap(([service, { slots, placedLate }]) => {
+    const starting = slots.filter(({ start }) => start !== undefined);
+    // With start-first, the old task runs until the new one does.
+    const stopped = starting.filter(
+      ({ start, stops }) => !start?.first && stops.some(({ taskId }) => running.has(taskId)),
+    );
+    const placed = starting.filter(({ start }) => start?.nodeId !== '');
+    const stranded = stopped.length - placed.length - placedLate;
+    if (stranded <= 0) return [];
+    const text = `no node can take the replacements of the running tasks of ${service}, so they would wait: check its constraints, reservations, ports and volumes`;
+    return { service, text, isCertain: true, stranded };
+  });
+}
+
+/** Whether the service asks something else of its nodes. A forecast takes a copy of the scheduler, so others get none. */
+export function needsForecast(old: Service | undefined, next: Service): boolean {
+  const needsOf = ({ spec }: Service): unknown => [
+    spec?.task?.placement,
+    spec?.task?.resources?.reservations,
+    spec?.endpoint?.ports,
+    containerOfSpec(spec?.task)?.mounts,
+  ];
+  return old !== undefined && !isDeepStrictEqual(needsOf(old), needsOf(next));
+}

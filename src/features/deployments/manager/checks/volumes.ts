@@ -1,0 +1,31 @@
+import {
+  dataRecords,
+  lastServer,
+  mountsLocalVolumes,
+  volumeSwitches,
+  VolumeUsers,
+  withUses,
+} from '../../../data/model/index.js';
+import { writtenServices, type Change, type Objection } from './change.js';
+
+/** Warns of each volume that takes the place of another, and of each database that is left without such a volume. */
+export function changedVolumes(change: Change): readonly Objection[] {
+  const switches = writtenServices(change).flatMap(({ name, old, next }) =>
+    old === undefined ? [] : volumeSwitches(old, next.spec, change.facts).map(({ text }) => ({ service: name, text })),
+  );
+  const left = leftDatabases(change).filter(({ service }) => !switches.some((one) => one.service === service));
+  return [...switches, ...left];
+}
+
+/** As when the mount is removed, or its path is mistyped. */
+function leftDatabases({ tx, before, after }: Change): readonly Objection[] {
+  const unchanged = new Set(after);
+  if (!before.some((service) => !unchanged.has(service) && mountsLocalVolumes(service))) return [];
+  const earlier = new VolumeUsers(before);
+  const later = new VolumeUsers(after);
+  return dataRecords(tx).flatMap((record) => {
+    const service = lastServer(record)?.service;
+    const isLeft = service !== undefined && withUses(tx, record, later).isLeft && !withUses(tx, record, earlier).isLeft;
+    return isLeft ? { service, text: `${service} stops using its database in volume ${record.volume}` } : [];
+  });
+}

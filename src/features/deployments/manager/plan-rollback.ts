@@ -1,0 +1,89 @@
+import {
+  create,
+  DeployedService_Change,
+  RollbackPlanSchema,
+  type Deployment,
+  type PlannedSlot,
+  type RollbackPlan,
+  type RollbackStackRequest,
+  type StoreSnapshot,
+} from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
+import { by, type Store } from '../../../store/index.js';
+import { basisOf } from './basis.js';
+import { forecastsOf, writtenServices, type Change } from './checks/change.js';
+import { checkChange, verdictOf } from './checks/checks.js';
+import { needsForecast } from './checks/stranded.js';
+import type { PermitsOf, Rehearse } from './deps.js';
+import { Intake } from './intake.js';
+
+interface PlanDeps {
+  readonly rehearse: Rehearse;
+  readonly permitsOf: PermitsOf;
+}
+
+/** Makes the rollback on a copy of the swarm, so the plan is refused for whatever the rollback would be. */
+export async function planRollback(
+  swarm: StoreSnapshot,
+  request: RollbackStackRequest,
+  { rehearse, permitsOf }: PlanDeps,
+  signal: AbortSignal,
+): Promise<RollbackPlan> {
+  const rehearsal = await rehearse(swarm, () => undefined);
+  rehearsal.limitTransactions();
+  const { store, context } = rehearsal;
+  const intake = new Intake({ ...context, store, permitsOf });
+  const plan = create(RollbackPlanSchema, { basis: basisOf(request.stack, swarm) });
+  try {
+    const outcome = await intake.rollBack({ ...request, order: undefined, basis: '' }, signal);
+    if (outcome.case !== 'accepted') return plan;
+    const risks = await risksOf(outcome.value, { swarm, store, rehearse });
+    return { ...plan, volumeSwitches: outcome.value.volumeSwitches, risks };
+  } catch (error) {
+    if (!isSwarmError(error) || signal.aborted || error.code === Code.PERMISSION_DENIED) throw error;
+    return { ...plan, obstacle: error.message };
+  }
+}
+
+interface Rehearsed extends Pick<PlanDeps, 'rehearse'> {
+  /** Before the rollback. */
+  readonly swarm: StoreSnapshot;
+  /** After it. */
+  readonly store: Store;
+}
+
+async function risksOf({ stack, services }: Deployment, rehearsed: Rehearsed): Promise<string[]> {
+  const { swarm, store } = rehearsed;
+  const restored = services.filter(({ change }) => change !== DeployedService_Change.REMOVED);
+  const change = {
+    way: 'stack rollback',
+    stack,
+    before: swarm.services,
+    after: store.view((tx) => tx.find('service', by.all())),
+    written: new Set(restored.map(({ name }) => name)),
+    facts: swarm,
+  } as const;
+  const forecasts = await forecast(change, rehearsed);
+  return store.view((tx) => verdictOf(checkChange({ ...change, tx, forecasts })).risks);
+}
+
+/** The scheduler plans on a second copy, which has lost the services that the rollback removes. */
+async function forecast(
+  change: Pick<Change, 'before' | 'after' | 'written'>,
+  { swarm, rehearse }: Rehearsed,
+): Promise<Change['forecasts']> {
+  const moving = writtenServices(change).filter(({ old, next }) => needsForecast(old, next));
+  if (moving.length === 0) return new Map();
+  const successors = new Map(change.after.map(({ id, spec }) => [id, spec]));
+  const remaining = swarm.services.filter(({ id }) => successors.has(id));
+  const rehearsal = await rehearse({ ...swarm, services: remaining }, ({ id }) => successors.get(id));
+  const slots = new Map<string, readonly PlannedSlot[]>();
+  for (const { name, next } of moving) {
+    // An update is refused for some labels that a rollback may bring back.
+    const plan = await (next.spec && rehearsal.plan(next.id, next.spec))?.catch((error: unknown) => {
+      if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
+    });
+    slots.set(name, plan?.slots ?? []);
+  }
+  return forecastsOf(slots, await rehearsal.placeWaiting());
+}
