@@ -158,7 +158,7 @@ requires(NEEDED)('a project of two files that runs under Compose on a worker wit
   step('goes back to Compose with all data, after its files have moved', async () => {
     await swarmctl('data move shop_folder.uploads --to m1');
     await customer.checkOrders();
-    await swarmctl('stack rm shop --to-compose --yes');
+    expect(await swarmctl('stack rm shop --to-compose --yes')).toContain('-f compose.yaml -f compose.prod.yaml up');
     await shell(`docker compose ${FILES} up -d`);
     await customer.checkOrders();
     expect(await running()).toBe(UNDER_COMPOSE);

@@ -199,7 +199,7 @@ function check(choice: { readonly imageStore?: 'containerd' }, compose: string):
       await run(`swarmctl stack deploy prod ${flags}`);
       for (const name of Object.keys(services))
         expect(await run(`swarmctl task exec prod_${name}.1 env`)).toContain('VERSION=old');
-      await run('swarmctl task exec prod_pulled.1 nslookup -type=a moved-loaded-1');
+      await run('swarmctl task exec prod_pulled.1 nslookup -type=a moved-loaded-1.');
     }
     expect(await run('docker service inspect prod_pulled')).toContain(`${HUB}/app:1@sha256:`);
   });

@@ -27,7 +27,7 @@ async function compare(failingPath?: string) {
     if (path.startsWith('/images')) return { Id: 'sha256:1', Config: { Volumes: { '/data': {} } } };
     if (path === '/containers/old/json') return RUNNING;
     if (path !== '/containers/trial/json') return { Id: 'trial' };
-    const { HostConfig, ...Config } = requests.find(({ body }) => body)?.body as { HostConfig: object };
+    const { HostConfig, ...Config } = (requests.find(({ body }) => body)?.body ?? {}) as { HostConfig?: object };
     return { Config, HostConfig: { ...HostConfig, Runtime: 'crun' } };
   };
   const engine = { call, callIfPresent: call, find: (path: string) => call({ method: 'GET', path }) };

@@ -1,5 +1,6 @@
 import { Takeover_State, type Takeover } from '../../../api/index.js';
-import { listOf, oneLine, shellWord } from '../../../base/index.js';
+import { commandLine, listOf, oneLine, shellWord } from '../../../base/index.js';
+import { fileFlags } from '../../../features/adoption/client/compose-start.js';
 import { projectOf } from '../../../features/adoption/model/takeovers.js';
 
 /** After a success: where the logs and files of the removed containers are. */
@@ -35,7 +36,8 @@ function containerLines(takeover: Takeover, hostname: string): readonly string[]
     .sort();
   if (missing.length > 0) lines.push(`the swarm could not find ${listOf(missing)} to start`);
   if (lines.length > 0) {
-    const remedy = `to bring it up, correct that and run docker compose up -d in ${directory}`;
+    const up = commandLine(['docker', 'compose', ...fileFlags(projectOf(takeover)), 'up', '-d']);
+    const remedy = `to bring it up, correct that and run ${up} in ${directory}`;
     return [`the Compose project ${project} does NOT run as before:`, ...lines, remedy];
   }
   const hasRun = saved?.containers.some(({ startedAt }) => startedAt !== '') === true;

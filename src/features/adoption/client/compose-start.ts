@@ -22,7 +22,8 @@ export function startLine(plan: HandbackPlan): string {
     : `${where}: ${commandLine(argv`cd ${directory}`)} && ${up}`;
 }
 
-function fileFlags({ directory, composeFiles }: HandbackPlan): string[] {
+/** The flags with which Compose, in the project's folder, reads the same files as before the takeover. */
+export function fileFlags({ directory, composeFiles }: Pick<HandbackPlan, 'directory' | 'composeFiles'>): string[] {
   const files = composeFiles.map((path) => posix.relative(directory, path));
   const [first = '', ...others] = files;
   if (USUAL_FILE.test(first) && others.length <= 1 && others.every((file) => USUAL_OVERRIDE.test(file))) return [];

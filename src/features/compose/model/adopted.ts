@@ -132,7 +132,7 @@ function withRunningImage(
     return member.service;
   remarks.note('running-image', `services.${member.name}`, 'keeps the image that it ran under Compose,', {
     about: kept.image,
-    remedy: `to run the file's, deploy once with pull_policy: ${policy} after the takeover`,
+    remedy: `to run the file's, change its tag, or deploy once with pull_policy: ${policy} after the takeover`,
   });
   return { ...rest, image: kept.image };
 }

@@ -99,6 +99,7 @@ describe('a service that depends on its host', () => {
 
   it.each<[object, Partial<DeployTarget>]>([
     [{ network_mode: 'host' }, {}],
+    [{ image: `sha256:${'1'.repeat(64)}`, volumes: [VOLUME] }, TAKEOVER],
     [GATEWAY, { isPreview: true }],
     [{ environment: { TRUSTED: '172.17.0.1/16', OTHER: '172.17.0.12' } }, TAKEOVER],
     [{ logging: { driver: 'syslog', options: { 'syslog-address': 'udp://logs:514' } } }, TAKEOVER],

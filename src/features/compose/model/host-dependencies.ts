@@ -9,6 +9,7 @@ import {
   isConstrained,
   isSpread,
   namesItsNode,
+  staysWithData,
   type DeployTarget,
 } from './placement.js';
 import type { NamedService, ProjectService } from './project.js';
@@ -63,10 +64,14 @@ function nodeFor(member: NamedService, { members, nodes }: Group, site: DeployTa
   return mayMove && acceptsTasks(node) && hasAbility(node, CONTAINERS_ABILITY) ? id : undefined;
 }
 
-function hostDependencyOf({ name, service }: NamedService, { adopted, isPreview }: DeployTarget): string | undefined {
-  if (isPreview === true) return undefined;
-  const hasRunUnderCompose = adopted?.services.includes(name) === true;
-  return hostAddressIn(service) ?? (hasRunUnderCompose ? machinePartOf(service) : undefined);
+function hostDependencyOf(member: NamedService, site: DeployTarget): string | undefined {
+  const { name, service } = member;
+  if (site.isPreview === true) return undefined;
+  const address = hostAddressIn(service);
+  if (address !== undefined || site.adopted?.services.includes(name) !== true) return address;
+  // A move of its volumes takes the image along.
+  const needsNodesImage = service.image?.startsWith('sha256:') === true && !staysWithData(member, site);
+  return machinePartOf(service) ?? (needsNodesImage ? 'an image that no registry has' : undefined);
 }
 
 function hostAddressIn({ extra_hosts, dns, environment, command }: ProjectService): string | undefined {
@@ -75,12 +80,11 @@ function hostAddressIn({ extra_hosts, dns, environment, command }: ProjectServic
 
 /** Other nodes may have these too, so they tie only a service that has used those of one server. */
 function machinePartOf(service: ProjectService): string | undefined {
-  const { network_mode, devices = [], privileged, image = '' } = service;
+  const { network_mode, devices = [], privileged } = service;
   if (network_mode === 'host' || network_mode === 'bridge') return `network_mode: ${network_mode}`;
   if (devices.length > 0) return 'devices';
   if (privileged === true) return 'privileged';
-  if (logsToMachine(service)) return `the log driver ${service.logging?.driver}`;
-  return image.startsWith('sha256:') ? 'an image that no registry has' : undefined;
+  return logsToMachine(service) ? `the log driver ${service.logging?.driver}` : undefined;
 }
 
 function logsToMachine({ logging: { driver = '', options = {} } = {} }: ProjectService): boolean {

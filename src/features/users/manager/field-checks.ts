@@ -173,7 +173,11 @@ export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope
   if (aliases.includes(short) && isNameOfOthers(short, scope)) {
     return `on a shared network, ${short} is the name of somebody else's service; rename this one`;
   }
-  const alias = aliases.find((each) => each !== short && (!isOwnName(scope, each) || isNameOfOthers(each, scope)));
+  const isFromCompose = (alias: string): boolean =>
+    scope.facts.adopted(scope.stack)?.aliases.some(({ service, name }) => service === short && name === alias) === true;
+  const isAllowed = (alias: string): boolean =>
+    (isOwnName(scope, alias) || isFromCompose(alias)) && !isNameOfOthers(alias, scope);
+  const alias = aliases.find((each) => each !== short && !isAllowed(each));
   if (alias === undefined) return undefined;
   return `on a shared network, the alias ${alias} must begin with ${scope.stack}_ and be no other service's name`;
 }

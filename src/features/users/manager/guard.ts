@@ -108,6 +108,7 @@ function withFetched(local: Facts, fetched: ReadonlyMap<string, readonly object[
     return fetched.get(key) as readonly Objects[T][] | undefined;
   };
   return {
+    adopted: (stack) => local.adopted(stack),
     proxy: () => local.proxy(),
     users: () => local.users(),
     enteredBy: (job) => local.enteredBy(job),

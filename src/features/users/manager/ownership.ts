@@ -1,5 +1,6 @@
 import {
   stackOf,
+  type AdoptedProject,
   type Annotations,
   type ProxySettings,
   type Service,
@@ -9,6 +10,7 @@ import {
 import { oneOffOf } from '../../../specs/job-kinds.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, type Objects, type ReadTransaction } from '../../../store/index.js';
+import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
 import { enteredBy } from '../../backups/model/job-author.js';
 import { dataRecord } from '../../data/model/index.js';
 import { storedSettings } from '../../proxy/model/index.js';
@@ -27,6 +29,8 @@ export interface Facts {
   named<T extends NamedTable>(table: T, name: string): Objects[T] | undefined;
   /** The stack that a recorded volume belongs to. */
   stackOfVolume(volume: string): string | undefined;
+  /** What an admin has had the stack take over from Compose. */
+  adopted(stack: string): AdoptedProject | undefined;
   proxy(): ProxySettings | undefined;
   users(): readonly User[];
   /** The service in whose container a backup job runs commands. */
@@ -44,6 +48,7 @@ export function factsIn(tx: ReadTransaction): Facts {
     stackOfVolume: (volume) => dataRecord(tx, volume)?.stack || undefined,
     all: (table) => tx.find(table, by.all()),
     named: (table, name) => tx.find(table, by.name(name))[0],
+    adopted: (stack) => adoptedProjects.get(tx, stack),
     proxy: () => storedSettings(tx),
     users: () => usersOf(tx),
     enteredBy: (job) => enteredBy(tx, job),
