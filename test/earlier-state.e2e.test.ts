@@ -375,7 +375,9 @@ function testForum(machine: () => StackHost): void {
 
   it('have their history', async () => {
     const { directory } = machine();
-    const listed = JSON.parse(readFileSync(`${directory}/history.json`, 'utf8')) as readonly { readonly what: string }[];
+    const listed = JSON.parse(readFileSync(`${directory}/history.json`, 'utf8')) as readonly {
+      readonly what: string;
+    }[];
     const texts = listed.map(({ what }) => what).filter((what) => what.includes('forum'));
     expect(texts.join()).toContain('deployment of forum succeeded');
     expect(await historyIn(`${directory}/state/swarm`)).toEqual(expect.arrayContaining(texts));

@@ -58,7 +58,7 @@ it("unlocks under the dead task's host name, with its repository and without its
     runtime: { case: 'container', value: { secrets: [secret(`${SCRATCH_FILES}0`)] } },
   });
   const spec = withContainer(PRUNE, {
-    env: ['BACKUP_PATH=/data/pg', 'RESTIC_COMPRESSION=max'],
+    env: ['BACKUP_HOST=shop', 'BACKUP_PATH=/data/pg', 'RESTIC_COMPRESSION=max'],
     labels: { [BACKUP_PIPE_LABEL]: 'load' },
     mounts: [...mounts, ...['/data/pg', '/restore/data/pg'].map((target) => create(MountSchema, { target }))],
     secrets: [...secrets, ...(containerOfSpec(carried)?.secrets ?? [])],

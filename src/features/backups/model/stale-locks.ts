@@ -11,7 +11,7 @@ import {
 import { CRON_OF_LABEL, isPreviewTask, ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { resticActionOf } from './background-jobs.js';
 import { IDLE_SCRIPT } from './disk-use.js';
-import { variableIn } from './job-settings.js';
+import { seriesIn } from './job-settings.js';
 import { BACKUP_PIPE_LABEL } from './labels.js';
 import { SCRATCH_FILES } from './pipe.js';
 import { resticTask, withContainer } from './restic-task.js';
@@ -48,7 +48,7 @@ export function unlockingTask({ spec, status }: Task): TaskSpec | undefined {
   const container = containerOfSpec(spec);
   if (spec === undefined || container === undefined) return undefined;
   const { [BACKUP_PIPE_LABEL]: _, ...labels } = container.labels;
-  const backedUpPath = variableIn(container.env, 'BACKUP_PATH');
+  const backedUpPath = seriesIn(container.env)?.path;
   const isData = ({ target }: Mount): boolean => target === backedUpPath || target.startsWith(`${RESTORE_ROOT}/`);
   const task = withContainer(spec, {
     hostname: status?.runtimeStatus.value?.containerId.slice(0, HOSTNAME_LENGTH) ?? '',
