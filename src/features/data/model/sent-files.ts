@@ -15,6 +15,9 @@ import { FOLDERS_LABEL } from '../../../specs/labels.js';
 /** A node unpacks an archive in memory. */
 export const SENT_BYTES_MAX = 256 * 2 ** 20;
 
+/** Unpacking this much takes less than a millisecond. */
+const SMALL_BYTES_MAX = 2 ** 16;
+
 const DIGEST_BYTES = 32;
 
 /** How much more than the limit is read before the first attempt to compress it. */
@@ -156,9 +159,7 @@ export function digestOfPacked(archive: Uint8Array): string {
 
 /** @throws InvalidArgument unless the archive is whole, and all its paths stay below the root. */
 export async function unpacked(archive: Uint8Array): Promise<Archive> {
-  const plain = await promisify(brotliDecompress)(archive.subarray(DIGEST_BYTES), {
-    maxOutputLength: SENT_BYTES_MAX * 1.25,
-  }).catch(() => Buffer.alloc(0));
+  const plain = await decompressed(archive.subarray(DIGEST_BYTES)).catch(() => Buffer.alloc(0));
   if (createHash('sha256').update(plain).digest('hex') !== digestOfPacked(archive)) {
     throw invalid('the files that were sent are incomplete: deploy the project again');
   }
@@ -170,6 +171,15 @@ export async function unpacked(archive: Uint8Array): Promise<Archive> {
     return { ...file, mode: file.mode & 0o777, content: plain.subarray(end, (end += size)) };
   });
   return { ...(JSON.parse(plain.toString('utf8', end) || '{}') as Omit<Archive, 'files'>), files };
+}
+
+/** Only a large archive goes to another thread. That also lets the simulator, whose time waits for none, read small ones. */
+async function decompressed(body: Uint8Array): Promise<Buffer> {
+  try {
+    return brotliDecompressSync(body, { maxOutputLength: SMALL_BYTES_MAX });
+  } catch {
+    return promisify(brotliDecompress)(body, { maxOutputLength: SENT_BYTES_MAX * 1.25 });
+  }
 }
 
 function indexIn(plain: Buffer): readonly Omit<UnreadFile, 'read'>[] {
