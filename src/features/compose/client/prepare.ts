@@ -2,6 +2,7 @@ import { checkHostPaths } from '../model/as-preview.js';
 import type { BuiltImages } from '../model/builds.js';
 import { describeProject } from '../model/found-projects.js';
 import { checkLeader, checkUsersImages } from '../model/leader.js';
+import { noteLeftVolumes } from '../model/left-volumes.js';
 import { isWithin } from '../model/mounts.js';
 import { checkNameLengths } from '../model/name-lengths.js';
 import { withNamedServices } from '../model/named-services.js';
@@ -75,6 +76,7 @@ export async function prepare(
   const project = withProjectFiles(mounted, { ...folders, site, docker: folders.checkout }, remarks);
   if (site.isRemote !== true) await noteEditedFiles(tools, project, site, remarks);
   if (site.isPreview === true) checkHostPaths(project, remarks);
+  noteLeftVolumes(project, site, remarks);
   const whole = translate(project, site, remarks);
   const file = tools.services === undefined ? whole : withNamedServices(whole, tools.services, remarks);
   // The specs are made after the build, but wrong values are refused before it.
