@@ -14,6 +14,7 @@ export const SIMULATORS = {
   migrations: { seeds: 100, about: 'a user whose migrations fail' },
   deployments: { seeds: 100, about: 'two users who deploy, interrupt and roll back at once' },
   data: { seeds: 100, about: 'a careless user with a database, and moves of volumes that fail' },
+  takeovers: { seeds: 100, about: 'a careless user who takes a Compose project over, and goes back' },
   bugs: { seeds: 10, about: 'errors in random functions of random features' },
   crowds: { seeds: 100, about: 'many tasks that compete for resources' },
   volumes: { seeds: 100, about: 'cluster volumes with faulty plugins' },

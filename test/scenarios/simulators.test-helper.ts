@@ -18,6 +18,7 @@ import { runQuorumSnapshots } from './quorum-snapshots.js';
 import { runRollout } from './rollout.js';
 import { runScenario } from './scenario.js';
 import type { SeedOptions } from './seed-run.test-helper.js';
+import { runTakeovers } from './takeovers/scenario.js';
 import { runVolumeScenario } from './volume-scenario.js';
 
 /** Machine whose complete log goes into the trace of several managers. */
@@ -41,6 +42,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   migrations: runMigrations,
   deployments: runDeployments,
   data: runData,
+  takeovers: runTakeovers,
   bugs: runBugs,
   crowds: (options) => runCrowd({ ...SMALL_CROWD, ...options }),
   volumes: ({ seed, tailLines }) => runVolumeScenario(seed, tailLines),

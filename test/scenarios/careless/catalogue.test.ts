@@ -1,18 +1,28 @@
 import { describe, expect, it } from 'vitest';
 
 import { SeededRandom } from '../../../src/sim/index.js';
+import { BACKUP_MOVES } from '../takeovers/backup-moves.js';
+import { STACK_MOVES } from '../takeovers/stack-moves.js';
+import { TAKEOVER_MOVES } from '../takeovers/takeover-moves.js';
 import { handOf, HANDS, MOVES } from './catalogue.js';
-import { REASONS } from './reasons.js';
+import { FLAG_REASONS } from './flag-reasons.js';
+import { READING, REASONS } from './reasons.js';
 import { remediesIn } from './remedies.js';
-import { COMMANDS, KEYS, ROUTES } from './tables.js';
+import { COMMANDS, flagsOf, KEYS, ROUTES } from './tables.js';
 
 describe('the moves of the careless user', () => {
-  const all = [...COMMANDS, ...ROUTES, ...KEYS];
-  const covered = MOVES.flatMap(({ covers }) => covers);
-  const excused = Object.values(REASONS).flat();
+  const flags = COMMANDS.filter((command) => !READING.includes(command)).flatMap(flagsOf);
+  const all = [...COMMANDS, ...flags, ...ROUTES, ...KEYS];
+  const covered = [...MOVES, ...TAKEOVER_MOVES, ...STACK_MOVES, ...BACKUP_MOVES].flatMap(({ covers }) => covers);
+  const excused = [...Object.values(REASONS), ...Object.values(FLAG_REASONS)].flat();
+  const isLeftOut = (one: string): boolean => !covered.includes(one) && !excused.includes(one);
 
   it('cover every command, writing route and Compose key that has no reason in reasons.ts', () => {
-    expect(all.filter((one) => !covered.includes(one) && !excused.includes(one))).toEqual([]);
+    expect([...COMMANDS, ...ROUTES, ...KEYS].filter(isLeftOut)).toEqual([]);
+  });
+
+  it('cover every flag of a writing command that has no reason in reasons.ts or flag-reasons.ts', () => {
+    expect(flags.filter(isLeftOut)).toEqual([]);
   });
 
   it('and the reasons name only what exists', () => {

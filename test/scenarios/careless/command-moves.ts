@@ -2,7 +2,8 @@ import assert from 'node:assert';
 
 import { DATA_PATH, IMAGE, MISTYPED_IMAGE, serverVariables, volumesOf } from './project.js';
 import { remediesOf } from './remedies.js';
-import { activateLater, disturb, otherNode, scaleBackLater, withoutHarm } from './steps.js';
+import { activateLater, otherNode, scaleBackLater, withoutHarm } from './steps.js';
+import { usesIn } from './tables.js';
 import type { CarelessUser, Move } from './user.js';
 
 /** Lines of `data move`. */
@@ -16,6 +17,32 @@ export const MOVE_MOMENTS = [
   /^copying the last/m,
   /^(comparing [^.]+ on|copying the last changes in wal)/m,
 ] as const;
+
+/** Flags with which a second server would run several times, or away from the volume. */
+const WRONG_CREATIONS = [
+  '--replicas 2 --replicas-max-per-node 1',
+  '--mode global',
+  '--constraint node.role==manager',
+  '--label com.swarmkit.data=stay',
+];
+
+/** Flags that change how many servers run, where, on which files, or how one follows the other. */
+const WRONG_UPDATES = [
+  '--force',
+  '--name shop99_db99',
+  '--replicas 2 --replicas-max-per-node 1',
+  '--constraint-add node.role==manager',
+  '--constraint-rm node.role==manager --placement-pref spread=node.labels.n --force',
+  '--placement-pref-add spread=node.id --placement-pref-rm spread=node.labels.n --force',
+  '--label-rm com.docker.stack.namespace',
+  '--label-add com.docker.stack.namespace=shop99',
+  '--env-rm PGDATA',
+  `--mount-rm ${DATA_PATH}`,
+  `--tmpfs ${DATA_PATH}`,
+  '--args postgress --update-on-failure rollback --rollback-order start-first',
+  '--args postgress --update-on-failure continue --restart-condition none',
+  '--stop-grace-period 1ms --force',
+];
 
 export const COMMAND_MOVES: readonly Move[] = [
   ...[2, 0].map(
@@ -31,7 +58,7 @@ export const COMMAND_MOVES: readonly Move[] = [
   ),
   {
     name: 'mistypes the image in an update',
-    covers: ['service update', 'service rollback'],
+    covers: [...usesIn('service update --image'), 'service rollback'],
     turn: 'alone',
     make: (user) =>
       withoutHarm(user, async () => {
@@ -39,31 +66,41 @@ export const COMMAND_MOVES: readonly Move[] = [
         await user.run(`service update ${user.service} --image ${MISTYPED_IMAGE}`);
       }),
   },
-  byHand('updates with start-first', 'service update', (user) => {
+  byHand('updates with start-first', 'service update --update-order --env', (user) => {
     return `${user.service} --update-order start-first --env VERSION=${user.newNumber()}`;
   }),
-  byHand('constrains the database to another node', 'service update', (user) => {
+  byHand('constrains the database to another node', 'service update --constraint', (user) => {
     return `${user.service} --constraint ${user.pick(['node.role==manager', `node.hostname!=${user.home}`])}`;
   }),
-  byHand('mounts another volume by hand', 'service update', (user) => {
+  byHand('mounts another volume by hand', 'service update --volume', (user) => {
     const [pg, wal] = volumesOf({ ...user.project, volumeSuffix: `${user.newNumber()}` });
     return `${user.service} --volume ${pg}:${DATA_PATH} ${wal === undefined ? '' : `--volume ${wal}:/wal`}`;
   }),
-  byHand('creates a second server by hand', 'service create', (user) => {
-    const variables = Object.entries(serverVariables('hand')).map(([name, value]) => `--env ${name}=${value}`);
-    return `--name hand${user.newNumber()} --image ${IMAGE} --volume ${user.volume}:${DATA_PATH} ${variables.join(' ')}`;
-  }),
+  byHand('creates a second server by hand', 'service create --name --image --volume --env', secondServer),
+  ...WRONG_CREATIONS.map((flags) =>
+    byHand(
+      `creates a second server with ${flags}`,
+      `service create ${flags}`,
+      (user) => `${secondServer(user)} ${flags}`,
+    ),
+  ),
+  ...WRONG_UPDATES.map((flags) =>
+    byHand(`updates the service with ${flags}`, `service update ${flags}`, (user) => `${user.service} ${flags}`),
+  ),
   byHand('rolls the service back', 'service rollback', (user) => user.service),
-  byHand('rolls the stack back', 'stack rollback', (user) => `${user.project.stack} ${user.pick(['', '--prune'])}`),
+  ...['', '--prune', '--to 1'].map((flags) =>
+    byHand(
+      `rolls the stack back ${flags}`.trim(),
+      `stack rollback ${flags}`,
+      (user) => `${user.project.stack} ${flags}`,
+    ),
+  ),
   byHand('removes the service', 'service remove', (user) => user.service),
   byHand('removes the stack', 'stack remove', (user) => user.project.stack),
   harmless('restarts the service', 'service restart', (user) => `--detach ${user.service}`),
   harmless('stores a variable', 'stack env set', (user) => `${user.project.stack} N=${user.newNumber()}`),
-  harmless(
-    'removes stored variables',
-    'stack env remove',
-    (user) => `${user.project.stack} ${user.pick(['N', '--all'])}`,
-  ),
+  harmless('removes a stored variable', 'stack env remove', (user) => `${user.project.stack} N`),
+  harmless('removes all stored variables', 'stack env remove --all', (user) => `${user.project.stack} --all`),
   harmless('restarts the stack', 'stack restart', (user) => `--detach ${user.project.stack}`),
   {
     name: 'stops the stack and starts it later',
@@ -75,12 +112,19 @@ export const COMMAND_MOVES: readonly Move[] = [
       await user.linger();
     },
   },
-  byHand('adds a variable', 'service update', (user) => `${user.service} --env-add N=${user.newNumber()}`),
-  byHand('replaces the labels', 'service update', (user) => `${user.service} --label n=${user.newNumber()}`),
+  byHand('adds a variable', 'service update --env-add', (user) => `${user.service} --env-add N=${user.newNumber()}`),
+  byHand('replaces the labels', 'service update --label', (user) => `${user.service} --label n=${user.newNumber()}`),
   harmless('removes the task', 'task remove', (user) => `${user.service}.1`),
   harmless('rebalances the service', 'service rebalance', (user) => user.service),
-  harmless('labels the node', 'node update', (user) => `${user.home} --add-label n=${user.newNumber()}`),
-  harmless('changes the history of tasks', 'cluster update', (user) => `--taskhistory ${user.pick([0, 1, 5])}`),
+  harmless('rebalances all services', 'service rebalance --all --budget', () => '--all --budget 2'),
+  harmless('labels the node', 'node update --label-add', (user) => `${user.home} --label-add n=${user.newNumber()}`),
+  harmless('removes a label of the node', 'node update --label-rm', (user) => `${user.home} --label-rm n`),
+  harmless('replaces the labels of the node', 'node update --label', (user) => `${user.home} --label m=1`),
+  harmless(
+    'changes the history of tasks',
+    'cluster update --taskhistory',
+    (user) => `--taskhistory ${user.pick([0, 1, 5])}`,
+  ),
   { ...harmless('forgets the volume in use', 'data forget', (user) => user.volume), turn: 'first' },
   { ...harmless('removes the node in use', 'node remove', (user) => user.home), turn: 'first' },
   {
@@ -112,10 +156,10 @@ export const COMMAND_MOVES: readonly Move[] = [
   ),
   {
     name: 'is disturbed while it empties the node',
-    covers: ['node drain'],
+    covers: usesIn('node drain --move-data'),
     make(user) {
       activateLater(user, user.home);
-      return disturb(user, user.start(`node drain ${user.home} --move-data --yes --timeout 1m`), MOVE_MOMENTS);
+      return user.disturb(user.start(`node drain ${user.home} --move-data --yes --timeout 1m`), MOVE_MOMENTS);
     },
   },
   {
@@ -128,7 +172,7 @@ export const COMMAND_MOVES: readonly Move[] = [
   },
   {
     name: 'moves the volume',
-    covers: ['data move'],
+    covers: usesIn('data move --to --replace'),
     turn: 'first',
     async make(user) {
       const node = otherNode(user);
@@ -143,12 +187,20 @@ export const COMMAND_MOVES: readonly Move[] = [
       // The others follow only while a service mounts them together.
       const volumes = user.isAsWritten && user.pick([true, false]) ? user.volume : volumesOf(user.project).join(' ');
       const flags = `--to ${otherNode(user)} --detach ${user.pick(['--replace', '--replace', '--replace', ''])}`;
-      return disturb(user, user.start(`data move ${volumes} ${flags}`), MOVE_MOMENTS);
+      return user.disturb(user.start(`data move ${volumes} ${flags}`), MOVE_MOMENTS);
+    },
+  },
+  {
+    name: 'moves the volume whatever room there is, and without patience',
+    covers: usesIn('data move --ignore-room --stall-timeout'),
+    make(user) {
+      const flags = `--to ${otherNode(user)} --replace --detach --ignore-room --stall-timeout 1s`;
+      return user.disturb(user.start(`data move ${volumesOf(user.project).join(' ')} ${flags}`), MOVE_MOMENTS);
     },
   },
   {
     name: 'removes the volume at the engine',
-    covers: ['data assign'],
+    covers: usesIn('data assign --node'),
     turn: 'alone',
     async make(user) {
       const { stage, volume, home } = user;
@@ -178,19 +230,29 @@ export async function acceptLoss(
   await user.succeed(args.join(' '));
 }
 
-/** A command that needs no correction. */
-function harmless(name: string, command: string, args: (user: CarelessUser) => string): Move {
-  return { name, covers: [command], make: (user) => user.run(`${command} ${args(user)}`) };
+function secondServer(user: CarelessUser): string {
+  const variables = Object.entries(serverVariables('hand')).map(([name, value]) => `--env ${name}=${value}`);
+  return `--name hand${user.newNumber()} --image ${IMAGE} --volume ${user.volume}:${DATA_PATH} ${variables.join(' ')}`;
+}
+
+/**
+ * A command that needs no correction.
+ * @param uses the command, and the flags that its arguments have.
+ */
+function harmless(name: string, uses: string, args: (user: CarelessUser) => string): Move {
+  const covers = usesIn(uses);
+  return { name, covers, make: (user) => user.run(`${covers[0]} ${args(user)}`) };
 }
 
 /** A command after which the swarm differs from the file. */
-function byHand(name: string, command: string, args: (user: CarelessUser) => string): Move {
+function byHand(name: string, uses: string, args: (user: CarelessUser) => string): Move {
+  const covers = usesIn(uses);
   return {
     name,
-    covers: [command],
+    covers,
     async make(user) {
       user.redeployLater();
-      await user.attempt(`${command} ${args(user)}`);
+      await user.attempt(`${covers[0]} ${args(user)}`);
       await user.linger();
     },
   };

@@ -1,8 +1,8 @@
 import assert from 'node:assert';
 
 import { composeFile, firstProject, IMAGE, MISTYPED_IMAGE, volumesOf, type Edits, type Project } from './project.js';
-import { disturb, withoutHarm } from './steps.js';
-import { keysIn } from './tables.js';
+import { withoutHarm } from './steps.js';
+import { keysIn, usesIn } from './tables.js';
 import type { CarelessUser, Move, Way } from './user.js';
 
 const WAYS: readonly Way[] = ['swarmctl', 'docker'];
@@ -71,13 +71,18 @@ export const FILE_MOVES: readonly Move[] = [
   ),
   {
     name: 'is disturbed in a deployment',
-    covers: ['stack deploy'],
+    covers: usesIn('stack deploy --file --prune --take-over'),
     async make(user) {
       user.redeployLater();
-      await disturb(user, user.start(await user.deployment(newVersion(user))), [/service \w+: /]);
+      await user.disturb(user.start(await user.deployment(newVersion(user))), [/service \w+: /]);
     },
   },
-  { name: 'removes a second copy with its volumes', covers: ['stack remove'], turn: 'alone', make: removedCopy },
+  {
+    name: 'removes a second copy with its volumes',
+    covers: usesIn('stack remove --volumes'),
+    turn: 'alone',
+    make: removedCopy,
+  },
   ...WAYS.flatMap((way): readonly Move[] => [
     {
       name: `deploys a mistyped image with ${way}`,

@@ -7,44 +7,55 @@ export const READING = list(`node ls, node inspect, node top, service plan, serv
   resource ls, resource inspect, registry ls, certificate ls, proxy status,
   stack env ls, alert ls, user ls, audit, cluster history, watch, version, completion`);
 
-/** Why a command, route or key has no move. Each is named in full, so that a new one falls into no group by itself. */
+/** Why a command with its flags, a route or a key has no move. Each is named in full, so that a new one falls into no group by itself. */
 export const REASONS: Readonly<Record<string, readonly string[]>> = {
   'It only reads.': READING,
 
-  'The last test of database.e2e.test.ts does it, after it has destroyed the node.': list(
-    'service run, data backup, data restore',
+  'The last test of database.e2e.test.ts runs a job that dumps the database with it.': list(
+    'service run --detach --timeout',
   ),
 
-  'It deletes only old copies, as test/dialogues/old-copies.test.ts checks.': list('data prune'),
+  'It has Compose read a file, and then does what stack env set does.': list('stack env import --for --replace --file'),
 
-  'It has Compose read a file, and then does what stack env set does.': list('stack env import'),
+  'The users in test/scenarios/folders run it, on the files of a project.': list('stack conflicts --take --discard'),
 
-  'The users in test/scenarios/folders run it, on the files of a project.': list('stack conflicts'),
-
-  'It needs ssh and systemd, which the tests in test/machine have.': list('node add, node upgrade'),
+  'It needs ssh and systemd, which the tests in test/machine have.': list(
+    `node add --init --restore --key-file --snapshot --manager --advertise-addr --package --no-encrypt
+    --no-port-check, node upgrade --package --yes`,
+  ),
 
   'It changes who manages or belongs to the swarm. The simulator quorum and the chaos test do that.': list(
-    `node promote, node demote, cluster join-token, cluster unlock-key, cluster ca, POST /swarm/init, POST /swarm/join,
+    `node promote, node demote, cluster join-token --rotate --quiet, cluster unlock-key --rotate --quiet,
+    cluster ca --rotate --ca-cert --ca-key --external-ca --cert-expiry --detach, POST /swarm/init, POST /swarm/join,
     POST /swarm/leave, POST /swarm/unlock, POST /swarm/update`,
   ),
 
   'It concerns people and messages, and reaches no task or volume.': list(
-    `cluster dismiss, alert add, alert remove, alert test, alert mute, alert unmute, user add, user update, user renew,
-    user remove, dashboard open, dashboard link, POST /auth`,
+    `cluster dismiss, alert add --url-file --min --heartbeat, alert remove, alert test, alert mute, alert unmute,
+    user add --role --out --stack --ports --network --secret --config --volume --host --previews --preview-memory
+    --preview-constraint,
+    user update --role --stack-add --ports-add --network-add --secret-add --config-add --volume-add --host-add
+    --previews-add --stack-rm --ports-rm --network-rm --secret-rm --config-rm --volume-rm --host-rm --previews-rm
+    --preview-memory --preview-constraint, user renew --out, user remove, dashboard open --port, dashboard link --role --for, POST /auth`,
   ),
 
   'It stores an object for other programs, which no task uses.': list(
-    'extension create, extension remove, resource create, resource update, resource remove',
+    `extension create --description --label, extension remove, resource create --kind --file --payload-type --label,
+    resource update --file --payload-type --label-add --label-rm --label, resource remove`,
   ),
 
   'It concerns cluster volumes, which have the simulator volumes.': list(
-    `volume create, volume activate, volume pause, volume drain, volume update, volume remove, PUT /volumes/:name`,
+    `volume create --driver --opt --label --group --type --fs-type --mount-flag --scope --sharing --availability
+    --required-bytes --limit-bytes --secret --topology-required --topology-preferred, volume activate, volume pause,
+    volume drain, volume update --availability --label-add --label-rm --label, volume remove --force,
+    PUT /volumes/:name`,
   ),
 
   'It concerns secrets and configs. At worst they replace a task, and the simulator mistakes gets them wrong.': list(
-    `secret create, secret update, secret remove, config create, config update, config remove, POST /secrets/create,
-    POST /secrets/:id/update, DELETE /secrets/:id, POST /configs/create, POST /configs/:id/update, DELETE /configs/:id,
-    secrets, configs, services.*.secrets, services.*.configs`,
+    `secret create --file --label --driver, secret update --file --label-add --label-rm --label, secret remove,
+    config create --file --label, config update --file --label-add --label-rm --label, config remove,
+    POST /secrets/create, POST /secrets/:id/update, DELETE /secrets/:id, POST /configs/create,
+    POST /configs/:id/update, DELETE /configs/:id, secrets, configs, services.*.secrets, services.*.configs`,
   ),
 
   'It only sets up the process in its container. The judge of Compose keys covers those.': list(
@@ -56,32 +67,39 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
 
   'It shapes a network, and decides neither where a task runs nor what it mounts. The simulator networks covers those.':
     list(
-      `network create, POST /networks/create, POST /networks/:id/connect, POST /networks/:id/disconnect, networks,
-      services.*.networks, services.*.links, services.*.networks.*.aliases,
-      services.*.networks.*.ipv4_address, services.*.networks.*.ipv6_address, networks.*.enable_ipv6,
-      networks.*.ipam.config.*.aux_addresses, networks.*.ipam.config.*.gateway, networks.*.ipam.config.*.ip_range,
-      services.*.networks.*.driver_opts, networks.*.attachable, networks.*.driver, networks.*.driver_opts,
-      networks.*.external, networks.*.internal, networks.*.ipam, networks.*.labels, networks.*.name,
-      networks.*.ipam.config, networks.*.ipam.driver, networks.*.ipam.config.*.subnet, services.*.ports.*.host_ip`,
+      `network create --name --label --driver --ipam-driver --subnet --gateway --ip-range --opts --attachable
+    --internal --ingress, POST /networks/create, POST /networks/:id/connect, POST /networks/:id/disconnect,
+    networks, services.*.networks, services.*.links, services.*.networks.*.aliases,
+    services.*.networks.*.ipv4_address, services.*.networks.*.ipv6_address, networks.*.enable_ipv6,
+    networks.*.ipam.config.*.aux_addresses, networks.*.ipam.config.*.gateway, networks.*.ipam.config.*.ip_range,
+    services.*.networks.*.driver_opts, networks.*.attachable, networks.*.driver, networks.*.driver_opts,
+    networks.*.external, networks.*.internal, networks.*.ipam, networks.*.labels, networks.*.name,
+    networks.*.ipam.config, networks.*.ipam.driver, networks.*.ipam.config.*.subnet, services.*.ports.*.host_ip`,
     ),
 
   'It needs a CA or its files. The tests in src/features/proxy/manager make the mistakes.': list(
-    'certificate add, certificate order, certificate renew, certificate rm',
+    `certificate add --cert --key, certificate order --dns --env-file --resolver --image, certificate renew,
+    certificate rm`,
   ),
 
-  'It changes only the way to services, and no data. proxy.test.ts makes its mistakes.':
-    list('proxy enable, proxy disable'),
+  'It changes only the way to services, and no data. proxy.test.ts makes its mistakes.': list(
+    `proxy enable --email --acme-directory --acme-root --trusted-proxies --proxy-protocol --subnet --constraint
+    --image --http-port --https-port --upgrade --detach --timeout, proxy disable --force`,
+  ),
 
   'It makes or fetches an image. To a node, a mistake in it is the same as the mistyped image.': list(
-    `image push, registry login, registry logout, POST /build, POST /build/*, POST /commit, POST /session, POST /grpc,
-    POST /images/*, services.*.build, services.*.pull_policy`,
+    `image push --to --engine, registry login --username --password-stdin --identity-token --helper, registry logout,
+    POST /build, POST /build/*, POST /commit, POST /session, POST /grpc, POST /images/*, services.*.build,
+    services.*.pull_policy`,
   ),
 
   'The user works inside a container with it. What happens to the files there is up to the user.': list(
-    `stack exec, stack cp, stack port-forward,
-    task exec, task attach, task cp, POST /containers/:id/exec, POST /containers/:id/attach, POST /containers/:id/resize,
-    POST /containers/:id/wait, PUT /containers/:id/archive, POST /exec/:id/start, POST /exec/:id/resize, POST /exec/*,
-    PUT /containers/*`,
+    `stack exec --tty --no-tty --detach --user --env --workdir --index,
+    stack cp --follow-link --as-task-user --quiet --index, stack port-forward --index,
+    task exec --tty --no-tty --detach --user --env --workdir, task attach --no-stdin,
+    task cp --follow-link --as-task-user --quiet, POST /containers/:id/exec, POST /containers/:id/attach,
+    POST /containers/:id/resize, POST /containers/:id/wait, PUT /containers/:id/archive, POST /exec/:id/start,
+    POST /exec/:id/resize, POST /exec/*, PUT /containers/*`,
   ),
 
   'It goes to the engine, and concerns what the swarm does not run: plain containers and plugins.': list(
@@ -125,6 +143,10 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+/** `secret create --file, config remove` stands for both commands, and for the flag. */
 function list(text: string): readonly string[] {
-  return text.split(/,\s+/);
+  return text.split(/,\s+/).flatMap((entry) => {
+    const [name = '', ...flags] = entry.split(/\s+(?=--)/).map((part) => part.replaceAll(/\s+/g, ' '));
+    return [name, ...flags.map((flag) => `${name} ${flag}`)];
+  });
 }

@@ -35,30 +35,36 @@ export interface ShownService {
   readonly UpdateStatus?: { readonly State?: string };
 }
 
-/** Where the careless user acts: in the simulator, or on real engines. It also has the judges that need its files. */
-export interface Stage {
+/** A swarm with a shell, and the power switches of its nodes. */
+export interface ShellStage {
   /** The nodes that run tasks. */
   readonly nodes: readonly string[];
-  /** The volumes that production's server has written to, in order. A server without a volume has the empty name. */
-  readonly written: readonly string[];
 
-  /** Returns the path of the Compose file. */
-  save(file: object): Promise<string>;
   swarmctl(args: readonly string[]): Running;
-  docker(args: readonly string[], input?: string): Promise<Outcome>;
-  /** Calls the Engine API of the manager, or of a node. */
-  request(method: string, path: string, body?: object, node?: string): Promise<Answer>;
-  findings(): Promise<readonly Finding[]>;
 
   pass(ms: number): Promise<void>;
   /** @throws if the condition does not come true in time. */
   until(what: string, holds: () => Promise<boolean> | boolean, periodMs?: number): Promise<void>;
 
-  /** The node that has the newest files of a volume. */
-  homeOf(volume: string): string;
   shutDown(node: string): Promise<void>;
   cutPower(node: string): Promise<void>;
   boot(node: string): Promise<void>;
+}
+
+/** Where the careless user acts: in the simulator, or on real engines. It also has the judges that need its files. */
+export interface Stage extends ShellStage {
+  /** The volumes that production's server has written to, in order. A server without a volume has the empty name. */
+  readonly written: readonly string[];
+
+  /** Returns the path of the Compose file. */
+  save(file: object): Promise<string>;
+  docker(args: readonly string[], input?: string): Promise<Outcome>;
+  /** Calls the Engine API of the manager, or of a node. */
+  request(method: string, path: string, body?: object, node?: string): Promise<Answer>;
+  findings(): Promise<readonly Finding[]>;
+
+  /** The node that has the newest files of a volume. */
+  homeOf(volume: string): string;
   /** Waits until no container runs on the volume, and removes it at the engine's own socket. */
   wipe(node: string, volume: string, isMadeAnew: boolean): Promise<void>;
   /** The user has told the swarm to forget this volume, or to continue with what a node has of it. */

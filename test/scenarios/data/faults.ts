@@ -1,31 +1,41 @@
 import assert from 'node:assert';
 
 import { dataRecords, putDataRecord } from '../../../src/features/data/model/index.js';
+import type { SimExecutor } from '../../../src/sim/index.js';
 import { acceptLoss, MOVE_MOMENTS } from '../careless/command-moves.js';
 import { volumesOf } from '../careless/project.js';
-import { disturb, otherNode } from '../careless/steps.js';
+import type { MoveOf } from '../careless/shell-user.js';
+import { otherNode } from '../careless/steps.js';
 import type { CarelessUser, Move } from '../careless/user.js';
 import { NODES } from './rules.js';
 import type { SimStage } from './stage.js';
 
+/** What the faults need of a simulated swarm. */
+export interface FaultyStage {
+  readonly nodes: readonly string[];
+  executorOf(node: string): SimExecutor;
+  changeLeader(): Promise<void>;
+}
+
+type Victim = Pick<CarelessUser, 'pick' | 'powerOff' | 'boot' | 'correctLater'>;
+
 /** What goes wrong by itself, on any node. */
-export function faultsOf(stage: SimStage): readonly Move[] {
-  const { world } = stage;
-  const fault = (name: string, make: (user: CarelessUser, node: string) => Promise<unknown> | void): Move => ({
+export function faultsOf(stage: FaultyStage): readonly MoveOf<Victim>[] {
+  const fault = (name: string, make: (user: Victim, node: string) => Promise<unknown> | void): MoveOf<Victim> => ({
     name,
     covers: [],
-    make: async (user) => make(user, user.pick(NODES)),
+    make: async (user) => make(user, user.pick(stage.nodes)),
   });
   return [
     fault('gets a new leader', () => stage.changeLeader()),
     fault('loses a node', (user, node) => user.powerOff(node, false)),
     fault('loses a node for a moment', (user, node) => user.powerOff(node, false).then(() => user.boot(node))),
     fault('has tasks that crash', (_user, node) => {
-      const { executor } = world.host(node);
+      const executor = stage.executorOf(node);
       for (const id of executor.running()) executor.crash(id, 1);
     }),
     fault('has a bad disk', (user, node) => {
-      const { localVolumes } = world.host(node).executor;
+      const { localVolumes } = stage.executorOf(node);
       localVolumes.disk = user.pick(['full', 'faulty'] as const);
       user.correctLater(`disk ${node}`, async () => (localVolumes.disk = 'well'));
     }),
@@ -40,7 +50,7 @@ export function ownMovesOf(stage: SimStage): readonly Move[] {
       covers: [],
       make(user) {
         const line = `data move kv0-${user.pick([1, 2])} --to ${user.pick(NODES)} --detach ${user.pick(['--replace', ''])}`;
-        return disturb(user, user.start(line), MOVE_MOMENTS);
+        return user.disturb(user.start(line), MOVE_MOMENTS);
       },
     },
     { name: 'assigns the volumes to the wrong node', covers: [], turn: 'alone', make: wrongAssignment },

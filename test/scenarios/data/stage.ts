@@ -4,7 +4,7 @@ import { containerOfSpec, taskState, TaskState, type Finding, type Task } from '
 import { NEVER, randomInt, SILENT_LOGGER, type Random } from '../../../src/base/index.js';
 import { dataRecords } from '../../../src/features/data/model/index.js';
 import { FindingsWatch } from '../../../src/features/findings/manager/index.js';
-import type { SimScript } from '../../../src/sim/index.js';
+import type { SimExecutor, SimScript } from '../../../src/sim/index.js';
 import { by } from '../../../src/store/index.js';
 import { DialogueTrace } from '../../dialogues/trace.test-helper.js';
 import { MISTYPED_IMAGE, serviceNameOf, volumesOf, type Project } from '../careless/project.js';
@@ -12,12 +12,9 @@ import type { Answer, Outcome, Running, Stage } from '../careless/stage.js';
 import type { Note } from '../seed-run.test-helper.js';
 import { ServiceWorld } from '../service-world.js';
 import { request, runDocker, simulatedTools } from './docker.js';
+import { passUntil } from './pass-until.js';
 import { DataRules, NODES } from './rules.js';
 import { Shell } from './shell.js';
-
-/** Longer than a move, the retries of its clean-up and a restart after many failures together. */
-const WAIT_MS_MAX = 150_000;
-const POLL_MS_MIN = 200;
 
 /** Shorter than any pass of a move. */
 const ROW_PERIOD_MS = 70;
@@ -106,14 +103,12 @@ export class SimStage implements Stage {
     if (this.#broken !== undefined) throw this.#broken;
   }
 
-  async until(what: string, holds: () => Promise<boolean> | boolean, periodMs?: number): Promise<void> {
-    await this.pass(0);
-    for (let waitedMs = 0; !(await holds()); ) {
-      assert(waitedMs < WAIT_MS_MAX, `waited in vain for ${what}`);
-      const stepMs = periodMs ?? Math.max(POLL_MS_MIN, Math.floor(waitedMs / 3));
-      await this.pass(stepMs);
-      waitedMs += stepMs;
-    }
+  until(what: string, holds: () => Promise<boolean> | boolean, periodMs?: number): Promise<void> {
+    return passUntil(this, what, holds, periodMs);
+  }
+
+  executorOf(node: string): SimExecutor {
+    return this.world.host(node).executor;
   }
 
   homeOf(volume: string): string {

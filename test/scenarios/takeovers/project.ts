@@ -3,8 +3,11 @@ import { posix } from 'node:path';
 import type { SimProject, SimService } from '../../../src/sim/compose.js';
 import { DATA_PATH, IMAGE } from '../careless/project.js';
 
-/** Where the server has the project. */
-export const SERVER_DIRECTORY = '/srv/app0';
+export const PROJECT = 'app0';
+
+/** Where the server has the project, and where the user has another checkout of it. */
+export const SERVER_DIRECTORY = `/srv/${PROJECT}`;
+export const LAPTOP_DIRECTORY = `/home/ann/${PROJECT}`;
 
 /** `web` crashes in a loop if its folder has this file, under Compose too. */
 export const BROKEN_CONF = 'broken.conf';

@@ -14,8 +14,10 @@ import {
   checkoutOf,
   CRASHING_TAG,
   HANGING_TAG,
+  LAPTOP_DIRECTORY,
   MISSING_TAG,
   printed,
+  PROJECT,
   SERVER_DIRECTORY,
   type Checkout,
 } from './project.js';
@@ -98,12 +100,12 @@ export class ComposeSwarm {
     await this.cluster.wait(compose.up(printed(checkout.file, posix.basename(directory), directory), directory));
   }
 
-  composeDown(node: string, project = posix.basename(SERVER_DIRECTORY)): Promise<void> {
+  composeDown(node: string, project = PROJECT): Promise<void> {
     return this.cluster.wait(this.compose(node).down(project));
   }
 
   /** Gives the user a folder on the manager, and returns the path of its Compose file. */
-  checkOut(checkout: Checkout, directory = '/home/ann/app0'): string {
+  checkOut(checkout: Checkout, directory = LAPTOP_DIRECTORY): string {
     this.#checkouts.set(directory, checkout);
     return `${directory}/${FILE_NAME}`;
   }
