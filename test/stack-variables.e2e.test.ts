@@ -105,7 +105,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored
   });
 
   it('change only the services that a deployment names, and build no other', async () => {
-    await shell('swarmctl stack env set shop PASSWORD', { stdin: `${AWKWARD}\n` });
+    await shell('swarmctl stack env set shop PASSWORD', { stdin: AWKWARD });
     await shell('swarmctl stack env set shop MODE=stored');
     await writeFiles(server, { 'worker/Dockerfile': 'broken', '.env': `${ENV_FILES['.env']}API_KEY=sesame` });
     const said = await shell('swarmctl stack deploy shop web --yes', { cwd: server });
@@ -169,6 +169,9 @@ requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored
       `${KEY}${KEY},${TEMPLATE},1 ${TEMPLATE},`,
     );
     expect(await shell('swarmctl stack env ls keys')).not.toMatch(/ (no|unknown|unused)$/m);
+    expect(await shell('swarmctl stack env set keys INNER=a', { code: 1 })).toContain('--for keys.env INNER=');
+    await shell('swarmctl stack env set keys TEMPLATE=a UNREAD=a');
+    expect(await shell('swarmctl stack env ls keys')).toMatch(/^KEY .* yes\nTEMPLATE .* no\nUNREAD .* unused$/m);
     await writeFiles(clone, { 'keys.yaml': KEYS.replace('sleep 9999', '["worker --key ${KEY}"]') });
     expect(await shell(deploy, { code: 1 })).toMatch(/exec: "worker .*\(hidden\)/);
     await shell('swarmctl stack rm keys');
