@@ -1,8 +1,8 @@
 /** Why a flag has no move, although its command has one. Each is named with its command. */
 export const FLAG_REASONS: Readonly<Record<string, readonly string[]>> = {
   'The user adds it to every command that has it.': flags(
-    `stack deploy --yes, stack remove --yes, stack rollback --yes, service update --yes, data assign --yes,
-    data prune --yes, data restore --yes, node drain --yes`,
+    `stack deploy --yes, stack remove --yes, stack rollback --yes, service update --yes, service scale --yes,
+    service rollback --yes, data assign --yes, data prune --yes, data restore --yes, node drain --yes`,
   ),
 
   'It only says whether and how long the command waits. The user adds a limit wherever it does not detach.': flags(

@@ -92,7 +92,7 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
     if (this.side === 'stack') {
       await this.composeDown();
       if (this.used.has('stack stop')) await this.run(`stack start --detach ${stack}`);
-      await this.insist(() => this.run(`${this.deployment()} --prune --take-over --timeout 2m`));
+      await this.insist(() => this.#redeploy());
     }
     await stage.until('production to run after the last correction', () => this.#isAtRest());
     await stage.pass(STEADY_MS);
@@ -155,6 +155,14 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
   serverSettings(): readonly string[] {
     const files = this.stage.swarm.files(this.stage.home, `${SERVER_DIRECTORY}/conf`) ?? [];
     return files.filter((file) => file.endsWith('.conf'));
+  }
+
+  /** While the stack was removed, a move may have separated the volumes of a service. */
+  async #redeploy(): Promise<Outcome> {
+    const outcome = await this.run(`${this.deployment()} --prune --take-over`);
+    const [, node, volume] = /is on (\w+), but its volume (\S+) is on \w+: bring them/.exec(outcome.text) ?? [];
+    if (outcome.code !== 0 && volume !== undefined) await this.run(`data move ${volume} --to ${node} --replace`);
+    return outcome;
   }
 
   async #makeAndJudge(move: ComposeMove): Promise<void> {
