@@ -1,0 +1,65 @@
+import { expect, it } from 'vitest';
+
+import { create, NAMESPACE_LABEL, VolumeSwapSchema } from '../../../api/index.js';
+import { NEVER } from '../../../base/index.js';
+import { SimClock } from '../../../sim/clock.js';
+import { SimVolumes } from '../../../sim/local-volumes.js';
+import { oldCopyLabels, RESTORE_ASIDE_CONTENT } from '../model/index.js';
+import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
+
+const SCRATCH = 'pg.swarmkit-restore-abc';
+const ASIDE = 'pg.swarmkit-old-20270101-000000';
+
+/** The container of an ended task mounts the volume. */
+function begin(name: string) {
+  const clock = new SimClock();
+  const engine = new SimVolumes(clock);
+  engine.addUser('ended', { volumes: [name], isTask: true, isRunning: () => false });
+  const outcomeOf = async (work: Promise<unknown>): Promise<string> => {
+    const outcome = work.then(() => '', String);
+    await clock.advance(5_000);
+    return outcome;
+  };
+  const left = () => [...engine.volumes.keys(), ...engine.users.keys()];
+  return { engine, outcomeOf, left };
+}
+
+it.each([removeUnused, discardScratch])('%o deletes a volume with the containers of ended tasks', async (remove) => {
+  const { engine, outcomeOf, left } = begin(SCRATCH);
+  expect([await outcomeOf(remove(SCRATCH, engine, NEVER)), left()]).toEqual(['', []]);
+});
+
+it.each([
+  ['a stopped plain container', removeUnused, { isTask: false, isRunning: () => false }],
+  ['a running task', removeUnused, { isTask: true, isRunning: () => true }],
+  ['somebody who looks at a restored copy', discardScratch, { isTask: false, isRunning: () => false }],
+])('deletes neither a volume nor any container while it is mounted by %s', async (_, remove, user) => {
+  const { engine, outcomeOf, left } = begin(SCRATCH);
+  engine.addUser('other', { volumes: [SCRATCH], ...user });
+  expect(await outcomeOf(remove(SCRATCH, engine, NEVER))).toContain('container other mounts volume');
+  expect(left()).toEqual([SCRATCH, 'ended', 'other']);
+});
+
+it('discards no other volume than that of a restore', async () => {
+  const { engine, outcomeOf, left } = begin('pg');
+  expect(await outcomeOf(discardScratch('pg', engine, NEVER))).toContain('not one that a restore has filled');
+  expect(left()).toEqual(['pg', 'ended']);
+});
+
+it('labels the files that a restore replaces, so that they can go with their stack', async () => {
+  const { engine, outcomeOf } = begin('pg');
+  engine.ensure('pg').files.push('old');
+  engine.ensure(SCRATCH).files.push('new');
+  const swap = create(VolumeSwapSchema, {
+    id: 'r',
+    incoming: SCRATCH,
+    aside: ASIDE,
+    labels: { [NAMESPACE_LABEL]: 'shop' },
+  });
+  expect(await outcomeOf(swapFiles('pg', swap, engine, NEVER))).toBe('');
+  expect(engine.volumes.get('pg')?.files).toEqual(['new']);
+  expect(engine.volumes.get(ASIDE)).toMatchObject({
+    files: ['old'],
+    labels: oldCopyLabels(RESTORE_ASIDE_CONTENT, 'shop'),
+  });
+});
