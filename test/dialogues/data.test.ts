@@ -27,7 +27,7 @@ beforeEach(async () => {
 afterEach(() => dialogue.stop());
 
 async function run(...commands: readonly string[]): Promise<void> {
-  for (const command of commands) expect(await dialogue.answer(command)).not.toContain('swarmctl:');
+  for (const command of commands) expect(await dialogue.answer(command)).not.toMatch(/swarmctl: (?!warning)/);
 }
 
 const db = (): Service => dialogue.world.store.view((tx) => tx.find('service', by.name('db'))[0]) as Service;

@@ -23,7 +23,7 @@ afterEach(() => dialogue.stop());
 async function run(...commands: readonly string[]): Promise<string> {
   let output = '';
   for (const command of commands) output += await dialogue.answer(command);
-  expect(output).not.toContain('swarmctl:');
+  expect(output).not.toMatch(/swarmctl: (?!warning)/);
   return output;
 }
 

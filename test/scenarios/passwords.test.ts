@@ -45,8 +45,14 @@ it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
     const order: string[] = [];
     let lockouts = 0;
     for (let step = 0; step < STEPS; step++) {
-      if (random.float() < 0.3) order.push(`store ${(await shop.store(pick(PASSWORDS)), shop.stored)}`);
-      if (random.float() < 0.2 && !shop.isStopped) order.push(`alter ${(shop.inData = pick(PASSWORDS))}`);
+      if (random.float() < 0.3) {
+        await shop.store(pick(PASSWORDS));
+        order.push(`store ${shop.stored}`);
+      }
+      if (random.float() < 0.2 && !shop.isStopped) {
+        shop.inData = pick(PASSWORDS);
+        order.push(`alter ${shop.inData}`);
+      }
       // Most users repair a lockout, in the database.
       if (shop.isLockedOut && !shop.isStopped && random.float() < 0.7) {
         for (const password of PASSWORDS) if (shop.isLockedOut) shop.inData = password;

@@ -10,11 +10,13 @@ import { writtenServices, type Change, type Objection, type WrittenService } fro
 /** Finds services that get new tasks, while a service that they depend on stays stopped. */
 export function stoppedDependencies(change: Change): readonly Objection[] {
   if (!change.after.some(isStopped)) return [];
+  // A deployment starts all that it declares, unless the plan has refused one for another reason.
+  const staysStopped = (service: Service): boolean => isStopped(service) && !change.written.has(nameOf(service));
   const byName = new Map(change.after.map((service) => [nameOf(service), service]));
   return writtenServices(change).flatMap((written) => {
     const { name, next } = written;
     if (isStopped(next) || isCronJob(next)) return [];
-    const stopped = upstreamOf(next, (one) => byName.get(one)).find(({ service }) => service && isStopped(service));
+    const stopped = upstreamOf(next, (one) => byName.get(one)).find(({ service }) => service && staysStopped(service));
     if (stopped === undefined) return [];
     const mustWait = !isCleared(next, () => change.tx.find('task', by.service(next.id)));
     if (!mustWait && !startsTasks(written)) return [];
