@@ -37,9 +37,12 @@ const MEDDLING: readonly ComposeMove[] = [
   meddling('removes the stack', (user) => user.run(`stack rm ${user.stack}`)),
   meddling('stops the stack', (user) => user.run(`stack stop --detach ${user.stack}`)),
   meddling('deploys again', (user) => user.run(`${user.deployment()} --take-over`)),
-  meddling('moves the database', (user) =>
-    user.run(`data move ${PROJECT}_pg --to ${user.pick(user.stage.nodes)} --detach`),
-  ),
+  meddling('moves the database', (user) => {
+    const node = user.pick(user.stage.nodes.filter((one) => one !== user.stage.home));
+    return user.run(`data move ${PROJECT}_pg --to ${node} --detach`);
+  }),
+  meddling('goes back to Compose', (user) => user.run(`stack rm ${user.stack} --to-compose`)),
+  meddling('deletes the stack with its data', (user) => user.run(`stack rm ${user.stack} --volumes`)),
 ];
 
 export const TAKEOVER_MOVES: readonly ComposeMove[] = [
@@ -54,6 +57,12 @@ export const TAKEOVER_MOVES: readonly ComposeMove[] = [
       user.pick([true, false]) ? user.end(begin(user, mistake)) : disturbed(user, mistake),
     ),
   ),
+  {
+    ...takeover('meddles in a takeover that hangs', ADOPT, (user) =>
+      user.disturb(begin(user, { tag: HANGING_TAG }), [/_db: 1\/1/], MEDDLING),
+    ),
+    weight: 8,
+  },
   takeover('takes over a container with large files', [...ADOPT, 'stack deploy --large-files'], withLargeFiles),
   { ...takeover('creates a service while a takeover is stuck', ADOPT, createWhileStuck), turn: 'alone' },
   {
