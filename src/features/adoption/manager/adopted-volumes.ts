@@ -1,12 +1,25 @@
+import { Takeover_State } from '../../../api/index.js';
 import type { AdoptedVolumes } from '../../data/manager/deps.js';
-import { dataRecords } from '../../data/model/index.js';
+import { dataRecord, dataRecords } from '../../data/model/index.js';
+import { stillTakingOver } from '../model/admission.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isAdoptedVolume } from '../model/handback-places.js';
+import { projectOf, takeovers } from '../model/takeovers.js';
+
+const { SWITCHING, REVERTING } = Takeover_State;
 
 export const adoptedVolumes: AdoptedVolumes = {
   nodeOf: (tx, stack, { name, labels }) => {
     const adopted = adoptedProjects.get(tx, stack);
     return adopted !== undefined && isAdoptedVolume(adopted, name, labels) ? adopted.nodeId : undefined;
+  },
+  checkMayLeave: (tx, volume, nodeId) => {
+    for (const takeover of takeovers.all(tx)) {
+      const { stack, nodeId: homeId } = projectOf(takeover);
+      const mayResume = takeover.state === SWITCHING || takeover.state === REVERTING;
+      const isOwn = takeover.request?.claims.includes(volume) === true || dataRecord(tx, volume)?.stack === stack;
+      if (mayResume && isOwn && nodeId !== homeId) throw stillTakingOver(stack, takeover);
+    }
   },
   forget: (tx, random, stack, volume) => {
     const adopted = adoptedProjects.get(tx, stack);

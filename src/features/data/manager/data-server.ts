@@ -175,6 +175,8 @@ export class DataServer implements Component {
     await this.#untilConnected(request.nodeId, life.signal);
     const records = this.#deps.store.view((tx) => planMove(tx, request, this.#deps.obstacleOn));
     const volumes = records.map(({ volume }) => volume);
+    const { store, adopted } = this.#deps;
+    for (const volume of volumes) store.view((tx) => adopted?.checkMayLeave(tx, volume, request.nodeId));
     using _ = this.#claims.claim(volumes);
     this.#moves.add(life);
     try {

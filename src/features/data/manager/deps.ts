@@ -15,6 +15,8 @@ export interface TrialScheduler {
 export interface AdoptedVolumes {
   /** The node of the project, if the stack has taken a volume like this one over. Other nodes may have one too. */
   nodeOf(tx: ReadTransaction, stack: string, volume: NodeVolume): string | undefined;
+  /** Refuses to take a volume to another node while a takeover may still start Compose on its files. */
+  checkMayLeave(tx: ReadTransaction, volume: string, nodeId: string): void;
   /** After the volume was deleted. */
   forget(tx: WriteTransaction, random: Random, stack: string, volume: string): void;
 }

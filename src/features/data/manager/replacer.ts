@@ -100,6 +100,7 @@ export class Replacer {
   async check({ volume, nodeId, incoming }: Replacement, signal: AbortSignal): Promise<VolumeReport> {
     const record = this.deps.store.view((tx) => dataRecord(tx, volume));
     if (record !== undefined && isMoving(record)) throw beingChanged(record);
+    this.deps.store.view((tx) => this.deps.adopted?.checkMayLeave(tx, volume, nodeId));
     using _ = this.claims.claim([volume]);
     const target = this.on(nodeId, volume, signal);
     const state = await target.settle(record);
