@@ -14,10 +14,7 @@ export async function moveAndShow(
   session: Session,
   request: Parameters<typeof moveVolumes>[1],
   nodeName: string,
-  {
-    detach = false,
-    timeoutMs,
-  }: { readonly detach?: boolean | undefined; readonly timeoutMs?: number | undefined } = {},
+  { detach = false }: { readonly detach?: boolean | undefined } = {},
 ): Promise<readonly string[]> {
   const moving = moveVolumes(session, request, moveProgress(session));
   const moved = await session.timeLimit.waitingFor(`the move to ${nodeName}`, moving).catch(async (error: unknown) => {
@@ -29,7 +26,7 @@ export async function moveAndShow(
   for (const aside of moved.asides)
     await session.note(oneLine(`the replaced files are kept in volume ${aside} on ${nodeName}: see swarmctl data ls`));
   const awaited = detach ? [] : moved.serviceIds;
-  for (const serviceId of awaited) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+  for (const serviceId of awaited) await followService(session, serviceId, { aim: 'restart' });
   if (moved.stoppedMs === undefined) return moved.serviceIds;
   const [stoppedMs, outageMs] = [Number(moved.stoppedMs), detach ? undefined : await outageMsOf(session, moved)];
   // The times of tasks are exact, unless a manager's clock has jumped.

@@ -29,7 +29,7 @@ import { forEach } from '../each.js';
 import type { Noun } from '../program.js';
 import { checkRestoredUrls } from '../restored-urls.js';
 import { followService } from '../service/follow.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { tellLastLines } from '../stack/follow-stack.js';
 import { UsageError } from '../usage-error.js';
@@ -111,7 +111,6 @@ export function addRestoreCommand(noun: Noun): void {
 
 async function restoreVolumes(session: Session, volumes: readonly string[], flags: RestoreFlags): Promise<void> {
   checkFlags(volumes, flags);
-  const timeoutMs = timeoutOf(flags);
   if (flags.cancel === true) return cancel(session, volumes, flags.stack ?? '');
   const node = flags.to === undefined ? undefined : await resolveReadyNode(session, flags.to);
   const request = create(RestoreRequestSchema, {
@@ -132,7 +131,7 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
   const { restore } = plan;
   if (restore.state === Restore_State.PLANNED) await agree(session, plan, restore, flags);
   if (restore.volumes.length === 0) return nothingToDo(session, request);
-  await followServices(session, await carryOut(session, restore, flags), timeoutMs);
+  await followServices(session, await carryOut(session, restore, flags));
 }
 
 /** Each stack is planned when the one before it has its nodes, so that they spread. A failure does not stop the others. */
@@ -163,7 +162,7 @@ async function restoreStacks(session: Session, request: RestoreRequest, flags: R
     throw new SwarmError(Code.NOT_FOUND, 'no stack has a backup job: see swarmctl data ls');
   if (ends.size === 0) return session.print('no stack has lost a volume');
   // A service may need the database of a later stack.
-  await forEach(session, [...ends.keys()], (stack) => followServices(session, ends.get(stack), timeoutOf(flags)));
+  await forEach(session, [...ends.keys()], (stack) => followServices(session, ends.get(stack)));
 }
 
 /** Starts or follows the restore, and reports its end. Undefined with `--detach`. */
@@ -188,27 +187,22 @@ async function carryOut(session: Session, restore: Restore, flags: RestoreFlags)
   return end;
 }
 
-async function followServices(
-  session: Session,
-  end: RestoreEnd | undefined,
-  timeoutMs: number | undefined,
-): Promise<void> {
+async function followServices(session: Session, end: RestoreEnd | undefined): Promise<void> {
   if (end === undefined) return;
   try {
-    for (const serviceId of end.serviceIds) await followRestored(session, end.restore, serviceId, timeoutMs);
-    await checkRestoredUrls(session, { id: end.restore.id, serviceIds: end.serviceIds, timeoutMs });
+    for (const serviceId of end.serviceIds) await followRestored(session, end.restore, serviceId);
+    await checkRestoredUrls(session, { id: end.restore.id, serviceIds: end.serviceIds });
   } catch (error) {
     for (const line of alternativeLines(end.restore)) await session.note(line);
     throw error;
   }
 }
 
-async function followRestored(session: Session, restore: Restore, serviceId: string, timeoutMs: number | undefined) {
+async function followRestored(session: Session, restore: Restore, serviceId: string) {
   const crashes = new CrashWatch(msFromTimestamp(restore.endedAt), session.clock);
   try {
     await followService(session, serviceId, {
       aim: 'restart',
-      timeoutMs,
       isSteady: (tasks) => crashes.isSteady(tasks),
     });
   } catch (error) {

@@ -46,7 +46,7 @@ import { createOptions, listOptions, serviceOptions, updateOptions, WAIT_OPTIONS
 import { lookUpReferences, withEnvironment } from '../service/references.js';
 import { sideEffects } from '../service/side-effects.js';
 import { newServiceSpec, withFlags, withReplicas } from '../service/spec.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
@@ -130,7 +130,6 @@ function addChanges(noun: Noun): void {
       options: WAIT_OPTIONS(),
     },
     (session, services, flags) => {
-      timeoutOf(flags);
       return forEach(session, services, (given) => restart(session, given, flags));
     },
   );
@@ -170,7 +169,6 @@ function addReaders(noun: Noun): void {
 }
 
 async function createService(session: Session, given: ServiceFlags & WaitFlags): Promise<void> {
-  const timeoutMs = timeoutOf(given);
   const flags = await withEnvironment(session, given);
   // Check the flags before asking the cluster.
   newServiceSpec(flags);
@@ -180,7 +178,7 @@ async function createService(session: Session, given: ServiceFlags & WaitFlags):
   await new Consent(session, { yes: true }).require('Create it?', await checkServiceChange(session, { spec }));
   const { service } = await session.control.createService({ spec }, session.call);
   if (flags.ports !== undefined) await warnOfPorts(session, service);
-  await finish(session, service, 'forward', given, timeoutMs);
+  await finish(session, service, 'forward', given);
 }
 
 async function restart(session: Session, given: string, flags: WaitFlags): Promise<void> {
@@ -201,7 +199,6 @@ async function warnOfPorts(session: Session, service: Service | undefined): Prom
 }
 
 async function update(session: Session, given: string, changes: UpdateFlags): Promise<void> {
-  const timeoutMs = timeoutOf(changes);
   const flags = await withEnvironment(session, changes);
   // Check the flags before asking the cluster.
   withFlags(ANY_SPEC, flags);
@@ -219,12 +216,11 @@ async function update(session: Session, given: string, changes: UpdateFlags): Pr
   if (outcome === 'unchanged') await session.note(`service ${given}: nothing to change`);
   else {
     if ((flags.ports ?? flags.publishAdd) !== undefined) await warnOfPorts(session, outcome);
-    await finish(session, outcome, 'forward', changes, timeoutMs);
+    await finish(session, outcome, 'forward', changes);
   }
 }
 
 async function scale(session: Session, requests: readonly string[], flags: ChangeFlags): Promise<void> {
-  const timeoutMs = timeoutOf(flags);
   requests.forEach(parseScale);
   const services: (Service | undefined)[] = [];
   const sent = forEach(session, requests, async (desired) => {
@@ -237,7 +233,7 @@ async function scale(session: Session, requests: readonly string[], flags: Chang
   try {
     await sent;
   } finally {
-    for (const service of services) await finish(session, service, 'scale', flags, timeoutMs);
+    for (const service of services) await finish(session, service, 'scale', flags);
   }
 }
 
@@ -248,7 +244,6 @@ function parseScale(desired: string): { readonly name: string; readonly replicas
 }
 
 async function rollback(session: Session, given: string, flags: ChangeFlags): Promise<void> {
-  const timeoutMs = timeoutOf(flags);
   const service = await resolveService(session, given);
   const verdict = await checkServiceChange(session, { serviceId: service.id, spec: specOf(service), rollback: true });
   await new Consent(session, flags).require(`Roll ${nameOf(service)} back?`, verdict);
@@ -261,7 +256,7 @@ async function rollback(session: Session, given: string, flags: ChangeFlags): Pr
     },
     session.call,
   );
-  await finish(session, reply.service, 'rollback', flags, timeoutMs);
+  await finish(session, reply.service, 'rollback', flags);
 }
 
 /** @param effects what the flags remove besides. */
@@ -282,17 +277,11 @@ async function send(
 }
 
 /** Prints the service, then follows its progress unless detached. */
-async function finish(
-  session: Session,
-  service: Service | undefined,
-  aim: Aim,
-  { detach }: WaitFlags,
-  timeoutMs: number | undefined,
-): Promise<void> {
+async function finish(session: Session, service: Service | undefined, aim: Aim, { detach }: WaitFlags): Promise<void> {
   if (service === undefined) throw new SwarmError(Code.INTERNAL, 'the manager answered without a service');
   for (const warning of await serviceWarnings(session, service)) await session.note(`swarmctl: warning: ${warning}`);
   await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, service)) : service.id);
-  const wait = detach === true ? Promise.resolve() : followService(session, service.id, { aim, timeoutMs });
+  const wait = detach === true ? Promise.resolve() : followService(session, service.id, { aim });
   const hadVolumes = mountsLocalVolumes({ spec: service.previousSpec }) || mountsLocalVolumes(service);
   await (hadVolumes ? endingWithLeftDatabases(session, { service: nameOf(service) }, wait) : wait);
   if (detach !== true && hasHostLabel(service.spec))

@@ -15,7 +15,7 @@ import { forEach } from '../each.js';
 import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { repeatedOption, type Noun, type World } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { composeDeps } from '../stack/compose-deps.js';
 import { removePreview } from '../stack/previews.js';
@@ -84,17 +84,16 @@ export function addDailyCommands(noun: Noun, world: World): void {
       ],
     },
     (session, stacks, flags) => {
-      const timeoutMs = timeoutOf(flags);
       stacks.forEach(checkName);
       return forEach(session, stacks, async (stack) => {
         if ((await readPreview(session, stack)) !== undefined) {
           if (flags.toCompose === true)
             throw new UsageError(`--to-compose: ${stack} is a preview, whose data go with it`);
-          return removePreview(session, stack, timeoutMs);
+          return removePreview(session, stack);
         }
-        if (flags.volumes === true) return removeWithVolumes(session, stack, timeoutMs, flags.yes === true);
-        if (flags.toCompose === true) return removeToCompose(session, stack, timeoutMs, flags.yes === true);
-        await removeAndTell(session, stack, timeoutMs);
+        if (flags.volumes === true) return removeWithVolumes(session, stack, flags.yes === true);
+        if (flags.toCompose === true) return removeToCompose(session, stack, flags.yes === true);
+        await removeAndTell(session, stack);
         await mentionWayBack(session, stack);
       });
     },

@@ -27,7 +27,7 @@ import { listOption, type Program, type World } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { conflictsCommand, type ConflictFlags } from '../stack/conflicts.js';
 import { followStack } from '../stack/follow-stack.js';
@@ -58,7 +58,7 @@ export function addStackCommands(program: Program, world: World): void {
       description: 'Follow the last deployment of a stack to its end; exit with 1 unless it has succeeded',
       options: WAIT_OPTIONS().filter(({ long }) => long === '--timeout'),
     },
-    (session, [name = ''], flags) => follow(session, name, flags),
+    (session, [name = '']) => follow(session, name),
   );
   addDailyCommands(noun, world);
   addStopCommands(noun);
@@ -192,8 +192,7 @@ function deploymentFacts(deployment: Deployment | undefined): { deployment?: str
   return { deployment: Deployment_State[state].toLowerCase(), by: deployedBy(deployment), commit: order?.commit ?? '' };
 }
 
-async function follow(session: Session, name: string, flags: WaitFlags): Promise<void> {
-  const timeoutMs = timeoutOf(flags);
+async function follow(session: Session, name: string): Promise<void> {
   const [deployments, takeover] = await Promise.all([readDeployments(session, name), readTakeover(session, name)]);
   const last = deployments.at(-1);
   if (takeover !== undefined && isLatest(takeover, deployments)) return followAdoption(session, name);
@@ -205,13 +204,11 @@ async function follow(session: Session, name: string, flags: WaitFlags): Promise
   const since = `began ${ago(last.startedAt, session.clock.nowMs())}`;
   const by = deployedBy(last) === '' ? '' : ` by ${oneLine(deployedBy(last))}`;
   await session.note(`the last deployment${by} ${since}${isFinished(last) ? ', and has ended as follows' : ''}`);
-  await followStack(session, followingRecord(session, last, timeoutMs), session.flags.json);
+  await followStack(session, followingRecord(session, last), session.flags.json);
   if (takeover !== undefined && takeover.orderId === last.order?.id) await tellOldCopies(session, takeover);
 }
 
 async function rollback(session: Session, name: string, flags: RollbackFlags, world: World): Promise<void> {
-  // A wrong timeout must not be found only after the question.
-  timeoutOf(flags);
   const number = flags.to === undefined ? undefined : Number(parseCount('--to', flags.to));
   const target = rollbackTarget(await readWithRevisions(session, name), number);
   await rollBack(session, { stack: name, revision: target.number }, flags, world);

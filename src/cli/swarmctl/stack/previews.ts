@@ -31,9 +31,9 @@ export async function tellExpiry(session: Session, stack: string): Promise<void>
 }
 
 /** The leader removes the rest of a preview that has no services. */
-export async function removePreview(session: Session, stack: string, timeoutMs: number | undefined): Promise<void> {
-  await removeAndTell(session, stack, timeoutMs, { flag: '--volumes', volumes: [] });
-  const problem = await awaitRemoval(session, stack, timeoutMs);
+export async function removePreview(session: Session, stack: string): Promise<void> {
+  await removeAndTell(session, stack, { flag: '--volumes', volumes: [] });
+  const problem = await awaitRemoval(session, stack);
   if (problem === '') return session.print(`removed the preview ${stack}, with its volumes, logs and images`);
   await session.note(
     oneLine(`Warning: the swarm removes the rest of the preview ${stack} as soon as it can: ${problem}`),

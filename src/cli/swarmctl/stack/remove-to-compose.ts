@@ -17,17 +17,12 @@ import type { Session } from '../session.js';
 import { removeAndTell } from './remove.js';
 
 /** Shows the plan, asks, brings the data to the project's node while the stack serves, and then removes the stack. */
-export async function removeToCompose(
-  session: Session,
-  stack: string,
-  timeoutMs: number | undefined,
-  isConfirmed: boolean,
-): Promise<void> {
+export async function removeToCompose(session: Session, stack: string, isConfirmed: boolean): Promise<void> {
   const plan = await checkedPlan(session, stack);
   const { nodeId, hostname, placeholders, deliveries, volumes } = plan;
   const { services } = await session.control.listServices({}, session.call);
   if (!plan.isAdopted && nodeId === '' && !services.some(({ spec }) => stackOf(spec) === stack))
-    return removeAndTell(session, stack, timeoutMs);
+    return removeAndTell(session, stack);
   await session.notes(stepsOf(stack, plan).map(oneLine), '');
   await session.notes([...plan.unseen, ...plan.notes, ...plan.variableWarnings].map(oneLine), 'Warning: ');
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}? It is down until you start Compose.`);
@@ -35,17 +30,14 @@ export async function removeToCompose(
   try {
     for (const move of plan.moves) {
       // A service that fails must not block the way back, so nothing waits for the new tasks.
-      await moveAndShow(session, { volumes: move.volumes, nodeId, replace: true }, hostname, {
-        detach: true,
-        timeoutMs,
-      });
+      await moveAndShow(session, { volumes: move.volumes, nodeId, replace: true }, hostname, { detach: true });
     }
     if (plan.moves.length > 0) await checkedPlan(session, stack);
     for (const job of services.filter((service) => plan.backupJobs.includes(nameOf(service)))) {
       await session.control.removeService({ serviceId: job.id }, session.call);
       await session.print(`removed service ${nameOf(job)}`);
     }
-    await removeAndTell(session, stack, timeoutMs, { flag: '--to-compose', volumes });
+    await removeAndTell(session, stack, { flag: '--to-compose', volumes });
     const request = { stack, placeholders, delivered: deliveries.map(({ volume }) => volume) };
     finished = await session.handbacks.finishHandback(request, session.stream);
     for (const line of finished.lines) await session.print(oneLine(line));

@@ -10,12 +10,7 @@ import type { Session } from '../session.js';
 import { removeAndTell } from './remove.js';
 
 /** Lists the stack's volumes, asks, removes the stack, and then deletes only the volumes that it has listed. */
-export async function removeWithVolumes(
-  session: Session,
-  stack: string,
-  timeoutMs: number | undefined,
-  isConfirmed: boolean,
-): Promise<void> {
+export async function removeWithVolumes(session: Session, stack: string, isConfirmed: boolean): Promise<void> {
   const { data, stream } = session;
   const { volumes, warnings } = await data.listStackData({ stack }, stream).catch(explain);
   const names = await nodeNames(
@@ -50,7 +45,7 @@ export async function removeWithVolumes(
   if (variables.length > 0) await session.note(`${keepsData ? 'keep' : 'delete'} the stored variables of ${stack}`);
   const count = chosen.length === 1 ? '1 volume' : `${chosen.length} volumes`;
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete its logs and ${count}?`);
-  await removeAndTell(session, stack, timeoutMs, { flag: '--volumes', volumes: volumes.map(nameOf) });
+  await removeAndTell(session, stack, { flag: '--volumes', volumes: volumes.map(nameOf) });
   await removeLogs(session, stack);
   let hasFailed = false;
   for (const one of chosen) {

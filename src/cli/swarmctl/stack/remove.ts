@@ -18,7 +18,6 @@ import type { Session } from '../session.js';
 export async function removeAndTell(
   session: Session,
   stack: string,
-  timeoutMs: number | undefined,
   listed?: { readonly flag: string; readonly volumes: readonly string[] },
 ): Promise<void> {
   const begun: { keptLines?: readonly string[] } = {};
@@ -50,7 +49,7 @@ export async function removeAndTell(
     }
   };
   try {
-    await removeStack(session, stack, timeoutMs, tell);
+    await removeStack(session, stack, tell);
   } catch (error) {
     if (begun.keptLines === undefined) throw error;
     const again = `${session.command} stack rm ${listed ? `${listed.flag} ` : ''}${shellWord(stack)}`;

@@ -18,7 +18,7 @@ import { fileChangeLines } from '../../../features/folders/model/changes.js';
 import { confirm } from '../confirm.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
 import { followService } from '../service/follow.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { followStack } from './follow-stack.js';
 
@@ -47,10 +47,9 @@ export async function rollBack(
   };
   const submission = { ...request, order: await newOrder(session, world), agree };
   const { deployment, changes } = await submitRollback(session, submission, submitNotes(session, stack));
-  const timeoutMs = timeoutOf(flags);
   if (flags.detach === true) return tellLeftDatabases(session, { stack });
-  if (deployment !== undefined) return followStack(session, followingRecord(session, deployment, timeoutMs));
-  return endingWithLeftDatabases(session, { stack }, followServices(session, changes, timeoutMs));
+  if (deployment !== undefined) return followStack(session, followingRecord(session, deployment));
+  return endingWithLeftDatabases(session, { stack }, followServices(session, changes));
 }
 
 /** Throws if the leader would refuse it. */
@@ -66,7 +65,6 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
   for (const line of earlierDataLines(stack.deployments, target.number, session.command)) await session.note(line);
 }
 
-async function followServices(session: Session, changes: RollbackChanges, timeoutMs?: number): Promise<void> {
-  for await (const id of rolledBackIds(session, changes))
-    await followService(session, id, { aim: 'forward', timeoutMs });
+async function followServices(session: Session, changes: RollbackChanges): Promise<void> {
+  for await (const id of rolledBackIds(session, changes)) await followService(session, id, { aim: 'forward' });
 }

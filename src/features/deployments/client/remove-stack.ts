@@ -45,12 +45,7 @@ export class RemovalsRefused extends Error {}
  * Removes what `docker stack rm` does, and waits until the tasks have ended. Each step reads what is left, so the
  * command can be repeated after an interrupt.
  */
-export async function removeStack(
-  connection: Connection,
-  stack: string,
-  timeoutMs: number | undefined,
-  report: Report<RemovalEvent>,
-): Promise<void> {
+export async function removeStack(connection: Connection, stack: string, report: Report<RemovalEvent>): Promise<void> {
   const { control, call } = connection;
   const { services: all } = await control.listServices({}, call);
   const services = all.filter(({ spec }) => stackOf(spec) === stack);
@@ -68,7 +63,7 @@ export async function removeStack(
   await checkRights(connection, stack, [...first.values(), ...rest.values()]);
   await report({ kind: 'begun', keptVolumes: volumes });
   await perform(connection, first, report);
-  await untilEnded(connection, readTasks, timeoutMs, report);
+  await untilEnded(connection, readTasks, report);
   await perform(connection, rest, report);
 }
 
@@ -144,13 +139,12 @@ async function perform({ signal }: Connection, removals: Removals, report: Repor
 async function untilEnded(
   connection: Connection,
   readTasks: (from: Connection) => Promise<readonly Task[]>,
-  timeoutMs: number | undefined,
   report: Report<RemovalEvent>,
 ): Promise<void> {
   const { control, clock, signal } = connection;
   const startMs = clock.monotonicMs();
   let isTold = false;
-  const deadlineMs = connection.timeLimit.deadlineMs(timeoutMs);
+  const deadlineMs = connection.timeLimit.deadlineMs();
   const poll = async (): Promise<readonly Node[] | undefined> => {
     const waitedMs = clock.monotonicMs() - startMs;
     const left = (await pollBy(connection, deadlineMs, readTasks)).filter(isOnNode);

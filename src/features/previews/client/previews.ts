@@ -20,9 +20,10 @@ export async function readPreview(connection: Connection, stack: string): Promis
 }
 
 /** Waits until the leader has removed a preview that has no services. Returns why it has not, or an empty text. */
-export async function awaitRemoval(connection: Connection, stack: string, timeoutMs = REMOVAL_MS_MAX): Promise<string> {
+export async function awaitRemoval(connection: Connection, stack: string): Promise<string> {
   const { clock, signal } = connection;
-  const limitMs = Math.min(timeoutMs, connection.timeLimit.leftMs);
+  const { leftMs } = connection.timeLimit;
+  const limitMs = leftMs === Infinity ? REMOVAL_MS_MAX : leftMs;
   const poll = async (): Promise<string | undefined> => {
     const preview = await readPreview(connection, stack);
     return preview === undefined ? '' : preview.problem || undefined;

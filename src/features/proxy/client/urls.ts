@@ -10,18 +10,17 @@ export interface UrlWait {
   /** Identifies the change after which the URLs are checked. */
   readonly id: string;
   readonly serviceIds: readonly string[];
-  readonly timeoutMs?: number | undefined;
 }
 
 /** Checks the URLs of the services' stacks. After the timeout, some are still pending. An older leader checks none. */
 export async function awaitUrls(
   connection: Connection,
-  { id, serviceIds, timeoutMs }: UrlWait,
+  { id, serviceIds }: UrlWait,
   report: Report<readonly UrlCheck[]>,
 ): Promise<readonly UrlCheck[]> {
   const { clock, signal, proxy, call } = connection;
   const request = { id, serviceIds: [...serviceIds] };
-  const endMs = connection.timeLimit.deadlineMs(timeoutMs);
+  const endMs = connection.timeLimit.deadlineMs();
   for (let looks = 1; ; looks++) {
     const { urls = [] } =
       (await withRetries(connection, () => proxy.checkUrls(request, call)).catch(unlessUnknown)) ?? {};
