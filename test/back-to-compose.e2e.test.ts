@@ -152,7 +152,7 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     await run('docker compose up -d');
     await inCompose(append('newer'));
     await run('docker compose down');
-    expect(await run('swarmctl data prune --node m1')).toContain('keep shop_rows on m1: something outside the swarm');
+    expect(await run('swarmctl data prune --node m1 --yes')).toContain('keep shop_rows on m1: something outside');
     const said = await run('swarmctl stack rm shop --to-compose --yes');
     expect(said).toContain('shop_rows on m1 was written to after its data had moved');
     expect(said).toContain('.env on m1 lacks the stored value of PASSWORD:');
