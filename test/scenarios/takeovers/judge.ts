@@ -24,7 +24,7 @@ export interface Writer {
 interface Row {
   readonly text: string;
   /** `habit`: Compose has written it beside the stack, to files that are not production's. */
-  readonly kind: 'production' | 'habit' | 'neighbour' | 'outside';
+  kind: 'production' | 'habit' | 'neighbour' | 'outside';
   /** The user has asked for its deletion. */
   mayGo: boolean;
 }
@@ -164,7 +164,14 @@ export class DataJudge {
       this.seen.restores++;
     }
     if ((this.#places.get(target)?.node ?? node) !== node) this.seen.moves++;
+    if (this.#places.get(target)?.files !== files) this.#takeOver(files);
     this.#places.set(target, { node, files });
+  }
+
+  /** What Compose has written from habit becomes production's with the volume that it is in. */
+  #takeOver(files: readonly string[]): void {
+    for (const row of this.#rows.values())
+      if (row.kind === 'habit' && files.includes(row.text)) row.kind = 'production';
   }
 
   #checkPreview({ name }: Writer, files: readonly string[]): void {

@@ -41,6 +41,10 @@ const MEDDLING: readonly ComposeMove[] = [
     const node = user.pick(user.stage.nodes.filter((one) => one !== user.stage.home));
     return user.run(`data move ${PROJECT}_pg --to ${node} --detach`);
   }),
+];
+
+/** These would succeed once the stack is up, so the user runs them only in a takeover that cannot end so. */
+const ABANDONING: readonly ComposeMove[] = [
   meddling('goes back to Compose', (user) => user.run(`stack rm ${user.stack} --to-compose`)),
   meddling('deletes the stack with its data', (user) => user.run(`stack rm ${user.stack} --volumes`)),
 ];
@@ -59,7 +63,7 @@ export const TAKEOVER_MOVES: readonly ComposeMove[] = [
   ),
   {
     ...takeover('meddles in a takeover that hangs', ADOPT, (user) =>
-      user.disturb(begin(user, { tag: HANGING_TAG }), [/_db: 1\/1/], MEDDLING),
+      user.disturb(begin(user, { tag: HANGING_TAG }), [/_db: 1\/1/], [...MEDDLING, ...ABANDONING]),
     ),
     weight: 8,
   },
