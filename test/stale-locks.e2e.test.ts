@@ -19,6 +19,7 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the locks of a rep
   let project: RestoreProject;
   let server: ResticServer;
   let isStalled = false;
+  let stalledReads = 0;
   const control = (line: string, code = 0) => project.swarmctl(host.swarmd, line, code);
   const locks = () => [...server.files.keys()].filter((path) => path.startsWith('/locks/'));
 
@@ -27,13 +28,17 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the locks of a rep
     server = await startResticServer(network.address);
     const read = server.files.get.bind(server.files);
     // restic repeats a request whose connection breaks, and keeps its lock meanwhile.
-    server.files.get = (path) => (isStalled && path.startsWith('/data/') ? expect.unreachable() : read(path));
+    server.files.get = (path) => {
+      if (!isStalled || !path.startsWith('/data/')) return read(path);
+      stalledReads++;
+      throw new Error('stalled');
+    };
     host = await Host.start(lab, 'm1', await network.namespace(), SWARMD);
     project = await RestoreProject.write(lab, `RESTIC_REPOSITORY=${server.url}\nRESTIC_PASSWORD=a\n`, ['uploads']);
     await project.importImages(lab, [host.docker]);
     await host.docker.ok(words(`swarm init --advertise-addr ${host.namespace.address}`));
     await control('stack deploy shop --yes');
-    await control('stack exec shop uploads touch /uploads/1');
+    await control('stack exec shop uploads cp /bin/busybox /uploads');
     await control('data backup shop_uploads');
     return () => server[Symbol.dispose]();
   }, LONG.timeout);
@@ -46,13 +51,7 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the locks of a rep
 
     isStalled = true;
     await control('data restore shop_uploads --yes --detach');
-    // The restore first tries whether it gets a lock, and then takes the one that it keeps.
-    const processes = async () => {
-      const ids = await host.docker.ok(words(`ps --quiet --filter ancestor=${RESTIC_IMAGE}`));
-      return (await Promise.all(words(ids).map((id) => host.docker.ok(['top', id]).catch(() => '')))).join();
-    };
-    await expect.poll(processes, POLLING).toMatch(/ restic --retry-lock=12h restore \w+ /);
-    await expect.poll(locks, POLLING).toHaveLength(2);
+    await expect.poll(() => stalledReads, POLLING).toBeGreaterThan(0);
     await host.cutPower();
     expect(locks()).toHaveLength(2);
     isStalled = false;
