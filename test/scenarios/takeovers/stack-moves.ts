@@ -151,7 +151,10 @@ async function takeOverAgain(user: ComposeUser): Promise<void> {
 
 function moveLine(user: ComposeUser): string {
   const volumes = user.pick([['pg'], ['uploads'], ['pg', 'uploads']]).map((key) => `${PROJECT}_${key}`);
-  return `data move ${volumes.join(' ')} --to ${user.pick(user.stage.nodes)} ${user.pick(['', '--replace'])}`;
+  // The data are usually on the project's node.
+  const { nodes, home } = user.stage;
+  const node = user.pick([...nodes, ...nodes.filter((one) => one !== home)]);
+  return `data move ${volumes.join(' ')} --to ${node} ${user.pick(['', '--replace'])}`;
 }
 
 function wayBackLine(user: ComposeUser): string {
@@ -187,7 +190,9 @@ async function deployPreview(user: ComposeUser): Promise<void> {
   const { stage } = user;
   const name = `pr${user.newNumber()}`;
   const line = `${user.deployment({}, name, user.pick([user.setup.directory, LAPTOP_DIRECTORY]))} --preview 1m`;
-  const { code } = await (user.pick([true, false]) ? user.run(line) : user.disturb(user.start(line), [/_db: /]));
+  const { code } = await (user.pick([true, false])
+    ? user.run(line)
+    : user.disturb(user.start(line), [/./, /_db: 0\/1/]));
   if (code === 0) user.seen.previews++;
   const hasVolume = (node: string): boolean =>
     [...stage.executorOf(node).localVolumes.volumes.keys()].some((volume) => volume.startsWith(`${name}_`));

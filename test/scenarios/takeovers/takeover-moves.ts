@@ -14,7 +14,7 @@ import {
 import type { ComposeMove, ComposeUser } from './user.js';
 
 /** Lines of `stack deploy --adopt`. */
-const MOMENTS = [/./, /^stopping/m, /^stopping/m, /_db: /, /_web: /, /has not come up/] as const;
+const MOMENTS = [/./, /^stopping/m, /^stopping/m, /_db: 0\/1/, /_db: 1\/1/, /_web: 1\/1/, /has not come up/] as const;
 
 /** A stack that hangs is given up after this time. */
 const TIMEOUT = '--timeout 25s';
@@ -139,7 +139,7 @@ async function withLargeFiles(user: ComposeUser): Promise<Outcome> {
 async function createWhileStuck(user: ComposeUser): Promise<Outcome> {
   const { stage, stack } = user;
   const command = begin(user, { tag: HANGING_TAG });
-  await stage.until('the stack to start', () => command.isOver || /_db: /.test(command.text));
+  await stage.until('the stack to start', () => command.isOver || command.text.includes('_db: 1/1'));
   await user.powerOff(stage.home, false);
   const outcome = await user.end(command);
   const name = `${stack}_hand`;
