@@ -6,7 +6,7 @@ import { useLab } from './support/lab.js';
 import { MACHINES } from './support/machines.js';
 import { requires } from './support/requirements.js';
 import { startResticServer, type ResticServer } from './support/restic-image.js';
-import { RestoreProject } from './support/restore-project.js';
+import { NumberWriter, RestoreProject } from './support/restore-project.js';
 import { SWARMD } from './support/swarmd.js';
 import { Host } from './support/traffic/host.js';
 
@@ -38,7 +38,10 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the locks of a rep
     await project.importImages(lab, [host.docker]);
     await host.docker.ok(words(`swarm init --advertise-addr ${host.namespace.address}`));
     await control('stack deploy shop --yes');
-    await control('stack exec shop uploads cp /bin/busybox /uploads');
+    {
+      await using writer = new NumberWriter(host.namespace.address, project.stores);
+      await writer.written(1);
+    }
     await control('data backup shop_uploads');
     return () => server[Symbol.dispose]();
   }, LONG.timeout);
