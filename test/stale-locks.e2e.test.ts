@@ -58,7 +58,7 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the locks of a rep
     await host.cutPower();
     expect(locks()).toHaveLength(2);
     isStalled = false;
-    await host.powerOn();
+    await host.boot();
     await expect.poll(locks, POLLING).toEqual(foreign);
 
     const said = await control('stack deploy shop --backup --yes --timeout 75s', 1);
