@@ -21,10 +21,11 @@ async function run(...commands: readonly string[]): Promise<void> {
   for (const command of commands) expect(await dialogue.answer(command)).not.toContain('swarmctl:');
 }
 
-/** The request of a client that has seen no warning. */
-function prune(volume: string, nodeId: string): Promise<unknown> {
+/** The request of a client that has seen this warning, or none. */
+function prune(volume: string, nodeId: string, acceptedWarning = ''): Promise<unknown> {
   const { world } = dialogue;
-  return world.wait(createClient(Data, world.channel()).pruneData({ volume, nodeId }, { signal: NEVER }));
+  const request = { volume, nodeId, acceptedWarning };
+  return world.wait(createClient(Data, world.channel()).pruneData(request, { signal: NEVER }));
 }
 
 // The volume pg has moved from w1 to w2.
@@ -102,6 +103,15 @@ describe('data prune', () => {
     expect(namesOn('w1')).toEqual(['pg']);
     expect(await dialogue.answer(PRUNE_NAMED)).toContain(`although ${warning}`);
     expect(namesOn('w1')).toEqual([]);
+  });
+
+  it('keeps a copy that has become the last one since the user accepted another warning', async () => {
+    const accepted = 'something outside the swarm has written to it';
+    writeOn('w1');
+    expect(await dialogue.answer('data prune --yes')).toContain(`keep pg on w1: ${accepted}`);
+    volumesOn('w2').volumes.delete('pg');
+    await expect(prune('pg', 'w1', accepted)).rejects.toThrow('it may be the last copy');
+    expect(namesOn('w1')).toEqual(['pg']);
   });
 
   it('takes a name for no proof that the swarm has set a volume aside', async () => {

@@ -63,3 +63,14 @@ it('labels the files that a restore replaces, so that they can go with their sta
     labels: oldCopyLabels(RESTORE_ASIDE_CONTENT, 'shop'),
   });
 });
+
+it.each(['pg', SCRATCH])('swaps no files while a container runs on %s', async (used) => {
+  const { engine, outcomeOf } = begin('pg');
+  engine.ensure('pg').files.push('old');
+  engine.ensure(SCRATCH).files.push('new');
+  engine.addUser('other', { volumes: [used], isTask: false, isRunning: () => true });
+  const swap = create(VolumeSwapSchema, { id: 'r', incoming: SCRATCH, aside: ASIDE });
+  expect(await outcomeOf(swapFiles('pg', swap, engine, NEVER))).toContain(`container other uses volume ${used}`);
+  const files = Object.fromEntries([...engine.volumes].map(([name, volume]) => [name, volume.files]));
+  expect(files).toEqual({ pg: ['old'], [SCRATCH]: ['new'] });
+});
