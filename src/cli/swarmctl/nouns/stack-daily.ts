@@ -80,7 +80,7 @@ export function addDailyCommands(noun: Noun, world: World): void {
           'also bring the current data to where docker compose up finds them; shows the steps, and prompts for confirmation',
         ).conflicts('volumes'),
         new Option('-y, --yes', 'with --volumes or --to-compose: do not prompt for confirmation'),
-        new Option('--timeout <duration>', 'give up after this time (default: never)'),
+        new Option('--timeout <duration>', 'give up after this time (default: no limit)'),
       ],
     },
     (session, stacks, flags) => {

@@ -73,6 +73,6 @@ function outdatedCopies(variable: StackVariable, given: readonly StackVariable[]
 }
 
 function setCommand(stack: string, file: string, name: string): string {
-  const command = argv`swarmctl stack env set ${stack}`;
-  return commandLine([...command, ...(file === DOT_ENV ? [] : ['--for', file]), `${name}=VALUE`]);
+  const fileFlag = file === DOT_ENV ? [] : ['--for', file];
+  return commandLine([...argv`swarmctl stack env set ${stack}`, ...fileFlag, `${name}=VALUE`]);
 }
