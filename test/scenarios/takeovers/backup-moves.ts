@@ -6,6 +6,9 @@ import type { ComposeMove, ComposeUser } from './user.js';
 /** Lines of `data restore`. */
 const MOMENTS = [/./, /^filling/m, /^stopping/m, /^stopping/m] as const;
 
+/** Longer than a restore takes once all nodes are back. */
+const RESTORE_MS = 20_000;
+
 const BACKUP = 'data backup --schedule --secret';
 
 /** Each backs a volume up, lets production write on, and then runs a command. */
@@ -19,6 +22,8 @@ export const BACKUP_MOVES: readonly ComposeMove[] = [
   }),
   afterBackup('is disturbed in a restore', 'data restore', (user, volume) => {
     user.stage.judge.restores(targetOf(volume));
+    // The leader continues a restore whose command has ended, and its switch stops the tasks.
+    user.correctLater(`restore of ${volume}`, () => user.stage.pass(RESTORE_MS));
     return user.disturb(user.start(`data restore ${volume}`), MOMENTS);
   }),
   afterBackup('undoes a restore', 'data restore --undo', async (user, volume) => {
