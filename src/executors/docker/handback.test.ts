@@ -1,4 +1,13 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
@@ -7,6 +16,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { create, HandbackOrderSchema } from '../../api/index.js';
 import { NEVER, OneAtATime, SILENT_LOGGER } from '../../base/index.js';
 import { asideName } from '../../features/data/model/index.js';
+import type { EngineRequest } from '../../platform/docker-client/index.js';
 import { handBack } from './handback.js';
 
 type Order = MessageInitShape<typeof HandbackOrderSchema>;
@@ -16,6 +26,21 @@ const VOLUME = 'shop_uploads';
 const ASIDE = asideName(VOLUME, 0);
 const CURRENT = { 'a.jpg': 'current' };
 const EARLIER = { 'a.jpg': 'earlier', 'b.jpg': 'only here' };
+const TO_VOLUME: Pick<Order, 'deliveries'> = {
+  deliveries: [{ volume: VOLUME, to: { case: 'otherVolume', value: 'shop_files' } }],
+};
+const PLACEHOLDER = { deliveries: [], placeholders: [{ service: 'db', volumes: { '/data': VOLUME } }] };
+
+/** A stopped container of the project, which has a log. */
+function container(Id: string, service: string, more: { oneoff?: string; volume?: string } = {}) {
+  const Labels = {
+    'com.docker.compose.project': 'shop',
+    'com.docker.compose.service': service,
+    'com.docker.compose.oneoff': more.oneoff ?? 'False',
+  };
+  const Mounts = [{ Type: 'volume', Name: more.volume ?? 'anonymous', Destination: '/data' }];
+  return { Id, Names: [`/${Id}`], State: 'exited', Labels, Mounts };
+}
 
 function write(directory: string, files: Files): void {
   mkdirSync(directory, { recursive: true });
@@ -41,24 +66,37 @@ function begin() {
   write(folder, EARLIER);
 
   const containers: object[] = [];
-  const users: { name: string; isTask: boolean; isRunning: boolean }[] = [];
+  const users: { name: string; isTask: boolean; isRunning: boolean; volume?: string }[] = [];
+  const usersOf = (name: string) => users.filter(({ volume = VOLUME }) => volume === name);
+  const removals: EngineRequest[] = [];
   const engine = {
     dataDir: root,
     clock: { nowMs: () => 0 },
     log: SILENT_LOGGER,
     localPath: async (path: string) => (existsSync(path) ? path : undefined),
     labelled: async () => containers,
+    find: async () => ({ State: { Status: 'exited' }, Config: { Tty: true } }),
+    call: async () => [],
+    callIfPresent: async (request: EngineRequest) => removals.push(request),
+    client: { stream: () => ReadableStream.from([Buffer.from('a line\n')]) },
   };
   const volumes = {
     turns: new OneAtATime(),
-    stamps: { usersOf: async () => users },
-    inspect: async (name: string) => (existsSync(pathOf(name)) ? { users } : undefined),
-    measure: async () => ({}),
+    stamps: { usersOf: async (name: string) => usersOf(name) },
+    inspect: async (name: string) => (existsSync(pathOf(name)) ? { users: usersOf(name) } : undefined),
+    measure: async (): Promise<object> => ({}),
+    unpack: async (name: string) => write(pathOf(name), { log: 'kept' }),
     create: async (name: string) => write(pathOf(name), {}),
     remove: async (name: string) => rmSync(pathOf(name), { recursive: true }),
   };
-  const deps = { engine, volumes, directoryOf: async (name: string) => pathOf(name), signal: NEVER };
-  const run = (more: Pick<Order, 'deliveries' | 'dryRun'> = {}): Promise<string[]> => {
+  const deps = {
+    engine,
+    volumes,
+    directoryOf: async (name: string) => pathOf(name),
+    emptyImage: async () => 'empty',
+    signal: NEVER,
+  };
+  const run = (more: Pick<Order, 'deliveries' | 'placeholders' | 'dryRun'> = {}): Promise<string[]> => {
     const deliveries: Order['deliveries'] = [{ volume: VOLUME, to: { case: 'directory', value: folder } }];
     const order = create(HandbackOrderSchema, { project: 'shop', stack: 'shop', directory, deliveries, ...more });
     return handBack(order, deps as unknown as Parameters<typeof handBack>[1]);
@@ -69,7 +107,20 @@ function begin() {
     expect(read(folder)).toEqual(EARLIER);
     expect(volumeFiles()).toEqual({ [VOLUME]: CURRENT });
   };
-  return { directory, folder, pathOf, containers, users, run, volumeFiles, expectNoChange };
+  return {
+    directory,
+    folder,
+    pathOf,
+    containers,
+    users,
+    removals,
+    volumes,
+    deps,
+    getuid,
+    run,
+    volumeFiles,
+    expectNoChange,
+  };
 }
 
 it("sets a folder's earlier files aside, and gives it those of the volume", async () => {
@@ -82,7 +133,7 @@ it("sets a folder's earlier files aside, and gives it those of the volume", asyn
 it("sets the earlier files of Compose's volume aside, and keeps the stack's volume", async () => {
   const { pathOf, run, volumeFiles } = begin();
   write(pathOf('shop_files'), EARLIER);
-  await run({ deliveries: [{ volume: VOLUME, to: { case: 'otherVolume', value: 'shop_files' } }] });
+  await run(TO_VOLUME);
   expect(volumeFiles()).toEqual({ [VOLUME]: CURRENT, shop_files: CURRENT, [asideName('shop_files', 0)]: EARLIER });
 });
 
@@ -123,4 +174,107 @@ it("keeps the volume if the project's folder is gone", async () => {
   rmSync(directory, { recursive: true });
   await expect(run()).rejects.toThrow(`${directory} is gone`);
   expect(volumeFiles()).toEqual({ [VOLUME]: CURRENT });
+});
+
+it("keeps the stack's volume apart from what Compose writes to its copy", async () => {
+  const { pathOf, run } = begin();
+  await run(TO_VOLUME);
+  appendFileSync(`${pathOf('shop_files')}/a.jpg`, ' and more');
+  expect(read(pathOf(VOLUME))).toEqual(CURRENT);
+});
+
+it.each([VOLUME, 'shop_files'])('copies no volume while a plain container runs on %s', async (volume) => {
+  const { users, run, expectNoChange } = begin();
+  users.push({ name: 'other', isTask: false, isRunning: true, volume });
+  await expect(run(TO_VOLUME)).rejects.toThrow(`container other mounts volume ${volume}`);
+  expectNoChange();
+});
+
+it('changes nothing if the copy would not fit', async () => {
+  const { volumes, run, expectNoChange } = begin();
+  volumes.measure = async () => ({ sizes: { usedBytes: 2 }, freeBytes: 1 });
+  await expect(run(TO_VOLUME)).rejects.toThrow('free up disk space');
+  expectNoChange();
+});
+
+it('changes nothing without root, which may not see all files', async () => {
+  const { getuid, run, expectNoChange } = begin();
+  getuid.mockReturnValue(1000);
+  await expect(run()).rejects.toThrow('must run as root');
+  expectNoChange();
+});
+
+it('changes nothing for a kind of place that it does not know', async () => {
+  const { run, expectNoChange } = begin();
+  await expect(run({ deliveries: [{ volume: VOLUME }] })).rejects.toThrow('too old');
+  expectNoChange();
+});
+
+it('leaves the files of a folder that has the current ones', async () => {
+  const { folder, run } = begin();
+  await run({ deliveries: [{ volume: VOLUME, to: { case: 'directory', value: folder }, isInPlace: true }] });
+  expect(read(folder)).toEqual(EARLIER);
+});
+
+it("leaves the files of a folder that is the volume's own directory", async () => {
+  const { folder, pathOf, deps, run } = begin();
+  deps.directoryOf = async (name) => (name === VOLUME ? folder : pathOf(name));
+  expect([await run(), read(folder)]).toEqual([[], EARLIER]);
+});
+
+it("keeps the folder's files and the volume if nothing can be set aside", async () => {
+  const { volumes, run, expectNoChange } = begin();
+  volumes.create = async () => {};
+  await expect(run()).rejects.toThrow('ENOENT');
+  expectNoChange();
+});
+
+it('keeps the volume if its files cannot be copied', async () => {
+  const { pathOf, deps, run, volumeFiles } = begin();
+  deps.directoryOf = async (name) => pathOf(name === VOLUME ? 'unreadable' : name);
+  await expect(run()).rejects.toThrow('unreadable');
+  expect(volumeFiles()).toEqual({ [VOLUME]: CURRENT, [ASIDE]: EARLIER });
+});
+
+it.each([
+  ['a task has started', { isTask: true, isRunning: true }],
+  ['a plain container was created', { isTask: false, isRunning: false }],
+])('keeps the volume if %s on it during the copy', async (_, user) => {
+  const { pathOf, users, deps, run } = begin();
+  deps.directoryOf = async (name) => {
+    users.push({ name: 'late', ...user });
+    return pathOf(name);
+  };
+  await expect(run()).rejects.toThrow(`container late mounts volume ${VOLUME}`);
+  expect(read(pathOf(VOLUME))).toEqual(CURRENT);
+});
+
+it("replaces only the service's own container by a placeholder, and keeps its log and its volumes", async () => {
+  const { containers, removals, run, volumeFiles } = begin();
+  containers.push(container('db', 'db'), container('web', 'web'), container('dump', 'db', { oneoff: 'True' }));
+  containers.push(container('cache', 'cache', { volume: VOLUME }));
+  expect(await run(PLACEHOLDER)).toEqual([asideName('db', 0)]);
+  expect(removals).toEqual([{ method: 'DELETE', path: '/containers/db' }]);
+  expect(volumeFiles()).toEqual({ [VOLUME]: CURRENT, [asideName('db', 0)]: { log: 'kept' } });
+});
+
+it('keeps a container that has the right volumes already', async () => {
+  const { containers, removals, run } = begin();
+  containers.push(container('db', 'db', { volume: VOLUME }));
+  expect([await run(PLACEHOLDER), removals]).toEqual([[], []]);
+});
+
+it('replaces no container while Compose runs', async () => {
+  const { containers, removals, run } = begin();
+  containers.push({ ...container('db', 'db'), State: 'running' });
+  await expect(run(PLACEHOLDER)).rejects.toThrow('Compose already runs db');
+  expect(removals).toEqual([]);
+});
+
+it('keeps a container whose log cannot be set aside', async () => {
+  const { containers, removals, volumes, run } = begin();
+  containers.push(container('db', 'db'));
+  volumes.unpack = () => Promise.reject(new Error('no space left'));
+  await expect(run(PLACEHOLDER)).rejects.toThrow('no space left');
+  expect(removals).toEqual([]);
 });

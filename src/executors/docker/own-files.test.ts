@@ -184,3 +184,15 @@ it('touches no other volume of that name', async () => {
   await expect(run()).rejects.toThrow('is no copy of this container');
   expect(volume.files).toEqual({ mine: 'data' });
 });
+
+it('keeps the whole log unless the user has chosen to discard it', async () => {
+  world.log = ['first\n', ...Array.from({ length: 10_000 }, () => '.')];
+  await run();
+  expect(volume?.files['/container.log']).toMatch(/^first/);
+});
+
+it('keeps files that a plan does not mention', async () => {
+  Object.assign(world, { log: [], changes: { '/tmp/dump.sql': 1 }, exported: { '/tmp/dump.sql': 'rows' } });
+  await run();
+  expect(volume?.files).toMatchObject({ 'files/tmp/dump.sql': 'rows' });
+});

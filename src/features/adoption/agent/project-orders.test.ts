@@ -86,7 +86,19 @@ it('tracks the folders, and turns restarts off, before it stops anything', async
   expect(calls).toEqual(['track conf', 'restart=no db', 'restart=no web', 'stop db', 'stop web']);
 });
 
+it('stops nothing if a folder cannot be tracked', async () => {
+  projects.trackFolder = () => Promise.reject(refusal('no space'));
+  expect([(await follow('stop')).error, calls]).toEqual(['no space', []]);
+});
+
 describe('after a failure', () => {
+  it('stops only a container whose earlier stop may be unfinished, before it starts it', async () => {
+    projects.stateOf = async (id) => (id === 'db' ? { ...UP, startedAt: 'first' } : UP);
+    await follow('resume');
+    expect(calls.filter((call) => call.startsWith('stop'))).toEqual(['stop db']);
+    expect(calls.indexOf('stop db')).toBeLessThan(calls.indexOf('start db'));
+  });
+
   it('starts nothing and changes no folder while tasks of the stack run', async () => {
     projects.runsTasksOf = async (stack) => stack === 'shop';
     expect((await follow('resume')).error).toBe('tasks of shop are still running');
@@ -137,6 +149,19 @@ describe('after a failure', () => {
 });
 
 describe('after a success', () => {
+  it('discards of each container only what the user has chosen', async () => {
+    const containers = SAVED.containers.map((one) => ({
+      ...one,
+      discardsFiles: one.id === 'db',
+      discardsLog: one.id === 'web',
+    }));
+    await follow('remove', { ...SAVED, containers });
+    expect(asides).toMatchObject([
+      { id: 'db', discardsFiles: true, discardsLog: false },
+      { id: 'web', discardsFiles: false, discardsLog: true },
+    ]);
+  });
+
   it('sets each container aside before it removes it, under the name that the leader has stored', async () => {
     const { saved } = await follow('save');
     await clock.advance(3_600_000);

@@ -51,3 +51,21 @@ it('finds the place of a stack without a takeover by its folders, and guesses no
   expect(homeOf(held('prod_folder.a', bound('/mnt/other')))).toMatchObject({ nodeId: 'm1', directory: '' });
   expect(homeOf(held('prod_a'), held('prod_b', {}, 'w1')).nodeId).toBe('');
 });
+
+it('overwrites no folder around a file that the stack has mounted from the node', () => {
+  const { binds } = create(AdoptedProjectSchema, { binds: [{ source: '/srv/erp/a/app.ini' }] });
+  const adopted = { ...ADOPTED, binds };
+  const volume = held('prod_folder.a');
+  const data = { stack: 'prod', adopted, services: [], volumes: [volume] };
+  expect(wayOf(volume, data, projectHome(data))).toContain('/srv/erp/a/app.ini has current files');
+});
+
+it('does not remove the volume of a bound folder that another service uses', () => {
+  expect(way({ ...held('prod_folder.a', bound('/mnt/a')), sharer: 'other' })).toBeUndefined();
+});
+
+it("replaces no volume of Compose by one that is external, or has a driver's options", () => {
+  const cache = held('prod_cache');
+  expect(way({ ...cache, record: { ...cache.record, externalIn: ['prod'] } })).toBeUndefined();
+  expect(way(held('prod_cache', { hasDriver: true }))).toBeUndefined();
+});

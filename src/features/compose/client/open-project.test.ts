@@ -235,6 +235,23 @@ describe('--adopt', () => {
     expect(spec()?.image).toBe(image);
   });
 
+  it.each<[string, object, object]>([
+    ['a volume', { max_replicas_per_node: 1 }, DB.volumes[0] ?? {}],
+    ['a path', { constraints: ['node.role==worker'] }, { type: 'bind', source: '/mnt/pg', target: DATA }],
+  ])('keeps a service with %s on its node, whatever placement Compose has ignored', async (_, placement, mount) => {
+    await rememberAdopted({ services: ['db'] });
+    write({ image: 'app:1', volumes: [mount], deploy: { placement } });
+    expect(await deploy()).toMatchObject({ code: 0 });
+    expect(world.service().spec?.task?.placement?.constraints).toContain('node.id==beta');
+  });
+
+  it('keeps the path that the container mounts, if the files now name another', async () => {
+    runs({}, [{ type: 'bind', source: '/mnt/wal', target: '/wal' }]);
+    write({ ...DB, volumes: [...DB.volumes, { type: 'bind', source: '/mnt/empty', target: '/wal' }] });
+    expect(await deploy('--adopt=app')).toMatchObject({ code: 0 });
+    expect(mounts()).toContain('/mnt/wal:/wal');
+  });
+
   it('waits for an earlier takeover, tells of its failure, and claims the volumes of that one again', async () => {
     runs();
     const record = create(DataRecordSchema, { volume: 'app_pg', nodeId: 'beta' });
@@ -357,6 +374,16 @@ describe('--adopt', () => {
     ['=app', 'or --adopt=app@gamma', () => (runs(), (nodes.gamma = nodes.beta))],
     ['=app', 'its service cron is not in these files', () => runs({}, [], { service: 'cron' })],
     ['=app', 'it is from docker compose run', () => runs({}, [], { isOneOff: true })],
+    [
+      '=app',
+      'the containers have app_pg and other_pg for it',
+      () => {
+        runs();
+        runs({}, [], { service: 'copy', mounts: [{ type: 'volume', source: 'other_pg', target: DATA }] });
+        write(DB, { services: { db: DB, copy: DB } });
+      },
+    ],
+    ['=app', 'these files do not mount app_pg', () => (runs(), write({ image: DB.image, deploy: { replicas: 2 } }))],
     ['=app', 'writes to /mnt/wal at /wal', () => runs({}, [{ type: 'bind', source: '/mnt/wal', target: '/wal' }])],
     [
       '=app',
