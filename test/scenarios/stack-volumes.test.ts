@@ -122,3 +122,21 @@ it('keeps the record of a volume that another stack uses, when it hands a stack 
   expect(await run('stack rm --to-compose --yes staging')).toMatchObject({ code: 0, err });
   expect((await run('data ls -q')).out).toBe('pg\n');
 });
+
+it.each<[string, (swarm: Awaited<ReturnType<typeof begin>>) => Promise<unknown>]>([
+  ['is kept', ({ create, deploy }) => create('pg').then(() => deploy('staging', 'pg'))],
+  [
+    'cannot be removed',
+    async ({ deploy, worker }) => {
+      await deploy('staging', 'pg');
+      worker.executor.localVolumes.addUser('mine', { volumes: ['pg'], isTask: false, isRunning: () => false });
+    },
+  ],
+])('keeps the stored password of a volume that %s', async (_, prepare) => {
+  const swarm = await begin();
+  await prepare(swarm);
+  await swarm.run('stack env set staging PASSWORD=sesame');
+  await swarm.run(REMOVE);
+  expect(swarm.volumes()).toEqual(['pg']);
+  expect((await swarm.run('stack env ls staging --print')).out).toContain('sesame');
+});

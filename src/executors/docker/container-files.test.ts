@@ -18,10 +18,13 @@ interface Setting {
   readonly reachesFiles?: boolean;
   readonly labels?: Record<string, string>;
   readonly task?: Task;
+  /** The mounts that the container was created with. */
+  readonly asked?: readonly object[];
 }
 
 /** Removes a container with two volumes of its image. Returns those that are left. */
-async function remove({ stamped = [], reachesFiles = true, labels = { [NAMESPACE_LABEL]: 'shop' }, task }: Setting) {
+async function remove(setting: Setting) {
+  const { stamped = [], reachesFiles = true, labels = { [NAMESPACE_LABEL]: 'shop' }, task, asked = [] } = setting;
   const root = mkdtempSync(`${tmpdir()}/container-files-`);
   onTestFinished(() => rmSync(root, { recursive: true }));
   for (const name of stamped) {
@@ -37,7 +40,7 @@ async function remove({ stamped = [], reachesFiles = true, labels = { [NAMESPACE
     find: async (path: string) =>
       path.startsWith('/volumes/')
         ? { Driver: 'local', Mountpoint: `${root}/${path.slice('/volumes/'.length)}/_data` }
-        : { Config: { Labels: labels }, Mounts },
+        : { Config: { Labels: labels }, Mounts, HostConfig: { Mounts: asked } },
     localPath: async (path: string) => (reachesFiles ? path : undefined),
     callIfPresent: async ({ path, query }: EngineRequest) => {
       if (query?.['v'] === true) volumes.clear();
@@ -56,6 +59,11 @@ const ANSWERED = create(TaskSchema, { files: {} });
 it.each<[string, Setting, string[]]>([
   ['none is recorded', {}, []],
   ['one has a stamp', { stamped: [DATA] }, [DATA]],
+  [
+    'one has a stamp, and the other was mounted by its name',
+    { stamped: [DATA], asked: [{ Source: CACHE, Target: '/cache' }] },
+    [DATA, CACHE],
+  ],
   ['the task keeps one that has no stamp yet', { task: KEEPING }, [DATA]],
   ['stamps cannot be read, and the leader has not answered', { reachesFiles: false }, [DATA, CACHE]],
   ['stamps cannot be read, and the leader keeps none', { reachesFiles: false, task: ANSWERED }, []],

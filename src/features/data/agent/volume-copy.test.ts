@@ -4,17 +4,20 @@ import { create, VolumeCopySchema } from '../../../api/index.js';
 import { NEVER } from '../../../base/index.js';
 import { SimClock } from '../../../sim/clock.js';
 import { SimVolumes } from '../../../sim/local-volumes.js';
-import { DATA_MOVE_LABEL } from '../model/index.js';
+import { DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../model/index.js';
 import { IncomingVolume } from './volume-copy.js';
 
 /** Each call to the simulated engine ends in one of these intervals. */
 const MOMENTS_MS = Array.from({ length: 60 }, (_, at) => 5 + 10 * at);
 
 const ASIDE = 'pg.swarmkit-old-20270101-000000';
+const SPARE = 'pg.swarmkit-replaced';
 
 class Target {
   readonly clock = new SimClock();
   readonly engine = new SimVolumes(this.clock);
+
+  replace = true;
 
   /** @param aside empty for an older leader. */
   constructor(private readonly aside = '') {
@@ -23,6 +26,16 @@ class Target {
 
   put(file: string): void {
     this.engine.volumes.set('pg', { labels: {}, files: [file], mounts: [] });
+  }
+
+  /** Lets something happen just after the volume was opened. */
+  whenOpened(name: string, event: () => unknown): void {
+    const open = this.engine.open.bind(this.engine);
+    this.engine.open = async (opened, signal) => {
+      const volume = await open(opened, signal);
+      if (opened === name) event();
+      return volume;
+    };
   }
 
   get files(): Record<string, string> {
@@ -35,7 +48,7 @@ class Target {
     };
     return this.#run(
       (volume) =>
-        volume.receive(create(VolumeCopySchema, { moveId: 'm', replace: true, aside: this.aside }), archive()),
+        volume.receive(create(VolumeCopySchema, { moveId: 'm', replace: this.replace, aside: this.aside }), archive()),
       crashMs,
     );
   }
@@ -160,4 +173,83 @@ it('never mixes the replaced files with those of another old copy', async () => 
   expect(await target.receive()).toContain('exists already');
   await target.settle('');
   expect(target.files).toEqual({ pg: 'old', [ASIDE]: 'older' });
+});
+
+it.each<[string, string, (target: Target) => unknown]>([
+  ['nobody has asked to replace it', 'exists already', (target) => (target.replace = false)],
+  [
+    'it has a driver',
+    'exists already',
+    ({ engine }) => {
+      const inspect = engine.inspect.bind(engine);
+      engine.inspect = async (name, signal) => {
+        const volume = await inspect(name, signal);
+        return volume && { ...volume, isPlain: false };
+      };
+    },
+  ],
+  [
+    'a container uses it while its files are saved',
+    'container mine has used volume pg during',
+    (target) => target.whenOpened('pg', () => target.engine.ensure('pg').mounts.push('mine')),
+  ],
+  [
+    'a container uses the saved files',
+    'container mine has used volume pg.swarmkit-replaced',
+    (target) => target.whenOpened(SPARE, () => target.engine.ensure(SPARE).mounts.push('mine')),
+  ],
+  [
+    'the saved files differ from it',
+    'differs from volume pg',
+    (target) => target.whenOpened(SPARE, () => target.engine.ensure(SPARE).files.push('garbage')),
+  ],
+])('does not replace a volume if %s', async (_, error, prepare) => {
+  const target = new Target();
+  prepare(target);
+  expect(await target.receive()).toContain(error);
+  expect(target.files['pg']).toBe('old');
+});
+
+it('removes no stopped container of a user to make room', async () => {
+  const target = new Target();
+  target.engine.addUser('mine', { volumes: ['pg'], isTask: false, isRunning: () => false });
+  expect(await target.receive()).toContain('volume is in use');
+  await target.settle('');
+  expect(target.files).toEqual({ pg: 'old' });
+  expect([...target.engine.users.keys()]).toEqual(['mine']);
+});
+
+it('fills no volume that another program has removed, and that would come back without its labels', async () => {
+  const target = new Target();
+  target.engine.create = async () => undefined;
+  expect(await target.receive()).toContain('another program has removed volume');
+  expect(target.files).toEqual({ pg: 'old' });
+});
+
+it('brings the replaced files back if the copy was removed before it could be kept', async () => {
+  const target = new Target();
+  await target.receive();
+  target.engine.volumes.delete('pg');
+  await target.settle('m');
+  expect(target.files).toEqual({ pg: 'old' });
+});
+
+it.each([
+  ['an earlier move', 'pg.swarmkit-old-20260101-000000', 'earlier'],
+  ['another volume of the move', 'wal.swarmkit-old-20270101-000000', 'm'],
+  ['a volume that is no old copy', 'pg.wal', 'm'],
+])('undoes a move without touching the files of %s', async (_, name, moveId) => {
+  const target = new Target(ASIDE);
+  target.engine.ensure(name, { [DATA_MOVE_LABEL]: moveId }).files.push('other');
+  await target.receive();
+  await target.settle('');
+  expect(target.files).toEqual({ pg: 'old', [name]: 'other' });
+});
+
+it('keeps the files of a volume that only remembers the folder which it has replaced', async () => {
+  const target = new Target(ASIDE);
+  target.engine.volumes.set('pg', { labels: { [DIRECTORY_LABEL]: '/srv/pg' }, files: ['old'], mounts: [] });
+  await target.receive();
+  await target.settle('m');
+  expect(target.files).toEqual({ pg: 'new', [ASIDE]: 'old' });
 });

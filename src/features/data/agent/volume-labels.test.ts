@@ -97,3 +97,15 @@ it.each<[string, (engine: SimVolumes) => unknown]>([
   expect(await remove()).toBe('');
   expect(volumes()).toEqual(before);
 });
+
+it.each<[string, object]>([
+  ['has no stamp yet', { stamp: undefined }],
+  ['is a folder of the host', { device: '/srv/pg' }],
+  ['does not have the label', { labels: {} }],
+])('does not make a volume anew that %s', async (_, change) => {
+  const { engine, remove } = begin();
+  const volume = Object.assign(engine.ensure('pg'), change);
+  expect(await remove()).toBe('');
+  expect([...engine.volumes.keys()]).toEqual(['pg']);
+  expect(engine.volumes.get('pg')).toBe(volume);
+});

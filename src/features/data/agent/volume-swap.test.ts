@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 
 import { create, NAMESPACE_LABEL, VolumeSwapSchema } from '../../../api/index.js';
 import { NEVER } from '../../../base/index.js';
@@ -73,4 +73,54 @@ it.each(['pg', SCRATCH])('swaps no files while a container runs on %s', async (u
   expect(await outcomeOf(swapFiles('pg', swap, engine, NEVER))).toContain(`container other uses volume ${used}`);
   const files = Object.fromEntries([...engine.volumes].map(([name, volume]) => [name, volume.files]));
   expect(files).toEqual({ pg: ['old'], [SCRATCH]: ['new'] });
+});
+
+describe('a swap', () => {
+  function beginSwap() {
+    const { engine, outcomeOf } = begin('pg');
+    engine.ensure('pg').files.push('old');
+    engine.ensure(SCRATCH).files.push('new');
+    const swap = (change = {}) => {
+      const order = create(VolumeSwapSchema, { id: 'r', incoming: SCRATCH, aside: ASIDE, ...change });
+      return outcomeOf(swapFiles('pg', order, engine, NEVER));
+    };
+    const files = () => Object.fromEntries([...engine.volumes].map(([name, volume]) => [name, volume.files.join()]));
+    return { engine, swap, files };
+  }
+
+  it.each(['incoming', 'aside'])("takes no volume of a user's as %s", async (field) => {
+    const { engine, swap, files } = beginSwap();
+    engine.ensure('notes').files.push('note');
+    expect(await swap({ [field]: 'notes' })).toContain('must name volumes of a restore');
+    expect(files()).toEqual({ pg: 'old', [SCRATCH]: 'new', notes: 'note' });
+  });
+
+  it('does not begin if the incoming files are gone', async () => {
+    const { engine, swap, files } = beginSwap();
+    engine.volumes.delete(SCRATCH);
+    expect(await swap()).toContain('was removed');
+    expect(files()).toEqual({ pg: 'old' });
+  });
+
+  it('does not begin if it cannot note its steps', async () => {
+    const { engine, swap, files } = beginSwap();
+    engine.stamps.write = async () => undefined;
+    expect(await swap()).toContain('must run as root');
+    expect(files()).toEqual({ pg: 'old', [SCRATCH]: 'new' });
+  });
+
+  it('clears nothing that it could not set aside', async () => {
+    const { engine, swap, files } = beginSwap();
+    engine.disk = 'full';
+    expect(await swap()).toContain('no space left');
+    expect(files()['pg']).toBe('old');
+  });
+
+  it.each(['r.arriving', 'r'])('keeps the files that have arrived when it is repeated at %s', async (id) => {
+    const { engine, swap, files } = beginSwap();
+    await swap();
+    engine.ensure('pg').stamp = { id, movedTo: '' };
+    expect(await swap()).toBe('');
+    expect(files()).toEqual({ pg: 'new', [SCRATCH]: '', [ASIDE]: 'old' });
+  });
 });
