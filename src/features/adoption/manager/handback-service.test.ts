@@ -212,3 +212,26 @@ it.each([
   await finish();
   expect(outdated).toEqual(marked);
 });
+
+it('delivers an outer folder first, since that puts the inner one aside', async () => {
+  const folders = [
+    { volume: FIRST, directory: '/srv/app/data/inner' },
+    { volume: SECOND, directory: '/srv/app/data' },
+  ];
+  await store.update((tx) => adoptedProjects.put(tx, random, create(AdoptedProjectSchema, { ...PROJECT, folders })));
+  await finish();
+  expect(delivered).toEqual([SECOND, FIRST]);
+});
+
+it("neither delivers nor forgets another stack's volume", async () => {
+  await record(FIRST, { stack: 'blog' });
+  await finish();
+  expect([delivered, recorded()]).toEqual([[SECOND], [FIRST]]);
+});
+
+it('guesses no place for Compose while an earlier node, which may have the project, is silent', async () => {
+  await store.update((tx) => adoptedProjects.remove(tx, 'shop'));
+  await record(FIRST, { earlierNodeIds: ['w2'] });
+  volumesOn = { w1: [FIRST, SECOND] };
+  await expect(finish()).rejects.toThrow('the volumes on w2 cannot be listed');
+});

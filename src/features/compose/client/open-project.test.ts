@@ -252,6 +252,19 @@ describe('--adopt', () => {
     expect(mounts()).toContain('/mnt/wal:/wal');
   });
 
+  it('puts no anonymous volume in the place of a named one that the files have got since', async () => {
+    await rememberAdopted({ anonymousVolumes: [{ service: 'db', target: DATA, source: ANONYMOUS }] });
+    await deploy();
+    expect(mounts()).toEqual([`shop_pg:${DATA}`]);
+  });
+
+  it("keeps the server's file that a container writes to", async () => {
+    runs({ fileTargets: ['/key'] }, [{ type: 'bind', source: '/srv/app/key', target: '/key' }]);
+    write({ ...DB, volumes: [...DB.volumes, { type: 'bind', source: '/home/key', target: '/key' }] });
+    expect(await deploy('--adopt=app --file compose.yaml')).toMatchObject({ code: 0 });
+    expect(mounts()).toContain('/srv/app/key:/key');
+  });
+
   it('waits for an earlier takeover, tells of its failure, and claims the volumes of that one again', async () => {
     runs();
     const record = create(DataRecordSchema, { volume: 'app_pg', nodeId: 'beta' });
