@@ -44,6 +44,11 @@ const VOLUMES: Readonly<Record<string, readonly [Stamp | undefined, object?]>> =
   'left-for-down': [GIVEN_UP, { nodeId: 'down' }],
   'left-for-lost': [GIVEN_UP, { nodeId: 'there', check: { trouble: VolumeTrouble.MISSING } }],
   'left-just-now': [GIVEN_UP, { nodeId: 'there', arriving: true }],
+  'left-for-moving': [GIVEN_UP, { nodeId: 'there', movingTo: 'down' }],
+  'own.swarmkit-old-20260101-000000': [NONE],
+  'own.swarmkit-restore-1': [NONE],
+  arriving: [NONE],
+  'arriving.swarmkit-incomplete': [NONE],
   coming: [NONE, { nodeId: 'there', movingTo: 'here' }],
   'coming.swarmkit-incomplete': [NONE],
   'coming.swarmkit-replaced': [NONE],
@@ -99,7 +104,7 @@ it.each([
   ['has a stock leader', () => Promise.reject(new SwarmError(Code.UNIMPLEMENTED, 'unknown service'))],
   ['gets no answer', () => new Promise<never>(() => undefined)],
 ])('goes by the stamps on a worker that %s', async (_, listSpared) => {
-  const givenUp = ['outdated', 'left', 'left-for-down', 'left-for-lost', 'left-just-now'];
+  const givenUp = ['outdated', 'left', 'left-for-down', 'left-for-lost', 'left-just-now', 'left-for-moving'];
   expect(await pruned(() => ({ store: () => undefined, listSpared }))).toEqual(['junk', 'unstamped', ...givenUp]);
 });
 

@@ -1,4 +1,5 @@
 import {
+  linkSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -119,4 +120,78 @@ it('writes nothing outside the volume', async () => {
 
 it('takes no archive that lacks a part', async () => {
   await expect(renew(archiveOf({ file: 'new' }).subarray(0, -2))).rejects.toThrow('incomplete');
+});
+
+it.each<[string, Partial<UnreadFile>, object, Partial<Renewal>]>([
+  ['git did not track', { isTracked: false }, {}, {}],
+  ['is still in the project', {}, { spared: ['conf'] }, {}],
+  ['the task mounts', {}, {}, { mounted: ['conf/file'] }],
+  ['only an older revision lacks', {}, {}, { isNewer: async () => false }],
+])('does not delete a file that %s', async (_, facts, ofArchive, renewal) => {
+  await renew(archiveOf({ 'conf/file': '1' }, facts));
+  await renew(packed([], 2 ** 20, ofArchive) as Uint8Array, renewal);
+  expect(read('conf/file')).toBe('1');
+});
+
+it('does not delete a database whose changes are still in its journal', async () => {
+  await renew(archiveOf({ db: '1' }));
+  write('db-journal');
+  await renew(archiveOf({}));
+  expect(read('db')).toBe('1');
+});
+
+it.each([{}, { dir: 'file' }])("keeps a service's files in a folder that the project has dropped: %j", async (next) => {
+  await renew(archiveOf({ dir: '' }, { kind: 'folder', mode: 0o755 }));
+  write('dir/upload');
+  await renew(archiveOf(next, { isTracked: false }));
+  expect(read('dir/upload')).toBe('service');
+});
+
+it("does not replace a service's file with a folder", async () => {
+  await renew(archiveOf({ written: '1', unchanged: '1' }));
+  write('written');
+  await renew(archiveOf({ written: '', unchanged: '' }, { kind: 'folder', mode: 0o755 }));
+  expect(read('written')).toBe('service');
+  expect(statSync(`${base}/volume/unchanged`).isDirectory()).toBe(true);
+});
+
+it("keeps a service's version of a file through later deployments", async () => {
+  await renew(archiveOf({ file: '1' }));
+  write('file');
+  for (const texts of [{ file: '2' }, { file: '3' }, {}]) await renew(archiveOf(texts));
+  await conflicts((await conflicts())[0]?.id);
+  expect(read('file')).toBe('service');
+});
+
+it("does not take a service's version that the user has chosen for the project's", async () => {
+  await renew(archiveOf({ file: '1' }));
+  write('file');
+  await renew(archiveOf({ file: '2' }));
+  await conflicts((await conflicts())[0]?.id);
+  await renew(archiveOf({}));
+  expect(read('file')).toBe('service');
+});
+
+it('replaces nothing with the first archive for a folder that Compose has used', async () => {
+  write('file');
+  await renew(archiveOf({ file: '1' }), { isBound: true, isAdopted: true });
+  expect(read('file')).toBe('service');
+  expect(await kept()).toEqual(['file PROJECT']);
+});
+
+it('does not write through a second name of a mounted file', async () => {
+  await renew(archiveOf({ file: '1' }));
+  linkSync(`${base}/volume/file`, `${base}/volume/backup`);
+  await renew(archiveOf({ file: '2' }), { mounted: ['file'] });
+  expect(['file', 'backup'].map(read)).toEqual(['2', '1']);
+});
+
+it('keeps the live file if the user takes a version that is gone', async () => {
+  await renew(archiveOf({ file: '1' }));
+  write('file');
+  await renew(archiveOf({ file: '2' }));
+  const id = (await conflicts())[0]?.id;
+  rmSync(`${base}/volume/${names()[0]}/${id}`);
+  await expect(conflicts(id)).rejects.toThrow('already resolved');
+  expect(read('file')).toBe('2');
 });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 
 import type { StoredImage } from '../../../agent/exec/index.js';
 import { create, TaskSchema, TaskState } from '../../../api/index.js';
-import { planCleanup, type Survey } from './decide.js';
+import { planCleanup, previewRemovals, type Survey } from './decide.js';
 
 const HOUR_MS = 3_600_000;
 const NOW_MS = 1_000 * HOUR_MS;
@@ -52,4 +52,48 @@ it('spares the newest container of a slot, plain ones, and those of an earlier r
   }));
   expect(removable({ tasks, containers, recordsSinceMs: 2 })).toEqual(['2']);
   expect(removable({ tasks, containers, recordsSinceMs: 2 }, true)).toEqual(['1', '2']);
+});
+
+const container = (id: string, isStopped = true) => ({
+  id,
+  name: id,
+  imageId: 'app',
+  createdMs: Number(id),
+  isStopped,
+});
+
+it.each<[string, Partial<Survey>]>([
+  ['the leader wants kept', { kept: new Set(['app']) }],
+  ['swarmd did not fetch', { records: new Map() }],
+  ['has no name and no record', { images: [image('app', { names: [] })], records: new Map() }],
+  ["a person's stopped container uses", { containers: [container('1')] }],
+  ['was just asked for', { records: new Map([['app', { id: 'app', names: ['app'], wantedMs: NOW_MS }]]) }],
+])('keeps an image that %s', (_what, given) => {
+  expect(removable(given)).toEqual([]);
+});
+
+it.each([
+  ['still runs', { isStopped: false }, {}],
+  ['belongs to a task that has not ended', {}, { status: { state: TaskState.READY } }],
+  ['is the newest of another slot', {}, { slot: 2n }],
+  ['is the newest of another service', {}, { serviceId: 'other' }],
+])('keeps an older container that %s', (_what, ofContainer, ofTask) => {
+  const task = (name: string, more: object = {}) =>
+    create(TaskSchema, { annotations: { name }, status: { state: TaskState.FAILED }, ...more });
+  const containers = [{ ...container('1'), ...ofContainer }, container('2')];
+  expect(removable({ containers, tasks: [task('1', ofTask), task('2')] })).toEqual([]);
+});
+
+const BUILT = 'swarmkit.invalid/web:0123456789ab';
+
+it.each([
+  ['was built for it', [`${BUILT}-pr`, 'pr-web:latest'], [], 1],
+  ['the leader wants kept', [`${BUILT}-pr`], ['app'], 0],
+  ['another stack shares', [`${BUILT}-pr`, `${BUILT}-prod`], [], 0],
+  ['a person has tagged', [`${BUILT}-pr`, 'private:1'], [], 0],
+  ['only has a name like its own', ['pr-web:latest'], [], 0],
+  ['has no name', [], [], 0],
+])('judges, at the end of a preview, an image that %s', (_what, names, kept, count) => {
+  const survey = { images: [image('app', { names })], kept: new Set(kept) } as unknown as Survey;
+  expect(previewRemovals(survey, 'pr')).toHaveLength(count);
 });

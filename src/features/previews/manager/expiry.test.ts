@@ -82,3 +82,20 @@ it('ends on time across a change of leader', async () => {
   expect(await hasEndedAfter(26 * MINUTE_MS - 2_000)).toBe(false);
   expect(await hasEndedAfter(2_000)).toBe(true);
 });
+
+it('lasts until the end that it shows, although the clock was set back', async () => {
+  const { clock, hasEndedAfter } = await begin(HOUR_MS);
+  clock.jump(-HOUR_MS);
+  expect(await hasEndedAfter(1.5 * HOUR_MS)).toBe(false);
+  expect(await hasEndedAfter(0.5 * HOUR_MS)).toBe(true);
+});
+
+it('does not end by a count that was stored before its renewal', async () => {
+  const { clock, renew, electLeader, hasEndedAfter } = await begin(HOUR_MS);
+  await hasEndedAfter(55 * MINUTE_MS);
+  await renew();
+  await hasEndedAfter(MINUTE_MS);
+  clock.jump(DAY_MS);
+  electLeader();
+  expect(await hasEndedAfter(30 * MINUTE_MS)).toBe(false);
+});
