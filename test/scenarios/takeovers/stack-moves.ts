@@ -172,7 +172,9 @@ async function goBack(user: ComposeUser, first?: Outcome): Promise<void> {
 async function withoutCompose(user: ComposeUser, line: string): Promise<Outcome> {
   const outcome = await user.run(line);
   const namesContainer = new RegExp(`${PROJECT}-(db|web)-1`).test(outcome.text);
-  if (outcome.code !== 0 && namesContainer) await user.composeDown();
+  // A restore waits with its switch while a container of Compose uses the volume.
+  const waitsForRestore = outcome.text.includes('is being restored');
+  if (outcome.code !== 0 && (namesContainer || waitsForRestore)) await user.composeDown();
   return outcome;
 }
 

@@ -36,7 +36,11 @@ const MEDDLING: readonly ComposeMove[] = [
   meddling('starts Compose from habit', (user) => user.composeUp()),
   meddling('removes the stack', (user) => user.run(`stack rm ${user.stack}`)),
   meddling('stops the stack', (user) => user.run(`stack stop --detach ${user.stack}`)),
-  meddling('deploys again', (user) => user.run(`${user.deployment()} --take-over`)),
+  meddling('deploys again', (user) => {
+    // Beside Compose, a deployment without the flag is a second copy, which begins empty as its plan says.
+    const hasBegun = user.stage.runningServices(user.stack).length > 0;
+    return user.run(`${user.deployment()} ${hasBegun ? '--take-over' : user.adoptFlag}`);
+  }),
   meddling('moves the database', (user) => {
     const node = user.pick(user.stage.nodes.filter((one) => one !== user.stage.home));
     return user.run(`data move ${PROJECT}_pg --to ${node} --detach`);
