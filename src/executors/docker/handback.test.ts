@@ -258,6 +258,20 @@ it("replaces only the service's own container by a placeholder, and keeps its lo
   expect(volumeFiles()).toEqual({ [VOLUME]: CURRENT, [asideName('db', 0)]: { log: 'kept' } });
 });
 
+it('sets the files and the whole log of a replaced container aside', async () => {
+  const { containers, volumes, deps, run } = begin();
+  containers.push(container('db', 'db'));
+  const changes = [{ Path: '/report.csv', Kind: 1 }];
+  const call = async ({ path }: EngineRequest) => (path.endsWith('/changes') ? changes : {});
+  Object.assign(deps.engine, { call });
+  const stream = vi.spyOn(deps.engine.client, 'stream');
+  const unpack = vi.spyOn(volumes, 'unpack');
+  await run(PLACEHOLDER);
+  expect(unpack).toHaveBeenCalledWith(asideName('db', 0), 'files', expect.anything(), NEVER);
+  const wholeLog = { query: expect.objectContaining({ tail: 'all' }) };
+  expect(stream).toHaveBeenCalledWith(expect.objectContaining(wholeLog), NEVER);
+});
+
 it('keeps a container that has the right volumes already', async () => {
   const { containers, removals, run } = begin();
   containers.push(container('db', 'db', { volume: VOLUME }));
