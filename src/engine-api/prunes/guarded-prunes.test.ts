@@ -51,7 +51,7 @@ async function moveWhilePruning(beginMs: number, replace: boolean): Promise<Reco
   };
   const move = async (): Promise<void> => {
     await sleep(clock, beginMs, NEVER);
-    const incoming = new IncomingVolume('pg', volumes, async () => undefined, NEVER);
+    const incoming = new IncomingVolume('pg', volumes, async () => undefined, clock, NEVER);
     const archive = async function* () {
       yield new TextEncoder().encode('new');
     };

@@ -88,7 +88,7 @@ export function volumeAccess(
 async function serve({ volume, action, image }: VolumeAccess, work: Work): Promise<void> {
   const { volumes, input, signal } = work;
   signal.throwIfAborted();
-  const incoming = new IncomingVolume(volume, volumes, progressOf(work), signal);
+  const incoming = new IncomingVolume(volume, volumes, progressOf(work), work.inspector.clock, signal);
   switch (action.case) {
     case 'settle':
       await incoming.settle(action.value);

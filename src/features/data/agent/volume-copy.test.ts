@@ -65,6 +65,7 @@ class Target {
       'pg',
       this.engine,
       async () => undefined,
+      this.clock,
       crashMs === undefined ? NEVER : crash.signal,
     );
     const outcome = work(volume).then(() => '', String);
@@ -125,9 +126,25 @@ it('keeps a half copy while a container mounts it', async () => {
   await target.receive();
   target.engine.addUser('curious', { volumes: ['pg'], isTask: false, isRunning: () => false });
   expect(await target.settle('')).toContain('container curious mounts the half copy');
+  target.engine.ensure('pg').files.push('written');
   target.engine.users.clear();
   await target.settle('');
-  expect(target.files).toEqual({ pg: 'old' });
+  expect(Object.values(target.files).sort()).toEqual(['new,written', 'old']);
+  expect(target.files['pg']).toBe('old');
+});
+
+it('sets a half copy aside if a container has come and gone during the copy', async () => {
+  const target = new Target();
+  target.engine.volumes.clear();
+  target.whenOpened('pg', () => {
+    target.engine.ensure('pg').mounts.push('mine');
+    target.engine.ensure('pg').files.push('written');
+  });
+  expect(await target.receive()).toContain('container mine has used volume pg');
+  await target.settle('');
+  expect(Object.entries(target.files)).toEqual([
+    [expect.stringMatching(/^pg\.swarmkit-old-/), expect.stringContaining('written')],
+  ]);
 });
 
 it('keeps the files that it replaces in an old copy, after a crash at any moment too', async () => {

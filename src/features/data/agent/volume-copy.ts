@@ -1,7 +1,7 @@
 import type { LocalVolume, LocalVolumes, OpenVolume, PassReport } from '../../../agent/exec/index.js';
 import type { VolumeCopy } from '../../../api/index.js';
-import { Code, refusal, SwarmError } from '../../../base/index.js';
-import { DATA_MOVE_LABEL, DIRECTORY_LABEL, isAsideName, judgeDeletion, oldCopyLabels } from '../model/index.js';
+import { Code, refusal, SwarmError, type Clock } from '../../../base/index.js';
+import { asideName, DATA_MOVE_LABEL, DIRECTORY_LABEL, isAsideName, judgeDeletion, oldCopyLabels } from '../model/index.js';
 import { otherWritesTo } from './other-writes.js';
 
 /** Tells how many bytes a step has read. */
@@ -11,7 +11,7 @@ export type Progress = (step: string, bytes: number) => Promise<void>;
  * One volume on the target of a move. Engines cannot rename volumes, so two others make the copy a transaction that
  * survives a crash at any point: the mark exists until the copy is kept or undone, and the spare holds what the copy
  * replaces. The spare is whole before the mark is made. If its files must not be deleted, an old copy stands ready for
- * them too. All carry the id of the move.
+ * them too, and so does one for a half copy that a container has used. All carry the id of the move.
  */
 export class IncomingVolume {
   readonly #mark: string;
@@ -21,6 +21,7 @@ export class IncomingVolume {
     private readonly name: string,
     private readonly volumes: LocalVolumes,
     private readonly progress: Progress,
+    private readonly clock: Pick<Clock, 'nowMs'>,
     private readonly signal: AbortSignal,
   ) {
     this.#mark = `${name}.swarmkit-incomplete`;
@@ -37,10 +38,10 @@ export class IncomingVolume {
   async *receiveChanges(changes: AsyncIterable<Uint8Array>): AsyncGenerator<PassReport, void, undefined> {
     await using target = await this.volumes.open(this.name, this.signal);
     for await (const report of target.receiveChanges(changes)) {
-      if (report.digest !== undefined) await checkAlone(target, this.name);
+      if (report.digest !== undefined) await this.#checkTarget(target, this.name);
       yield report;
     }
-    await checkAlone(target, this.name);
+    await this.#checkTarget(target, this.name);
   }
 
   /** Makes an empty volume, in a way that `settle` can undo. */
@@ -88,10 +89,7 @@ export class IncomingVolume {
   /** The old copy of a move that is kept gets the files of the spare. Any other is removed. */
   async #settleOldCopy(moveId: string, isKept: boolean): Promise<void> {
     const { volumes, signal } = this;
-    const isOwn = (name: string): boolean => isAsideName(name) && name.startsWith(`${this.name}.`);
-    const aside = (await volumes.list(signal)).find(
-      ({ name, labels }) => isOwn(name) && labels[DATA_MOVE_LABEL] === moveId,
-    )?.name;
+    const aside = await this.#oldCopyOf(moveId);
     if (aside === undefined) return;
     const reachesFiles = (await volumes.stamps.read(aside, signal)).stamp !== undefined;
     if (isKept && !reachesFiles) return this.#copy(this.#spare, aside);
@@ -112,12 +110,50 @@ export class IncomingVolume {
       throw refusal(`volume ${name} differs from ${this.#spare}, its content before a failed move: remove one of them`);
     }
     const [user] = present?.users ?? [];
-    if (user !== undefined)
+    if (user !== undefined) {
+      await this.#reserveOldCopy(user.name);
       throw refusal(`container ${user.name} mounts the half copy of ${name}: remove the container`);
-    if (present !== undefined) await this.#remove(name);
+    }
+    if (present !== undefined) {
+      await this.#keepIfUsed(moveId);
+      await this.#remove(name);
+    }
     if (spare === undefined) return;
     await this.#create(name, spare.labels, undoId);
     await this.#copy(this.#spare, name);
+  }
+
+  async #checkTarget(target: OpenVolume, name: string): Promise<void> {
+    const user = await target.otherUser();
+    if (user === undefined) return;
+    if (name === this.name) await this.#reserveOldCopy(user);
+    throw usedDuringMove(user, name);
+  }
+
+  /** The container may have written to the half copy. The empty old copy remembers that after the container is gone. */
+  async #reserveOldCopy(container: string): Promise<void> {
+    const moveId = moveOf(await this.volumes.inspect(this.#mark, this.signal));
+    if (moveId === undefined || (await this.#oldCopyOf(usedId(moveId))) !== undefined) return;
+    const labels = oldCopyLabels(`a half copy of ${this.name} that the container ${container} has used`, '');
+    await this.#create(asideName(this.name, this.clock.nowMs()), labels, usedId(moveId));
+  }
+
+  async #keepIfUsed(moveId: string): Promise<void> {
+    const { name, volumes, signal } = this;
+    const aside = await this.#oldCopyOf(usedId(moveId));
+    if (aside === undefined) return;
+    const reachesFiles = (await volumes.stamps.read(aside, signal)).stamp !== undefined;
+    const present = await volumes.inspect(name, signal);
+    // After a crash, the name may already stand for the restored files.
+    if (moveOf(present) !== moveId) return;
+    if (!reachesFiles) await this.#copy(name, aside);
+    else if (!(await volumes.transfer(name, aside, signal))) await this.#remove(aside);
+  }
+
+  async #oldCopyOf(moveId: string): Promise<string | undefined> {
+    const isOwn = (name: string): boolean => isAsideName(name) && name.startsWith(`${this.name}.`);
+    const all = await this.volumes.list(this.signal);
+    return all.find(({ name, labels }) => isOwn(name) && labels[DATA_MOVE_LABEL] === moveId)?.name;
   }
 
   async #create(name: string, labels: LocalVolume['labels'], moveId: string): Promise<void> {
@@ -157,7 +193,7 @@ export class IncomingVolume {
     await using target = await this.volumes.open(name, this.signal);
     await target.write(archive);
     const digest = await this.#readBack(target, name);
-    await checkAlone(target, name);
+    await this.#checkTarget(target, name);
     return digest;
   }
 
@@ -183,7 +219,16 @@ export async function readVolume(volume: OpenVolume, take: (data: Uint8Array) =>
 
 export async function checkAlone(volume: OpenVolume, name: string): Promise<void> {
   const user = await volume.otherUser();
-  if (user !== undefined) throw refusal(`container ${user} has used volume ${name} during the move`);
+  if (user !== undefined) throw usedDuringMove(user, name);
+}
+
+function usedDuringMove(container: string, volume: string): SwarmError {
+  return refusal(`container ${container} has used volume ${volume} during the move`);
+}
+
+/** Tells the old copy for a used half copy from that for the replaced files. */
+function usedId(moveId: string): string {
+  return `${moveId}.used`;
 }
 
 /** The way back to Compose needs the directory of a folder. One of another node means nothing here. */

@@ -14,6 +14,10 @@ export class VolumeInspector {
     private readonly deps: { readonly clock: Clock; readonly random: Random; readonly log: Logger },
   ) {}
 
+  get clock(): Clock {
+    return this.deps.clock;
+  }
+
   /**
    * @param movedTo replaces what the stamp says about a newer copy.
    * @param fingerprint is noted if the volume becomes outdated by this call, and stays for as long as it is outdated.
