@@ -33,7 +33,10 @@ describe('the options of npm run sim', () => {
     ['--seeds many', '--seeds: "many" is not allowed'],
     ['--first 4294967295 --seeds 2', 'it is a whole number from 0 to 4294967294'],
     ['--processes 5', 'it is a whole number from 1 to 4'],
-    ['--only quorum,managers', 'there is no simulator "managers"; allowed: quorum, snapshots, old-snapshots, scenario,'],
+    [
+      '--only quorum,managers',
+      'there is no simulator "managers"; allowed: quorum, snapshots, old-snapshots, scenario,',
+    ],
     ['--only=', 'there is no simulator ""; allowed: quorum, snapshots, old-snapshots, scenario,'],
     ['--seed 5', "Unknown option '--seed'"],
     ['500', "Unexpected argument '500'"],

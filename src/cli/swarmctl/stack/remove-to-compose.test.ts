@@ -51,7 +51,7 @@ beforeEach(async () => {
   const unknown = () => Promise.reject(new SwarmError(Code.UNIMPLEMENTED, 'not in this test'));
   const others = Object.fromEntries(Data.methods.map(({ localName }) => [localName, unknown]));
   world.extraServices = [
-    bindService(Data, { ...others, moveData } as never),
+    bindService(Data, { ...others, moveData }),
     bindService(Handbacks, {
       planHandback: async ({ checksNode }) => ({ ...PLAN, ...(checksNode ? changes.shift() : {}) }),
       finishHandback: async () => {

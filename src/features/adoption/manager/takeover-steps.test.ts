@@ -41,7 +41,7 @@ async function stepsFrom(state: Takeover_State): Promise<string[]> {
     steps.push(`${action.case} Compose`);
     return create(ProjectReportSchema);
   };
-  const connect = () => new LocalChannel([bindService(Control, { removeService } as never)], () => MANAGER, { clock });
+  const connect = () => new LocalChannel([bindService(Control, { removeService })], () => MANAGER, { clock });
   const deps = { store, clock, random, log: SILENT_LOGGER, connect } as unknown as StepDeps;
   await new TakeoverSteps('shop', { ask } as ProjectNodes, deps, NEVER).run();
   return steps;

@@ -31,7 +31,7 @@ it.each([
     });
   await store.update((tx) => tx.create('task', taskIn(before)));
   const life = new AbortController();
-  const remover = new LockRemover(deps as unknown as ConstructorParameters<typeof LockRemover>[0]);
+  const remover = new LockRemover(deps);
   const ended = Promise.allSettled([remover.run(life.signal)]);
   await clock.advance(1_000);
   if (after !== before)

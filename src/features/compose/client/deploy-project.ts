@@ -295,7 +295,12 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
   return {
     planned: { ...planned, plan: { ...planned.plan, steps, obstacles } },
     items,
-    messages: [...messages, ...variables.notes, ...notes, ...[...losses, ...unshared].map((text) => `warning: ${text}`)],
+    messages: [
+      ...messages,
+      ...variables.notes,
+      ...notes,
+      ...[...losses, ...unshared].map((text) => `warning: ${text}`),
+    ],
   };
 }
 
