@@ -114,7 +114,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
 
       await site.cutPower(home);
       await user.succeed(`node rm --force ${home}`);
-      await user.succeed(`data restore dumps --as dumps2 --node ${other}`);
+      await user.succeed(`data restore dumps --as dumps2 --node ${other} --timeout 4m`);
       user.project = { ...user.project, volumeSuffix: '-restored' };
       await deployWith(
         'load',

@@ -110,7 +110,10 @@ requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored
     await writeFiles(server, { 'worker/Dockerfile': 'broken', '.env': `${ENV_FILES['.env']}API_KEY=sesame` });
     const said = await shell('swarmctl stack deploy shop web --yes', { cwd: server });
     expect(said).toContain('.env: the stored values of MODE, PASSWORD differ');
-    expect(said).not.toContain('worker');
+    const aboutWorker = said.split('\n').filter((line) => line.includes('worker'));
+    expect(aboutWorker).toEqual([
+      expect.stringMatching(/^warning: shop_web gets the new MODE, but shop_worker does not/),
+    ]);
     expect(await printenv('web', 'PASSWORD MODE API_KEY')).toBe(`${AWKWARD},stored,sesame,`);
     expect(await printenv('worker', 'MODE')).toBe('live,');
   });

@@ -1,7 +1,14 @@
 import type { LocalVolume, LocalVolumes, OpenVolume, PassReport } from '../../../agent/exec/index.js';
 import type { VolumeCopy } from '../../../api/index.js';
 import { Code, refusal, SwarmError, type Clock } from '../../../base/index.js';
-import { asideName, DATA_MOVE_LABEL, DIRECTORY_LABEL, isAsideName, judgeDeletion, oldCopyLabels } from '../model/index.js';
+import {
+  asideName,
+  DATA_MOVE_LABEL,
+  DIRECTORY_LABEL,
+  isAsideName,
+  judgeDeletion,
+  oldCopyLabels,
+} from '../model/index.js';
 import { otherWritesTo } from './other-writes.js';
 
 /** Tells how many bytes a step has read. */
