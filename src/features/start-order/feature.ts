@@ -1,6 +1,7 @@
-import { SINCE_0_11, SINCE_0_10 } from '../../specs/abilities.js';
+import { SINCE_0_10, SINCE_0_11, SINCE_0_14 } from '../../specs/abilities.js';
 import { checkRestartLabel } from '../../specs/completion.js';
 import { RESTART_LABEL, WAITS_LABEL } from '../../specs/labels.js';
+import { checkMemberLabel, MEMBER_OF_LABEL } from '../../specs/members.js';
 import type { Feature } from '../feature.js';
 import { AFTER_LABEL, AFTER_START_LABEL, checkFirstStartLabel, FIRST_START_LABEL, parseAfter } from './model/index.js';
 
@@ -25,6 +26,13 @@ export const startOrder: Feature = {
       check: checkRestartLabel,
       loss: 'tasks that have completed are restarted',
       ability: SINCE_0_10,
+    },
+    [MEMBER_OF_LABEL]: {
+      deploy: 'free',
+      place: 'service',
+      check: checkMemberLabel,
+      loss: 'members may share a node, and are updated all at once',
+      ability: SINCE_0_14,
     },
     [WAITS_LABEL]: { deploy: 'admin' },
   },

@@ -1,0 +1,38 @@
+// A replicated group is a program that keeps copies of its data by itself, such as etcd or Patroni. Each replica of the
+// group's services is one member.
+import { nameOf, stackOf, wrongLabel, type Service, type ServiceSpec } from '../api/index.js';
+import { isDeclared } from './job-kinds.js';
+
+/** The services of a stack that have the same value are the members of one replicated group. */
+export const MEMBER_OF_LABEL = 'com.swarmkit.member-of';
+
+type HasSpec = Pick<Service, 'spec'>;
+
+export function checkMemberLabel(value: string, spec: ServiceSpec): void {
+  if (!/^[\w.-]+$/.test(value)) {
+    throw wrongLabel(MEMBER_OF_LABEL, value, 'must have only letters, digits and _ . -', 'db');
+  }
+  if (isDeclared({ spec }) && spec.mode.case !== 'replicated' && spec.mode.case !== undefined) {
+    throw wrongLabel(MEMBER_OF_LABEL, value, 'only a service of the mode replicated can be a member', '');
+  }
+}
+
+/** The name of the service's replicated group, if it has one. */
+export function memberOf({ spec }: HasSpec): string | undefined {
+  return spec?.mode.case === 'replicated' ? spec.annotations?.labels[MEMBER_OF_LABEL] : undefined;
+}
+
+/** Equal for the members of one group, and undefined for a service without one. */
+export function memberKeyOf(service: HasSpec): string | undefined {
+  const name = memberOf(service);
+  return name === undefined ? undefined : `${stackOf(service.spec) ?? ''}/${name}`;
+}
+
+/** The other services of the service's group, sorted by name. A group of one service's replicas has none. */
+export function fellowMembers<Other extends HasSpec>(service: HasSpec, services: readonly Other[]): readonly Other[] {
+  const key = memberKeyOf(service);
+  if (key === undefined) return [];
+  return services
+    .filter((other) => memberKeyOf(other) === key && nameOf(other) !== nameOf(service))
+    .toSorted((one, other) => (nameOf(one) < nameOf(other) ? -1 : 1));
+}
