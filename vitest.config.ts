@@ -77,6 +77,7 @@ export default defineConfig({
         test: {
           name: 'vm',
           include: [PATTERNS.vm],
+          fileParallelism: false,
           globalSetup: ['test/support/global-setup.ts'],
           testTimeout: 900_000,
           hookTimeout: 900_000,

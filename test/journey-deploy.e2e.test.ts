@@ -3,6 +3,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { beforeAll, expect } from 'vitest';
 
 import { words } from './support/docker-cli.js';
+import { CONTAINERD_STORE } from './support/dockerd.js';
 import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
 import { Laptop } from './support/laptop.js';
@@ -53,8 +54,12 @@ requires({ ...MACHINES, newestClients: true, postgres: true, ssh: true })('a Com
 
   beforeAll(async () => {
     const network = await lab.network();
-    const start = async (name: string) => addSwarmd(lab, await startMachine(lab, network, name));
-    const [own, manager, worker] = await Promise.all([startMachine(lab, network, 'laptop'), start('m1'), start('w1')]);
+    const start = async (name: string) => addSwarmd(lab, await startMachine(lab, network, name, CONTAINERD_STORE));
+    const [own, manager, worker] = await Promise.all([
+      startMachine(lab, network, 'laptop', CONTAINERD_STORE),
+      start('m1'),
+      start('w1'),
+    ]);
     nodes = [manager, worker];
     await importPostgres('postgres:17', lab.makeDirectory(), [manager.engine, worker.engine]);
     await manager.engine.ok(words('tag busybox busybox:musl'));

@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect } from 'vitest';
 
 import { runCommand, words } from './support/docker-cli.js';
+import { CONTAINERD_STORE } from './support/dockerd.js';
 import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
 import { MACHINES } from './support/machines.js';
@@ -53,7 +54,8 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
     const network = await lab.network();
     storage = await startResticServer(network.address);
     await writeFile(`${safe}/restic.env`, `RESTIC_REPOSITORY=${storage.url}\nRESTIC_PASSWORD=sesame\n`);
-    const start = async (name: string) => Host.start(lab, name, await network.namespace(), SWARMD);
+    const start = async (name: string) =>
+      Host.start(lab, name, await network.namespace(), SWARMD, [], CONTAINERD_STORE);
     [manager, worker, spare] = await Promise.all([start('m1'), start('w1'), start('spare')]);
     project = await RestoreProject.write(lab, undefined, ['pg', 'uploads']);
     await project.importImages(lab, [manager.docker, worker.docker, spare.docker]);

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect } from 'vitest';
 
 import { runCommand, words } from './support/docker-cli.js';
+import { CONTAINERD_STORE } from './support/dockerd.js';
 import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
 import { Laptop } from './support/laptop.js';
@@ -64,7 +65,7 @@ requires(NEEDED)('a project of two files that runs under Compose on a worker wit
   beforeAll(async () => {
     const network = await lab.network();
     const start = async (name: string) =>
-      Host.start(lab, name, await network.namespace(), SWARMD, [], { imageStore: 'containerd' });
+      Host.start(lab, name, await network.namespace(), SWARMD, [], CONTAINERD_STORE);
     [manager, server] = await Promise.all([start('m1'), start('w1')]);
     const [m1, w1] = [machineOf(manager), machineOf(server)];
     await Promise.all([

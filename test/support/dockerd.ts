@@ -34,6 +34,9 @@ export interface DockerdOptions {
 
 export type EngineChoice = Pick<DockerdOptions, 'engine' | 'imageStore'>;
 
+/** What a new installation of Docker Engine has, from version 29 on. */
+export const CONTAINERD_STORE: EngineChoice = { imageStore: 'containerd' };
+
 /** A separate Docker engine, with its own data, sockets, containerd and control groups. */
 export class Dockerd {
   readonly program: Program;

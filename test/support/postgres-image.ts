@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 
 import { runCommand, type DockerCli } from './docker-cli.js';
+import type { ImageFiles } from './programs-image.js';
 import { HEAVY } from './time-limits.js';
 
 /** Like the public image: at the first start it follows the variables POSTGRES_*, with a server that has only a socket. */
@@ -47,10 +48,7 @@ const SETTINGS = ['USER postgres', 'ENV PGDATA=/var/lib/postgresql/data', 'STOPS
  * Makes the files of an image with this machine's PostgreSQL, and returns the flags that `docker import` needs for them.
  * @param script the command of the image, in which /bin/start is the server.
  */
-export async function makePostgres(
-  directory: string,
-  script = 'exec /bin/start',
-): Promise<{ readonly tar: string; readonly flags: readonly string[] }> {
+export async function makePostgres(directory: string, script = 'exec /bin/start'): Promise<ImageFiles> {
   await writeFile(`${directory}/start`, START, { mode: 0o755 });
   await writeFile(`${directory}/serve`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory, ...HEAVY });

@@ -1,6 +1,12 @@
 import { runCommand, type DockerCli } from './docker-cli.js';
 import { HEAVY } from './time-limits.js';
 
+/** The arguments of `docker import`. */
+export interface ImageFiles {
+  readonly tar: string;
+  readonly flags: readonly string[];
+}
+
 const COLLECT = `
 mkdir -p root && cd root
 mkdir -p bin etc tmp www

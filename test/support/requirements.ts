@@ -77,7 +77,7 @@ export interface Requirements {
   /** QEMU, Debian's kernel for it, and tcpdump. */
   readonly emulator?: boolean;
   /** QEMU, tcpdump, and the disk images of Debian 13. */
-  readonly virtualMachines?: boolean;
+  readonly virtualMachines?: readonly ('amd64' | 'arm64')[];
 }
 
 /** Debian's kernel and its modules. `npm run test:kernel` unpacks them. */
@@ -250,8 +250,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.lintian === true && !isExecutable(LINTIAN)) reasons.push(`needs ${LINTIAN} (Debian: lintian)`);
   if (requirements.emulator === true && ![QEMU, TCPDUMP, KERNEL].every((path) => existsSync(path)))
     reasons.push(`needs Debian on x86-64 with qemu-system-x86, tcpdump and a kernel in ${KERNEL}`);
-  const forMachines = [QEMU, QEMU_ARM, TCPDUMP, `${DEBIAN_13}-amd64`, `${DEBIAN_13}-arm64`];
-  if (requirements.virtualMachines === true && !forMachines.every((path) => existsSync(path)))
+  const disks = requirements.virtualMachines?.map((architecture) => `${DEBIAN_13}-${architecture}`);
+  if (disks !== undefined && ![QEMU, QEMU_ARM, TCPDUMP, ...disks].every((path) => existsSync(path)))
     reasons.push(`needs Debian on x86-64 with QEMU, tcpdump and the disk images in ${DEBIAN_13}-*`);
   return reasons;
 }

@@ -5,6 +5,7 @@ import { buffer } from 'node:stream/consumers';
 
 import { RESTIC_IMAGE } from '../../src/features/backups/model/index.js';
 import { runCommand, type DockerCli } from './docker-cli.js';
+import type { ImageFiles } from './programs-image.js';
 import { RESTIC } from './requirements.js';
 import { HEAVY } from './time-limits.js';
 
@@ -18,11 +19,17 @@ for name in $(bin/busybox --list | grep -vx busybox); do ln -s busybox "bin/$nam
 echo 'root:x:0:0::/root:/bin/sh' >etc/passwd
 tar -cf ../image.tar .`;
 
-/** Gives engines an image like the official one, and with its name: restic and BusyBox. */
-export async function importRestic(directory: string, engines: readonly DockerCli[]): Promise<void> {
+/** Makes the files of an image with restic and BusyBox, and returns the flags that `docker import` needs for them. */
+export async function makeRestic(directory: string): Promise<ImageFiles> {
   const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory });
   if (code !== 0) throw new Error(`cannot make an image of restic: ${stderr}`);
-  const args = ['import', '--change=ENTRYPOINT ["/usr/bin/restic"]', `${directory}/image.tar`, RESTIC_IMAGE];
+  return { tar: `${directory}/image.tar`, flags: ['--change=ENTRYPOINT ["/usr/bin/restic"]'] };
+}
+
+/** Gives engines an image like the official one, and with its name. */
+export async function importRestic(directory: string, engines: readonly DockerCli[]): Promise<void> {
+  const { tar, flags } = await makeRestic(directory);
+  const args = ['import', ...flags, tar, RESTIC_IMAGE];
   await Promise.all(engines.map((engine) => engine.ok(args, HEAVY)));
 }
 

@@ -25,7 +25,14 @@ const ROWS = 1_000;
 /** For the tests that set up servers, which takes three long steps. */
 const INSTALLATION = { timeout: 3 * SLOW.timeoutMs };
 
-const NEEDS = { root: true, netns: true, newestClients: true, postgres: true, https: true, virtualMachines: true };
+const NEEDS = {
+  root: true,
+  netns: true,
+  newestClients: true,
+  postgres: true,
+  https: true,
+  virtualMachines: ['amd64', 'arm64'],
+} as const;
 
 requires(NEEDS)('a swarm on Debian 13', () => {
   const lab = useLab();

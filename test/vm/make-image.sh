@@ -17,7 +17,7 @@ bootstrap() {
 
 # It keeps two packages in /root, so that a test can install them again without a network.
 install_amd64() {
-  bootstrap --variant=apt --include="$packages,linux-image-cloud-amd64,needrestart" \
+  bootstrap --variant=apt --include="$packages,linux-image-cloud-amd64,needrestart,docker-compose" \
     --customize-hook='chroot "$1" sh -c "cd /root && apt-get -qq -o APT::Sandbox::User=root download docker.io libc6"'
 }
 

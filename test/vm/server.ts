@@ -1,7 +1,11 @@
+import { readFile } from 'node:fs/promises';
+
+import { commandLine } from '../../src/base/index.js';
 import { runCommand, words, type CommandResult } from '../support/docker-cli.js';
 import type { Lab } from '../support/lab.js';
 import type { TestNetwork } from '../support/network.js';
 import { Program } from '../support/program.js';
+import type { ImageFiles } from '../support/programs-image.js';
 import { SITE_IMAGE } from '../support/proxy-lab.js';
 import { DEBIAN_13, QEMU, QEMU_ARM } from '../support/requirements.js';
 import { withRetries, SLOW, type Workstation } from './workstation.js';
@@ -80,6 +84,10 @@ export class Server {
     const output = await withRetries(`${this.name}: ${script}`, async () => this.isRunning && (await this.ok(script)));
     if (output === false) throw new Error(`${this.name} has ended: ${this.emulator.output}`);
     return output;
+  }
+
+  async importImage(name: string, { tar, flags }: ImageFiles): Promise<void> {
+    await this.ok(commandLine(['docker', 'import', ...flags, '-', name]), await readFile(tar));
   }
 
   async reboot(): Promise<void> {

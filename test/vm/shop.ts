@@ -1,13 +1,12 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 
-import { commandLine } from '../../src/base/index.js';
 import type { Lab } from '../support/lab.js';
 import { makePostgres } from '../support/postgres-image.js';
 import { SITE_IMAGE } from '../support/proxy-lab.js';
 import type { Server } from './server.js';
 
 /** Its registry refuses at once. */
-const POSTGRES_IMAGE = '127.0.0.1:1/postgres';
+export const POSTGRES_IMAGE = '127.0.0.1:1/postgres';
 
 /** Answers with the name of its node, and at /cgi-bin/sum with the checksum of the request's body. */
 const SITE = `mkdir -p /www/cgi-bin; echo $NODE >/www/index.html
@@ -28,8 +27,7 @@ function site(node: string): object {
 
 /** Writes compose.yaml: a client on node1, and on node2 a web server and PostgreSQL, whose image it provides. */
 export async function prepareShop(lab: Lab, folder: string, node2: Server): Promise<void> {
-  const { tar, flags } = await makePostgres(lab.makeDirectory(), SLOW_STOP);
-  await node2.ok(commandLine(['docker', 'import', ...flags, '-', POSTGRES_IMAGE]), await readFile(tar));
+  await node2.importImage(POSTGRES_IMAGE, await makePostgres(lab.makeDirectory(), SLOW_STOP));
   const placement = { constraints: ['node.hostname==node2'] };
   const services = {
     client: site('node1'),
