@@ -57,12 +57,15 @@ export class Shell {
     this.#leader = undefined;
   }
 
-  swarmctl(args: readonly string[]): Running {
-    const [terminal, interruption] = [new FakeTerminal(), new AbortController()];
+  /** @param changes replace parts of the command's surroundings. */
+  swarmctl(args: readonly string[], changes: Partial<World> & { readonly terminal?: FakeTerminal } = {}): Running {
+    const { terminal = new FakeTerminal() } = changes;
+    const interruption = new AbortController();
     terminal.write = (data) => terminal.writeError(data);
     Object.assign(terminal, { files: this.files });
     let isOver = false;
-    const code = runSwarmctl(args, this.#surroundings(terminal, interruption.signal)).finally(() => (isOver = true));
+    const surroundings = { ...this.#surroundings(terminal, interruption.signal), ...changes };
+    const code = runSwarmctl(args, surroundings).finally(() => (isOver = true));
     return {
       get text() {
         return terminal.err;

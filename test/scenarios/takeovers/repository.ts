@@ -20,7 +20,7 @@ export class Repository {
   /** @param targetOf where production mounts a volume. */
   constructor(
     private readonly swarm: ComposeSwarm,
-    private readonly judge: DataJudge,
+    private readonly judge: Pick<DataJudge, 'backsUp'>,
     private readonly targetOf: (volume: string) => string,
   ) {}
 

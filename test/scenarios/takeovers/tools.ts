@@ -10,6 +10,9 @@ import { printed, type Checkout } from './project.js';
 
 export const FILE_NAME = 'compose.yaml';
 
+/** Where Compose looks without `--file`. */
+export const CURRENT_DIRECTORY = '/home/ann/shop';
+
 /**
  * The docker command, the engine and the disk of the manager on which the user works.
  * @param checkouts by directory.
@@ -69,7 +72,7 @@ function valueOf(args: readonly string[], prefix: string): string | undefined {
 }
 
 function composeConfig(args: readonly string[], checkouts: ReadonlyMap<string, Checkout>): DockerResult {
-  const directory = posix.dirname(valueOf(args, '--file=') ?? '');
+  const directory = posix.dirname(valueOf(args, '--file=') ?? `${CURRENT_DIRECTORY}/${FILE_NAME}`);
   const file = checkouts.get(directory)?.file;
   if (file === undefined) throw new Error(`the simulator lacks docker ${args.join(' ')}`);
   if (args.includes('--services')) return { code: 0, out: Object.keys(file.services).join('\n'), err: '' };
