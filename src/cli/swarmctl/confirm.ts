@@ -9,7 +9,8 @@ export async function confirm(session: Session, question: string, otherwise = 'n
   if (!(await agrees(session, question))) throw new SwarmError(Code.ABORTED, otherwise);
 }
 
-export async function agrees({ terminal, signal, timeLimit }: Session, question: string): Promise<boolean> {
+export async function agrees({ terminal, report, signal, timeLimit }: Session, question: string): Promise<boolean> {
+  await report.settle();
   const answer = await timeLimit.pausedFor(terminal.readLine(`${question} [y/N] `, signal));
   return /^y(es)?$/i.test(answer.trim());
 }

@@ -27,6 +27,7 @@ import { normalizeSwitches, withShortTail } from './arguments.js';
 import { dockerHint } from './docker-hint.js';
 import { examplesOf } from './help/examples.js';
 import { helpFormat, helpPage } from './help/pages.js';
+import { Failure } from './render/report.js';
 import { timeoutOf } from './service/wait-flags.js';
 import { Session, type GlobalFlags } from './session.js';
 import { otherSpellings } from './spellings.js';
@@ -204,11 +205,13 @@ export class Program {
       await body(session, command.args, command.opts<O & object>());
       await channel.rememberManagers?.(signal).catch(() => undefined);
     } catch (error) {
+      if (error instanceof Failure) throw error;
       if (timeLimit.failure !== undefined) throw timeLimit.failure;
       if (!isSwarmError(error, Code.UNAVAILABLE)) throw error;
       throw await (context === undefined ? this.#reachable(error, socket) : stillAdmitted(error, session));
     } finally {
       channel.close();
+      await session.report.settle();
     }
   }
 
@@ -234,7 +237,9 @@ export class Program {
     if (error instanceof CommandExit) return error.exitCode;
     if (error instanceof ReportedFailure || error instanceof ProjectRefused) return EXIT.failed;
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
+    if (error instanceof Failure) await this.#session?.report.failure(error);
     if (this.#world.signal.aborted) return EXIT.interrupted;
+    if (error instanceof Failure) return this.#failureCode;
     const isHelp = error instanceof CommanderError && error.code === 'commander.help';
     const isUsage = error instanceof CommanderError || error instanceof UsageError || error instanceof ArgumentError;
     const hint = error instanceof CommanderError ? dockerHint(error, args, this.#root) : undefined;
@@ -336,15 +341,16 @@ function addGlobalFlags(command: Command, environment: World['environment']): vo
     new Option('-n, --no-resolve', 'show ids instead of names'),
     new Option('--format <format>', 'output format (default table)').choices(['table', 'json']),
     new Option('--json', 'short for --format json'),
+    new Option('--verbose', 'show every step and detail'),
   ];
   const own = new Set(command.options.map(({ long }) => long));
   for (const option of globals) if (!own.has(option.long)) command.addOption(option.helpGroup('Global options:'));
 }
 
 function globalFlags(command: Command, environment: World['environment']): GlobalFlags {
-  const given: { socket?: string; context?: string; resolve?: boolean; format?: string; json?: boolean } = {};
+  const given: Partial<GlobalFlags> & { format?: string } = {};
   for (let at: Command | null = command; at !== null; at = at.parent) {
-    for (const key of ['socket', 'context', 'resolve', 'format', 'json']) {
+    for (const key of ['socket', 'context', 'resolve', 'format', 'json', 'verbose']) {
       if (at.getOptionValueSource(key) === 'cli' && !Object.hasOwn(given, key)) {
         Object.assign(given, { [key]: at.getOptionValue(key) as unknown });
       }
@@ -357,12 +363,13 @@ function globalFlags(command: Command, environment: World['environment']): Globa
     context: contextOf(given, environment),
     resolve: given.resolve ?? true,
     json: given.format === undefined ? given.json === true : given.format === 'json',
+    verbose: given.verbose === true,
   };
 }
 
 /** A flag comes before a variable. DOCKER_HOST and DOCKER_CONTEXT select nothing: they are set for other reasons. */
 function contextOf(
-  given: { readonly socket?: string; readonly context?: string },
+  given: { readonly socket?: string; readonly context?: string | undefined },
   environment: World['environment'],
 ): string | undefined {
   if (given.socket !== undefined) {

@@ -7,6 +7,7 @@ import { swarmctlFor, withContextFlag, type ManagerAddress } from '../../feature
 import type { TimeLimit } from '../../features/time-limit.js';
 import type { RpcChannel, RpcClient } from '../../rpc/index.js';
 import { messageJson, renderJson } from './render/json.js';
+import { Reporter } from './render/report.js';
 import { renderTable, type Column } from './render/table.js';
 import type { Terminal } from './terminal.js';
 
@@ -17,10 +18,13 @@ export interface GlobalFlags extends ManagerAddress {
   /** Show names instead of ids. */
   readonly resolve: boolean;
   readonly json: boolean;
+  readonly verbose?: boolean;
 }
 
 /** The connection, flags and output of one command. */
 export class Session extends Connection {
+  readonly report: Reporter;
+
   constructor(
     readonly flags: GlobalFlags,
     channel: RpcChannel,
@@ -32,6 +36,8 @@ export class Session extends Connection {
     timeLimit?: TimeLimit,
   ) {
     super(channel, clock, signal, timeLimit);
+    const hinted = (text: string): string => this.hinted(text);
+    this.report = new Reporter({ isVerbose: flags.verbose === true, environment, hinted }, terminal, clock);
   }
 
   get command(): string {
@@ -44,12 +50,12 @@ export class Session extends Connection {
 
   /** Prints one or more lines on standard output. */
   async print(text: string): Promise<void> {
-    await this.terminal.write(text.endsWith('\n') ? text : `${text}\n`);
+    await this.report.above(() => this.terminal.write(text.endsWith('\n') ? text : `${text}\n`));
   }
 
   /** Prints a note on standard error, so that it does not mix with the result. */
   async note(text: string): Promise<void> {
-    await this.terminal.writeError(`${this.hinted(text)}\n`);
+    await this.report.above(() => this.terminal.writeError(`${this.hinted(text)}\n`));
   }
 
   /** Prints each note on one line, whatever names it has in it. */

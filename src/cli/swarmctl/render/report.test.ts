@@ -1,0 +1,132 @@
+import { describe, expect, test } from 'vitest';
+
+import type { Clock } from '../../../base/index.js';
+import { FakeTerminal } from '../terminal.test-helper.js';
+import { Failure, Reporter } from './report.js';
+import { wrap } from './wrap.js';
+
+function setUp({ columns = undefined as number | undefined, environment = {}, isVerbose = false } = {}) {
+  const terminal = new FakeTerminal();
+  terminal.errorColumns = columns;
+  const timers = new Set<{ atMs: number; callback: () => void }>();
+  let nowMs = 0;
+  const clock: Clock = {
+    nowMs: () => nowMs,
+    monotonicMs: () => nowMs,
+    setTimer(delayMs, callback) {
+      const timer = { atMs: nowMs + delayMs, callback };
+      timers.add(timer);
+      return { cancel: () => void timers.delete(timer) };
+    },
+  };
+  const pass = (ms: number): void => {
+    nowMs += ms;
+    for (const timer of timers) if (timer.atMs <= nowMs && timers.delete(timer)) timer.callback();
+  };
+  const report = new Reporter({ isVerbose, environment, hinted: (text) => text }, terminal, clock);
+  return { terminal, report, pass, timers };
+}
+
+/** The rows that a terminal shows after this output. */
+function screen(output: string): readonly string[] {
+  const rows: string[] = [];
+  for (const line of output.split('\n').slice(0, -1)) {
+    const [, ...redraws] = line.split('\u001b[');
+    for (const redraw of redraws) if (/^\d+A/.test(redraw)) rows.length -= Number.parseInt(redraw);
+    rows.push(redraws.at(-1)?.replace(/^J/, '') ?? line);
+  }
+  return rows;
+}
+
+describe('in a pipe', () => {
+  test('a step is printed when it has ended or gone wrong, and after a long silence', async () => {
+    const { terminal, report, pass, timers } = setUp();
+    await report.step({ label: 'db', state: 'running' }, { label: 'worker', state: 'waiting', detail: 'waits for db' });
+    pass(19_000);
+    expect(terminal.err).toBe('');
+    pass(1_000);
+    await report.step({ label: 'db', state: 'running', detail: 'starting', problem: 'exit code 1' });
+    await report.step({ label: 'db', state: 'running', detail: 'starting', problem: 'exit code 1' });
+    await report.step({ label: 'db', state: 'done', detail: 'running on h1' });
+    await report.step({ label: 'db', state: 'done', detail: 'running on h1' });
+    await report.settle();
+    expect(terminal.err.split('\n')).toEqual([
+      '  > db      running (20s)',
+      '  · worker  waits for db',
+      '  > db      starting: exit code 1 (20s)',
+      '  ✔ db      running on h1 (20s)',
+      '',
+    ]);
+    expect(timers.size).toBe(0);
+  });
+
+  test('a transfer shows its bytes', async () => {
+    const { terminal, report, pass } = setUp();
+    const show = report.bytes('image', 4096n);
+    await show({ kind: 'transfer', bytes: 0, isOver: false });
+    pass(2_000);
+    await show({ kind: 'transfer', bytes: 2048, isOver: false });
+    pass(18_000);
+    expect(terminal.err).toMatch(/^ {2}> image {2}2(\.0)? KiB of 4(\.0)? KiB, /);
+  });
+
+  test('warnings stand once, above the result, and details need --verbose', async () => {
+    const { terminal, report } = setUp();
+    report.warn('no backup', { text: 'to make one', command: 'swarmctl data backup' });
+    await report.detail('slot 1');
+    await report.note('a \u001b[2Jnote');
+    await report.result('done', { next: [{ text: 'to look', command: 'swarmctl stack ps' }] });
+    report.warn('no backup');
+    await report.settle();
+    expect(terminal.err).toBe(
+      'a  [2Jnote\nwarning: no backup\n  to make one:\n    swarmctl data backup\ndone\nto look:\n  swarmctl stack ps\n',
+    );
+  });
+
+  test('a failure has its cause, the log, what runs, and the next step', async () => {
+    const { terminal, report } = setUp();
+    const logs = [{ of: 'web', lines: ['no\u0007database'] }];
+    await report.failure(new Failure('web failed', { logs, standing: ['the old web runs'], next: { text: 'retry' } }));
+    expect(terminal.err).toBe('swarmctl: web failed\nlast lines of web:\n  no database\nthe old web runs\nretry\n');
+  });
+
+  test.each([
+    [{}, 119],
+    [{ environment: { COLUMNS: '40' } }, 39],
+    [{ isVerbose: true }, 199],
+  ])('prose is wrapped: %j', async (options, width) => {
+    const { terminal, report } = setUp(options);
+    await report.note('word '.repeat(40));
+    expect(terminal.err.indexOf('\n')).toBe(width);
+  });
+});
+
+describe('at a terminal', () => {
+  test('100 steps fit 80 by 24, with those first that need attention, and notes go above them', async () => {
+    const { terminal, report } = setUp({ columns: 80, environment: { NO_COLOR: '1' } });
+    const labels = Array.from({ length: 100 }, (_, at) => `s${at}`);
+    await report.step(...labels.map((label) => ({ label, state: 'running' as const, detail: 'long '.repeat(30) })));
+    await report.step({ label: 's0', state: 'done' }, { label: 's99', state: 'failed', detail: 'exit code 1' });
+    await report.note('a note');
+    const rows = screen(terminal.err);
+    expect(rows).toHaveLength(21);
+    expect(rows.slice(0, 2)).toEqual(['a note', '  ✘ s99  exit code 1']);
+    expect(rows.at(-1)).toBe('  100 in all: 1 failed, 98 running, 1 done');
+    expect(Math.max(...rows.map((row) => row.length))).toBe(79);
+  });
+
+  test('marks have a colour', async () => {
+    const { terminal, report } = setUp({ columns: 80 });
+    await report.step({ label: 'web', state: 'done' });
+    expect(terminal.err).toBe('\u001b[32m  ✔\u001b[0m web  done\n');
+  });
+});
+
+test('a command within prose is never broken', () => {
+  expect(wrap("so run swarmctl data move 'a b' --to h2, and then deploy again", 20)).toEqual([
+    'so run',
+    "  swarmctl data move 'a b' --to h2,",
+    '  and then deploy',
+    '  again',
+  ]);
+});

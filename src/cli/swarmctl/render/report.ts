@@ -1,0 +1,242 @@
+import { humanSize, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
+import type { Report } from '../../../features/connection.js';
+import type { TransferEvent } from '../../../features/transfer.js';
+import type { Terminal } from '../terminal.js';
+import { copyProgress } from './copy-progress.js';
+import { redraw } from './redraw.js';
+import { hasEnded, stepLine, stepLines, type Step, type TimedStep } from './steps.js';
+import { wrap } from './wrap.js';
+
+const PIPE_WIDTH = 120;
+const REDRAW_PERIOD_MS = 500;
+/** After this long without a line, a pipe is told what is awaited. The time doubles, up to the second value. */
+const SILENCE_MS = 20_000;
+const SILENCE_MAX_MS = 300_000;
+const AWAITED_ROWS_MAX = 6;
+
+/** Red, green and yellow, for the beginnings of lines. */
+const COLOURS = [
+  [31, /^( {2}✘|swarmctl:)/gm],
+  [32, /^ {2}✔/gm],
+  [33, /^warning:/gm],
+] as const;
+
+/** What the user can do. The command gets a line of its own. */
+export interface Advice {
+  readonly text: string;
+  readonly command?: string;
+}
+
+export interface FailureParts {
+  readonly logs?: readonly { readonly of: string; readonly lines: readonly string[] }[];
+  /** What runs now. */
+  readonly standing?: readonly string[];
+  readonly next?: Advice | undefined;
+}
+
+/** Ends a command. The program prints it last, so nothing follows it. The message is the cause. */
+export class Failure extends Error {
+  constructor(
+    cause: string,
+    readonly parts: FailureParts = {},
+  ) {
+    super(cause);
+  }
+}
+
+export interface ReporterOptions {
+  readonly isVerbose: boolean;
+  /** `NO_COLOR` and `TERM` are read, and `COLUMNS` for a pipe. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Completes the commands in a text. */
+  readonly hinted: (text: string) => string;
+}
+
+/**
+ * Shows what a command does, on standard error unless a method says otherwise. A terminal has a line for each step,
+ * which is redrawn. A pipe gets a line when a step has ended or gone wrong. Control characters are never passed on.
+ */
+export class Reporter {
+  readonly #steps = new Map<string, TimedStep>();
+  /** Each warning with its lines. Those that were shown have none. */
+  readonly #warnings = new Map<string, readonly string[]>();
+  #drawnRows = 0;
+  #timer: Timer | undefined;
+
+  constructor(
+    readonly options: ReporterOptions,
+    readonly terminal: Terminal,
+    readonly clock: Clock,
+  ) {}
+
+  get isVerbose(): boolean {
+    return this.options.isVerbose;
+  }
+
+  /** The width of prose. With `--verbose`, a pipe gets each fact on one line, for grep. */
+  get width(): number {
+    if (this.terminal.errorColumns) return this.terminal.errorColumns - 1;
+    return this.isVerbose ? Infinity : Number(this.options.environment['COLUMNS']) || PIPE_WIDTH;
+  }
+
+  get #isLive(): boolean {
+    return Boolean(this.terminal.errorColumns) && this.options.environment['TERM'] !== 'dumb';
+  }
+
+  /** Adds or updates steps. Name all of them early, so that their lines align. */
+  async step(...steps: readonly Step[]): Promise<void> {
+    const nowMs = this.clock.monotonicMs();
+    const news: TimedStep[] = [];
+    for (const step of steps) {
+      const key = step.key ?? step.label;
+      const before = this.#steps.get(key);
+      const startMs = before?.startMs ?? (step.state === 'running' ? nowMs : undefined);
+      const timed = { ...step, startMs, endMs: hasEnded(step) ? (before?.endMs ?? nowMs) : undefined };
+      this.#steps.set(key, timed);
+      const hasNewProblem = Boolean(step.problem) && step.problem !== before?.problem;
+      if (hasEnded(step) ? step.state !== before?.state : hasNewProblem) news.push(timed);
+    }
+    if (this.#isLive) return this.#draw();
+    if (this.#timer === undefined) this.#awaitSilence();
+    await this.#write(news.flatMap((step) => this.#wrapped(stepLine(step, [...this.#steps.values()], nowMs))));
+  }
+
+  /** A step that shows how much of a transfer has passed. The caller ends it, since only it knows the outcome. */
+  bytes(label: string, totalBytes = 0n): Report<TransferEvent> {
+    let startMs = 0;
+    return ({ bytes, isOver }) => {
+      const nowMs = this.clock.monotonicMs();
+      if (bytes === 0) startMs = nowMs;
+      const detail = isOver ? humanSize(BigInt(bytes)) : copyProgress(BigInt(bytes), totalBytes, nowMs - startMs);
+      const step = this.#steps.get(label);
+      if (step === undefined || bytes === 0) return this.step({ label, state: 'running', detail });
+      // The timer shows it: chunks are too many to draw each.
+      return void this.#steps.set(label, { ...step, detail });
+    };
+  }
+
+  /** Lines for `--verbose`. They are not wrapped. */
+  async detail(...texts: readonly string[]): Promise<void> {
+    if (this.isVerbose)
+      await this.#write(texts.flatMap((text) => this.options.hinted(text).split('\n')).map(printable));
+  }
+
+  note(text: string, ...advice: readonly Advice[]): Promise<void> {
+    return this.#write(this.#prose(text, advice));
+  }
+
+  /** Prose on standard output, such as a plan. */
+  print(text: string): Promise<void> {
+    return this.above(() => this.terminal.write(joined(this.#prose(text))));
+  }
+
+  /** Keeps a warning until the question, the result or the end of the command. Each is shown once. */
+  warn(text: string, ...remedies: readonly Advice[]): void {
+    if (!this.#warnings.has(text)) this.#warnings.set(text, this.#prose(`warning: ${oneLine(text)}`, remedies, '  '));
+  }
+
+  /** Shows the warnings, the result, and what the user can do next. `isOutput` puts the result on standard output. */
+  async result(text: string, { next = [], isOutput = false }: ResultOptions = {}): Promise<void> {
+    await this.settle();
+    await (isOutput ? this.print(text) : this.note(text));
+    await this.#write(next.flatMap((advice) => this.#advice(advice)));
+  }
+
+  /** Shows the warnings, the cause, the log lines, what runs now, and the next step. */
+  async failure({ message, parts: { logs = [], standing = [], next } }: Failure): Promise<void> {
+    await this.settle();
+    const written = logs.filter(({ lines }) => lines.length > 0);
+    await this.#write([
+      ...this.#prose(`swarmctl: ${oneLine(message)}`),
+      ...written.flatMap(({ of, lines }) =>
+        [`last lines of ${of}:`, ...lines.map((line) => `  ${line}`)].map(printable),
+      ),
+      ...standing.flatMap((line) => this.#prose(oneLine(line))),
+      ...(next === undefined ? [] : this.#advice(next)),
+    ]);
+  }
+
+  /** Leaves the steps as they are, and shows the warnings. Questions and the end of a command call it. */
+  async settle(): Promise<void> {
+    this.#forgetSteps();
+    const lines = [...this.#warnings.values()].flat();
+    for (const text of this.#warnings.keys()) this.#warnings.set(text, []);
+    await this.#write(lines);
+  }
+
+  /** Lets `write` put whole lines on the terminal: above steps that continue, or below those that have ended. */
+  async above(write: () => Promise<void>): Promise<void> {
+    if (!this.#isLive) {
+      this.#awaitSilence();
+      return write();
+    }
+    if ([...this.#steps.values()].every(hasEnded)) this.#forgetSteps();
+    if (this.#drawnRows === 0) return write();
+    // No await between the three, or the timer could draw in between.
+    await Promise.all([this.#draw(0), write(), this.#draw()]);
+  }
+
+  #forgetSteps(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#steps.clear();
+    this.#drawnRows = 0;
+  }
+
+  #draw(rowsMax = Math.max(2, (this.terminal.size?.rows || 24) - 4)): Promise<void> {
+    const steps = [...this.#steps.values()];
+    const lines = rowsMax === 0 ? [] : stepLines(steps, rowsMax, this.clock.monotonicMs());
+    const text = redraw(this.#drawnRows, [], 0) + this.#coloured(redraw(0, lines, this.terminal.errorColumns));
+    this.#drawnRows = lines.length;
+    this.#repeat(REDRAW_PERIOD_MS, () => this.#draw());
+    return this.terminal.writeError(text);
+  }
+
+  #awaitSilence(delayMs = SILENCE_MS): void {
+    this.#repeat(delayMs, () => {
+      const open = [...this.#steps.values()].filter((step) => !hasEnded(step));
+      const lines = stepLines(open, AWAITED_ROWS_MAX, this.clock.monotonicMs());
+      this.#awaitSilence(Math.min(2 * delayMs, SILENCE_MAX_MS));
+      return this.terminal.writeError(joined(lines.flatMap((line) => this.#wrapped(line))));
+    });
+  }
+
+  /** Replaces the timer. There is one only while a step continues. */
+  #repeat(delayMs: number, show: () => Promise<void>): void {
+    this.#timer?.cancel();
+    const continues = ![...this.#steps.values()].every(hasEnded);
+    this.#timer = continues ? this.clock.setTimer(delayMs, () => void show()) : undefined;
+  }
+
+  async #write(lines: readonly string[]): Promise<void> {
+    if (lines.length > 0) await this.above(() => this.terminal.writeError(this.#coloured(joined(lines))));
+  }
+
+  #prose(text: string, advice: readonly Advice[] = [], indent = ''): readonly string[] {
+    const lines = text.split('\n').flatMap((line) => this.#wrapped(line));
+    return [...lines, ...advice.flatMap((each) => this.#advice(each, indent))];
+  }
+
+  #advice({ text, command }: Advice, indent = ''): readonly string[] {
+    if (command === undefined) return this.#wrapped(indent + text);
+    return [...this.#wrapped(`${indent}${text}:`), `${indent}  ${printable(this.options.hinted(command))}`];
+  }
+
+  #wrapped(line: string): readonly string[] {
+    return wrap(printable(this.options.hinted(line)), this.width);
+  }
+
+  #coloured(text: string): string {
+    if (!this.#isLive || this.options.environment['NO_COLOR']) return text;
+    return COLOURS.reduce((result, [code, start]) => result.replace(start, `\u001b[${code}m$&\u001b[0m`), text);
+  }
+}
+
+interface ResultOptions {
+  readonly next?: readonly Advice[];
+  readonly isOutput?: boolean;
+}
+
+function joined(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n`).join('');
+}

@@ -1,0 +1,24 @@
+import { displayWidth } from './text.js';
+
+const PROGRAM = String.raw`swarmctl|swarmd(?= --)|docker(?= (?:--|compose|context|node|run|service|stack|swarm|volume)\b)`;
+/** A command within a sentence ends at punctuation, or at a word that joins clauses. */
+const ARGUMENT = String.raw` (?!(?:and|or|if|to|which|shows|lists) |\()(?:'[^']*'|[^\s;,]*[^\s;,.:])`;
+const UNBROKEN = new RegExp(String.raw`(?:${PROGRAM})(?:${ARGUMENT})+\S*|\S+`, 'g');
+
+/**
+ * Breaks a line of prose at blanks. A command stays whole, so that it can be copied, even if it is wider.
+ * @param hanging what the further lines begin with. Default: two blanks more than the first.
+ */
+export function wrap(line: string, width: number, hanging = `${/^ */.exec(line)?.[0] ?? ''}  `): readonly string[] {
+  const lines: string[] = [];
+  let current = '';
+  let end = 0;
+  for (const { 0: word, index } of line.matchAll(UNBROKEN)) {
+    const longer = current + line.slice(end, index) + word;
+    const fits = displayWidth(longer) <= width || current === '';
+    if (!fits) lines.push(current);
+    current = fits ? longer : hanging + word;
+    end = index + word.length;
+  }
+  return [...lines, current];
+}
