@@ -12,6 +12,11 @@ export const LABELS = {
     USER,
     'the services of a stack that have the same value [run on one node](groups.md), and move as one',
   ],
+  'member-of': [
+    'service',
+    USER,
+    'the services of a stack that have the same value are the members of one replicated group, such as `db`',
+  ],
   'network-mode': [
     'container',
     USER,
