@@ -8,6 +8,7 @@ import {
   type Resources,
   type Task,
 } from '../../src/api/index.js';
+import { UNWRAPPED } from '../../src/cli/swarmctl/terminal.test-helper.js';
 import type { Terminal } from '../../src/cli/swarmctl/terminal.js';
 import { parseMilliseconds } from '../../src/cli/swarmctl/values/duration.js';
 import { SIM_BACKUP_CRYPTO } from '../../src/sim/backup-crypto.js';
@@ -153,7 +154,7 @@ export class ServiceDialogue {
     const running = this.#stack
       .program({
         version: '',
-        environment: {},
+        environment: UNWRAPPED,
         terminal: { ...this.#terminal, isInputTyped: this.typed !== undefined },
         clock,
         signal: this.#interruption.signal,

@@ -132,5 +132,7 @@ const FEW_COLLECTIONS = { GOGC: '400' };
 /** A minimal environment for programs, without the test runner's variables and others that could affect them. */
 export function cleanEnvironment(extra: ProgramOptions['env'] = {}): Record<string, string | undefined> {
   const { PATH, HOME, LANG, TMPDIR, TZ } = process.env;
-  return { PATH, HOME, LANG, TMPDIR, TZ, ...FEW_COLLECTIONS, ...extra };
+  // swarmctl then wraps no line, so tests can match whole sentences.
+  const COLUMNS = '10000';
+  return { PATH, HOME, LANG, TMPDIR, TZ, COLUMNS, ...FEW_COLLECTIONS, ...extra };
 }

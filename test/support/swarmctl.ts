@@ -28,7 +28,7 @@ let world: World | undefined;
 /** Runs a swarmctl command in this process. Use it for polling and repeated commands, as a new process starts slowly. */
 export async function swarmctlInside(args: readonly string[]): Promise<CommandResult> {
   // Import on demand, as loading takes time.
-  const [{ runSwarmctl }, { processWorld }, { FakeTerminal }] = await Promise.all([
+  const [{ runSwarmctl }, { processWorld }, { FakeTerminal, UNWRAPPED }] = await Promise.all([
     import('../../src/cli/swarmctl/commands.js'),
     import('../../src/cli/swarmctl/process-world.js'),
     import('../../src/cli/swarmctl/terminal.test-helper.js'),
@@ -36,6 +36,11 @@ export async function swarmctlInside(args: readonly string[]): Promise<CommandRe
   const terminal = new FakeTerminal();
   const { signal } = new AbortController();
   world ??= processWorld(signal);
-  const code = await runSwarmctl(args, { ...world, signal, terminal });
+  const code = await runSwarmctl(args, {
+    ...world,
+    signal,
+    terminal,
+    environment: { ...world.environment, ...UNWRAPPED },
+  });
   return { code, stdout: terminal.out, stderr: terminal.err };
 }

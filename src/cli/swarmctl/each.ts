@@ -1,5 +1,6 @@
 import { Code, isSwarmError, listOf, SwarmError } from '../../base/index.js';
-import { errorLine, ReportedFailure } from './program.js';
+import { ReportedFailure } from './program.js';
+import { Failure } from './render/report.js';
 import type { Session } from './session.js';
 
 /**
@@ -24,9 +25,10 @@ export async function forEach(
     try {
       await act(operand);
     } catch (error) {
-      if (!isSwarmError(error) || session.signal.aborted) throw error;
+      const isRefusal = isSwarmError(error) || error instanceof Failure;
+      if (!isRefusal || session.signal.aborted) throw error;
       failed = true;
-      await session.terminal.writeError(errorLine(error));
+      await session.report.failure(error);
     }
   }
   if (failed) throw new ReportedFailure();

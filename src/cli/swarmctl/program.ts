@@ -237,16 +237,17 @@ export class Program {
     if (error instanceof CommandExit) return error.exitCode;
     if (error instanceof ReportedFailure || error instanceof ProjectRefused) return EXIT.failed;
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
-    if (error instanceof Failure) await this.#session?.report.failure(error);
-    if (this.#world.signal.aborted) return EXIT.interrupted;
-    if (error instanceof Failure) return this.#failureCode;
+    if (this.#world.signal.aborted) {
+      await this.#session?.report.failure(error, true);
+      return EXIT.interrupted;
+    }
     const isHelp = error instanceof CommanderError && error.code === 'commander.help';
     const isUsage = error instanceof CommanderError || error instanceof UsageError || error instanceof ArgumentError;
     const hint = error instanceof CommanderError ? dockerHint(error, args, this.#root) : undefined;
     const shown =
       error instanceof CommanderError && hint !== undefined ? `${error.message.split('\n')[0]} (${hint})` : error;
-    const line = errorLine(shown);
-    if (!isHelp) await this.#world.terminal.writeError(this.#session?.hinted(line) ?? line);
+    if (this.#session !== undefined) await this.#session.report.failure(shown);
+    else if (!isHelp) await this.#world.terminal.writeError(errorLine(shown));
     return isUsage ? EXIT.usage : this.#failureCode;
   }
 }

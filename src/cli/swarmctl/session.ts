@@ -37,15 +37,22 @@ export class Session extends Connection {
   ) {
     super(channel, clock, signal, timeLimit);
     const hinted = (text: string): string => this.hinted(text);
-    this.report = new Reporter({ isVerbose: flags.verbose === true, environment, hinted }, terminal, clock);
+    this.report = new Reporter(
+      { isVerbose: flags.verbose === true, isJson: flags.json, environment, hinted },
+      terminal,
+      clock,
+    );
   }
 
   get command(): string {
-    return swarmctlFor(this.flags);
+    return this.hinted(swarmctlFor(this.flags));
   }
 
+  /** Gives the commands in a text the context, unless they reach it by the user's environment. */
   hinted(text: string): string {
-    return withContextFlag(text, this.flags);
+    const isImplied = this.flags.context === this.environment['SWARM_CONTEXT'];
+    if (!isImplied) return withContextFlag(text, this.flags);
+    return `${text} `.replaceAll(`${swarmctlFor(this.flags)} `, 'swarmctl ').slice(0, -1);
   }
 
   /** Prints one or more lines on standard output. */

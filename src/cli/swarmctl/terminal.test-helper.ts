@@ -1,6 +1,9 @@
 import type { Terminal } from './terminal.js';
 import { UsageError } from './usage-error.js';
 
+/** With these variables swarmctl does not wrap its lines, so tests can match whole sentences. */
+export const UNWRAPPED = { COLUMNS: '10000' };
+
 /** A terminal in memory. */
 export class FakeTerminal implements Terminal {
   columns: number | undefined;

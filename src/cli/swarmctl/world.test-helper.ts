@@ -31,7 +31,7 @@ import { MemoryStore, type Objects, type TableName } from '../../store/index.js'
 import { FakeLog } from '../../store/test-log.js';
 import { runSwarmctl } from './commands.js';
 import type { World } from './program.js';
-import { FakeTerminal } from './terminal.test-helper.js';
+import { FakeTerminal, UNWRAPPED } from './terminal.test-helper.js';
 
 /** The outcome of one command. */
 export interface CommandResult {
@@ -46,7 +46,7 @@ export class TestWorld {
   readonly clock = new SimClock();
   readonly disk = new SimDisk();
   readonly interrupt = new AbortController();
-  readonly environment: Record<string, string | undefined> = {};
+  readonly environment: Record<string, string | undefined> = { ...UNWRAPPED };
   /** Sockets that swarmctl connected to. */
   readonly dialled: string[] = [];
   /** Requests to the Logs service, and its replies. */

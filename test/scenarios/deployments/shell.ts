@@ -4,7 +4,7 @@ import type { Session } from '../../../src/cli/swarmctl/session.js';
 import { followStack } from '../../../src/cli/swarmctl/stack/follow-stack.js';
 import { showPlan } from '../../../src/cli/swarmctl/stack/show-plan.js';
 import { submitAgreed } from '../../../src/cli/swarmctl/stack/submit.js';
-import { FakeTerminal } from '../../../src/cli/swarmctl/terminal.test-helper.js';
+import { FakeTerminal, UNWRAPPED } from '../../../src/cli/swarmctl/terminal.test-helper.js';
 import { planDeployment } from '../../../src/features/deployments/client/index.js';
 import { newOrder } from '../../../src/features/deployments/client/submit.js';
 import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
@@ -105,7 +105,7 @@ export class Shell {
     };
     return {
       version: '',
-      environment: {},
+      environment: UNWRAPPED,
       terminal,
       clock: swarm.clock,
       signal,

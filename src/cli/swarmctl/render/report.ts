@@ -1,10 +1,10 @@
-import { humanSize, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
+import { errorText, humanSize, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import type { TransferEvent } from '../../../features/transfer.js';
 import type { Terminal } from '../terminal.js';
 import { copyProgress } from './copy-progress.js';
 import { redraw } from './redraw.js';
-import { hasEnded, stepLine, stepLines, type Step, type TimedStep } from './steps.js';
+import { hasEnded, isWorthLine, stepLine, stepLines, type Step, type TimedStep } from './steps.js';
 import { wrap } from './wrap.js';
 
 const PIPE_WIDTH = 120;
@@ -13,6 +13,8 @@ const REDRAW_PERIOD_MS = 500;
 const SILENCE_MS = 20_000;
 const SILENCE_MAX_MS = 300_000;
 const AWAITED_ROWS_MAX = 6;
+/** A terminal keeps the line of a minor step that has taken this long. */
+const NOTICED_MS = 2_000;
 
 /** Red, green and yellow, for the beginnings of lines. */
 const COLOURS = [
@@ -28,6 +30,8 @@ export interface Advice {
 }
 
 export interface FailureParts {
+  /** The cause, if the user has pressed Ctrl-C. */
+  readonly interruption?: string;
   readonly logs?: readonly { readonly of: string; readonly lines: readonly string[] }[];
   /** What runs now. */
   readonly standing?: readonly string[];
@@ -46,6 +50,7 @@ export class Failure extends Error {
 
 export interface ReporterOptions {
   readonly isVerbose: boolean;
+  readonly isJson?: boolean;
   /** `NO_COLOR` and `TERM` are read, and `COLUMNS` for a pipe. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Completes the commands in a text. */
@@ -58,8 +63,10 @@ export interface ReporterOptions {
  */
 export class Reporter {
   readonly #steps = new Map<string, TimedStep>();
-  /** Each warning with its lines. Those that were shown have none. */
-  readonly #warnings = new Map<string, readonly string[]>();
+  /** How to show each warning. Undefined once it was shown. */
+  readonly #warnings = new Map<string, (() => Promise<void>) | undefined>();
+  /** What is known about an error that is on its way to the end of the command. */
+  #explanation: FailureParts = {};
   #drawnRows = 0;
   #timer: Timer | undefined;
 
@@ -73,10 +80,10 @@ export class Reporter {
     return this.options.isVerbose;
   }
 
-  /** The width of prose. With `--verbose`, a pipe gets each fact on one line, for grep. */
+  /** The width of prose. With `--verbose` or `--json`, a pipe gets each fact on one line, for programs. */
   get width(): number {
     if (this.terminal.errorColumns) return this.terminal.errorColumns - 1;
-    return this.isVerbose ? Infinity : Number(this.options.environment['COLUMNS']) || PIPE_WIDTH;
+    return this.isVerbose || this.options.isJson ? Infinity : Number(this.options.environment['COLUMNS']) || PIPE_WIDTH;
   }
 
   get #isLive(): boolean {
@@ -94,7 +101,8 @@ export class Reporter {
       const timed = { ...step, startMs, endMs: hasEnded(step) ? (before?.endMs ?? nowMs) : undefined };
       this.#steps.set(key, timed);
       const hasNewProblem = Boolean(step.problem) && step.problem !== before?.problem;
-      if (hasEnded(step) ? step.state !== before?.state : hasNewProblem) news.push(timed);
+      const hasJustEnded = step.state !== before?.state && isWorthLine(timed, SILENCE_MS);
+      if (hasEnded(step) ? hasJustEnded : hasNewProblem) news.push(timed);
     }
     if (this.#isLive) return this.#draw();
     if (this.#timer === undefined) this.#awaitSilence();
@@ -132,7 +140,27 @@ export class Reporter {
 
   /** Keeps a warning until the question, the result or the end of the command. Each is shown once. */
   warn(text: string, ...remedies: readonly Advice[]): void {
-    if (!this.#warnings.has(text)) this.#warnings.set(text, this.#prose(`warning: ${oneLine(text)}`, remedies, '  '));
+    const lines = this.#prose(`warning: ${oneLine(text)}`, remedies, '  ');
+    if (!this.#warnings.has(text)) this.#warnings.set(text, () => this.#write(lines));
+  }
+
+  /** The same on standard output, for a warning that is part of a plan. Further lines of the text stay lines. */
+  printWarning(text: string): void {
+    if (!this.#warnings.has(text)) this.#warnings.set(text, () => this.print(`warning: ${text}`));
+  }
+
+  /** For lines that a manager or the client has worded: those that begin with `warning:` are kept, the others are notes. */
+  async tell(texts: readonly string[]): Promise<void> {
+    for (const text of texts) {
+      const warning = /^warning: (.*)/is.exec(text)?.[1];
+      if (warning === undefined) await this.note(oneLine(text));
+      else this.warn(warning);
+    }
+  }
+
+  /** Adds to the report of an error that the caller throws next. */
+  explain(parts: FailureParts): void {
+    this.#explanation = { ...this.#explanation, ...parts };
   }
 
   /** Shows the warnings, the result, and what the user can do next. `isOutput` puts the result on standard output. */
@@ -143,8 +171,12 @@ export class Reporter {
   }
 
   /** Shows the warnings, the cause, the log lines, what runs now, and the next step. */
-  async failure({ message, parts: { logs = [], standing = [], next } }: Failure): Promise<void> {
+  async failure(error: unknown, isInterrupted = false): Promise<void> {
+    const { interruption, logs = [], standing = [], next } = error instanceof Failure ? error.parts : this.#explanation;
+    const message = isInterrupted && !(error instanceof Failure) ? interruption : errorText(error);
+    this.#explanation = {};
     await this.settle();
+    if (message === undefined) return;
     const written = logs.filter(({ lines }) => lines.length > 0);
     await this.#write([
       ...this.#prose(`swarmctl: ${oneLine(message)}`),
@@ -159,9 +191,10 @@ export class Reporter {
   /** Leaves the steps as they are, and shows the warnings. Questions and the end of a command call it. */
   async settle(): Promise<void> {
     this.#forgetSteps();
-    const lines = [...this.#warnings.values()].flat();
-    for (const text of this.#warnings.keys()) this.#warnings.set(text, []);
-    await this.#write(lines);
+    for (const [text, show] of this.#warnings) {
+      this.#warnings.set(text, undefined);
+      await show?.();
+    }
   }
 
   /** Lets `write` put whole lines on the terminal: above steps that continue, or below those that have ended. */
@@ -184,7 +217,7 @@ export class Reporter {
   }
 
   #draw(rowsMax = Math.max(2, (this.terminal.size?.rows || 24) - 4)): Promise<void> {
-    const steps = [...this.#steps.values()];
+    const steps = [...this.#steps.values()].filter((step) => isWorthLine(step, NOTICED_MS));
     const lines = rowsMax === 0 ? [] : stepLines(steps, rowsMax, this.clock.monotonicMs());
     const text = redraw(this.#drawnRows, [], 0) + this.#coloured(redraw(0, lines, this.terminal.errorColumns));
     this.#drawnRows = lines.length;
@@ -219,6 +252,7 @@ export class Reporter {
 
   #advice({ text, command }: Advice, indent = ''): readonly string[] {
     if (command === undefined) return this.#wrapped(indent + text);
+    if (this.width === Infinity) return this.#wrapped(`${indent}${text}: ${command}`);
     return [...this.#wrapped(`${indent}${text}:`), `${indent}  ${printable(this.options.hinted(command))}`];
   }
 

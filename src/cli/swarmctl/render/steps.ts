@@ -12,6 +12,8 @@ export interface Step {
   readonly detail?: string;
   /** What has gone wrong, although the step continues. */
   readonly problem?: string;
+  /** It is not worth a line if it ends well and soon. */
+  readonly isMinor?: boolean;
 }
 
 export interface TimedStep extends Step {
@@ -32,9 +34,16 @@ export function hasEnded({ state }: Step): boolean {
   return state === 'done' || state === 'failed';
 }
 
+export function isWorthLine(step: TimedStep, soonMs: number): boolean {
+  return step.isMinor !== true || step.state !== 'done' || (step.endMs ?? 0) - (step.startMs ?? Infinity) >= soonMs;
+}
+
 /** Such as `  ✔ web     running on h2 (4s)`. The label is as wide as those of `all`. */
 export function stepLine(step: TimedStep, all: readonly Step[], nowMs: number): string {
-  const width = Math.min(LABEL_WIDTH_MAX, Math.max(...all.map(({ label }) => displayWidth(label))));
+  const width = Math.min(
+    LABEL_WIDTH_MAX,
+    Math.max(...all.map(({ label, isMinor }) => (isMinor ? 0 : displayWidth(label)))),
+  );
   const elapsedMs = (step.endMs ?? nowMs) - (step.startMs ?? Infinity);
   const time = elapsedMs < 1_000 ? '' : ` (${roundedTime(elapsedMs).replace(/\.\ds/, 's')})`;
   const text = oneLine([step.detail, step.problem].filter(Boolean).join(': ')) || step.state;

@@ -2,14 +2,14 @@ import { displayWidth } from './text.js';
 
 const PROGRAM = String.raw`swarmctl|swarmd(?= --)|docker(?= (?:--|compose|context|node|run|service|stack|swarm|volume)\b)`;
 /** A command within a sentence ends at punctuation, or at a word that joins clauses. */
-const ARGUMENT = String.raw` (?!(?:and|or|if|to|which|shows|lists) |\()(?:'[^']*'|[^\s;,]*[^\s;,.:])`;
+const ARGUMENT = String.raw` (?!(?:and|or|if|in|on|to|which|shows|lists|failed) |\()(?:'[^']*'|[^\s;,]*[^\s;,.:])`;
 const UNBROKEN = new RegExp(String.raw`(?:${PROGRAM})(?:${ARGUMENT})+\S*|\S+`, 'g');
 
-/**
- * Breaks a line of prose at blanks. A command stays whole, so that it can be copied, even if it is wider.
- * @param hanging what the further lines begin with. Default: two blanks more than the first.
- */
-export function wrap(line: string, width: number, hanging = `${/^ */.exec(line)?.[0] ?? ''}  `): readonly string[] {
+/** Breaks a line of prose at blanks. A command stays whole, so that it can be copied, even if it is wider. */
+export function wrap(line: string, width: number): readonly string[] {
+  // A row of a table continues in its last column, if that leaves enough room.
+  const lastColumn = /^.*\S {2,}/.exec(line)?.[0].length ?? Infinity;
+  const hanging = ' '.repeat(lastColumn < 0.6 * width ? lastColumn : line.search(/\S|$/) + 2);
   const lines: string[] = [];
   let current = '';
   let end = 0;
