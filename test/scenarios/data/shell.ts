@@ -2,7 +2,7 @@ import { Control } from '../../../src/api/index.js';
 import type { Random } from '../../../src/base/index.js';
 import { runSwarmctl } from '../../../src/cli/swarmctl/commands.js';
 import type { World } from '../../../src/cli/swarmctl/program.js';
-import { FakeTerminal } from '../../../src/cli/swarmctl/terminal.test-helper.js';
+import { FakeTerminal, UNWRAPPED } from '../../../src/cli/swarmctl/terminal.test-helper.js';
 import { translatorEngine } from '../../../src/client/stack-file/translator-engine.js';
 import type { Router } from '../../../src/engine-api/index.js';
 import type { DockerCommand } from '../../../src/features/compose/client/docker-command.js';
@@ -93,7 +93,7 @@ export class Shell {
     };
     return {
       version: '',
-      environment: {},
+      environment: UNWRAPPED,
       terminal,
       clock: this.world.clock,
       signal,

@@ -93,7 +93,12 @@ export class Scene {
     const { cluster, shell } = this.swarm;
     const absolute = (path: string): string => posix.resolve(CURRENT_DIRECTORY, path);
     const files = { disk: new SimDisk(), random: cluster.random.fork(), crypto: SIM_BACKUP_CRYPTO, absolute };
-    const command = shell.swarmctl(line.split(' '), { files, ...world, terminal: terminalWith(typed) });
+    const command = shell.swarmctl(line.split(' '), {
+      files,
+      environment: {},
+      ...world,
+      terminal: terminalWith(typed),
+    });
     if (meanwhile !== undefined) {
       await cluster.until(() => meanwhile.after.test(command.text), 600_000, `${line} prints ${meanwhile.after}`);
       await meanwhile.act(() => command.interrupt(false));
