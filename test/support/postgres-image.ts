@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 
 import { runCommand, type DockerCli } from './docker-cli.js';
-import type { ImageFiles } from './programs-image.js';
+import { wrapInGzip, type ImageFiles } from './programs-image.js';
 import { HEAVY } from './time-limits.js';
 
 /** Like the public image: at the first start it follows the variables POSTGRES_*, with a server that has only a socket. */
@@ -53,7 +53,7 @@ export async function makePostgres(directory: string, script = 'exec /bin/start'
   await writeFile(`${directory}/serve`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory, ...HEAVY });
   if (code !== 0) throw new Error(`cannot make an image of PostgreSQL: ${stderr}`);
-  return { tar: `${directory}/image.tar`, flags: SETTINGS.map((setting) => `--change=${setting}`) };
+  return { tar: await wrapInGzip(`${directory}/image.tar`), flags: SETTINGS.map((setting) => `--change=${setting}`) };
 }
 
 export async function importPostgres(

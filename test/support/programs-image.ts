@@ -1,3 +1,8 @@
+import { createReadStream, createWriteStream } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { pipeline } from 'node:stream/promises';
+import { constants, createGzip } from 'node:zlib';
+
 import { runCommand, type DockerCli } from './docker-cli.js';
 import { HEAVY } from './time-limits.js';
 
@@ -5,6 +10,17 @@ import { HEAVY } from './time-limits.js';
 export interface ImageFiles {
   readonly tar: string;
   readonly flags: readonly string[];
+}
+
+/**
+ * Puts an archive into the gzip format without compressing it, and returns its new path. An engine with the containerd
+ * image store would compress a plain archive when it imports it, which takes many seconds.
+ */
+export async function wrapInGzip(tar: string): Promise<string> {
+  const wrapped = `${tar}.gz`;
+  await pipeline(createReadStream(tar), createGzip({ level: constants.Z_NO_COMPRESSION }), createWriteStream(wrapped));
+  await rm(tar);
+  return wrapped;
 }
 
 const COLLECT = `

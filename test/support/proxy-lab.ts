@@ -5,6 +5,7 @@ import type { EngineChoice } from './dockerd.js';
 import type { Lab } from './lab.js';
 import { MACHINES } from './machines.js';
 import type { TestNetwork } from './network.js';
+import { wrapInGzip } from './programs-image.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, TRAEFIK } from './requirements.js';
 import { converged, nodeIs } from './swarm.js';
 import { SWARMCTL } from './swarmctl.js';
@@ -30,7 +31,7 @@ chmod -R a+rX root && tar -C root -cf image.tar . && rm -r root`;
 export async function makeTraefik(directory: string): Promise<string> {
   const { code, stderr } = await runCommand('sh', ['-ec', COLLECT, TRAEFIK], { cwd: directory, ...HEAVY });
   if (code !== 0) throw new Error(`cannot make an image of Traefik: ${stderr}`);
-  return `${directory}/image.tar`;
+  return wrapInGzip(`${directory}/image.tar`);
 }
 
 /** A swarm on real engines that have an image of Traefik. Its first host leads, and its managers serve users. */

@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers';
 
 import { RESTIC_IMAGE } from '../../src/features/backups/model/index.js';
 import { runCommand, type DockerCli } from './docker-cli.js';
-import type { ImageFiles } from './programs-image.js';
+import { wrapInGzip, type ImageFiles } from './programs-image.js';
 import { RESTIC } from './requirements.js';
 import { HEAVY } from './time-limits.js';
 
@@ -23,7 +23,7 @@ tar -cf ../image.tar .`;
 export async function makeRestic(directory: string): Promise<ImageFiles> {
   const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory });
   if (code !== 0) throw new Error(`cannot make an image of restic: ${stderr}`);
-  return { tar: `${directory}/image.tar`, flags: ['--change=ENTRYPOINT ["/usr/bin/restic"]'] };
+  return { tar: await wrapInGzip(`${directory}/image.tar`), flags: ['--change=ENTRYPOINT ["/usr/bin/restic"]'] };
 }
 
 /** Gives engines an image like the official one, and with its name. */
