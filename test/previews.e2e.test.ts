@@ -140,11 +140,10 @@ requires({ ...DNS_LAB, postgres: true, browser: true })('examples/shop with the 
     };
     for (const [name, grant] of Object.entries(grants)) {
       await swarm.swarmctl(`user add ${name} --role deploy ${grant} --out ${files}/${name}`);
-      secrets[name] = {
-        SWARM_KEYS: await shell(`tar -cz -C ${name} ca.pem cert.pem key.pem | base64`),
-        PREVIEW_DB_PASSWORD: 'test',
-      };
     }
+    const keysOf = (name: string) => shell(`tar -cz -C ${name} ca.pem cert.pem key.pem | base64`);
+    secrets['production'] = { SWARM_KEYS: await keysOf('production') };
+    secrets['repository'] = { PREVIEW_KEYS: await keysOf('preview'), PREVIEW_DB_PASSWORD: 'test' };
     await activate((host) => host !== leader);
     expect((await trigger('push', {}))?.log).toContain('shop is deployed');
     await eventually(async () => expect(await page(SHOP)).toBe('shop 1\n\n'), HEAVY);

@@ -109,7 +109,7 @@ function check(store: 'classic' | 'containerd', compose: string, otherCompose: s
     const home = await homeWith(lab, compose);
     await rm(`${home}/docker`);
     const pause = `${NEWEST_CLI} "$@" || exit; touch ${home}/built; until [ -e ${home}/go ]; do sleep 0.1; done`;
-    const script = `#!/bin/sh\ncase "$*" in *' build '*) ${pause};; *) exec ${NEWEST_CLI} "$@";; esac\n`;
+    const script = `#!/bin/sh\ncase "$*" in compose*' build '*) ${pause};; *) exec ${NEWEST_CLI} "$@";; esac\n`;
     await writeFile(`${home}/docker`, script, { mode: 0o755 });
     const second = waitFor('the first build', async () => existsSync(`${home}/built`), LONG_CALL)
       .then(() => deploy('stage', stage))

@@ -18,10 +18,12 @@ jobs:
     if: >-
       github.event_name == 'push' ||
       (github.event.pull_request.head.repo.full_name == github.repository && github.actor != 'dependabot[bot]')
+    # For arm64 servers, use ubuntu-24.04-arm and the tarball for arm64.
     runs-on: ubuntu-latest
     timeout-minutes: 30
     environment:
-      name: ${{ github.event_name == 'push' && 'production' || 'preview' }}
+      # GitHub shows only the last deployment of an environment as active, so each pull request has its own.
+      name: ${{ github.event_name == 'push' && 'production' || 'preview-' }}${{ github.event.number }}
       url: ${{ steps.preview.outputs.url }}
     env:
       SWARM_CONTEXT: swarm
@@ -46,7 +48,7 @@ jobs:
       - name: Connect to the swarm
         env:
           MANAGER: ${{ vars.SWARM_MANAGER }}
-          KEYS: ${{ secrets.SWARM_KEYS }}
+          KEYS: ${{ github.event_name == 'push' && secrets.SWARM_KEYS || secrets.PREVIEW_KEYS }}
         run: |
           cd "$RUNNER_TEMP"
           echo "$KEYS" | base64 --decode | tar -xz
@@ -66,6 +68,7 @@ jobs:
         run: |
           swarmctl stack deploy "$PREVIEW" --preview 3d --prune --yes
           echo "url=https://$SHOP_DOMAIN" >>"$GITHUB_OUTPUT"
+          echo "Preview: https://$SHOP_DOMAIN" >>"$GITHUB_STEP_SUMMARY"
 
       - name: Remove the preview
         if: github.event.action == 'closed'

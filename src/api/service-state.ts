@@ -41,6 +41,9 @@ export const NAMESPACE_LABEL = 'com.docker.stack.namespace';
 /** Holds the image of a service as the stack file named it. The docker command writes it. */
 export const IMAGE_LABEL = 'com.docker.stack.image';
 
+/** A digest of what that image was built from. It lacks our prefix, under which older leaders refuse unknown labels. */
+export const INPUTS_LABEL = `${IMAGE_LABEL}.inputs`;
+
 export function stackOf(spec: Pick<ServiceSpec, 'annotations'> | undefined): string | undefined {
   return spec?.annotations?.labels[NAMESPACE_LABEL];
 }

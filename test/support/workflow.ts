@@ -10,7 +10,7 @@ type Variables = Readonly<Record<string, string>>;
 export interface WorkflowRun {
   readonly github: object;
   readonly vars: Variables;
-  /** By environment. */
+  /** By environment. Those under `repository` are for all. */
   readonly secrets: Readonly<Record<string, Variables>>;
   readonly checkout: string;
   /** An empty folder, and the socket of the runner's own engine. */
@@ -33,8 +33,15 @@ export async function runWorkflow(path: string, { github, vars, secrets, checkou
       [...valueOf('env', text).matchAll(/(\w+): (.*)/g)].map(([, name = '', value]) => [name, expand(value)]),
     );
   if (!applies(job)) return undefined;
-  context.secrets = secrets[expand(valueOf('name', valueOf('environment', job)))];
-  const files = { GITHUB_PATH: `${home}/path`, GITHUB_OUTPUT: `${home}/output` };
+  context.secrets = {
+    ...secrets['repository'],
+    ...secrets[expand(valueOf('name', valueOf('environment', job))).trim()],
+  };
+  const files = {
+    GITHUB_PATH: `${home}/path`,
+    GITHUB_OUTPUT: `${home}/output`,
+    GITHUB_STEP_SUMMARY: `${home}/summary`,
+  };
   for (const file of Object.values(files)) await writeFile(file, '');
   await symlink(NEWEST_CLI, `${home}/docker`);
   await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);

@@ -18,6 +18,11 @@ export function contentTag({ image, parts }: WholeImage): string {
   return createHash('sha256').update(fingerprints.sort().join()).digest('hex').slice(0, TAG_DIGITS);
 }
 
+/** A digest of an image's platform and settings. They show what the environment has added to a build's inputs. */
+export function settingsDigest(image: ImageInspect): string {
+  return imageFingerprint({ ...withoutComposeVersion(image), RootFS: {}, Created: '', Manifests: [] });
+}
+
 /** The tags that earlier releases gave this very image: for all its platforms, or up to 0.9.0 for one. */
 export function earlierTags({ image }: WholeImage): readonly string[] {
   return [image, { ...image, Manifests: [] }].map((one) => imageFingerprint(one).slice(0, TAG_DIGITS));

@@ -21,7 +21,7 @@ import { newOrder } from '../../deployments/client/submit.js';
 import { lossWarnings } from '../../deployments/manager/index.js';
 import { readPreview } from '../../previews/client/previews.js';
 import { checkPreviewFlag } from '../../previews/model/renewal.js';
-import type { Images } from '../model/builds.js';
+import type { BuiltImages } from '../model/builds.js';
 import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { containersOfStack } from '../model/folder-roots.js';
@@ -36,13 +36,22 @@ import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from
 import type { Toolchain } from './deps.js';
 import { ImageFinder } from './image-finder.js';
 import { pullNewImages } from './image-volumes.js';
-import { buildImages, copiedInstead, deliverImages, namesOf, pushNotes, unbuiltImages } from './images.js';
+import {
+  buildImages,
+  copiedInstead,
+  deliverableOf,
+  deliverImages,
+  namesOf,
+  pushNotes,
+  unbuiltImages,
+} from './images.js';
 import { machineLogins } from './machine-logins.js';
 import { prepare, type Prepared } from './prepare.js';
 import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
 import { projectSteps } from './project-plan.js';
 import { compareWithCompose, fetchImages, takeoverObstacles, takeoverRequest, takeoverTimeMs } from './takeover.js';
+import { withInputLabels } from './unchanged-image.js';
 import { variableUses } from './variable-uses.js';
 
 export interface ProjectOptions extends ProjectFlags, BuildFlags {
@@ -132,12 +141,8 @@ export async function readyProject(
     // What the project becomes depends on what runs.
     const now = isFirst ? prepared : await prepare(tools, prepared, built);
     const left = isFirst ? spared : await sparedBy(compose, now, flags);
-    const images = namesOf(built);
-    return agreeOn(
-      tools,
-      { ...now, flags, spared: left, file: withImages(now.file, images) },
-      { images, isFirst, review },
-    ).then(
+    const file = withInputLabels({ ...now, file: withImages(now.file, namesOf(built)) }, built);
+    return agreeOn(tools, { ...now, flags, spared: left, file }, { built, isFirst, review }).then(
       (agreed) => {
         adopts = now.opened.takeover !== undefined;
         return agreed;
@@ -166,12 +171,13 @@ async function checkStack(
 async function agreeOn(
   tools: ProjectDeps,
   translated: TranslatedProject,
-  { images, isFirst, review }: { readonly images: Images; readonly isFirst: boolean; readonly review: Review },
+  { built, isFirst, review }: { readonly built: BuiltImages; readonly isFirst: boolean; readonly review: Review },
 ): Promise<Agreed> {
   const { report, docker } = tools;
   const { project, flags, site, claims, directories, conflict, opened } = translated;
   if (conflict !== undefined) throw refusal(conflict);
-  const finder = new ImageFinder(tools, translated, { ...flags, built: images, isPlan: false });
+  const finder = new ImageFinder(tools, translated, { ...flags, built: namesOf(built), isPlan: false });
+  const images = deliverableOf(built);
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
   const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
   const shown = await plan(tools, translated, finder);
@@ -243,11 +249,8 @@ async function showOnly(tools: ProjectDeps, prepared: TranslatedProject, review:
     return report({ kind: 'stack-file', text: stackText(prepared.file, images), messages: printNotes(prepared.file) });
   }
   const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPlan: true });
-  const { planned, items, messages } = await plan(
-    tools,
-    { ...prepared, file: withImages(prepared.file, images) },
-    finder,
-  );
+  const file = withInputLabels({ ...prepared, file: withImages(prepared.file, images) }, new Map());
+  const { planned, items, messages } = await plan(tools, { ...prepared, file }, finder);
   await reportData(tools, prepared, items);
   await review(planned.plan, [...messages, ...(await pushNotes(images, finder))], viewOf(prepared), true);
 }

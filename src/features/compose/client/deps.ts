@@ -52,6 +52,8 @@ export type ComposeEvent =
   | { readonly kind: 'left-behind'; readonly lines: readonly string[] }
   | { readonly kind: 'takeover-ready'; readonly project: string }
   | { readonly kind: 'not-built'; readonly services: readonly string[] }
+  /** These keep their image in place of the one that was just built from the same inputs. */
+  | { readonly kind: 'build-unchanged'; readonly services: readonly string[] }
   /** Without `manager`, it builds on the user's machine. */
   | { readonly kind: 'building'; readonly manager: string | undefined; readonly context: string | undefined }
   | { readonly kind: 'pulling' | 'sending' | 'partly-sent'; readonly image: string }

@@ -165,7 +165,8 @@ function localImages({ engine, connection, built }: ImageVolumeDeps, project: Pr
   const own = new Map(localImagesOf(project).flatMap(({ name, users }) => users.map((user) => [user.name, name])));
   const answers = new Map<string, Promise<Inspected | undefined>>();
   return ({ name, service }: NamedService): Promise<Inspected | undefined> => {
-    const path = `/images/${encodeURIComponent(built?.get(name)?.name ?? own.get(name) ?? service.image ?? '')}/json`;
+    const image = built?.get(name)?.equivalentId ?? built?.get(name)?.name ?? own.get(name) ?? service.image ?? '';
+    const path = `/images/${encodeURIComponent(image)}/json`;
     const answer =
       answers.get(path) ??
       unlessRefused(connection, engine.json<Inspected>({ method: 'GET', path }, connection.signal));

@@ -14,7 +14,9 @@ import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.j
 import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
 import { bindService } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY } from '../../../specs/abilities.js';
-import { runImagesOf } from '../model/builds.js';
+import { by } from '../../../store/index.js';
+import { localImagesOf, runImagesOf, withBuildersFirst } from '../model/builds.js';
+import { emptyEntry } from '../model/project-disk.js';
 import type { Named, ProjectService } from '../model/project.js';
 import { contentTag } from './content-name.js';
 import type { RunOptions } from './docker-command.js';
@@ -26,8 +28,12 @@ let services: Named<ProjectService>;
 /** The engine's images by name, and the registry's digests or errors. */
 let images: Map<string, ImageInspect>;
 let registry: Map<string, string | Code>;
-/** What the next build yields. */
+/** What the next build yields, and what a build of only its `FROM` does. */
 let result: ImageInspect;
+let base: ImageInspect;
+/** The one file of the context /app. */
+let source: string;
+let duringBuild: () => void;
 let isPushDenied: boolean;
 let variables: Named<string>;
 let files: readonly string[];
@@ -53,7 +59,9 @@ async function putNode(id: string, architecture: string): Promise<void> {
 /** Does what Compose and the docker command would. Another deployment builds the usual names right afterwards. */
 function docker([command = '', ...args]: readonly string[], input: string | undefined, lent: string): string {
   const [first = '', second = ''] = args;
-  if (args.includes('build')) {
+  if (command === 'buildx') images.set(args.find((word) => word.startsWith('--tag='))?.slice(6) ?? '', base);
+  if (command === 'compose' && args.includes('build')) {
+    duringBuild();
     const override = JSON.parse(lent) as { services: Named<{ image: string; build: { tags: string[] } }> };
     for (const { image, build } of Object.values(override.services)) {
       images.set(image, result).set(build.tags[0] ?? '', imageOf('foreign'));
@@ -91,19 +99,30 @@ beforeEach(async () => {
   [services, result, variables, files, calls] = [{ web: { build: {} } }, imageOf('own'), {}, [], []];
   [images, registry, answers] = [new Map(), new Map(), { n1: OfferedNode_Answer.HAS_IMAGE }];
   isPushDenied = false;
+  base = imageOf('base');
+  source = 'one';
+  duringBuild = () => undefined;
   let lent = '';
   world.openDocker = async () => ({
     run: async (args, options) => {
       calls.push({ ...options, line: args.join(' ') });
+      if (args[1] === 'imagetools') return { code: 1, out: '', err: '' };
       if (args[0] === 'push' && isPushDenied) return { code: 1, out: '', err: '' };
-      return { code: 0, out: docker(args, options.input, lent), err: '' };
+      return {
+        code: 0,
+        out: docker(args, options.input, lent),
+        err: args[0] === 'buildx' ? '#4 [1/1] FROM base\n' : '',
+      };
     },
     lend: (text) => {
       lent = String(text);
       return '/lent';
     },
     exists: (path) => files.includes(path),
-    treeAt: () => [],
+    treeAt: (path) => {
+      const file = { ...emptyEntry('main', 'file'), size: source.length, read: () => Buffer.from(source) };
+      return path === '/app' ? [emptyEntry('', 'folder'), file] : [];
+    },
     trackedIn: () => undefined,
     ignoredIn: () => new Set(),
     deletedIn: () => new Set(),
@@ -188,6 +207,83 @@ describe('a build', () => {
     expect(tagOf('b', '2')).toBe(tagOf('b', '5'));
     expect(tagOf('b', '2')).not.toBe(tagOf('c', '2'));
   });
+});
+
+describe('a build without a cache', () => {
+  const build = { context: '/app', dockerfile_inline: 'FROM base\nCOPY . /' };
+  beforeEach(() => void (services = { web: { build } }));
+
+  /** Each build yields other layers. Returns whether the service has got that image. */
+  async function isReplaced(flags = ''): Promise<boolean> {
+    const before = deployedImage();
+    result = imageOf(`build ${calls.length}`);
+    expect(await deploy(`--yes --detach --take-over ${flags}`.trim())).toMatchObject({ code: 0 });
+    return deployedImage() !== before;
+  }
+
+  it('keeps the deployed image and the whole spec, unless it is forced', async () => {
+    await deploy();
+    const { spec } = world.service();
+    expect(await isReplaced()).toBe(false);
+    expect(world.service().spec).toEqual(spec);
+    expect((await deploy('--plan')).out).toContain('shop_web: stays');
+    expect([await isReplaced('--no-cache'), await isReplaced()]).toEqual([true, false]);
+  });
+
+  it.each<[string, () => unknown]>([
+    ['a file has changed', () => (source = 'two')],
+    ['the base image has', () => (base = imageOf('newer'))],
+    ['an argument has', () => (services = { web: { build: { ...build, args: { A: '1' } } } })],
+    ['a file is edited during the build', () => (duringBuild = () => void (source = 'edited'))],
+    ['the manager has lost the image', () => images.clear()],
+  ])('is deployed if %s', async (_what, change) => {
+    await deploy();
+    change();
+    expect(await isReplaced()).toBe(true);
+  });
+
+  it.each<[string, object]>([
+    ['it has a secret', { web: { build: { ...build, secrets: ['key'] } } }],
+    ['a context is remote', { web: { build: { ...build, additional_contexts: { a: 'https://example.org/a.git' } } } }],
+    ['the project builds its base', { web: { build }, first: { build: {}, image: 'base' } }],
+  ])('is always deployed if %s', async (_what, given) => {
+    services = given as Named<ProjectService>;
+    await deploy();
+    const image = () => imageOfSpec(world.store.view((tx) => tx.find('service', by.name('shop_web')))[0]?.spec?.task);
+    const before = image();
+    result = imageOf('other');
+    await deploy('--yes --detach --take-over');
+    expect(image()).not.toBe(before);
+  });
+
+  it('keeps an image that only its registry has, and pushes nothing', async () => {
+    services = { web: { build, image: 'hub.example/web' } };
+    await deploy();
+    images.clear();
+    expect([await isReplaced(), count('push')]).toEqual([false, 1]);
+    images.clear();
+    registry.clear();
+    expect(await isReplaced()).toBe(true);
+  });
+
+  it('changes nothing in a service of 0.13.0, which has no record of its inputs', async () => {
+    await deploy();
+    await world.run('service update shop_web --label-rm com.docker.stack.image.inputs --detach');
+    expect((await deploy('--yes --detach --take-over')).out).toContain('shop_web: stays');
+    expect(await isReplaced()).toBe(true);
+  });
+});
+
+it('names a shared build after the service that takes requests, unless the stack has another name for it', () => {
+  const all = { mailer: { build: {} }, web: { build: {}, labels: { 'com.swarmkit.host': 'shop.test' } } };
+  const repositoryWith = (deployed: Named<string>) =>
+    localImagesOf(withBuildersFirst({ name: 'shop', services: all }, ({ name }) => deployed[name] ?? ''))[0]
+      ?.repository;
+  const [ofMailer, ofWeb] = ['mailer', 'web'].map((name) => `swarmkit.invalid/shop-${name}`);
+  expect(repositoryWith({})).toBe(ofWeb);
+  expect(repositoryWith({ mailer: `${ofWeb}:1` })).toBe(ofWeb);
+  expect(repositoryWith({ web: `${ofMailer}:1` })).toBe(ofMailer);
+  expect(repositoryWith({ mailer: `${ofMailer}:1`, web: `${ofMailer}:1` })).toBe(ofMailer);
 });
 
 describe('a build beside the name of a registry', () => {

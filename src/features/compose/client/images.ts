@@ -9,6 +9,7 @@ import {
   localImagesOf,
   runImagesOf,
   withCopied,
+  type BuiltImage,
   type BuiltImages,
   type Images,
   type LocalImage,
@@ -16,19 +17,21 @@ import {
 } from '../model/builds.js';
 import { managersHave } from '../model/defaults.js';
 import { deployedImage, type DeployTarget } from '../model/placement.js';
+import { BuildInputs, joined } from './build-inputs.js';
 import type { BuildFlags, ProjectDeps } from './compose-cli.js';
-import { contentTag, earlierTags, type WholeImage } from './content-name.js';
+import { contentTag, earlierTags, settingsDigest, type WholeImage } from './content-name.js';
 import type { ImageFinder } from './image-finder.js';
 import { canCopy } from './image-sources.js';
 import type { Prepared } from './prepare.js';
 import { refusal } from './surroundings.js';
+import { unchangedImage } from './unchanged-image.js';
 
 /** Time to remove the names of a run, also after Ctrl-C. */
 const CLEAN_UP_MS = 20_000;
 
 /**
- * Builds, and tags each image by its content: an unchanged one replaces no task. Other deployments may build the same
- * names on this engine meanwhile, so the results are found by names that only this run has.
+ * Builds, and names each image so that an unchanged one replaces no task. Other deployments may build the same names on
+ * this engine meanwhile, so the results are found by names that only this run has.
  */
 export async function buildImages(
   tools: ProjectDeps,
@@ -39,39 +42,76 @@ export async function buildImages(
     .map((one) => ({ ...one, users: one.users.filter(({ name }) => name in file.services) }))
     .filter(({ users }) => users.length > 0);
   const builders = local.flatMap(({ builder }) => builder ?? []);
-  const own = runImagesOf(project, newId(tools.machine.files.random));
+  const runId = newId(tools.machine.files.random);
+  const own = runImagesOf(project, runId);
+  const inputs = new BuildInputs(tools, project, runId, flags);
   try {
-    if (builders.length > 0) await build(tools, site, builders, own, flags);
-    const images = new Map<string, { name: string; architectures: readonly string[] }>();
+    const digests = new Map<string | undefined, string | undefined>();
+    if (builders.length > 0) {
+      await tools.report({ kind: 'building', manager: buildingManager(tools, site), context: tools.manager.context });
+      await Promise.all(builders.map(async (name) => digests.set(name, await inputs.digestOf(name))));
+      await build(tools, site, builders, own, flags);
+      if (inputs.haveFilesChanged()) digests.clear();
+    }
+    const images = new Map<string, BuiltImage>();
     for (const one of local) {
       const source = own.get(one.builder ?? '')?.image ?? one.name;
       const whole = await wholeImage(tools, await localImage(tools.engine, source, tools.connection.signal));
-      const image = {
-        name: await tagByContent(tools, one, site, whole),
-        architectures: imageArchitectures(whole.image),
-      };
+      const digest = joined([digests.get(one.builder), settingsDigest(whole.image)]);
+      const image = await nameImage(tools, one, site, { whole, inputs: digest, isForced: flags.cache === false });
       for (const user of one.users) images.set(user.name, image);
     }
     return images;
   } finally {
-    await removeNames(tools, own);
+    await removeNames(tools, [...[...own.values()].map(({ image }) => image), ...inputs.temporaryImages]);
   }
+}
+
+interface BuildResult {
+  readonly whole: WholeImage;
+  readonly inputs: string | undefined;
+  /** Whether the user wants this very build, even if its inputs are unchanged. */
+  readonly isForced: boolean;
+}
+
+/** A build without a cache never yields the same image twice. So the deployed one stays if it had the same inputs. */
+async function nameImage(
+  tools: ProjectDeps,
+  local: LocalImage,
+  site: DeployTarget,
+  { whole, inputs, isForced }: BuildResult,
+): Promise<BuiltImage> {
+  const facts = { architectures: imageArchitectures(whole.image), inputs };
+  const deployed = inputs === undefined || isForced ? undefined : await unchangedImage(tools, local, site, inputs);
+  const isSameContent = deployed?.name.startsWith(`${local.repository}:${contentTag(whole)}`) === true;
+  if (deployed === undefined || isSameContent) return { ...facts, name: await tagByContent(tools, local, site, whole) };
+  await tools.report({ kind: 'build-unchanged', services: local.users.map(({ name }) => name) });
+  return { ...facts, name: deployed.name, equivalentId: deployed.isHere ? undefined : whole.image.Id };
 }
 
 export function namesOf(built: BuiltImages): Images {
   return new Map([...built].map(([service, { name }]) => [service, name]));
 }
 
-/** Through a context, an admin builds on the manager, which lacks the images of the user's own machine. */
+/** The images that this machine has, and can therefore send or push. */
+export function deliverableOf(built: BuiltImages): Images {
+  return namesOf(new Map([...built].filter(([, { equivalentId }]) => equivalentId === undefined)));
+}
+
+/** Through a context, an admin builds on the manager. Undefined if this machine builds. */
+function buildingManager({ manager, isAdmin }: ProjectDeps, site: DeployTarget): string | undefined {
+  return manager.context !== undefined && isAdmin ? oneLine(site.hostnames.get(site.nodeId) ?? '') : undefined;
+}
+
 async function build(
-  { connection, manager: address, machine, report, compose, isAdmin }: ProjectDeps,
+  tools: ProjectDeps,
   site: DeployTarget,
   services: readonly string[],
   own: ReadonlyMap<string, RunImage>,
   flags: BuildFlags,
 ): Promise<void> {
-  const manager = address.context !== undefined && isAdmin ? oneLine(site.hostnames.get(site.nodeId) ?? '') : undefined;
-  await report({ kind: 'building', manager, context: address.context });
+  const { connection, manager: address, machine, compose } = tools;
+  const manager = buildingManager(tools, site);
   if (await compose.build(services, { services: Object.fromEntries(own) }, flags)) return;
   // If the link has broken, this says so.
   if (manager !== undefined) await connection.health.check({}, connection.call);
@@ -86,8 +126,7 @@ async function build(
 }
 
 /** After a failed build some names are missing, so the result does not count. */
-async function removeNames({ connection, docker }: ProjectDeps, own: ReadonlyMap<string, RunImage>): Promise<void> {
-  const names = [...own.values()].map(({ image }) => image);
+async function removeNames({ connection, docker }: ProjectDeps, names: readonly string[]): Promise<void> {
   if (names.length === 0) return;
   const remove = (signal: AbortSignal) => docker.run(['rmi', '--no-prune', ...names], {}, signal);
   await within(connection.clock, CLEAN_UP_MS, NEVER, remove).catch(() => undefined);

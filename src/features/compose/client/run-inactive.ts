@@ -20,7 +20,7 @@ import { ComposeCli, type ProjectFlags } from './compose-cli.js';
 import type { ComposeDeps } from './deps.js';
 import { ImageFinder } from './image-finder.js';
 import { canCopy } from './image-sources.js';
-import { buildImages, deliverImages, namesOf } from './images.js';
+import { buildImages, deliverableOf, deliverImages, namesOf } from './images.js';
 import { prepare } from './prepare.js';
 import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
@@ -72,7 +72,7 @@ export async function openInactive(
   const { site, claims, directories } = prepared;
   const images = namesOf(built);
   const finder = new ImageFinder(tools, prepared, { built: images, isPlan: false });
-  await deliverImages(tools, { stack, images, steps: [], site }, finder);
+  await deliverImages(tools, { stack, images: deliverableOf(built), steps: [], site }, finder);
   const file = withImages(prepared.file, images);
   const { items } = await projectItems(tools, { stack, file, site, find: finder.find, loginFor: undefined });
   for (const path of directories) toolchain.docker.makeDirectory(path);

@@ -1,12 +1,23 @@
 import { isSwarmImage, parseImageReference, SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
 import { cached } from '../../../base/index.js';
+import { plainName } from '../../images/model/image-names.js';
+import { HOST_LABEL } from '../../proxy/model/index.js';
 import { isJob, mapValues, membersOf, type NamedService, type Project } from './project.js';
 
 /** The name of an image for each service. */
 export type Images = ReadonlyMap<string, string>;
 
 /** By service: the image that it gets from this machine, under the name that it has in the swarm. */
-export type BuiltImages = ReadonlyMap<string, { readonly name: string; readonly architectures: readonly string[] }>;
+export type BuiltImages = ReadonlyMap<string, BuiltImage>;
+
+export interface BuiltImage {
+  readonly name: string;
+  readonly architectures: readonly string[];
+  /** A digest of what it was built from. Undefined if that cannot be known. */
+  readonly inputs?: string | undefined;
+  /** Set if the stack keeps an image that this machine lacks: the id of this machine's build of the same inputs. */
+  readonly equivalentId?: string | undefined;
+}
 
 /** An image that comes from this machine. */
 export interface LocalImage {
@@ -53,6 +64,12 @@ export function runImagesOf(project: Project, runId: string): ReadonlyMap<string
   );
 }
 
+/** All names that a build of the project gives to images on this machine, as `plainName` writes them. */
+export function builtNamesOf(project: Project): readonly string[] {
+  const builders = membersOf(project).filter(({ service }) => service.build !== undefined);
+  return builders.flatMap((one) => [localNameOf(one), ...(one.service.build?.tags ?? [])]).map(plainName);
+}
+
 /** Undefined if the image does not come from this machine. */
 export function repositoryFor(member: NamedService): string | undefined {
   const source = sourceOf(member);
@@ -83,13 +100,22 @@ export function copiedArchitecturesOf(
 
 /**
  * Of services with the same build, the first gives the image its name and labels. This puts those first that did so in
- * an earlier deployment, so that a service which is added replaces no task of the others.
+ * an earlier deployment, so that a service which is added replaces no task of the others. A new stack prefers a service
+ * that takes requests, so that its shared image is called shop-web and not shop-mailer.
  * @param deployed the image that a service has in the swarm.
  */
 export function withBuildersFirst(project: Project, deployed: (member: NamedService) => string): Project {
-  const hasBuilt = (one: NamedService): boolean =>
-    one.service.build !== undefined && deployed(one).startsWith(`${repositoryOf(one)}:`);
-  const members = membersOf(project).toSorted((a, b) => Number(hasBuilt(b)) - Number(hasBuilt(a)));
+  const deployedImages = membersOf(project).map(deployed);
+  const isNewStack = deployedImages.every((image) => image === '');
+  const rankOf = (one: NamedService): number => {
+    const { build, ports = [], labels, deploy } = one.service;
+    if (build === undefined) return 0;
+    if (isNewStack) return Number(ports.length > 0 || HOST_LABEL in { ...labels, ...deploy?.labels });
+    const hasItsName = (image: string): boolean => image.startsWith(`${repositoryOf(one)}:`);
+    // Others run its image without it if a deployment has named only those.
+    return hasItsName(deployed(one)) ? 2 : Number(deployedImages.some(hasItsName));
+  };
+  const members = membersOf(project).toSorted((a, b) => rankOf(b) - rankOf(a));
   return { ...project, services: Object.fromEntries(members.map(({ name, service }) => [name, service])) };
 }
 

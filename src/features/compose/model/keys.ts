@@ -48,6 +48,10 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/^volumes_from$/, 'tasks do not see other containers: mount the same named volume in both services'],
   [/^external_links$/, 'tasks do not see other containers: join both to an external overlay network'],
   [/^runtime$/, "tasks use the engine's default runtime: remove it, and set default-runtime on the nodes, or use gpus"],
+  [
+    /^pre_start$/,
+    'make it a service of its own, and wait for that in depends_on with condition: service_completed_successfully',
+  ],
   [/^pre_stop$/, 'tasks run no hook before they stop: let the entrypoint run the command on the stop signal'],
   [/^device_ids$/, 'the swarm chooses the GPUs: use count'],
 ];

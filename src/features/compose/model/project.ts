@@ -22,6 +22,9 @@ export interface ProjectService {
     readonly dockerfile?: string;
     readonly dockerfile_inline?: string;
     readonly args?: Named<string | null>;
+    readonly target?: string;
+    readonly pull?: boolean;
+    readonly tags?: readonly string[];
     readonly platforms?: readonly string[];
     readonly additional_contexts?: Named<string>;
     /** Ours: the image is copied to the nodes although its name has a registry. */

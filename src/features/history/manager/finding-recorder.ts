@@ -66,10 +66,11 @@ export class FindingRecorder {
     const { id: findingId, severity, what, why, serviceId = '', nodeId = '', stack } = finding;
     const topic = topicOf(finding);
     const [last] = timeline.latest(topic);
-    if (last !== undefined && startMs <= last.endMs) return timeline.put({ ...last, isOngoing: true });
+    if (last !== undefined && startMs <= last.endMs)
+      return timeline.put({ ...last, isOngoing: true, findingCode: finding.code });
     const owner = store.view((tx) => ownerOf(tx, tx.get('service', serviceId)?.spec?.annotations));
     const tone = severity === 'critical' ? 'failed' : 'warning';
-    const about = { ...owner, ...(stack && { stack }), nodeId, findingId };
+    const about = { ...owner, ...(stack && { stack }), nodeId, findingId, findingCode: finding.code };
     timeline.add({ topic, kind: 'finding', tone, startMs, isOngoing: true, what, why, ...about });
   }
 }

@@ -1,0 +1,223 @@
+import { createHash } from 'node:crypto';
+import { isAbsolute, join, resolve } from 'node:path';
+
+import { SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
+import { Pace } from '../../../base/index.js';
+import { findImage } from '../../images/client/push.js';
+import { imageFingerprint } from '../../images/model/image-fingerprint.js';
+import { plainName, referenceIn } from '../../images/model/image-names.js';
+import { contextFiles, type BuildContext } from '../model/build-context.js';
+import { builtNamesOf } from '../model/builds.js';
+import { dockerfileInputs, WHOLE_CONTEXT, type BaseImage } from '../model/dockerfile.js';
+import type { LocalFile } from '../model/project-disk.js';
+import type { Project, ProjectService } from '../model/project.js';
+import { swarmName } from '../model/swarm-names.js';
+import type { BuildFlags, ProjectDeps } from './compose-cli.js';
+
+type Build = NonNullable<ProjectService['build']>;
+
+/** Keys of `build` that count as they are written. */
+const HASHED_KEYS: readonly string[] = [
+  'args',
+  'entitlements',
+  'extra_hosts',
+  'isolation',
+  'labels',
+  'network',
+  'platforms',
+  'privileged',
+  'provenance',
+  'sbom',
+  'shm_size',
+  'target',
+  'ulimits',
+];
+
+/**
+ * Keys that count by the files and images that they lead to, or do not affect the image. With any further key, such as
+ * `secrets`, `ssh` or `no_cache`, the inputs are unknown.
+ */
+const UNHASHED_KEYS: readonly string[] = [
+  'additional_contexts',
+  'cache_from',
+  'cache_to',
+  'context',
+  'dockerfile',
+  'dockerfile_inline',
+  'isCopied',
+  'pull',
+  'tags',
+];
+
+const TEXT_BYTES_MAX = 2 ** 20;
+
+/** The first word of each step in BuildKit's plain progress, as in `#4 [1/1] FROM docker.io/library/node:24`. */
+const STEP_KEYWORD = /(?<=^#\d+ \[[^\]]*\d+\/\d+\] )\S+/gm;
+
+/** A digest, or undefined if what it stands for cannot be known. */
+type Digest = string | undefined;
+
+/**
+ * Hashes what goes into the builds of one deployment: Dockerfiles, their options, the files that they read, and the base
+ * images. Unlike the hash of an image, this is the same on a machine that has no build cache.
+ */
+export class BuildInputs {
+  /** The images that it has made on the engine. The caller removes them. */
+  readonly temporaryImages: string[] = [];
+  readonly #tools: ProjectDeps;
+  readonly #project: Project;
+  readonly #runId: string;
+  readonly #flags: BuildFlags;
+  readonly #baseDigests = new Map<string, Promise<Digest>>();
+  /** Each hashed context, with the sizes and times that its files had. */
+  readonly #hashed: { readonly context: BuildContext; readonly stamp: string }[] = [];
+  #defaultPlatform: Promise<string> | undefined;
+
+  constructor(tools: ProjectDeps, project: Project, runId: string, flags: BuildFlags) {
+    this.#tools = tools;
+    this.#project = project;
+    this.#runId = runId;
+    this.#flags = flags;
+  }
+
+  /**
+   * Call it before the build. If a base image moves in between, the next deployment then sees a change.
+   * @param dependents the services whose `service:` contexts have led here.
+   */
+  async digestOf(name: string, dependents: readonly string[] = []): Promise<Digest> {
+    const { build, platform } = this.#project.services[name] ?? {};
+    if (build === undefined || dependents.includes(name) || !this.#isUnderstood(build)) return undefined;
+    const { context: directory = '', dockerfile_inline: inline, additional_contexts: named = {} } = build;
+    const path = resolve(directory, build.dockerfile ?? 'Dockerfile');
+    const dockerfile = inline ?? (await this.#readText(path));
+    const inputs = dockerfile === undefined ? undefined : dockerfileInputs(dockerfile, build);
+    const ignoreList = await this.#ignoreList(directory, inline === undefined ? path : undefined);
+    if (inputs === undefined || ignoreList === undefined) return undefined;
+    const files = await this.#contextDigest({ directory, ignoreList, sources: inputs.sources });
+    if (files === undefined) return undefined;
+
+    const contextNames = Object.keys(named).sort();
+    const bases = inputs.images.filter((image) => !contextNames.map(plainName).includes(plainName(image.name)));
+    const platforms = build.platforms ?? [platform];
+    const imageDigest = async (image: BaseImage): Promise<Digest> =>
+      joined(await Promise.all(platforms.map((one) => this.#baseDigest(image, one, build.pull === true))));
+    const namedDigest = async (source = ''): Promise<Digest> => {
+      const [, kind, rest = ''] = /^(service:|docker-image:\/\/)(.*)$/.exec(source) ?? [];
+      if (kind === 'service:') return this.digestOf(swarmName(rest), [...dependents, name]);
+      if (kind !== undefined) return imageDigest({ name: rest });
+      if (!isAbsolute(source)) return undefined;
+      return this.#contextDigest({ directory: source, ignoreList: '', sources: [WHOLE_CONTEXT] });
+    };
+    const others = await Promise.all([
+      ...bases.map(imageDigest),
+      ...contextNames.map((key) => namedDigest(named[key])),
+    ]);
+    const options = HASHED_KEYS.map((key) => build[key as keyof Build]);
+    return joined([JSON.stringify([dockerfile, ignoreList, options, platform, contextNames]), files, ...others]);
+  }
+
+  /** Whether a file was edited since it was hashed. The build may then have read either version. */
+  haveFilesChanged(): boolean {
+    return this.#hashed.some(({ context, stamp }) => stampOf(contextFiles(this.#tools.docker, context)) !== stamp);
+  }
+
+  /** The legacy builder reads Dockerfiles and `.dockerignore` by other rules. */
+  #isUnderstood(build: Build): boolean {
+    const usesLegacyBuilder = /^(0|f|false)$/i.test(this.#tools.machine.environment['DOCKER_BUILDKIT'] ?? '');
+    const hasKnownKeys = Object.keys(build).every((key) => HASHED_KEYS.includes(key) || UNHASHED_KEYS.includes(key));
+    return !usesLegacyBuilder && hasKnownKeys && isAbsolute(build.context ?? '');
+  }
+
+  /** A list beside the Dockerfile replaces that of the context. */
+  async #ignoreList(directory: string, dockerfile: string | undefined): Promise<string | undefined> {
+    const candidates = [...(dockerfile ? [`${dockerfile}.dockerignore`] : []), join(directory, '.dockerignore')];
+    const path = candidates.find((one) => this.#tools.docker.exists(one));
+    return path === undefined ? '' : this.#readText(path);
+  }
+
+  async #readText(path: string): Promise<string | undefined> {
+    const { docker, machine } = this.#tools;
+    if (!docker.exists(path)) return undefined;
+    try {
+      return new TextDecoder('utf-8', { fatal: true }).decode(await machine.readFile(path, TEXT_BYTES_MAX));
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Owners and times do not count: the builder resets the first, and each clone has its own times. */
+  async #contextDigest(context: BuildContext): Promise<Digest> {
+    const { docker, connection } = this.#tools;
+    const files = contextFiles(docker, context);
+    if (files === undefined) return undefined;
+    this.#hashed.push({ context, stamp: stampOf(files) });
+    const hash = createHash('sha256');
+    const pace = new Pace(connection.clock, connection.signal);
+    for (const file of files) {
+      const content = contentOf(file);
+      if (content === undefined) return undefined;
+      const permissions = file.kind === 'link' ? 0 : file.mode & 0o7777;
+      hash.update(JSON.stringify([file.path, file.kind, permissions, content.length])).update(content);
+      if (pace.isDue()) await pace.rest();
+    }
+    return hash.digest('hex');
+  }
+
+  async #baseDigest(image: BaseImage, platform: string | undefined, alwaysPulls: boolean): Promise<Digest> {
+    // What the project builds under that name is not there yet.
+    const isBuiltHere = builtNamesOf(this.#project).includes(plainName(image.name));
+    if (isBuiltHere || referenceIn(image.name) === undefined) return undefined;
+    this.#defaultPlatform ??= this.#tools.compose.variable('DOCKER_DEFAULT_PLATFORM');
+    const target = platform ?? (await this.#defaultPlatform);
+    const flags = [
+      ...(target === '' ? [] : [`--platform=${target}`]),
+      ...(alwaysPulls || this.#flags.pull === true ? ['--pull'] : []),
+    ];
+    const dockerfile = `FROM ${image.platform === undefined ? '' : `--platform=${image.platform} `}${image.name}\n`;
+    const key = JSON.stringify([dockerfile, flags]);
+    const digest = this.#baseDigests.get(key) ?? this.#resolveBase(dockerfile, flags);
+    this.#baseDigests.set(key, digest);
+    return digest;
+  }
+
+  /**
+   * Builds a Dockerfile that has only the `FROM`. Only the builder knows what the name stands for, because that depends
+   * on its driver, mirrors and logins, and on the engine's images. The real build reuses the downloaded layers.
+   */
+  async #resolveBase(dockerfile: string, flags: readonly string[]): Promise<Digest> {
+    const { docker, engine, connection } = this.#tools;
+    const name = `${SWARM_IMAGE_DOMAIN}/building:${this.#runId}-base-${this.temporaryImages.length}`;
+    this.temporaryImages.push(name);
+    const args = ['buildx', 'build', '--load', '--progress=plain', `--tag=${name}`, ...flags, '-'];
+    const { code, err } = await docker.run(args, { input: dockerfile }, connection.signal);
+    // Further steps come from the base's ONBUILD instructions, which may read anything.
+    const keywords = new Set(err.match(STEP_KEYWORD));
+    if (code !== 0 || keywords.size !== 1 || !keywords.has('FROM')) return undefined;
+    const image = await findImage(engine, name, connection.signal);
+    return image && imageFingerprint({ ...image, Created: '', Manifests: [] });
+  }
+}
+
+/** One digest for all the parts. Undefined if one of them is. */
+export function joined(parts: readonly Digest[]): Digest {
+  return parts.includes(undefined) ? undefined : createHash('sha256').update(JSON.stringify(parts)).digest('hex');
+}
+
+function contentOf(file: LocalFile): Uint8Array | undefined {
+  try {
+    return file.kind === 'folder' ? new Uint8Array() : file.read();
+  } catch {
+    return undefined;
+  }
+}
+
+/** The time of a folder also changes with its ignored files. */
+function stampOf(files: readonly LocalFile[] | undefined): string {
+  const facts = files?.map(({ path, kind, mode, size, changedMs }) => [
+    path,
+    mode,
+    size,
+    kind !== 'folder' && changedMs,
+  ]);
+  return JSON.stringify(facts ?? null);
+}

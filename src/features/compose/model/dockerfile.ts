@@ -1,0 +1,219 @@
+import type { Named } from './project.js';
+
+/** What a build reads besides its Dockerfile. It may list too much, but never too little. */
+export interface DockerfileInputs {
+  /** The images and named contexts behind `FROM` and `--from`. */
+  readonly images: readonly BaseImage[];
+  /** Patterns for the files that it takes from the context. `.` is all of them. */
+  readonly sources: readonly string[];
+}
+
+export interface BaseImage {
+  readonly name: string;
+  /** The value of `FROM --platform`. */
+  readonly platform?: string | undefined;
+}
+
+interface Instruction {
+  /** In upper case. */
+  readonly keyword: string;
+  /** Each is `name=value` or `name`, without the dashes. */
+  readonly flags: readonly string[];
+  readonly text: string;
+}
+
+interface Stage {
+  /** In lower case. Empty if the stage has no name. */
+  readonly name: string;
+  readonly from: Instruction;
+  readonly steps: Instruction[];
+}
+
+/** What one instruction reads. `from` is a stage, an image or a named context. */
+type Read = { readonly from: string } | { readonly source: string };
+
+export const WHOLE_CONTEXT = '.';
+
+/** With another frontend or escape character, the instructions may mean something else. */
+const OTHER_SYNTAX = /^\s*(#|\/\/)\s*(escape\s*=|syntax\s*=(?!\s*(docker\.io\/)?docker\/dockerfile[:@\s]))/im;
+
+const HEREDOC = /(?<=\s)\d*<<-?(["']?)([\w.-]+)\1(?=\s|$)/g;
+const VARIABLE = /\$(?:(\w+)|\{(\w+)(?::-([^${}]*))?\})/g;
+const NEEDS_EXPANSION = /["'\\$]/;
+const REMOTE_SOURCE = /:\/\/|^[\w.-]+@[\w.-]+:/;
+
+/** The builder knows these, so `FROM --platform` keeps them. */
+const PLATFORM_VARIABLE = /^\$\{?(BUILD|TARGET)PLATFORM\}?$/;
+
+/**
+ * Finds what the target stage and the stages that it depends on read. Undefined if that cannot be known: the build
+ * takes a secret, an ssh agent or a URL, or has syntax that is not understood here. Source: the Dockerfile reference.
+ */
+export function dockerfileInputs(
+  dockerfile: string,
+  { args = {}, target }: { readonly args?: Named<string | null>; readonly target?: string },
+): DockerfileInputs | undefined {
+  const hasOtherSyntax = OTHER_SYNTAX.test(dockerfile) || 'BUILDKIT_SYNTAX' in args;
+  const instructions = hasOtherSyntax ? undefined : instructionsIn(dockerfile);
+  if (instructions === undefined) return undefined;
+  const stages = stagesOf(instructions);
+  const variables = globalArguments(instructions, args);
+  const last = target ? stages.find(({ name }) => name === target.toLowerCase()) : stages.at(-1);
+  if (last === undefined || variables === undefined) return undefined;
+
+  const images: BaseImage[] = [];
+  const sources: string[] = [];
+  // The loop also visits the stages that it adds.
+  const needed = new Set([last]);
+  for (const stage of needed) {
+    const base = baseOf(stage.from, variables);
+    if (base === undefined) return undefined;
+    const parent = stageNamed(base.name, stages.slice(0, stages.indexOf(stage)));
+    if (parent !== undefined) needed.add(parent);
+    else if (base.name !== 'scratch') images.push(base);
+
+    for (const read of stage.steps.flatMap((step) => readsOf(step))) {
+      if (read === undefined) return undefined;
+      if ('source' in read) {
+        sources.push(NEEDS_EXPANSION.test(read.source) ? WHOLE_CONTEXT : read.source);
+        continue;
+      }
+      if (NEEDS_EXPANSION.test(read.from)) return undefined;
+      const other = /^\d+$/.test(read.from) ? stages[Number(read.from)] : stageNamed(read.from, stages);
+      if (other !== undefined) needed.add(other);
+      else images.push({ name: read.from });
+    }
+  }
+  return { images, sources };
+}
+
+/** Joins continued lines, and leaves out comments and the bodies of here-documents. */
+function instructionsIn(dockerfile: string): readonly Instruction[] | undefined {
+  const lines = dockerfile.replace(/^\uFEFF/, '').split(/\r?\n/);
+  const instructions: Instruction[] = [];
+  let joined = '';
+  for (let line = lines.shift(); line !== undefined; line = lines.shift()) {
+    if (/^\s*(#|$)/.test(line)) continue;
+    // Versions of BuildKit disagree on whether two backslashes continue a line.
+    if (/\\\\[ \t]*$/.test(line)) return undefined;
+    const content = line.replace(/\\[ \t]*$/, '');
+    joined += content;
+    if (content !== line) continue;
+    if (!skipHeredocs(joined, lines)) return undefined;
+    instructions.push(parseInstruction(joined));
+    joined = '';
+  }
+  return joined === '' ? instructions : undefined;
+}
+
+/** Removes the instruction's here-documents from the following lines. Returns false if `<<` may mean something else. */
+function skipHeredocs(instruction: string, lines: string[]): boolean {
+  const terminators = [...instruction.matchAll(HEREDOC)].map((match) => match[2]);
+  const operators = instruction.match(/(?<!<)<<(?!<)/g) ?? [];
+  if (terminators.length !== operators.length) return false;
+  for (const terminator of terminators) {
+    const end = lines.findIndex((line) => line.trim() === terminator);
+    const body = lines.splice(0, end + 1);
+    if (end < 0 || body.some((line) => /^(FROM|COPY|ADD|RUN)\s/.test(line))) return false;
+  }
+  return true;
+}
+
+function parseInstruction(line: string): Instruction {
+  const [keyword = '', ...words] = line.trim().split(/\s+/);
+  const firstArgument = words.findIndex((word) => !word.startsWith('--'));
+  const flags = words.slice(0, firstArgument < 0 ? undefined : firstArgument).map((word) => word.slice(2));
+  const text = line.replace(/^\s*\S+(\s+--\S*)*/, '').trim();
+  return { keyword: keyword.toUpperCase(), flags, text };
+}
+
+function stagesOf(instructions: readonly Instruction[]): readonly Stage[] {
+  const stages: Stage[] = [];
+  for (const instruction of instructions) {
+    if (instruction.keyword === 'FROM') {
+      const name = instruction.text.split(/\s+/)[2] ?? '';
+      stages.push({ name: name.toLowerCase(), from: instruction, steps: [] });
+    } else {
+      stages.at(-1)?.steps.push(instruction);
+    }
+  }
+  return stages;
+}
+
+function stageNamed(wanted: string, stages: readonly Stage[]): Stage | undefined {
+  return stages.findLast(({ name }) => name === wanted.toLowerCase());
+}
+
+/** The values of the `ARG`s before the first stage, which are the only variables of `FROM`. */
+function globalArguments(
+  instructions: readonly Instruction[],
+  given: Named<string | null>,
+): ReadonlyMap<string, string | undefined> | undefined {
+  const variables = new Map<string, string | undefined>();
+  for (const { keyword, text } of instructions) {
+    if (keyword !== 'ARG') break;
+    for (const word of text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []) {
+      const [, name, written] = /^(\w+)(?:=(.*))?$/.exec(word) ?? [];
+      if (name === undefined) return undefined;
+      const byDefault = written === undefined ? undefined : expanded(written.replace(/^"(.*)"$/, '$1'), variables);
+      variables.set(name, given[name] ?? byDefault);
+    }
+  }
+  return variables;
+}
+
+/** Undefined if a variable has no known value, or the text needs more than `$A`, `${A}` and `${A:-default}`. */
+function expanded(text: string, variables: ReadonlyMap<string, string | undefined>): string | undefined {
+  const result = text.replaceAll(VARIABLE, (whole, plain?: string, braced?: string, fallback?: string) => {
+    const value = variables.get(plain ?? braced ?? '');
+    return value === '' ? (fallback ?? '') : (value ?? whole);
+  });
+  return NEEDS_EXPANSION.test(result) ? undefined : result;
+}
+
+function baseOf(from: Instruction, variables: ReadonlyMap<string, string | undefined>): BaseImage | undefined {
+  const name = expanded(from.text.split(/\s+/)[0] ?? '', variables);
+  if (!name) return undefined;
+  const written = valueOf('platform', from.flags);
+  if (written === undefined) return { name };
+  const platform = expanded(written, variables) ?? PLATFORM_VARIABLE.exec(written)?.[0];
+  return platform === undefined ? undefined : { name, platform };
+}
+
+/** Undefined stands for something that cannot be known. */
+function readsOf({ keyword, flags, text }: Instruction): readonly (Read | undefined)[] {
+  if (keyword === 'ONBUILD') return [undefined];
+  if (keyword !== 'RUN' && keyword !== 'COPY' && keyword !== 'ADD') return [];
+  // A quoted flag may hold spaces, and hide the flags after it.
+  if (flags.some((flag) => /["'\\]/.test(flag))) return [undefined];
+  if (keyword === 'RUN') return flags.flatMap((flag) => (flag.startsWith('mount=') ? mountReads(flag) : []));
+
+  const from = valueOf('from', flags);
+  if (from !== undefined) return [{ from }];
+  const paths = pathsIn(text);
+  const sources = paths?.slice(0, -1) ?? [text];
+  const mayDownload = keyword === 'ADD' && sources.some((source) => REMOTE_SOURCE.test(source) || source.includes('$'));
+  if (mayDownload && valueOf('checksum', flags) === undefined) return [undefined];
+  return sources.map((source) => ({ source }));
+}
+
+function mountReads(flag: string): readonly (Read | undefined)[] {
+  const fields = flag.slice('mount='.length).split(',');
+  const type = valueOf('type', fields) ?? 'bind';
+  const from = valueOf('from', fields);
+  if (!['bind', 'cache', 'tmpfs'].includes(type)) return [undefined];
+  if (from !== undefined) return [{ from }];
+  if (type !== 'bind') return [];
+  return [{ source: valueOf('source', fields) ?? valueOf('src', fields) ?? WHOLE_CONTEXT }];
+}
+
+/** The arguments of `COPY` or `ADD`. Undefined if quotes or escapes may join words. */
+function pathsIn(text: string): readonly string[] | undefined {
+  const isPlainJson = /^\[\s*"[^"\\]*"(\s*,\s*"[^"\\]*")*\s*\]$/.test(text);
+  if (isPlainJson) return text.match(/"[^"]*"/g)?.map((quoted) => quoted.slice(1, -1));
+  return /["'\\]/.test(text) ? undefined : text.split(/\s+/);
+}
+
+function valueOf(name: string, fields: readonly string[]): string | undefined {
+  return fields.findLast((field) => field.toLowerCase().startsWith(`${name}=`))?.slice(name.length + 1);
+}
