@@ -38,6 +38,8 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
       return oneLine(`stopping ${event.project}`);
     case 'not-built':
       return `note: not built, so source changes are not included: ${event.services.join(', ')}`;
+    case 'build-unchanged':
+      return `note: the sources of ${event.services.join(', ')} are unchanged, so the deployed image stays: to replace it, add --no-cache`;
     case 'building':
       return `building on ${event.manager === undefined ? 'this machine' : `${event.manager}, the manager of context ${event.context}`}`;
     case 'pulling':

@@ -36,7 +36,7 @@ export function addDeployCommand(noun: Noun, world: World): void {
           'deploy an isolated copy that is deleted with its data after this time, such as 3d',
         ).conflicts(['adopt', 'backup', 'composeFile']),
         new Option('--pull', 'build with the newest base images'),
-        new Option('--no-cache', 'build without the cache'),
+        new Option('--no-cache', 'build without the cache, and deploy the result even if the sources are unchanged'),
         new Option('--prune', 'remove services that are no longer in the project'),
         new Option(
           '--new-defaults',
