@@ -184,6 +184,10 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
     await rm(`${root}/restore${path}/.mine`);
     expect(await script(['restore', id, path])).toMatchObject({ code: 0 });
     expect(await readFile(`${root}/restore${path}/file`, 'utf8')).toBe('onemore\nmore\nmore\n');
+    await Promise.all([put(`restore${path}/file`, 'ONEmore\nmore\nmore\n'), put(`restore${path}/new/wal`, 'trial')]);
+    expect(await script(['reset', id, path])).toMatchObject({ code: 0 });
+    expect(await readdir(`${root}/restore${path}`)).toEqual(['file']);
+    expect(await readFile(`${root}/restore${path}/file`, 'utf8')).toBe('onemore\nmore\nmore\n');
     await rm(`${root}/restore${path}/file`);
     await rm(`${root}/mounted/repository/data`, { recursive: true });
     await failsWith('notRestored', ['restore', id, path]);

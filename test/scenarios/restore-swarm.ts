@@ -29,6 +29,7 @@ import { withoutFaults } from './bugs/faults.js';
 interface Stored {
   readonly id: string;
   readonly key: string;
+  readonly stack?: string;
   readonly host?: string;
   readonly time?: string;
   readonly tags?: readonly string[];
@@ -37,6 +38,10 @@ interface Stored {
 interface Declared {
   readonly volumes: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
+  readonly image?: string;
+  /** Of its one volume. */
+  readonly target?: string;
+  readonly constraint?: string;
 }
 
 /** `shop_db` has the volume `pg`. `shop_web` has `uploads`, and `cache` without a backup. */
@@ -104,20 +109,22 @@ export class RestoreSwarm {
   }
 
   async deploy(services: Readonly<Record<string, Declared>>, stack = 'shop'): Promise<void> {
-    for (const [name, { volumes, labels }] of Object.entries(services)) {
+    for (const [name, { volumes, labels, image, target, constraint = 'node.role==worker' }] of Object.entries(
+      services,
+    )) {
       const targetOf = (key: string): string => (key === 'pg' ? '/var/lib/postgresql/data' : `/${key}`);
       const mounts = volumes.map((key) => ({
         type: Mount_Type.VOLUME,
         source: `${stack}_${key}`,
-        target: targetOf(key),
+        target: target ?? targetOf(key),
       }));
       const stays = volumes.length > 0 && { [DATA_LABEL]: 'stay' };
       const spec = create(ServiceSpecSchema, {
         annotations: { name: `${stack}_${name}`, labels: { [NAMESPACE_LABEL]: stack, ...stays, ...labels } },
         mode: { case: 'replicated', value: { replicas: 1n } },
         task: {
-          runtime: { case: 'container', value: { image: name === 'db' ? 'postgres' : name, mounts } },
-          placement: { constraints: ['node.role==worker'] },
+          runtime: { case: 'container', value: { image: image ?? (name === 'db' ? 'postgres' : name), mounts } },
+          placement: { constraints: [constraint] },
         },
       });
       await this.cluster.wait(this.cluster.control().createService({ spec }, { signal: NEVER }));
@@ -205,9 +212,7 @@ export class RestoreSwarm {
     if (action !== undefined && !this.jobs.some((job) => job.id === task.id)) this.jobs.push(task);
     if (action === 'backup') return { runMs: this.backupMs };
     const files = () => machine().executor.localVolumes.volumes.get(volumes[0] ?? '')?.files ?? [];
-    // A simulated task writes a file even through a read-only mount.
-    const onExit = () => void files().splice(0, Infinity, ...files().filter((name) => name.startsWith('snapshot-')));
-    if (action === 'start') return { ...this.start, onExit };
+    if (action === 'start') return { ...this.start, onExit: () => this.#writeInTrial(files()) };
     if (action === 'snapshots') return { runMs: 500, logs: [this.#listing()] };
     if (action === undefined) {
       const seen = (volume: string) => ({ volume, node: machine().name, files: this.files(volume, machine()) });
@@ -220,10 +225,17 @@ export class RestoreSwarm {
     return { ...this.fill, onExit: (code) => void (code === 0 && files().splice(0, Infinity, ...filesOf(id))) };
   }
 
+  /** A trial start changes restored files. Those of a loaded dump are the server's own, so they count as unchanged. */
+  #writeInTrial(files: string[]): void {
+    const snapshot = this.snapshots.find(({ id }) => files.includes(`snapshot-${id}-a`));
+    const isDump = snapshot?.tags?.some((tag) => tag.startsWith('dump:')) === true;
+    files.splice(0, Infinity, ...filesOf(snapshot?.id ?? ''), ...(isDump ? [] : ['written-by-the-trial']));
+  }
+
   #listing(): string {
-    const own = `shop@${this.cluster.view(lineageOf).at(-1)}`;
+    const swarm = this.cluster.view(lineageOf).at(-1);
     return JSON.stringify(
-      this.snapshots.map(({ id, key, host = own, tags = [], time }, at) => ({
+      this.snapshots.map(({ id, key, stack = 'shop', host = `${stack}@${swarm}`, tags = [], time }, at) => ({
         id,
         time: time ?? `2026-01-0${at + 1}T03:00:00Z`,
         hostname: host,

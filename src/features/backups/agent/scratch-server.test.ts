@@ -10,7 +10,7 @@ const done = async () => undefined;
 
 it.each([
   [1, 'used'],
-  [Infinity, 'its server does not answer: no answer within 300000 ms'],
+  [Infinity, 'its server does not answer: no answer within 300000 ms\nwaiting for etcd'],
 ])('comes to an end if %d readiness commands hang', async (hanging, expected) => {
   const clock = new SimClock();
   let [commands, outcome] = [0, 'still waiting'];
@@ -18,7 +18,10 @@ it.each([
     if (commands++ < hanging) await aborted(signal);
     yield { case: 'exitCode', value: 0 };
   }
-  const controller = { prepare: done, start: done, wait: aborted, remove: done, close: done, access };
+  async function* logs() {
+    yield { data: Buffer.from('waiting for etcd\n') };
+  }
+  const controller = { prepare: done, start: done, wait: aborted, remove: done, close: done, access, logs };
   const server = new ScratchServer(create(TaskSchema), create(BackupPipeSchema, { readyScript: 'ready' }), {
     clock,
     controllerOf: () => controller as unknown as Controller,

@@ -90,11 +90,21 @@ export class ScratchServer {
     }
   }
 
-  staysUp(signal: AbortSignal): Promise<void> {
+  async staysUp(signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
-    return within(clock, UP_MS.limit, signal, (limited) =>
-      this.use((_, up) => sleep(clock, UP_MS.steady, up), limited),
-    );
+    try {
+      await within(clock, UP_MS.limit, signal, (limited) =>
+        this.use((_, up) => sleep(clock, UP_MS.steady, up), limited),
+      );
+    } catch (error) {
+      if (!isSwarmError(error, Code.DEADLINE_EXCEEDED)) throw error;
+      const server = this.deps.controllerOf(this.#task);
+      try {
+        await ended(server, error, signal);
+      } finally {
+        await server.close();
+      }
+    }
   }
 
   /** Also finds what an earlier agent has left. */
@@ -114,8 +124,11 @@ export class ScratchServer {
         runScript({ container, script }, inner),
       ).catch(timeoutAsResult);
       if (code === 0) return;
-      if (clock.monotonicMs() > endMs)
-        throw new SwarmError(Code.DEADLINE_EXCEEDED, `its server does not answer: ${errors}`);
+      if (clock.monotonicMs() > endMs) {
+        const reason = errors || `it was not ready within ${READY_MS / 60_000} minutes`;
+        const text = `its server does not answer: ${reason}\n${await endOfLog(container, signal)}`;
+        throw new SwarmError(Code.DEADLINE_EXCEEDED, text.trimEnd());
+      }
       await sleep(clock, POLL_MS, signal);
     }
   }
@@ -128,9 +141,13 @@ function timeoutAsResult(error: unknown): ScriptResult {
 
 async function ended(server: Controller, cause: unknown, signal: AbortSignal): Promise<never> {
   signal.throwIfAborted();
+  const text = `its server did not stay up (${errorText(cause)})\n${await endOfLog(server, signal)}`;
+  throw new SwarmError(Code.ABORTED, text, { cause });
+}
+
+async function endOfLog(server: Controller, signal: AbortSignal): Promise<string> {
   const options = create(LogSubscriptionOptionsSchema, { tail: -LOG_LINES - 1n });
   const lines: Uint8Array[] = [];
   for await (const { data } of server.logs?.(options, signal) ?? []) lines.push(data);
-  const text = `its server did not stay up (${errorText(cause)})\n${Buffer.concat(lines).toString()}`;
-  throw new SwarmError(Code.ABORTED, text, { cause });
+  return Buffer.concat(lines).toString();
 }

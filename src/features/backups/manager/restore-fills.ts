@@ -1,4 +1,4 @@
-import { create, RestoreRequestSchema, type Restore, type RestoredVolume } from '../../../api/index.js';
+import { create, RestoreRequestSchema, type Restore, type RestoredVolume, type TaskSpec } from '../../../api/index.js';
 import type { WriteTransaction } from '../../../store/index.js';
 import { createJob } from '../../jobs/manager/leader-jobs.js';
 import { serviceNameFor } from '../model/index.js';
@@ -25,9 +25,19 @@ export function withFirstJobs(tx: WriteTransaction, plan: Restore, deps: Restore
 
 /** Returns the id of the job that fills the volume, or afterwards starts its service. */
 export function startFill(tx: WriteTransaction, restore: Restore, one: RestoredVolume, deps: RestoreDeps): string {
-  const { volume, nodeId } = placeOf(one);
-  const name = serviceNameFor(volume.slice(0, NAME_PART_MAX), 'restore');
   const request = restore.request ?? create(RestoreRequestSchema);
   const task = (isStarting(one) ? startTask : fillTask)(tx, request, one, deps.judgeEntry, restore);
+  return createJobFor(tx, one, task, deps);
+}
+
+/** Returns the id of the job that takes back what a trial start has written to the volume's files. */
+export function startReset(tx: WriteTransaction, restore: Restore, one: RestoredVolume, deps: RestoreDeps): string {
+  const request = restore.request ?? create(RestoreRequestSchema);
+  return createJobFor(tx, one, fillTask(tx, request, one, deps.judgeEntry, restore, true), deps);
+}
+
+function createJobFor(tx: WriteTransaction, one: RestoredVolume, task: TaskSpec, deps: RestoreDeps): string {
+  const { volume, nodeId } = placeOf(one);
+  const name = serviceNameFor(volume.slice(0, NAME_PART_MAX), 'restore');
   return createJob(tx, { name, task, nodeId }, deps);
 }

@@ -1,5 +1,7 @@
 import {
+  constraintMatches,
   create,
+  parseConstraints,
   RestoredVolumeSchema,
   RestoreMode,
   stackOf,
@@ -10,7 +12,7 @@ import {
 import { argv, Code, commandLine, compareTexts, listOf, refusal, SwarmError } from '../../../base/index.js';
 import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { isNodeLost, nodeName, whatMovesWith, type Replacer } from '../../data/manager/index.js';
+import { isNodeLost, nodeName, servicesTiedTo, whatMovesWith, type Replacer } from '../../data/manager/index.js';
 import {
   asideName,
   dataRecord,
@@ -22,7 +24,10 @@ import {
   volumeUsers,
 } from '../../data/model/index.js';
 import { volumeMountsOf } from '../model/index.js';
+import { fellowVolumes } from '../model/member-volumes.js';
 import { placeOf } from './restore-records.js';
+
+const NODE_LABELS = 'node.labels.';
 
 /** A restore that is being planned. */
 export interface Planning {
@@ -57,9 +62,17 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
     const obstacles = leaving.length === 0 ? [] : plan.obstaclesOn(tx, nodeId, together);
     const isNeedless = leaving.some((record) => !isNodeLost(tx, record.nodeId));
     if (isNeedless && obstacles.length > 0) throw refusal(`--node ${nodeName(tx, nodeId)}: ${obstacles[0]}`);
+    const arrival = `${first} goes to ${nodeName(tx, nodeId)}`;
     for (const obstacle of obstacles) {
-      plan.notes.push(`warning: ${first} goes to ${nodeName(tx, nodeId)}, and ${obstacle}: deploy its stack again`);
+      plan.notes.push(`warning: ${arrival}, and ${obstacle}: ${placementRemedy(tx, nodeId, together)}`);
     }
+    const fellow = leaving.length === 0 ? undefined : fellowOn(tx, nodeId, together, placed);
+    if (fellow !== undefined && plan.request.nodeId === '') {
+      throw refusal(
+        `${first} needs a node without another member of its replicated group, and each ready node has one: add a node, or name one with --to`,
+      );
+    }
+    if (fellow !== undefined) plan.notes.push(`warning: ${arrival}, which has ${fellow} of the same replicated group`);
     for (const volume of together) {
       if (!volumes.includes(volume) && !leaving.some((record) => record.volume === volume)) continue;
       if (placed.some((one) => placeOf(one).volume === volume)) continue;
@@ -137,7 +150,35 @@ function nodeFor(tx: ReadTransaction, volumes: readonly string[], placed: readon
   );
 }
 
-/** Prefers a node where the services can run, then one with the lost node's name, then one with few volumes. */
+/** What lets the services of the volumes run on the node. A new node lacks the labels of the lost one. */
+function placementRemedy(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): string {
+  const node = tx.get('node', nodeId);
+  const constraints = servicesTiedTo(tx, volumes).flatMap(({ spec }) => spec?.task?.placement?.constraints ?? []);
+  const labels = parseConstraints(constraints)
+    .filter(({ key, operator }) => key.toLowerCase().startsWith(NODE_LABELS) && operator === '==')
+    .filter((constraint) => node !== undefined && !constraintMatches(constraint, node))
+    .map(({ key, value }) => `${key.slice(NODE_LABELS.length)}=${value}`);
+  if (labels.length === 0) return 'deploy its stack again';
+  const flags = [...new Set(labels)].flatMap((label) => ['--label-add', label]);
+  return `run ${commandLine([...argv`swarmctl node update ${nodeName(tx, nodeId)}`, ...flags])}`;
+}
+
+/** A volume of another member of the volumes' replicated group that the node has, or gets by this restore. */
+function fellowOn(
+  tx: ReadTransaction,
+  nodeId: string,
+  volumes: readonly string[],
+  placed: readonly RestoredVolume[],
+): string | undefined {
+  const nodeOf = (volume: string): string | undefined =>
+    (placed.map(placeOf).find((place) => place.volume === volume) ?? dataRecord(tx, volume))?.nodeId;
+  return volumes.flatMap((volume) => fellowVolumes(tx, volume)).find((fellow) => nodeOf(fellow) === nodeId);
+}
+
+/**
+ * Prefers a node without another member of the group, then one where the services can run, then one with the lost
+ * node's name, then one with few volumes. Members that were on one node stay together, as they may need the same label.
+ */
 function bestNode(
   tx: ReadTransaction,
   volumes: readonly string[],
@@ -146,6 +187,11 @@ function bestNode(
   { obstaclesOn }: Planning,
 ): string {
   const taken = [...dataRecords(tx), ...placed.map(placeOf)];
+  const successors = placed
+    .map(placeOf)
+    .filter(({ volume, homeId }) => own.some(({ nodeId }) => nodeId === homeId) && fellowVolumes(tx, volume).length > 0)
+    .map(({ nodeId }) => nodeId);
+  const isMember = volumes.some((volume) => fellowVolumes(tx, volume).length > 0);
   const [best] = tx
     .find('node', by.all())
     .filter((node) => nodeTrouble(node) === undefined)
@@ -153,7 +199,9 @@ function bestNode(
       id: node.id,
       flaws: [
         [SINCE_0_11, CONTAINERS_ABILITY].filter((ability) => !hasAbility(node, ability)).length,
+        Number(fellowOn(tx, node.id, volumes, placed) !== undefined),
         obstaclesOn(tx, node.id, volumes).length,
+        Number(isMember && !successors.includes(node.id)),
         Number(!own.some(({ hostname }) => hostname === node.description?.hostname)),
         taken.filter(({ nodeId }) => nodeId === node.id).length,
       ],

@@ -4,6 +4,7 @@ import {
   BackupSnapshotSchema,
   containerOfSpec,
   create,
+  RestoredVolume_Refill,
   RestoreMode,
   RestoreSchema,
   type DataRecord,
@@ -27,12 +28,19 @@ import {
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
+import {
+  choosePatroniFiles,
+  isRefilledByGroup,
+  partialGroupWarnings,
+  replacesPatroni,
+  withPatroniSteps,
+} from './restore-members.js';
 import { passwordWarnings } from './restore-passwords.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
 import { refillOf } from './restore-refill.js';
 import { planSettings } from './restore-settings.js';
-import { fillTask, sourceInStack, sourceOf, targetOf } from './restore-sources.js';
+import { backedUpVolume, fillTask, sourceInStack, sourceOf, targetOf } from './restore-sources.js';
 import { planStarts } from './restore-starts.js';
 import { ServiceSnapshots, type VolumeBackups } from './service-snapshots.js';
 
@@ -75,10 +83,15 @@ export class RestorePlanner {
     }
     const changing = volumes.filter((one) => this.#changes(one));
     this.#plan.notes.push(...this.#passwordWarnings(changing));
+    if (request.mode === RestoreMode.REPLACE) {
+      this.#plan.notes.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
+    }
     const restore = create(RestoreSchema, {
       id: this.#plan.id,
       request,
-      volumes: deps.store.view((tx) => planStarts(tx, request, changing, deps.judgeEntry)),
+      volumes: deps.store.view((tx) =>
+        planStarts(tx, request, withPatroniSteps(tx, request, changing), deps.judgeEntry),
+      ),
     });
     const snapshotsIn = this.#snapshotsIn.bind(this);
     const settings = await planSettings({ ...restore, request, snapshotsIn }, deps, this.signal);
@@ -169,12 +182,17 @@ export class RestorePlanner {
       lack,
       hasScratch: false,
     });
+    const isOnlyLost = mayLack && request.from === undefined;
+    if (isOnlyLost && deps.store.view((tx) => isRefilledByGroup(tx, volume, this.#lost))) {
+      return { ...lacking('the other members of its group have its data'), refill: RestoredVolume_Refill.GROUP };
+    }
+    const backedUp = deps.store.view((tx) => backedUpVolume(tx, request, volume));
     const source = deps.store.view((tx) =>
-      isNamed ? sourceOf(tx, volume, request.repository) : sourceInStack(tx, volume, request),
+      isNamed ? sourceOf(tx, backedUp, request.repository) : sourceInStack(tx, backedUp, request),
     );
     if (source === undefined) return lacking('it has no backup job');
-    const used = source.settings?.volume ?? volume;
-    if (request.mode === RestoreMode.REPLACE && used !== volume) {
+    const used = source.settings?.volume ?? backedUp;
+    if (request.mode === RestoreMode.REPLACE && used !== backedUp) {
       if (mayLack) return lacking('it has no backup job');
       throw refusal(`the stack now uses volume ${used} in the place of ${volume}: name that one`);
     }
@@ -185,10 +203,15 @@ export class RestorePlanner {
     const all = await this.#snapshotsIn(source.repository, nodeId);
     const lineage = deps.store.view(lineageOf);
     try {
-      const series = source.settings ?? seriesInStack(request.stack, volume);
+      const series = source.settings ?? seriesInStack(request.stack, backedUp);
       const target = deps.store.view((tx) => targetOf(tx, used, source.job, nodeId));
-      const selector = { volume, series, lineage, id, from: request.from, method: METHOD_NAMES[request.method] };
-      const { snapshot, alternative, ...rest } = chooseForRestore(all, selector, target, isNamed);
+      const method = METHOD_NAMES[request.method];
+      const selector = { volume: backedUp, series, lineage, id, from: request.from, method };
+      const { snapshot, alternative, ...rest } = deps.store.view((tx) =>
+        replacesPatroni(tx, request, volume)
+          ? choosePatroniFiles(tx, request, all, selector)
+          : chooseForRestore(all, selector, target, isNamed),
+      );
       const chosen = {
         ...one,
         ...rest,
@@ -245,11 +268,9 @@ export class RestorePlanner {
         throw refusal(`swarmd on ${one.nodeName} cannot reach its engine's directory: restore a copy with --as NAME`);
       }
     }
-    return {
-      ...one,
-      hasFiles: exists,
-      ...(one.lack !== '' && { refill: this.deps.store.view((tx) => refillOf(tx, volume)) }),
-    };
+    const mayGetSentFiles = one.lack !== '' && one.refill !== RestoredVolume_Refill.GROUP;
+    const refill = mayGetSentFiles ? this.deps.store.view((tx) => refillOf(tx, volume)) : one.refill;
+    return { ...one, hasFiles: exists, refill };
   }
 }
 

@@ -25,6 +25,7 @@ import {
   type RunSettings,
   type Snapshot,
 } from '../model/index.js';
+import { interchangeableVolumes } from '../model/member-volumes.js';
 import { resticTask, type Entry } from '../model/restic-task.js';
 import { fingerprintOf, type RestoreTarget } from '../model/restore-method.js';
 import { incomingOf, placeOf, settingsFor } from './restore-records.js';
@@ -64,6 +65,19 @@ export function sourceOf(tx: ReadTransaction, volume: string, given: TaskSpec | 
   return source;
 }
 
+/** The volume whose job leads to the snapshots for this one. A member of Patroni without a job uses that of another. */
+export function backedUpVolume(tx: ReadTransaction, { mode }: RestoreRequest, volume: string): string {
+  const fellows = mode === RestoreMode.REPLACE ? interchangeableVolumes(tx, volume) : [];
+  if (fellows.length === 0) return volume;
+  const jobs = backupJobs(tx);
+  return [volume, ...fellows].find((candidate) => jobFor(jobs, candidate) !== undefined) ?? volume;
+}
+
+/** Where the snapshot of a volume in a restore is. */
+export function sourceInRestore(tx: ReadTransaction, request: RestoreRequest, one: RestoredVolume): Source {
+  return sourceOf(tx, backedUpVolume(tx, request, placeOf(one).volume), request.repository);
+}
+
 /** The task that fills the incoming volume. It throws if the snapshot does not fit the volume's database. */
 export function fillTask(
   tx: ReadTransaction,
@@ -71,9 +85,10 @@ export function fillTask(
   one: RestoredVolume,
   judge: JudgeEntry,
   others: Pick<Restore, 'settings' | 'volumes'> = { settings: [], volumes: [] },
+  isReset = false,
 ): TaskSpec {
   const { volume, incoming } = placeOf(one);
-  const { repository, settings } = sourceOf(tx, volume, request.repository);
+  const { repository, settings } = sourceInRestore(tx, request, one);
   const { server, ...entry } = entryFor(tx, request, one, judge);
   const copies = incomingOf(settingsFor(others, one));
   const restored = incomingOf(others.volumes.filter(({ loadedWith }) => loadedWith === volume));
@@ -81,6 +96,7 @@ export function fillTask(
     { task: repository },
     {
       kind: 'fill',
+      isReset,
       isAutomatic: request.isAutomatic,
       snapshot: one.snapshot as Snapshot,
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
@@ -117,7 +133,7 @@ export function startedServer(
 export function entryFor(tx: ReadTransaction, request: RestoreRequest, one: RestoredVolume, judge: JudgeEntry): Entry {
   if (one.neededBy !== '') return {};
   const { volume } = placeOf(one);
-  const { settings, job } = sourceOf(tx, volume, request.repository);
+  const { settings, job } = sourceInRestore(tx, request, one);
   // People still ask by the first name for a volume that a file has renamed.
   return entryOf(tx, request.mode === RestoreMode.REPLACE ? volume : (settings?.volume ?? volume), job, judge);
 }

@@ -1,4 +1,5 @@
 import {
+  containerOfSpec,
   create,
   Mount_Type,
   MountSchema,
@@ -15,18 +16,18 @@ import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { serviceAsWriter } from '../../data/model/index.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
-import { isReplicaSetMember, type DatabaseServer } from '../model/database-server.js';
+import { isReplicaSetMember, runsPatroni, type DatabaseServer } from '../model/database-server.js';
 import type { JudgeEntry } from '../model/job-author.js';
-import { pipeIn } from '../model/pipe.js';
+import { pipeIn, scratchIn } from '../model/pipe.js';
 import { resticTask, type Entry } from '../model/restic-task.js';
 import { fingerprintOf } from '../model/restore-method.js';
 import { otherVolumes } from '../model/service-volumes.js';
 import { incomingOf, placeOf, settingsFor } from './restore-records.js';
-import { entryFor, sourceOf } from './restore-sources.js';
+import { entryFor, sourceInRestore } from './restore-sources.js';
 
 /**
- * Plans one start for each service on its restored volumes. Before a switch, only databases are started: without its
- * network, another program could spoil the files that it is about to get, for example by giving up on a queue.
+ * Plans one trial start for each service on its restored volumes. Before a switch, only databases are started: another
+ * program may fail only for lack of its network, so its start could not decide anything.
  */
 export function planStarts(
   tx: ReadTransaction,
@@ -45,6 +46,8 @@ export function planStarts(
     const [{ volume }, { server }] = [placeOf(one), entry];
     const isSafe = server !== undefined && isQueried(one, server) && !isReplicaSetMember(server);
     if (plans.has(volume) || !(isTest || isSafe)) continue;
+    // The members of Patroni get the same snapshot.
+    if (entries.find((other) => other.one.snapshot?.id === one.snapshot?.id)?.one !== one) continue;
     const plan = { first: volume, obstacle: startObstacle(tx, one, entry) };
     plans.set(volume, plan);
     for (const other of server === undefined ? [] : otherVolumes(server)) if (!plans.has(other)) plans.set(other, plan);
@@ -72,12 +75,12 @@ export function startTask(
   judge: JudgeEntry,
   restore: Restore,
 ): TaskSpec {
-  const { volume, incoming, nodeId } = placeOf(one);
+  const { incoming, nodeId } = placeOf(one);
   const { server, refusal: refused } = entryFor(tx, request, one, judge);
   if (server === undefined || refused !== undefined) throw refusal(refused ?? 'its service was removed meanwhile');
   const filled = restore.volumes.filter((other) => other.snapshot !== undefined && placeOf(other).nodeId === nodeId);
   return resticTask(
-    { task: sourceOf(tx, volume, request.repository).repository },
+    { task: sourceInRestore(tx, request, one).repository },
     {
       kind: 'start',
       isAutomatic: request.isAutomatic,
@@ -86,6 +89,13 @@ export function startTask(
       isQueried: isQueried(one, server),
     },
   );
+}
+
+/** The volumes with restored files to which the server of a trial start could write. */
+export function writtenByStart({ volumes }: Restore, start: Task): readonly RestoredVolume[] {
+  const mounts = containerOfSpec(scratchIn(start.spec))?.mounts ?? [];
+  const written = mounts.filter(({ readonly }) => !readonly).map(({ source }) => source);
+  return volumes.filter((one) => one.snapshot?.kind === 'files' && written.includes(placeOf(one).incoming));
 }
 
 /** The note for a failed job after which the restore continues. Undefined if it has to fail. */
@@ -106,7 +116,7 @@ function onlyFiles(reason: string): string {
 function isQueried({ snapshot, alternative }: RestoredVolume, server: DatabaseServer | undefined): boolean {
   if (server?.program === undefined) return false;
   const { kind, database } = server.program;
-  if ([snapshot?.kind, alternative?.kind].includes(kind)) return true;
+  if ([snapshot?.kind, alternative?.kind].includes(kind) || runsPatroni(server)) return true;
   return kind !== 'redis' && serviceAsWriter(server.service).program.serves === database;
 }
 

@@ -31,7 +31,7 @@ import { isScratchName, nodeTrouble } from '../../data/model/index.js';
 import { endedTask, removeJob } from '../../jobs/manager/leader-jobs.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
-import { PENDING_JOB, startFill } from './restore-fills.js';
+import { PENDING_JOB, startFill, startReset } from './restore-fills.js';
 import { explain, notesOf, type RestoreDeps } from './restore-jobs.js';
 import {
   filledBy,
@@ -47,7 +47,7 @@ import {
   settingsFor,
 } from './restore-records.js';
 import { bindWarnings, missingSettings } from './restore-settings.js';
-import { awaitsStart, isStarting, toleratedFailure } from './restore-starts.js';
+import { awaitsStart, isStarting, toleratedFailure, writtenByStart } from './restore-starts.js';
 
 /** Polling interval for a restore: while it works, after an obstacle, and when it has ended. */
 const POLL_MS = { working: 200, hindered: 2_000, ended: 5_000 };
@@ -170,25 +170,38 @@ export class Restorer implements Component {
       if (!isComplete(task)) {
         const { reason, lines } = await explain(task, this.deps, signal);
         const note = toleratedFailure(one, task, lines);
-        if (note !== undefined) return this.#endJob(restore, one, [note], RestoredVolume_Start.FAILED);
+        if (note !== undefined) return this.#endJob(restore, one, task, [note]);
         const isOfServer = SERVER_FAILURES.some((failure) => failure === backupFailureOf(task));
         const missing = isOfServer ? missingSettings(restore, one) : '';
         return this.#fail(restore, `cannot restore ${name}: ${reason}${missing}`, { lines, task });
       }
-      await this.#endJob(restore, one, await notesOf(task, this.deps, signal), RestoredVolume_Start.PASSED);
+      await this.#endJob(restore, one, task, await notesOf(task, this.deps, signal));
     }
   }
 
-  /** @param start the result, if the job has started the service. */
-  #endJob({ id }: Restore, one: RestoredVolume, notes: readonly string[], start: RestoredVolume_Start): Promise<void> {
+  #endJob({ id }: Restore, one: RestoredVolume, task: Task, notes: readonly string[]): Promise<void> {
     return this.#change(id, (present, tx) => {
       removeJob(tx, one.jobId);
-      if (isStarting(one)) return changed(present, one, { jobId: '', start, notes: [...one.notes, ...notes] });
+      if (isStarting(one)) {
+        const start = isComplete(task) ? RestoredVolume_Start.PASSED : RestoredVolume_Start.FAILED;
+        const ended = { ...present, ...changed(present, one, { jobId: '', start, notes: [...one.notes, ...notes] }) };
+        return this.#withResets(tx, ended, task);
+      }
       return changed(present, one, {
         jobId: '',
         notes: [...notes, ...one.notes, ...bindWarnings(tx, present, one, this.deps)],
       });
     });
+  }
+
+  /** Starts the jobs after which the files are those of their snapshots again. A test discards them anyway. */
+  #withResets(tx: WriteTransaction, restore: Restore, start: Task): Restore {
+    if (modeOf(restore) !== RestoreMode.REPLACE) return restore;
+    const written = writtenByStart(restore, start);
+    const volumes = restore.volumes.map((one) =>
+      written.includes(one) ? { ...one, jobId: startReset(tx, restore, one, this.deps) } : one,
+    );
+    return { ...restore, volumes };
   }
 
   async #start(restore: Restore, one: RestoredVolume, signal: AbortSignal): Promise<void> {

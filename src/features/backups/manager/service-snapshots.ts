@@ -12,6 +12,7 @@ import { dataRecord } from '../../data/model/index.js';
 import { databaseParts } from '../model/database-parts.js';
 import { serverOf, type DatabaseServer } from '../model/database-server.js';
 import { shortId, type Snapshot } from '../model/index.js';
+import { interchangeableVolumes } from '../model/member-volumes.js';
 import { otherVolumes } from '../model/service-volumes.js';
 import { placeApart, type Planning } from './restore-places.js';
 import { placeOf } from './restore-records.js';
@@ -74,7 +75,8 @@ export class ServiceSnapshots {
   async #idFor(one: RestoredVolume): Promise<string | undefined> {
     const [{ volume, nodeId }, { snapshot: id, volumes }, named] = [placeOf(one), this.plan.request, this.#named];
     if (named === undefined) return undefined;
-    if (named.volume === volume) return id;
+    const sharing = [volume, ...this.deps.store.view((tx) => interchangeableVolumes(tx, volume))];
+    if (sharing.includes(named.volume)) return id;
     const files = await this.#filesAt(named.together, volume, nodeId);
     if (files !== undefined || !volumes.includes(volume)) return files?.id;
     throw refusal(`--snapshot ${id}: volume ${volume} has no snapshot of the same instant: restore it on its own`);

@@ -24,6 +24,7 @@ import { errorText, oneLine, type Random } from '../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { mountsOfVolume, nodeTrouble } from '../../data/model/index.js';
 import { BACKUP_FAILURES, backupFailureOf, lastFailure, putTests, testsOf } from '../model/index.js';
+import { fellowVolumes } from '../model/member-volumes.js';
 
 const { NONE, FILES, DUMP } = BackupTestResult_Kind;
 
@@ -42,7 +43,10 @@ export function recordResults(tx: WriteTransaction, random: Random, restore: Res
   const { request } = restore;
   if (request === undefined || !takesOwnBackup(request) || request.skipsStart) return;
   for (const one of restore.volumes.filter(({ snapshot }) => snapshot !== undefined)) {
-    const before = testsOf(tx, one.place?.volume ?? '');
+    const volume = one.place?.volume ?? '';
+    // The snapshot of another member says nothing about this one's backups.
+    if (fellowVolumes(tx, volume).includes(one.snapshot?.volume ?? '')) continue;
+    const before = testsOf(tx, volume);
     const outcome = outcomeOf(tx, restore, one);
     let tests = typeof outcome === 'string' ? before : withResult(before, outcome, kindOf(one.alternative));
     // A volume that has come along needs no test of its own, unless its backup has a second snapshot.

@@ -21,6 +21,7 @@ import {
   swarmRepositorySettings,
   testsOf,
 } from '../model/index.js';
+import { fellowVolumes } from '../model/member-volumes.js';
 import { attemptsOf, lastAttemptMs, STATE_SUBJECT } from './attempts.js';
 import { checkedRepositories, prunedRepositories } from './repository-checks.js';
 import { scheduledMs } from './state-plan.js';
@@ -168,6 +169,7 @@ function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Findi
     remedy('give the swarm a repository:', argv`swarmctl cluster backup --to restic.env --recovery-file FILE`);
   return valuable
     .filter(({ volume }) => !covered.has(volume) && users.declaring(volume).length > 0)
+    .filter((record) => !isSafeInGroup(tx, record, covered))
     .map((record) => ({
       id: `no-backup:${record.volume}`,
       severity: 'note',
@@ -178,6 +180,12 @@ function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Findi
       sinceMs: nowMs,
       event: 'ever',
     }));
+}
+
+/** One backup is enough for a replicated group. A group of etcd needs none, because its clients write its keys again. */
+function isSafeInGroup(tx: ReadTransaction, record: DataRecord, covered: ReadonlySet<string | undefined>): boolean {
+  const fellows = fellowVolumes(tx, record.volume);
+  return fellows.some((fellow) => covered.has(fellow) || record.database === 'etcd');
 }
 
 function unprotected({ volume, database, content }: DataRecord): Pick<Finding, 'code' | 'what'> {

@@ -20,6 +20,7 @@ import { databaseOf, dataRecordIn, dataResourceName, mountsOfVolume, serviceAsWr
 import { folderVolumesOf } from '../../data/model/sent-files.js';
 import { DUMP_PROGRAMS, type DumpProgram } from './dump-programs.js';
 import { INIT_DIRECTORY, mayReachNode, scratchMounts, scratchSecrets, type ScratchOrigin } from './scratch-mounts.js';
+import { PATRONI_SH } from './scripts.gen.js';
 import { keepsRunning } from './service-volumes.js';
 
 /** With one of these, the variables of MySQL or MariaDB do not tell the password of root. */
@@ -92,8 +93,7 @@ export function scratchServer(
     ...container,
     env: loader !== 'filled' && loader?.kind === 'mysql' ? withKnownRoot(container.env) : container.env,
     labels: hasFolders ? labels : { [NETWORK_MODE_LABEL]: 'none' },
-    command: alone(container.command),
-    args: alone(container.args),
+    ...commandWithoutPeers(server, container, loader !== 'filled'),
     mounts: [...mounts, create(MountSchema, { type: Mount_Type.TMPFS, target: INIT_DIRECTORY })],
     secrets: scratchSecrets(container, server, kept).filter((one) => !isInitScript(one)),
     configs: container.configs.filter((one) => !isInitScript(one)),
@@ -117,9 +117,28 @@ export function scratchProgram(server: DatabaseServer, target: Mount): TaskSpec 
   return { ...task, runtime: { case: 'container', value } };
 }
 
+/** Whether Patroni runs the service's PostgreSQL. The image may hold the command, so its name and the variables count too. */
+export function runsPatroni({ service, program }: DatabaseServer): boolean {
+  const { image = '', command = [], args = [], env = [] } = containerOfSpec(service.spec?.task) ?? {};
+  const isStarted = [...command, ...args].some((word) => /(^|[\s/])patroni(\s|$)/.test(word));
+  const isConfigured = env.some((entry) => entry.startsWith('PATRONI_'));
+  return program?.kind === 'postgres' && (isStarted || isConfigured || image.includes('patroni'));
+}
+
 export function isReplicaSetMember({ service }: DatabaseServer): boolean {
   const { command = [], args = [] } = containerOfSpec(service.spec?.task) ?? {};
   return [...command, ...args].some((word) => word.includes('--replSet'));
+}
+
+/** The command with which the server starts without the other members of its cluster. */
+function commandWithoutPeers(
+  server: DatabaseServer,
+  { command, args }: ContainerSpec,
+  isEmpty: boolean,
+): Pick<ContainerSpec, 'command' | 'args'> {
+  if (!runsPatroni(server)) return { command: alone(command), args: alone(args) };
+  const path = mountsOfVolume(server.service, server.volume)[0]?.target ?? '';
+  return { command: ['sh', '-c', PATRONI_SH, 'postgres'], args: [path, isEmpty ? 'new' : 'filled'] };
 }
 
 function moved(mount: Mount, { source, volumeOptions }: Mount, staysEmpty: boolean): Mount {

@@ -63,6 +63,8 @@ export interface Fill extends Entry {
   readonly mount: Mount;
   /** The command in the volume's label, from the settings of its job. It loads dumps of every kind. */
   readonly load?: string | undefined;
+  /** The volume has the snapshot's files already, and a trial start has changed them. */
+  readonly isReset?: boolean;
 }
 
 /** Starts the service on volumes that are filled, and stops it again. */
@@ -181,7 +183,8 @@ function pauseObstacle({ settings, isLocal, refusal: refused }: Backup): string 
 
 function fillParts(fill: Fill): Parts {
   const { id, path, kind, roomBytes, changesId } = fill.snapshot;
-  const args = [kind === 'files' ? 'restore' : 'load', id, path, `${Math.ceil(roomBytes / 1024)}`];
+  const filesAction = fill.isReset === true ? 'reset' : 'restore';
+  const args = [kind === 'files' ? filesAction : 'load', id, path, `${Math.ceil(roomBytes / 1024)}`];
   return {
     args: changesId ? [...args, changesId] : args,
     mount: { ...fill.mount, target: RESTORE_ROOT + path, readonly: false },

@@ -18,7 +18,7 @@ import { resticTask, withContainer } from './restic-task.js';
 import { RESTORE_ROOT } from './script.js';
 
 /** What the backup program does under a lock. */
-const LOCKING_ACTIONS = ['backup', 'restore', 'load', 'check', 'prune'];
+const LOCKING_ACTIONS = ['backup', 'restore', 'reset', 'load', 'check', 'prune'];
 
 /** A container has been killed, or its machine has gone down. After SIGTERM, restic removes its lock itself. */
 const KILLED_EXIT_CODES = [137, 255];

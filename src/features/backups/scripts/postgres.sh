@@ -1,6 +1,8 @@
 . ./parts/database.sh
 
-PGUSER=$(setting POSTGRES_USER) PGPASSWORD=$(setting POSTGRES_PASSWORD)
+PGUSER=$(setting PATRONI_SUPERUSER_USERNAME POSTGRES_USER)
+PGPASSWORD=$(setting PATRONI_SUPERUSER_PASSWORD POSTGRES_PASSWORD)
+PGDATA=${PATRONI_POSTGRESQL_DATA_DIR:-$PGDATA}
 is_superuser=yes own='' replicator=''
 # In Bitnami's image, only postgres is a superuser. Without its password, the image's user dumps the image's database.
 if is_bitnami; then
@@ -18,6 +20,8 @@ export PGUSER PGPASSWORD
 unset PGHOST PGHOSTADDR PGDATABASE
 started() { sed -n "$1p" "$PGDATA/postmaster.pid" 2>/dev/null; }
 [ -z "$(started 4)" ] || { PGPORT=$(started 4) PGHOST=$(started 5); export PGPORT PGHOST; }
+# Patroni's examples put the socket into the data directory.
+[ "$PGHOST" != . ] || PGHOST=$PGDATA
 
 own_address() {
   host=$(content /etc/hostname)

@@ -11,7 +11,7 @@ snapshots() {
 
 begin_filling() {
   target=$root/restore$1
-  [ -z "$(ls -A "$target")" ] || fail occupied
+  [ -n "$is_reset" ] || [ -z "$(ls -A "$target")" ] || fail occupied
   is_filling=yes
   guard_space "${2:-0}"
   is_there || fail noRepository
@@ -19,15 +19,29 @@ begin_filling() {
   [ -z "$BACKUP_AUTOMATIC" ] && run timeout $lock_seconds restic "$lock" cat config >/dev/null || lock=--no-lock
 }
 
+write_snapshot() {
+  run restic "$lock" restore "$@" --target "$root/restore" --sparse --verify --exclude-xattr security.selinux ||
+    fail notRestored
+}
+
 restore() {
   begin_filling "$2" "$3"
   touch "$target/.swarmkit-restoring" || fail notRestored
-  for id in "$1" ${4:+"$4"}; do
-    run restic "$lock" restore "$id" --target "$root/restore" --sparse --verify --exclude-xattr security.selinux ||
-      fail notRestored
-  done
+  if [ -z "$is_reset" ]; then
+    write_snapshot "$1"
+  else
+    write_snapshot "$1" --overwrite if-changed --delete --exclude "$2/.swarmkit-restoring"
+  fi
+  [ -z "$4" ] || write_snapshot "$4"
   join_pieces "$target" || fail notRestored
   sync -f "$target" && rm "$target/.swarmkit-restoring" && sync -f "$target" || fail notRestored
+}
+
+# Takes back what a trial start has written to restored files. restic removes new files, and downloads only the changed
+# parts of those that have another time or size.
+reset() {
+  is_reset=yes
+  restore "$1" "$2" 0 "$4"
 }
 
 # The node starts the service on the filled volumes, as it would for an empty dump.

@@ -1,0 +1,101 @@
+// What a restore does differently for the members of a replicated group.
+import { RestoreMode, type RestoredVolume, type RestoreRequest } from '../../../api/index.js';
+import { argv, commandLine, isSwarmError, listOf, refusal } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { isNodeLost } from '../../data/manager/index.js';
+import { dataRecord } from '../../data/model/index.js';
+import { runsPatroni, serverOf } from '../model/database-server.js';
+import { chooseSnapshot, seriesInStack, type Snapshot } from '../model/index.js';
+import { fellowVolumes, interchangeableVolumes } from '../model/member-volumes.js';
+import type { ChosenSnapshot, SnapshotSelector } from '../model/snapshots.js';
+import { placeOf } from './restore-records.js';
+import { sourceInStack } from './restore-sources.js';
+
+const PATRONI_STEPS =
+  'note: if Patroni elects no primary because etcd remembers later data, run patronictl failover --force --candidate MEMBER in a member; ' +
+  'if a standby does not stream, run patronictl reinit CLUSTER MEMBER';
+
+/** Whether the restore replaces the files of a server that Patroni runs. */
+export function replacesPatroni(tx: ReadTransaction, { mode }: RestoreRequest, volume: string): boolean {
+  const server = mode === RestoreMode.REPLACE ? serverOf(tx, volume) : undefined;
+  return server !== undefined && runsPatroni(server);
+}
+
+/**
+ * The newest files of any member of a Patroni group. All members get the same: with files of different times the standbys
+ * may be unable to follow the primary, and an empty member would create a new database if etcd is empty too.
+ */
+export function choosePatroniFiles(
+  tx: ReadTransaction,
+  request: RestoreRequest,
+  all: readonly Snapshot[],
+  own: SnapshotSelector,
+): ChosenSnapshot & { readonly notes: string[] } {
+  const fellows = interchangeableVolumes(tx, own.volume).map((volume) => {
+    const series = sourceInStack(tx, volume, request)?.settings ?? seriesInStack(request.stack, volume);
+    return { ...own, volume, series };
+  });
+  const ownChoice = tryToChoose(all, own);
+  // Files that need further volumes, as for the WAL, fit only those of their own member.
+  const fellowChoices = fellows
+    .flatMap((one) => tryToChoose(all, one))
+    .filter((one) => one.snapshot.needs.length === 0);
+  const generation = ({ snapshot }: ChosenSnapshot): number => own.lineage.indexOf(snapshot.swarm);
+  const order = ({ snapshot }: ChosenSnapshot): number => all.indexOf(snapshot);
+  const newest = [...ownChoice, ...fellowChoices]
+    .sort((a, b) => generation(a) - generation(b) || order(a) - order(b))
+    .at(-1);
+  const chosen = own.method === 'dump' ? undefined : (newest ?? chooseSnapshot(all, { ...own, method: undefined }));
+  if (chosen?.snapshot.kind === 'files') return { ...chosen, alternative: undefined, notes: [] };
+  const exporting = commandLine(argv`swarmctl data export ${own.volume}`);
+  throw refusal(
+    `a dump would make ${own.volume} a new database, which Patroni rejects: restore its files, or get the dump with ${exporting}, and load it into the primary with psql`,
+  );
+}
+
+function tryToChoose(all: readonly Snapshot[], selector: SnapshotSelector): readonly ChosenSnapshot[] {
+  try {
+    return [chooseSnapshot(all, { ...selector, method: 'files' })];
+  } catch (error) {
+    if (isSwarmError(error)) return [];
+    throw error;
+  }
+}
+
+/**
+ * Whether most members of the volume's group have their files. They then refill an empty volume, with newer data than
+ * any backup has. With fewer, the empty members could form a majority of their own.
+ */
+export function isRefilledByGroup(tx: ReadTransaction, volume: string, lost: ReadonlySet<string>): boolean {
+  const fellows = fellowVolumes(tx, volume);
+  const intact = fellows.filter((fellow) => !lost.has(fellow) && dataRecord(tx, fellow) !== undefined);
+  return 2 * intact.length > fellows.length + 1;
+}
+
+/** Warns of groups of which some members keep their files. */
+export function partialGroupWarnings(tx: ReadTransaction, volumes: readonly RestoredVolume[]): readonly string[] {
+  const restored = volumes.map((one) => placeOf(one).volume);
+  const hasFiles = (volume: string): boolean => {
+    const record = dataRecord(tx, volume);
+    return record !== undefined && !isNodeLost(tx, record.nodeId);
+  };
+  const warnings = volumes.flatMap((one) => {
+    const { volume } = placeOf(one);
+    const fellows = one.snapshot === undefined ? [] : fellowVolumes(tx, volume);
+    const keeping = fellows.filter((fellow) => !restored.includes(fellow) && hasFiles(fellow));
+    if (keeping.length === 0) return [];
+    const command = commandLine(argv`swarmctl data restore ${[volume, ...fellows].sort()}`);
+    return `warning: other members of the replicated group keep their newer data in ${listOf(keeping, Infinity)}, which may replace the restored data: to set the whole group back, run ${command}`;
+  });
+  return [...new Set(warnings)];
+}
+
+/** Adds the steps that Patroni may need after the switch, once for all its volumes. */
+export function withPatroniSteps(
+  tx: ReadTransaction,
+  request: RestoreRequest,
+  volumes: readonly RestoredVolume[],
+): readonly RestoredVolume[] {
+  const last = volumes.findLast((one) => one.snapshot && replacesPatroni(tx, request, placeOf(one).volume));
+  return volumes.map((one) => (one === last ? { ...one, notes: [...one.notes, PATRONI_STEPS] } : one));
+}
