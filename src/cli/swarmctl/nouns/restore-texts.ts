@@ -57,12 +57,13 @@ export function planLines(one: RestoredVolume, mode: RestoreMode): readonly stri
 
 /** Whether the user has to agree to continue without the volume's files. */
 export function losesData({ lack, refill }: RestoredVolume): boolean {
-  return lack !== '' && refill !== RestoredVolume_Refill.SETTING;
+  return lack !== '' && refill !== RestoredVolume_Refill.SETTING && refill !== RestoredVolume_Refill.GROUP;
 }
 
 function withoutSnapshot(one: RestoredVolume): string {
   const { nodeName, hasFiles, lack, refill } = one;
   const kept = `continues with the files that ${nodeName} has under that name`;
+  if (refill === RestoredVolume_Refill.GROUP) return `${hasFiles ? kept : `starts empty on ${nodeName}`}: ${lack}`;
   if (!losesData(one)) {
     return `${hasFiles ? kept : `gets the deployed file again on ${nodeName}`}; what a service has changed in it has no backup`;
   }
@@ -94,6 +95,9 @@ export function stepText({ state, volumes, obstacle }: Restore): string {
   if (filling.some(({ start }) => start === RestoredVolume_Start.RUNNING)) {
     return `starting the service of ${names(filling)} on the restored files, without a network`;
   }
+  if (filling.some(({ start }) => start !== RestoredVolume_Start.NOT_BEGUN)) {
+    return `taking back what that start has written to ${names(filling)}`;
+  }
   return filling.length === 0 ? '' : `filling a new volume from the backup of ${names(filling)}`;
 }
 
@@ -103,6 +107,7 @@ export function resultLine(one: RestoredVolume, mode: RestoreMode): string {
   const { volume, incoming } = place ?? {};
   if (mode === RestoreMode.COPY) return `${incoming} is on ${nodeName}`;
   if (mode === RestoreMode.UNDO) return `${volume} has its earlier files again on ${nodeName}`;
+  if (refill === RestoredVolume_Refill.GROUP) return `${volume} is on ${nodeName}, for its group to refill`;
   if (snapshot === undefined) {
     const fresh = refill === RestoredVolume_Refill.NOTHING ? 'and EMPTY' : 'as it was deployed';
     return `${volume} is on ${nodeName}, ${hasFiles ? 'with what that node had' : fresh}${losesData(one) ? `: ${lack}` : ''}`;
