@@ -34,7 +34,6 @@ const END_TO_END_PACKAGES = [
   ['xfsprogs', '/sbin/mkfs.xfs'],
   ['btrfs-progs', '/sbin/mkfs.btrfs'],
   ['pebble', '/usr/bin/pebble'],
-  ['lego', '/usr/bin/lego'],
   ['knot', '/usr/sbin/knotd'],
   ['golang-cfssl', '/usr/bin/cfssl'],
   ['docker-registry', '/usr/bin/docker-registry'],
@@ -52,7 +51,7 @@ const END_TO_END_PACKAGES = [
   ['slapd', '/usr/sbin/slapd'],
   ['ldap-utils', '/usr/bin/ldapadd'],
 ];
-/** The release of Debian that has the engine and the clients of the end-to-end tests. They are only unpacked. */
+/** The release of Debian that has the engine, the clients and lego for the end-to-end tests. They are only unpacked. */
 const ENGINE_SUITE = 'forky';
 const UNPACK_PACKAGES = `
 rm -rf "$0.new"
@@ -84,6 +83,12 @@ const UNPACKED = [
     packages: 'docker-cli,docker-compose,docker-buildx',
     finish: '',
     otherwise: 'tests that need them will be skipped',
+  },
+  {
+    name: 'lego',
+    packages: 'lego',
+    finish: '',
+    otherwise: 'the tests of the DNS challenge will be skipped',
   },
 ];
 /** Only the slow variants of tests need it. */

@@ -1,30 +1,38 @@
 import { readFile, writeFile } from 'node:fs/promises';
 
-import { beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 
 import type { Finding } from '../src/api/index.js';
+import { isLegoProvider, LEGO_VERSION } from '../src/features/proxy/manager/lego-providers.js';
 import { DNS_LAB, startDnsChallenge } from './support/dns-challenge.js';
+import { runCommand } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { curl } from './support/pebble.js';
 import { eventually } from './support/probes.js';
 import { ProxyLab } from './support/proxy-lab.js';
-import { requires } from './support/requirements.js';
+import { RATE_LIMIT, startRateLimiter } from './support/rate-limiter.js';
+import { LEGO, requires } from './support/requirements.js';
 import { HEAVY } from './support/time-limits.js';
 
 const [WILDCARD, SHOP] = ['*.preview.example.test', 'shop.preview.example.test'];
+const LIMITED = 'limited.example.test';
 
 requires(DNS_LAB)('a certificate by the DNS challenge', () => {
   const lab = useLab();
   let swarm: ProxyLab;
   let dns: Awaited<ReturnType<typeof startDnsChallenge>>;
+  let limiter: Awaited<ReturnType<typeof startRateLimiter>>;
   let variables: string;
 
   beforeAll(async () => {
     swarm = await ProxyLab.start(lab, ['manager']);
     dns = await startDnsChallenge(lab, swarm);
     variables = await readFile(dns.envFile, 'utf8');
-    await swarm.enable(dns.caFlags);
+    limiter = await startRateLimiter(dns.pebble, LIMITED);
+    await swarm.enable(`--acme-directory ${limiter.directory} --acme-root ${dns.pebble.serverRoot}`);
   });
+
+  afterAll(() => void limiter.close());
 
   async function order(text: string, flags = ''): Promise<void> {
     await writeFile(dns.envFile, text);
@@ -47,6 +55,13 @@ requires(DNS_LAB)('a certificate by the DNS challenge', () => {
     return /Serial Number:(.*)/.exec(answer)?.[1];
   }
 
+  it("runs the default image's release of lego, and knows its providers", async () => {
+    expect((await runCommand(LEGO, ['--version'])).stdout).toContain(`version ${LEGO_VERSION} `);
+    // Debian leaves out some providers.
+    const providers = /providers:\s+(.*)/.exec((await runCommand(LEGO, ['dnshelp'])).stdout)?.[1]?.split(', ');
+    expect(providers?.filter((code) => !isLegoProvider(code))).toEqual([]);
+  });
+
   it('reports a misspelt provider', async () => {
     await order(variables, '--dns rfc2163');
     await reported(/^lego says: unrecognized DNS provider: rfc2163$/);
@@ -60,7 +75,7 @@ requires(DNS_LAB)('a certificate by the DNS challenge', () => {
   it('quotes the name server after a wrong key, and orders nothing for the covered names', async () => {
     await order(variables.replace(dns.key, btoa('a wrong key')));
     await swarm.createSite('web', `--label com.swarmkit.host=${SHOP}:8080,${WILDCARD}:8080`);
-    await reported(/^lego says: .*rfc2136: .*DNS update failed/);
+    await reported(/^lego says: .*dnsupdate: .*DNS update failed/);
     expect(await swarm.swarmctl('certificate ls -q')).toBe(`${WILDCARD}\n`);
   });
 
@@ -86,5 +101,17 @@ requires(DNS_LAB)('a certificate by the DNS challenge', () => {
     ].join();
     expect(shown).toContain(`certificate order ${WILDCARD}`);
     for (const secret of [dns.key, btoa('a wrong key'), 'PRIVATE KEY']) expect(shown).not.toContain(secret);
+  });
+
+  it('ends the job at a rate limit, quotes the CA, waits until its time, and orders other names', async () => {
+    const old = await serialOf(SHOP);
+    await swarm.swarmctl(`certificate order ${LIMITED} ${dns.orderFlags}`);
+    await eventually(async () => expect(limiter.refusals()).toBe(1), HEAVY);
+    await swarm.swarmctl(`certificate renew ${WILDCARD} ${LIMITED}`);
+    await eventually(async () => expect(await serialOf(SHOP)).not.toBe(old), HEAVY);
+    expect(await reasons()).toEqual([`lego says: acme: error: 429 :: ${RATE_LIMIT.type} :: ${RATE_LIMIT.detail}`]);
+    expect((await swarm.trySwarmctl('cluster doctor')).stdout).toMatch(/as\s+the\s+CA\s+asks/);
+    await eventually(async () => expect(await swarm.docker('ps --all')).not.toContain('lego'), HEAVY);
+    expect(limiter.refusals()).toBe(1);
   });
 });

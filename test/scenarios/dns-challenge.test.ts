@@ -25,6 +25,12 @@ import { imageOf, operated } from './operated-swarm.js';
 import { admin, channelOf } from './user-access.js';
 
 const WILDCARD = '*.example.org';
+/** As lego 4.35.2 logs it. */
+const RATE_LIMIT = 'acme: error: 429 :: urn:ietf:params:acme:error:rateLimited :: too many certificates';
+const RATE_LIMIT_LOG = [
+  `2027/01/01 10:00:00 [WARN] retry: ${RATE_LIMIT}`,
+  '2027/01/01 10:00:00 [DEBUG] POST https://ca.test/order (status: 429): retrying in 12m0s (5 left)',
+];
 const CALL = { signal: NEVER };
 
 /** A job of lego runs for 40 s. `issue` gives the running one its certificate. */
@@ -33,6 +39,7 @@ async function begin(managers: number) {
   const scripts: Record<string, SimScript> = {
     lego: { runMs: 40_000, exitCode: 0, logs },
     denied: { runMs: 1_000, exitCode: 1, logs: ['2027/01/01 10:00:00 [INFO] begun', '2027/01/01 10:00:01 desec: 401'] },
+    limited: { runMs: 1_000, exitCode: 143, logs: RATE_LIMIT_LOG },
     missing: { prepareError: 'no such image' },
   };
   const cluster = new SimCluster({
@@ -106,6 +113,16 @@ it('reports failures and backs off, without a backup for each try', async () => 
   const fingerprint = cluster.view(stateFingerprint);
   expect(await reasons(400)).toEqual([`warning: there is no certificate for ${WILDCARD}: lego says: desec: 401`]);
   expect([started.size, leftovers(), cluster.view(stateFingerprint)]).toEqual([5, [], fingerprint]);
+});
+
+it("quotes a rate limit, and waits until the CA's time, also after certificate renew", async () => {
+  const { run, started, order, reasons } = await begin(1);
+  await order('limited');
+  await run(`certificate renew ${WILDCARD}`);
+  expect(await reasons(660)).toEqual([`warning: there is no certificate for ${WILDCARD}: lego says: ${RATE_LIMIT}`]);
+  expect(started.size).toBe(1);
+  await reasons(90);
+  expect(started.size).toBe(2);
 });
 
 it('backs a certificate up, renews it in time, and ends the job of a removed one', async () => {

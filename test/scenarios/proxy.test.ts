@@ -327,6 +327,19 @@ it('keeps connections to each task, except during an update and for sticky sessi
   expect(state()).toEqual([2, -1]);
 });
 
+it('sends HTTP/2 to the tasks themselves during an update, and not to one that stops', async () => {
+  const { cluster, run, create, service, file } = await begin();
+  const servers = () =>
+    Object.values(file()?.services ?? {}).find((one) => one.loadBalancer.serversTransport)?.loadBalancer.servers ?? [];
+  await run(ENABLE);
+  await create('shop_web', 'shop.test:8080', `--replicas 3 --label ${HOST}.http2=true`);
+  const before = servers();
+  await service('update shop_web --image stuck');
+  await cluster.step(300);
+  expect([before.length, servers().length]).toEqual([3, 2]);
+  expect(before).toEqual(expect.arrayContaining(servers()));
+});
+
 it('reaches old tasks on their corrected port and their protocol, through several failed releases', async () => {
   const { run, create, service, file, codes } = await begin();
   const servers = () =>

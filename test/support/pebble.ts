@@ -12,8 +12,9 @@ export interface Pebble {
   readonly program: Program;
   /** The URL of its ACME directory. */
   readonly directory: string;
-  /** The file with the certificate of that URL. */
+  /** The files with the certificate of that URL, and with its key. */
   readonly serverRoot: string;
+  readonly serverKey: string;
   /** The file with the root of the certificates that it issues. */
   readonly issuingRoot: string;
   /** Replaces the A records of a name. */
@@ -69,6 +70,7 @@ export async function startPebble(
     program,
     directory: `https://${address}:14000/dir`,
     serverRoot: certificate,
+    serverKey: privateKey,
     issuingRoot: `${folder}/root.pem`,
     point: async (host, ...addresses) => {
       await curl(`--data ${JSON.stringify({ host })} http://127.0.0.1:8055/clear-a`);

@@ -111,7 +111,7 @@ export const NGINX = '/var/cache/swarmkit-ts/nginx/sbin/nginx';
 export const OPENSSH = '/var/cache/swarmkit-ts/openssh/bin';
 const CLI_29 = '/var/cache/swarmkit-ts/docker-cli/bin/docker';
 export const COMPOSE_5 = '/var/cache/swarmkit-ts/docker-compose/bin/docker-compose';
-export const LEGO = '/usr/bin/lego';
+export const LEGO = '/var/cache/swarmkit-ts/lego-forky/usr/bin/lego';
 export const KNOT = '/usr/sbin/knotd';
 export const PEBBLE = '/usr/bin/pebble';
 export const BROWSER = '/usr/bin/chromium';
@@ -241,7 +241,7 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.https === true && ![TRAEFIK, PEBBLE].every(isExecutable))
     reasons.push(`needs ${PEBBLE} (Debian: pebble) and ${TRAEFIK} (npm test installs it if micromamba exists)`);
   if (requirements.dnsChallenge === true && ![LEGO, KNOT].every(isExecutable))
-    reasons.push(`needs ${LEGO} and ${KNOT} (Debian: lego, knot)`);
+    reasons.push(`needs ${KNOT} (Debian: knot) and ${LEGO} (npm test unpacks it)`);
   if (requirements.browser === true && !isExecutable(BROWSER)) reasons.push(`needs ${BROWSER} (Debian: chromium)`);
   if (requirements.newestEngine === true && !(hasNewestEngine() && engineMajor() >= 28))
     reasons.push(`needs Docker Engine 28 or later in ${NEWEST_ENGINE}`);

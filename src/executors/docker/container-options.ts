@@ -3,9 +3,8 @@ import { isPartTarget } from '../../features/data/model/sent-files.js';
 import { EXPOSE_LABEL, parseExposedPorts } from '../../features/groups/model/labels.js';
 import { hooksOf, isHookVariable } from '../../features/hooks/model/index.js';
 import { keepsAddress, listensOnHostname, privatePortsOf } from '../../features/ports/model/index.js';
-import { hasHostLabel } from '../../features/proxy/model/labels.js';
 import { closedPortText } from '../../features/proxy/model/port-wait.js';
-import { UNPOOL_MS } from '../../features/proxy/model/traefik.js';
+import { stopDelayMs } from '../../features/proxy/model/traefik.js';
 import { isPatient } from '../../features/start-order/model/index.js';
 
 /** Extension point: what the labels of features ask of a task's container, in the executor's terms. */
@@ -24,7 +23,7 @@ export function containerOptions({ spec, serviceAnnotations }: Task) {
     closedPortText,
     /** Throws for a wrong label. */
     postStartHooks: () => hooksOf(container),
-    stopDelayMs: hasHostLabel({ annotations: serviceAnnotations }) ? UNPOOL_MS : 0,
+    stopDelayMs: stopDelayMs(serviceAnnotations),
   };
 }
 

@@ -1,11 +1,14 @@
 // site.mjs: a web application at $PORT or 8080. It tells what it has received, streams at /stream, and echoes WebSockets.
-// SIGUSR2 breaks it, and repairs it again.
+// SIGUSR2 breaks it, and repairs it again. At $HTTP2_PORT, it echoes requests and gRPC calls over HTTP/2 without TLS.
 import { createHash } from 'node:crypto';
 import { createServer } from 'node:http';
+import { createServer as createHttp2Server } from 'node:http2';
 import { hostname } from 'node:os';
 
 /** Source: RFC 6455. */
 const WEBSOCKET_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
+/** With such slow answers, a task that still gets requests always has some open when it ends. */
+const HTTP2_ANSWER_MS = 200;
 
 let isBroken = false;
 process.on('SIGUSR2', () => (isBroken = !isBroken));
@@ -35,6 +38,16 @@ server.on('upgrade', ({ headers }, socket) => {
 });
 
 server.listen(Number(process.env.PORT ?? 8080), '0.0.0.0');
+
+if (process.env.HTTP2_PORT) {
+  createHttp2Server((request, response) => {
+    if (request.headers['content-type'] === 'application/grpc') {
+      response.setHeader('content-type', 'application/grpc');
+      response.addTrailers({ 'grpc-status': '0' });
+    }
+    setTimeout(() => request.pipe(response), HTTP2_ANSWER_MS);
+  }).listen(Number(process.env.HTTP2_PORT), '0.0.0.0');
+}
 
 // As many applications do, it ends without draining the connections that a proxy has kept.
 process.on('SIGTERM', () => process.exit(0));

@@ -99,7 +99,7 @@ async function order(
   const { dns: provider, envFile, resolver: resolvers = [], image = '' } = flags;
   if (provider === undefined || envFile === undefined) {
     throw new UsageError(
-      'give --dns PROVIDER and --env-file FILE; https://go-acme.github.io/lego/dns lists the providers and their variables',
+      'give --dns PROVIDER and --env-file FILE; https://go-acme.github.io/lego/dns lists the providers and their variables, but those that are new in lego 5 do not work',
     );
   }
   const bytes = await session.terminal.readFile(envFile, FILE_BYTES_MAX);

@@ -2,9 +2,8 @@ import type { Controller, Upstream } from '../../../agent/exec/index.js';
 import type { Balancer, Balancer_Server, RoutesPart } from '../../../api/index.js';
 import { within, type Clock } from '../../../base/index.js';
 import { fileText, withBalancers, type HttpSection } from '../model/traefik-balancers.js';
+import { GUARD_TIMEOUT_MS } from '../model/traefik.js';
 
-/** After that, the proxy gets virtual addresses, which need no guard. */
-const GUARD_TIMEOUT_MS = 5_000;
 /** How long the addresses of former tasks stay guarded, so that open connections to a lost node are reset. */
 const FORMER_MS = 300_000;
 

@@ -55,7 +55,8 @@ function balancerOf(routes: readonly Route[], { networkId, failingReplicas, runn
   const fallback = staying.find(isNewest) ?? staying[0] ?? running[0] ?? newest;
   const isSticky = unlessWrong(() => parseSticky(service.spec?.annotations?.labels[STICKY_LABEL])) === true;
   // The virtual address follows an update of equal tasks without a reload of every Traefik for each of them.
-  const isVirtual = isUpdating(service) && !isSticky && failing.length === 0 && running.every(isNewest);
+  // But Traefik sends all HTTP/2 requests over one connection, which would stay with its task until that ends.
+  const isVirtual = isUpdating(service) && !isSticky && !isHttp2 && failing.length === 0 && running.every(isNewest);
   return create(BalancerSchema, {
     name: serviceKey(backend),
     serviceId: service.id,

@@ -84,6 +84,17 @@ function dnsFinding(
   const waiting = order
     ? "lego's job has not ended yet"
     : 'the order waits for its turn, or for a leader of this release';
+  const retryAfterMs = failure?.retryAfterMs ?? 0;
+  const steps =
+    retryAfterMs > nowMs
+      ? remedy(
+          `the swarm orders again at ${minuteText(retryAfterMs)}, as the CA asks; until then you can add your own:`,
+          ADD,
+        )
+      : remedy(
+          'the swarm retries automatically; to correct the provider, its keys, the resolvers or the image:',
+          orderCommand(name, dns),
+        );
   return {
     id: `certificate:${name}`,
     subject: name,
@@ -94,10 +105,7 @@ function dnsFinding(
         ? `there is no certificate for ${name}`
         : `the certificate for ${name} is not renewed, and ${expiryOf(certificate, nowMs)}`,
     why: failure?.error ?? waiting,
-    ...remedy(
-      'the swarm retries automatically; to correct the provider, its keys, the resolvers or the image:',
-      orderCommand(name, dns),
-    ),
+    ...steps,
     sinceMs,
   };
 }

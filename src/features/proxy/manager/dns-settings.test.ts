@@ -36,6 +36,8 @@ it.each([
   ['*.*.example.org', undefined, 'is not a host name'],
   [`${SHOP} --dns Cloudflare`, undefined, 'in lower case'],
   [`${SHOP} --dns manual`, undefined, 'choose one with an API'],
+  [`${SHOP} --dns dynadot`, undefined, 'has no provider dynadot, and the swarm cannot run lego 5'],
+  [`${SHOP} --dns dynadot --image goacme/lego:v5`, undefined, 'cannot run lego 5'],
   [`${SHOP} --resolver https://dns.test`, undefined, 'HOST:PORT'],
   [SHOP, '# nothing', "write the provider's variables"],
   [SHOP, 'A=1\nhunter2', 'line 2 is not NAME=value'],
@@ -44,6 +46,10 @@ it.each([
   const { code, err } = await order(new CertificateWorld(), args, file);
   expect([code, err]).toEqual([1, expect.stringContaining(reason)]);
   expect(err).not.toContain('hunter2');
+});
+
+it("takes any provider with an image of the user's own", async () => {
+  expect((await order(await withShop(), `${SHOP} --dns inhouse --image example.org/lego`)).code).toBe(0);
 });
 
 it('needs a proxy with a CA, and warns of older managers', async () => {

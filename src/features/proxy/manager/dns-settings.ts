@@ -18,11 +18,13 @@ import { by, type WriteTransaction } from '../../../store/index.js';
 import { DNS_RECORDS } from '../model/certificates.js';
 import { enabledProxy, hostName } from '../model/index.js';
 import { withoutBackOff } from './certificate-rules.js';
+import { isLegoProvider, LEGO_IMAGE, LEGO_VERSION } from './lego-providers.js';
 
 /** They are ordered one at a time. */
 const NAMES_MAX = 100;
 const VARIABLES_BYTES_MAX = 32 * 1024;
 
+const OFFICIAL_IMAGE = /(^|\/)goacme\/lego([:@]|$)/;
 const ASSIGNMENT = /^(?:export\s+)?([A-Z_][A-Z\d_]*|(?:https?|no)_proxy)\s*=(.*)$/;
 const QUOTED = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\.)*)")\s*(?:#.*)?$/;
 
@@ -84,6 +86,14 @@ function checkChallenge({ provider, variables, resolvers, image }: DnsChallenge)
     throw invalid("--dns: write lego's code for the provider in lower case, such as cloudflare");
   if (provider === 'manual')
     throw invalid('--dns: nobody can answer the provider manual in a job; choose one with an API');
+  // A build of the user's own may have further providers.
+  if (!isLegoProvider(provider) && OFFICIAL_IMAGE.test(image || LEGO_IMAGE)) {
+    throw invalid(
+      `--dns: lego ${LEGO_VERSION} has no provider ${provider}, and the swarm cannot run lego 5. ` +
+        'Point _acme-challenge with a CNAME record to a zone at another provider, or choose one from: ' +
+        commandLine(argv`docker run --rm ${LEGO_IMAGE} dnshelp`),
+    );
+  }
   if (Buffer.byteLength(variables) > VARIABLES_BYTES_MAX)
     throw invalid(`--env-file: must be at most ${VARIABLES_BYTES_MAX} bytes`);
   if (providerVariables(variables).length === 0)

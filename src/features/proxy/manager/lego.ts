@@ -1,17 +1,29 @@
 import { createPrivateKey } from 'node:crypto';
 
 import { create, TaskSpecSchema, type DnsChallenge, type ProxySettings, type TaskSpec } from '../../../api/index.js';
-import { shellQuoted } from '../../../base/index.js';
+import { readDurationMs, shellQuoted } from '../../../base/index.js';
 import { AcmeError } from './acme-client.js';
 import { providerVariables } from './dns-settings.js';
+import { LEGO_IMAGE } from './lego-providers.js';
 
-/** lego 5 has other flags and paths. */
-const LEGO_IMAGE = 'goacme/lego:v4.35.2';
 /** What lego calls an account without an address. */
 const NO_EMAIL = 'noemail@example.com';
 /** Shorter values, such as `true` or `120`, are no keys, and occur in other text. */
 const HIDDEN_LENGTH_MIN = 6;
 const LOG_TIME = /^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d /m;
+/** The entry that lego logs before it sleeps and repeats a request. The duration is the CA's Retry-After. */
+const RETRY_ENTRY = /^\[DEBUG\] .*\(status: (?<status>\d+)\): retrying in (?<duration>\S+)/;
+/** The entry before that one, if the CA has given a reason. */
+const RETRY_REASON_PREFIX = '[WARN] retry: ';
+
+/**
+ * Prints lego's log without the provider's keys. It ends the job where lego would sleep, which would hold up all other
+ * names: at a rate limit, or at any Retry-After of a minute or more. sed runs once for each line, because it buffers.
+ */
+const FILTER_LOG = String.raw`while IFS= read -r line; do
+  printf '%s\n' "$line" | sed -f hide.sed
+  case $line in *'(status: 429): retrying in '*|*'): retrying in '*m[0-9]*) kill $$; exit; esac
+done`;
 
 interface LegoOrder {
   readonly name: string;
@@ -59,19 +71,30 @@ export function legoScript(
     ...Object.entries(files).map(([path, text]) => `printf %s ${shellQuoted(text)} >${shellQuoted(path)}`),
     ...variables.map(([key, value]) => `export ${key}=${shellQuoted(value)}`),
     ...(acmeRoot === '' ? [] : ['export LEGO_CA_CERTIFICATES=root.pem']),
-    `lego --accept-tos --path=. --csr=csr.pem ${flags.map(shellQuoted).join(' ')} run 2>&1 | sed -f hide.sed & wait`,
+    // Only this log shows the CA's Retry-After.
+    'export LEGO_DEBUG_ACME_HTTP_CLIENT=true',
+    `lego --accept-tos --path=. --csr=csr.pem ${flags.map(shellQuoted).join(' ')} run 2>&1 | ${FILTER_LOG} & wait`,
     `cat ${shellQuoted(`certificates/${name.replace('*', '_')}.crt`)} 2>/dev/null`,
   ].join('\n');
 }
 
 /** The last entry of the log has the reason, unless lego was killed. Only the CA's refusals count against its limits. */
 export function legoFailure(log: string): AcmeError | undefined {
-  const last = log.split(LOG_TIME).at(-1) ?? '';
+  const entries = log.split(LOG_TIME);
+  const last = entries.at(-1) ?? '';
+  const retry = RETRY_ENTRY.exec(last)?.groups;
+  if (retry !== undefined) {
+    const warning = entries.at(-2) ?? '';
+    const answer = warning.startsWith(RETRY_REASON_PREFIX)
+      ? warning.slice(RETRY_REASON_PREFIX.length).trim()
+      : `the CA answers with HTTP ${retry['status']}`;
+    return new AcmeError(`lego says: ${answer}`, 'limited', readDurationMs(retry['duration'] ?? ''));
+  }
   const reason = last
     .replace(/^[^]*one or more domains had a problem:/, '')
     .replaceAll(/\s+/g, ' ')
     .trim();
-  if (reason === '' || reason.startsWith('[INFO]')) return undefined;
+  if (reason === '' || /^\[(INFO|DEBUG)\]/.test(reason)) return undefined;
   return new AcmeError(`lego says: ${reason}`, reason.includes('urn:ietf:params:acme:error') ? 'refused' : 'limited');
 }
 

@@ -1,4 +1,6 @@
 // What the leader, the agent and the executor must agree on about a task of the proxy.
+import { create, ServiceSpecSchema, type ServiceSpec } from '../../../api/index.js';
+import { hasHostLabel, hostsOf } from './labels.js';
 import { CHECK_SOURCE } from './traefik-monitoring.js';
 
 /** The task's working directory, in the node's memory. Traefik watches it, and finds its plugin there. */
@@ -15,8 +17,21 @@ export function statusCommand(path: string): string[] {
   return ['wget', '-q', '-Y', 'off', '-O', '-', `http://${STATUS_ADDRESS}${path}`];
 }
 
-/** How long a routed task serves on before it stops, so that the proxies have closed their kept connections to it. */
-export const UNPOOL_MS = 2_000;
+/** How long a node may take to guard new addresses. After that, the proxy gets virtual addresses, which need no guard. */
+export const GUARD_TIMEOUT_MS = 5_000;
+
+/** Traefik reloads its routes and finishes short requests in this time. */
+const UNPOOL_MS = 2_000;
+
+/**
+ * How long a task keeps serving before its stop signal, so that the proxies can drop it. Nodes divert new connections
+ * from it by themselves. But an HTTP/2 connection is used until the routes change, which may first wait for a guard.
+ */
+export function stopDelayMs(annotations: ServiceSpec['annotations']): number {
+  if (!hasHostLabel({ annotations })) return 0;
+  const isHttp2 = hostsOf(create(ServiceSpecSchema, { annotations })).some((host) => host.isHttp2);
+  return isHttp2 ? GUARD_TIMEOUT_MS + UNPOOL_MS : UNPOOL_MS;
+}
 
 export const PLUGIN_NAME = 'answers';
 export const PLUGIN_MODULE = `swarmkit/${PLUGIN_NAME}`;
