@@ -5,6 +5,7 @@ import { root } from '../steps.mjs';
 import {
   installApplications,
   installEmulatorAndKernel,
+  installPatroni,
   installSystemPackages,
   installVirtualMachines,
 } from '../system-packages.mjs';
@@ -18,13 +19,15 @@ export async function installFor(projects, isShort = false) {
   if (hasAny('vm')) await installVirtualMachines();
 }
 
-/** Installs what only one slow file needs, if vitest's arguments select it. Tests have no network to do that. */
+/** Installs what only single slow files need, if vitest's arguments select them. Tests have no network to do that. */
 export async function installForApplications(args) {
   // Not at the top, because CI loads this file before the npm packages are installed.
   const { parseCLI } = await import('vitest/node');
   const { filter } = parseCLI(['vitest', ...args]);
-  if (filter.length > 0 && !filter.some((part) => `${root}test/applications.e2e.test.ts`.includes(normalize(part))))
-    return;
-  await installApplications();
-  await installGitea();
+  const isSelected = (file) => filter.length === 0 || filter.some((part) => `${root}${file}`.includes(normalize(part)));
+  if (isSelected('test/applications.e2e.test.ts')) {
+    await installApplications();
+    await installGitea();
+  }
+  if (isSelected('test/high-availability.e2e.test.ts')) await installPatroni();
 }
