@@ -106,6 +106,20 @@ const APPLICATIONS = {
   otherwise: 'the restores of applications will be skipped',
 };
 
+/** Stands in for the image debian:13. It has the packages that examples/shop-ha installs, since tests have no network. */
+const PATRONI_BASE = '/var/cache/swarmkit-ts/debian-13-patroni.tar';
+const MAKE_PATRONI_BASE = `
+settings="$(apt-config dump Acquire::Check-Valid-Until Acquire::Check-Date | tr '\\n' ' ')"
+# The test copies the image many times, so it lacks what is large and unused, such as PostgreSQL's JIT compiler.
+unused='usr/share/doc usr/share/locale usr/share/i18n usr/share/man usr/bin/etcdutl var/lib/postgresql/17'
+unused="$unused usr/lib/*/libLLVM* usr/lib/*/libz3* usr/lib/postgresql/17/lib/llvmjit*"
+mmdebstrap --quiet --mode=root --variant=apt --format=tar --aptopt="$settings" \\
+  --keyring=/usr/share/keyrings/debian-archive-keyring.gpg \\
+  --include=patroni,python3-etcd,postgresql-17,etcd-server,etcd-client,busybox,ca-certificates,curl \\
+  --customize-hook='cd "$1" && rm -rf etc/apt/sources.list '"$unused" \\
+  trixie "$0.new" "$(apt-get indextargets --format '$(REPO_URI)' | grep -v security | head -n 1)"
+mv "$0.new" "$0"`;
+
 const KERNEL = '/var/cache/swarmkit-ts/kernel';
 const UNPACK_KERNEL = `
 rm -rf "$0.new"
@@ -137,6 +151,14 @@ export async function installSystemPackages(isShort = true) {
 
 export function installApplications() {
   return unpack(APPLICATIONS);
+}
+
+export async function installPatroni() {
+  if (existsSync(PATRONI_BASE) || (await reasonNotToInstall('an image of Debian with Patroni')) !== undefined) return;
+  process.stdout.write(`making an image of Debian with Patroni in ${PATRONI_BASE}: some 300 MB, a minute or two\n`);
+  const options = { stdio: ['ignore', 'ignore', 'inherit'] };
+  const { status } = await runChild('sh', ['-ec', MAKE_PATRONI_BASE, PATRONI_BASE], options);
+  if (status !== 0) process.stdout.write('it could not be made: the test of high availability will be skipped\n');
 }
 
 /** The same for the kernel tests. The kernel is only unpacked, so this machine boots as before. */
