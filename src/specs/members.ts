@@ -22,6 +22,11 @@ export function memberOf({ spec }: HasSpec): string | undefined {
   return spec?.mode.case === 'replicated' ? spec.annotations?.labels[MEMBER_OF_LABEL] : undefined;
 }
 
+/** How many members the service gives its group. */
+export function memberCount({ spec }: HasSpec): number {
+  return spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
+}
+
 /** Equal for the members of one group, and undefined for a service without one. */
 export function memberKeyOf(service: HasSpec): string | undefined {
   const name = memberOf(service);

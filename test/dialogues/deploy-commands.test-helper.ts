@@ -99,7 +99,10 @@ function serviceItem(
     annotations: { name: `${stack}_${name}`, labels: Object.fromEntries(labels) },
     task: {
       runtime: { case: 'container', value: container },
-      placement: { constraints: given.has('on') ? [`node.hostname==${given.get('on')}`] : [] },
+      placement: {
+        constraints: given.has('on') ? [`node.hostname==${given.get('on')}`] : [],
+        maxReplicas: BigInt(given.get('per-node') ?? 0),
+      },
       ...(isOnce ? { restart: { condition: RestartPolicy_RestartCondition.NONE } } : {}),
     },
     ...(given.has('port')

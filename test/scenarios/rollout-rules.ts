@@ -18,6 +18,7 @@ import { DATA_KIND, dataRecordIn, localVolumesOf } from '../../src/features/data
 import { byLastChange, isUnschedulable } from '../../src/manager/orchestrator/task.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
 import { WAITS_LABEL } from '../../src/specs/labels.js';
+import { memberOf } from '../../src/specs/members.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index.js';
 import { DATA_PATH } from './careless/project.js';
 import { TaskIndex } from './task-index.js';
@@ -119,7 +120,8 @@ export class RolloutRules implements StoreWatcher {
     const hasDatabase = containerOfSpec(task.spec)?.mounts.some(
       ({ source, target }) => target === DATA_PATH || this.#databases.has(source),
     );
-    if (config?.order === UpdateConfig_UpdateOrder.START_FIRST && hasHostPort !== true && hasDatabase !== true)
+    const mustStopFirst = hasHostPort === true || hasDatabase === true || memberOf(service) !== undefined;
+    if (config?.order === UpdateConfig_UpdateOrder.START_FIRST && !mustStopFirst)
       throw wrong(task, 'is stopped before another runs');
     const canStart = (other: Task): boolean => taskState(other) >= TaskState.READY || other.standby?.needsRoom === true;
     if (!others.some(canStart)) throw wrong(task, 'is stopped before its replacement is prepared');

@@ -1,5 +1,6 @@
 import { hasEnded, isRunnable, isStandingBy, TaskState, taskState, type Service, type Task } from '../../api/index.js';
-import { SetMap, type Pace } from '../../base/index.js';
+import { SetMap, type Instant, type Pace } from '../../base/index.js';
+import { awaitedMember, objectsIn } from '../../specs/member-health.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import { taskWait } from '../../specs/waits.js';
@@ -9,6 +10,9 @@ import { isLost, stoppingOf, tasksIn } from './restart-supervisor.js';
 import { incumbentFor } from './standby.js';
 import { isThrough } from './task.js';
 import { updateSettings } from './update-settings.js';
+
+/** How often a member of a replicated group looks whether the others are healthy again. */
+const MEMBERS_POLL_MS = 500;
 
 export interface HandoversDeps {
   readonly check: DirtyCheck;
@@ -30,6 +34,9 @@ export class Handovers {
   readonly #underWay = new SetMap<string, string>();
   /** By service: prepared tasks that wait for those in progress, so that the update's parallelism holds. */
   readonly #queued = new SetMap<string, string>();
+  /** Prepared tasks that wait for other members of their replicated group, and when to look at them again. */
+  readonly #members = new Set<string>();
+  #membersDueMs = 0;
   readonly #due = new Set<string>();
 
   constructor(private readonly deps: HandoversDeps) {}
@@ -59,18 +66,27 @@ export class Handovers {
   }
 
   get isBusy(): boolean {
-    return this.#due.size > 0;
+    return this.#due.size + this.#members.size > 0;
   }
 
-  async act(batch: Batch, monotonicMs: number, pace: Pace): Promise<void> {
+  get wakeAtMs(): number | undefined {
+    return this.#members.size > 0 ? this.#membersDueMs : undefined;
+  }
+
+  async act(batch: Batch, now: Instant, pace: Pace): Promise<void> {
+    if (now.monotonicMs >= this.#membersDueMs) {
+      for (const id of this.#members) this.#due.add(id);
+      this.#members.clear();
+      this.#membersDueMs = now.monotonicMs + MEMBERS_POLL_MS;
+    }
     for (const id of this.#due) {
       this.#due.delete(id);
-      batch.update((tx) => this.#reconcile(tx, id, monotonicMs));
+      batch.update((tx) => this.#reconcile(tx, id, now));
       if (pace.isDue()) await pace.rest();
     }
   }
 
-  #reconcile(tx: WriteTransaction, taskId: string, monotonicMs: number): void {
+  #reconcile(tx: WriteTransaction, taskId: string, { nowMs, monotonicMs }: Instant): void {
     const task = tx.get('task', taskId);
     const service = task && tx.get('service', task.serviceId);
     if (task === undefined || service === undefined || !isStandingBy(task) || !this.deps.concerns(service)) return;
@@ -80,6 +96,7 @@ export class Handovers {
       if (this.#isDirty(tx, service, task)) return tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
       if (!canTakeOver(tx, task)) return;
       if (!this.#hasTurn(tx, service)) return this.#queued.add(service.id, task.id);
+      if (awaitedMember(service, incumbent, objectsIn(tx), nowMs) !== undefined) return void this.#members.add(task.id);
       tx.update('task', { ...incumbent, desiredState: TaskState.SHUTDOWN });
       this.#underWay.add(service.id, task.id);
     }

@@ -245,7 +245,7 @@ export class ServiceWork implements Reconciler {
       await this.#initialize(batch, context, pace);
       await this.#removeServices(batch, pace);
       if (this.gate?.isBusy === true) await this.gate.act(batch, context, pace);
-      if (this.#handovers.isBusy) await this.#handovers.act(batch, context.monotonicMs, pace);
+      if (this.#handovers.isBusy) await this.#handovers.act(batch, context, pace);
       for (const taskId of this.restarts.startDue(batch, context.monotonicMs)) this.#restartTasks.add(taskId);
       await this.#restartFailed(batch, context, pace);
       const dirty = new Set(this.#dirtyServices);
@@ -266,9 +266,12 @@ export class ServiceWork implements Reconciler {
   #wakeAtMs(): number | undefined {
     if (this.#dirtyServices.size + this.#removedServices.size + this.#restartTasks.size > 0)
       return this.deps.clock.monotonicMs();
-    const times = [this.restarts.delays.wakeAtMs, this.updates.wakeAtMs, this.gate?.wakeAtMs].filter(
-      (time) => time !== undefined,
-    );
+    const times = [
+      this.restarts.delays.wakeAtMs,
+      this.updates.wakeAtMs,
+      this.gate?.wakeAtMs,
+      this.#handovers.wakeAtMs,
+    ].filter((time) => time !== undefined);
     return times.length === 0 ? undefined : Math.min(...times);
   }
 

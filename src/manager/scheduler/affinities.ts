@@ -3,6 +3,7 @@ import {
   Deployment_State,
   EndpointSchema,
   nameOf,
+  serviceNameOf,
   stackOf,
   TaskSchema,
   type Resource,
@@ -14,8 +15,10 @@ import { claimData, DataPlaces } from '../../features/data/model/data-places.js'
 import { DATA_KIND, localVolumeSources, mountsLocalVolumes } from '../../features/data/model/index.js';
 import { GroupPlaces } from '../../features/groups/model/group-places.js';
 import type { Group } from '../../features/groups/model/group.js';
+import { MemberPlaces } from '../../features/groups/model/member-places.js';
 import { DEPLOYMENT_KIND, deploymentIn } from '../../features/stacks/model/deployment.js';
 import { groupKeyOf } from '../../specs/groups.js';
+import { memberOf } from '../../specs/members.js';
 import type { ObjectEvent, WriteTransaction } from '../../store/index.js';
 import type { NodeInfo } from './node-info.js';
 import { requirementsOf, type Mate, type Requirements } from './requirements.js';
@@ -24,7 +27,7 @@ import { requirementsOf, type Mate, type Requirements } from './requirements.js'
 export const RECORD_KINDS = [DATA_KIND, DEPLOYMENT_KIND];
 
 type Change = ObjectEvent & { readonly table: 'service' | 'resource' };
-type Affinity = Pick<Requirements, 'data' | 'group' | 'mates'>;
+type Affinity = Pick<Requirements, 'data' | 'group' | 'mates' | 'fellows'>;
 
 const UNKNOWN: Affinity = { data: { nodeId: undefined, why: 'an internal error: see swarmctl cluster doctor' } };
 
@@ -32,6 +35,7 @@ const UNKNOWN: Affinity = { data: { nodeId: undefined, why: 'an internal error: 
 export class Affinities {
   readonly data: DataPlaces;
   readonly groups: GroupPlaces;
+  readonly members: MemberPlaces;
   /** The stacks of the deployments that are being written, by the id of the record. Members may be missing there. */
   readonly #unfinished = new Map<string, string>();
   readonly #mates = new WeakMap<Group, readonly Mate[]>();
@@ -52,6 +56,11 @@ export class Affinities {
       node: (id) => cluster.node(id)?.node,
       nodes: () => cluster.nodes.map(({ node }) => node),
     });
+    this.members = new MemberPlaces({
+      record: (volume) => this.data.record(volume),
+      tasksOn: (id) => cluster.node(id)?.tasks() ?? [],
+      groupNodeOf: (name) => this.groups.nodeOf(name),
+    });
   }
 
   /** Returns whether a refused task may fit now. */
@@ -63,8 +72,9 @@ export class Affinities {
         this.data.update(object, isGone);
         return this.#updateDeployment(object, isGone) || object.kind === DATA_KIND || wasUnread;
       }
-      const isMember = this.groups.updateService(object, isGone);
-      return (this.data.updateService(object, isGone) && !this.data.isEmpty) || isMember || wasUnread;
+      const isInGroup = this.groups.updateService(object, isGone);
+      const isMember = this.members.updateService(object, isGone);
+      return (this.data.updateService(object, isGone) && !this.data.isEmpty) || isInGroup || isMember || wasUnread;
     } catch (error) {
       this.fail(error);
       if (!isGone) this.#unread.set(object.id, change);
@@ -75,10 +85,11 @@ export class Affinities {
   /** What the filters must add to the task's own requirements. After an error, the task stays pending. */
   of(task: Task): Affinity | undefined {
     try {
-      if (!this.#mayBeTied(task)) return undefined;
+      const fellows = this.members.fellowsOf(serviceNameOf(task), task.slot);
+      if (!this.#mayBeTied(task)) return fellows && { fellows };
       if (this.#unread.size > 0) return UNKNOWN;
       const data = this.data.of(task);
-      return data === undefined ? this.#ofGroup(task) : { data };
+      return data === undefined ? { fellows, ...this.#ofGroup(task) } : { data };
     } catch (error) {
       this.fail(error);
       return UNKNOWN;
@@ -108,7 +119,7 @@ export class Affinities {
     if ([...this.#unfinished.values()].includes(stackOf(group.members[0]?.spec) ?? '')) {
       return { group: { nodeId: undefined, why: `its group ${group.name} waits for the rest of the deployment` } };
     }
-    const mates = this.#mates.get(group) ?? matesOf(group);
+    const mates = this.#mates.get(group) ?? matesOf(group, this.members);
     this.#mates.set(group, mates);
     return { mates };
   }
@@ -129,18 +140,19 @@ export function claimNode(tx: WriteTransaction, task: Task, nodeId: string, rand
 
 /** Whether more than a task's own spec decides about its node. */
 export function isTied(service: Service): boolean {
-  return mountsLocalVolumes(service) || groupKeyOf(service) !== undefined;
+  return mountsLocalVolumes(service) || groupKeyOf(service) !== undefined || memberOf(service) !== undefined;
 }
 
 /**
  * What each member needs of a node, and then the capacity for all. Cluster volumes follow a task, so they do not count.
  */
-function matesOf({ name, members }: Group): readonly Mate[] {
+function matesOf({ name, members }: Group, places: MemberPlaces): readonly Mate[] {
   const blank = create(TaskSchema);
   const mates = members.map((member) => {
     const endpoint = { ...create(EndpointSchema), ports: member.spec?.endpoint?.ports ?? [] };
     const required = requirementsOf({ ...blank, serviceId: member.id, spec: member.spec?.task, endpoint });
-    return { who: `service ${nameOf(member)}`, required: { ...required, clusterMounts: [] }, member };
+    const fellows = places.fellowsOf(nameOf(member), 1n);
+    return { who: `service ${nameOf(member)}`, required: { ...required, clusterMounts: [], fellows }, member };
   });
   const total = (kind: 'nanoCpus' | 'memoryBytes'): number =>
     mates.reduce((sum, { required, member }) => sum + required[kind] * tasksAtOnce(member), 0);

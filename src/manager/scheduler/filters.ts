@@ -145,6 +145,15 @@ const maxReplicas: Filter = {
   detail: maxReplicasWords,
 };
 
+const members: Filter = {
+  name: 'members',
+  applies: (required) => required.fellows !== undefined,
+  passes: ({ fellows }, { node }) => fellows?.on(node.id) === undefined,
+  explain: (nodes, { fellows }) => `another member of ${fellows?.group} is on ${counted(nodes, 'node')}`,
+  detail: ({ fellows }, { node }) =>
+    `has ${fellows?.on(node.id)}, and each member of ${fellows?.group} needs a node of its own`,
+};
+
 const clusterVolumes: Filter = {
   name: 'volumes',
   applies: (required) => required.clusterMounts.length > 0,
@@ -182,6 +191,7 @@ const FILTERS: readonly Filter[] = [
   platform,
   hostPorts,
   maxReplicas,
+  members,
   clusterVolumes,
   previewDisk,
   mates,

@@ -18,6 +18,7 @@ import { suitsFullDisk } from '../../features/backups/model/disk-use.js';
 import type { DataPlace } from '../../features/data/model/data-places.js';
 import { isPerSlot, localVolumeSources } from '../../features/data/model/index.js';
 import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
+import type { Fellows } from '../../features/groups/model/member-places.js';
 import { privatePortsOf } from '../../features/ports/model/index.js';
 import { withoutPins } from '../../specs/data-pin.js';
 import { isPreviewTask } from '../../specs/labels.js';
@@ -56,6 +57,8 @@ export interface Requirements extends SpecRequirements {
   readonly group?: DataPlace;
   /** Set if the task chooses the node for its group, which must then suit all of these too. */
   readonly mates?: readonly Mate[];
+  /** Set for a member of a replicated group. */
+  readonly fellows?: Fellows | undefined;
 }
 
 export interface Mate {

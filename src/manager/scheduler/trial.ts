@@ -1,4 +1,4 @@
-import { create, ServiceSchema, type Service, type Task } from '../../api/index.js';
+import { create, serviceNameOf, ServiceSchema, type Service, type Task } from '../../api/index.js';
 import type { Pace, Random } from '../../base/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import { ClusterState } from './cluster-state.js';
@@ -48,7 +48,8 @@ export function fitOf(state: ClusterState, task: Task): (nodeId: string) => bool
 
 export function obstacleOn(state: ClusterState, nodeId: string, task: Task): string | undefined {
   const info = state.node(nodeId);
-  return info && state.pipeline(task, { data: { nodeId, why: '' } }).refusal(info)?.detail;
+  const fellows = state.affinities.members.fellowsOf(serviceNameOf(task), task.slot);
+  return info && state.pipeline(task, { data: { nodeId, why: '' }, fellows }).refusal(info)?.detail;
 }
 
 /**
@@ -89,6 +90,7 @@ export class PlacementTrial {
   /** Tells which group the service will be in, and what it will need, before any of its tasks is placed. */
   foresee(service: Service, isGone = false): void {
     this.#state.affinities.groups.updateService(service, isGone);
+    this.#state.affinities.members.updateService(service, isGone);
     if (!isGone) this.#state.affinities.data.foresee(service);
   }
 

@@ -5,6 +5,7 @@ import {
   type Build,
   type Facts,
   type Machine,
+  type MemberSummary,
   type NodeSummary,
   type PackageFile,
   type Remark,
@@ -26,7 +27,9 @@ import {
   ENGINE_CONFIG,
   INSTALLED,
   NO_NETWORKS,
+  MEMBERS_SCRIPT,
   parseBuild,
+  parseMembers,
   parseNodes,
   parseSurvey,
   STAGED,
@@ -258,6 +261,11 @@ class SshMachine implements Machine {
   async nodes(): Promise<readonly NodeSummary[] | undefined> {
     const { code, out } = await this.#run(`ids=$(${DOCKER} node ls --quiet); ${DOCKER} node inspect $ids`);
     return code === 0 ? parseNodes(out) : undefined;
+  }
+
+  async members(): Promise<readonly MemberSummary[] | undefined> {
+    const { code, out } = await this.#run(MEMBERS_SCRIPT);
+    return code === 0 ? parseMembers(out) : undefined;
   }
 
   async unlockKey(): Promise<string> {

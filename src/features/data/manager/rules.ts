@@ -14,6 +14,7 @@ import {
 import { argv, Code, commandLine, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { membersOfGroups } from '../../../specs/groups.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
+import { membersWith, memberWords, missingBeside, objectsIn } from '../../../specs/member-health.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   asksForRecord,
@@ -79,6 +80,7 @@ export function planMove(
   for (const task of tasksTiedTo(tx, volumes).filter(isRunnable)) {
     if (task.nodeId === request.nodeId) continue;
     checkNoJob(task);
+    checkOtherMembers(tx, task);
     const obstacle = obstacleOn(request.nodeId, withPresentPlacement(tx, task));
     if (obstacle === undefined) continue;
     const who = localVolumesOf(task).some((own) => volumes.includes(own)) ? '' : ' moves with its group, and';
@@ -293,6 +295,16 @@ export function jobUsing(tx: ReadTransaction, volumes: readonly string[]): strin
 
 function isRunningJob(task: Task): boolean {
   return task.jobIteration !== undefined && isOnNode(task) && task.desiredState === TaskState.COMPLETE;
+}
+
+function checkOtherMembers(tx: ReadTransaction, task: Task): void {
+  const service = tx.get('service', task.serviceId);
+  const missing = service && missingBeside(task, membersWith(service, objectsIn(tx)));
+  if (missing === undefined) return;
+  throw refusal(
+    `the move would stop ${serviceNameOf(task)}, and its group lacks ${memberWords(missing)}: ` +
+      'repair that one first, or stop this one yourself with swarmctl stack stop',
+  );
 }
 
 function checkNoJob(task: Task): void {

@@ -1,7 +1,16 @@
 import { VolumeTrouble, type DataRecord, type Finding, type Task } from '../../../api/index.js';
 import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
+import { hasMajority, membersWith, objectsIn } from '../../../specs/member-health.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { checkOf, dataOfTask, homeName, nodeTrouble, rejoinedAs, type VolumeUsers } from '../model/index.js';
+import {
+  checkOf,
+  dataOfTask,
+  homeName,
+  nodeTrouble,
+  rejoinedAs,
+  servicesOf,
+  type VolumeUsers,
+} from '../model/index.js';
 import type { BackupOf, LastBackup } from '../model/last-backup.js';
 import { nodeName, withCompanions } from './rules.js';
 
@@ -24,10 +33,11 @@ export function troubleFinding(
   const about = { id: `data-volume:${volume}`, subject: volume, sinceMs: nowMs, nodeId };
   const isMounted = users.of(volume).length > 0;
   const trouble = isMounted ? (volumeTrouble(tx, record, backupOf) ?? rejoined(tx, record)) : undefined;
-  if (trouble !== undefined) return { ...trouble, ...about, severity: 'critical' };
+  const severity = isMounted && !hasOtherCopies(tx, volume) ? 'critical' : 'warning';
+  if (trouble !== undefined) return { ...trouble, ...about, severity };
   if (tx.get('node', nodeId) !== undefined) return undefined;
   const lost = nodeRemoved(record, isMounted, backupOf(volume) !== undefined);
-  return { ...lost, ...about, severity: isMounted ? 'critical' : 'warning' };
+  return { ...lost, ...about, severity, ...refill(tx, volume, 'NODE') };
 }
 
 function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean): Trouble {
@@ -79,7 +89,7 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: Backup
     code: isMissing ? 'data-missing' : 'data-made-anew',
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
     why: 'its files are not there any more, and no task starts without them unless you say so',
-    ...remedy(backup(volume, backupOf(volume)), otherCopy(tx, record, home), own, accept),
+    ...(refill(tx, volume, home) ?? remedy(backup(volume, backupOf(volume)), otherCopy(tx, record, home), own, accept)),
   };
 }
 
@@ -128,11 +138,27 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf)
   const restore =
     backup(volume, backupOf(volume)) ?? remedy('it has no backup of its own', 'see', argv`swarmctl data ls`);
   const state = trouble === 'down' ? `bring ${home} back, unless it is lost` : `the node of ${volume} was removed`;
+  const fromMembers = refill(tx, volume, 'NODE');
+  if (fromMembers !== undefined) return remedy(state, fromMembers);
   return remedy(
     state,
     restore,
     'this continues without a restore, and starts EMPTY unless NODE has the files:',
     assignment(tx, volume, 'NODE'),
+  );
+}
+
+/** Whether a member of a replicated group mounts the volume, and a majority of that group is healthy. */
+function hasOtherCopies(tx: ReadTransaction, volume: string): boolean {
+  return servicesOf(tx, [volume]).some((service) => hasMajority(membersWith(service, objectsIn(tx))));
+}
+
+/** The other members have newer data than any backup, and a restored member could disagree with them. */
+function refill(tx: ReadTransaction, volume: string, node: string): Remedy | undefined {
+  if (!hasOtherCopies(tx, volume)) return undefined;
+  return remedy(
+    'the other members have its data, so it needs no restore; to start with an empty volume that they fill again:',
+    assignment(tx, volume, node),
   );
 }
 

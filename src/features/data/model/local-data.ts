@@ -1,6 +1,7 @@
 import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
 import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
 import { isDrainingSafely } from '../../../specs/labels.js';
+import { objectsIn, stopsInPlace } from '../../../specs/member-health.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { pinned, pinnedTask } from '../../../specs/data-pin.js';
 import { dataOfTask, dataRecord, pinFor, tasksOfVolume } from './data-records.js';
@@ -47,7 +48,7 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
   if (!isDrainingSafely(node) || isDrainingSafely(old)) return;
   const volumes = tx
     .find('task', by.node(node.id))
-    .filter((task) => isWantedOnNode(task) && tx.get('service', task.serviceId)?.spec?.mode.case === 'replicated')
+    .filter((task) => isWantedOnNode(task) && mustMove(tx, task))
     .flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
   if (volumes.length === 0) return;
   const name = node.description?.hostname ?? node.id;
@@ -55,6 +56,11 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
     `tasks on ${name} stay with their data in ${listOf([...new Set(volumes)].sort())}: move both with ${commandLine(argv`swarmctl node drain ${name} --move-data`)}, ` +
       `or stop them until the node is active again with ${commandLine(argv`swarmctl node drain ${name}`)}`,
   );
+}
+
+function mustMove(tx: ReadTransaction, task: Task): boolean {
+  const service = tx.get('service', task.serviceId);
+  return service?.spec?.mode.case === 'replicated' && !stopsInPlace(service, task, objectsIn(tx));
 }
 
 function isWantedOnNode(task: Task): boolean {

@@ -28,6 +28,7 @@ import { Intake, type IntakeResult } from './intake.js';
 import { planRollback } from './plan-rollback.js';
 import { planStack, refusalOf, type DesiredStack } from './plan-stack.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
+import { replaceTasks } from './write-service.js';
 
 /** Of all specs, secrets and configs of one deployment, which the leader holds in memory twice. */
 const STACK_BYTES_MAX = 64 * 2 ** 20;
@@ -96,14 +97,18 @@ export class DeploymentServer implements Component {
     await readBarrier(signal);
     const response = create(StackServicesResponseSchema);
     await store.batch((batch) => {
-      const { services, notes } = batch.update((tx) => {
+      const { services, rolling, notes } = batch.update((tx) => {
         const permits = permitsOf(tx, request.user, request.stack);
         const plan = planVerb(tx, verb, request);
         // Whoever may remove a service may also stop and start it.
         for (const { id } of plan.services) permits?.removal(id);
         return plan;
       });
-      for (const service of services) batch.update((tx) => tx.update('service', service));
+      for (const service of services) {
+        batch.update((tx) =>
+          rolling.includes(service) ? replaceTasks(tx, this.#deps, service) : tx.update('service', service),
+        );
+      }
       response.serviceIds = services.map(({ id }) => id);
       response.notes = [...notes];
     });

@@ -7,6 +7,7 @@ import {
   hasRolledItselfBack,
   isComplete,
   isRunnable,
+  isUpdating,
   jobRunOf,
   msFromDuration,
   NodeStatus_State,
@@ -22,6 +23,8 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { hasRunBefore, replicasWithoutNode } from '../../../specs/awaited-nodes.js';
+import { isStuck, memberInTheWay, memberWords } from '../../../specs/member-health.js';
 import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
 import { isStopped } from '../../../specs/stops.js';
@@ -40,6 +43,8 @@ const ALLOCATION_MS = 15_000;
 /** The swarm at one moment. */
 export interface SwarmSnapshot {
   readonly serviceOf: (id: string) => Service | undefined;
+  /** At least those of the stack. */
+  readonly services: () => readonly Service[];
   readonly tasksOf: (serviceId: string) => readonly Task[];
   readonly nodes: ReadonlyMap<string, Node>;
   readonly nowMs: number;
@@ -96,7 +101,9 @@ export function judgeService(member: DeployedService, snapshot: SwarmSnapshot, c
     const reason = 'its update failed, and its old version cannot start: another service may have its port now';
     return { ...counted, state: FAILED, reason, maskedReason: reason };
   }
-  const verdict = verdictOf(counted, service, tasks, progress);
+  const verdict =
+    (isOwn && progress.state === 'working' ? verdictOnOthers(counted, view.service, tasks, snapshot) : undefined) ??
+    verdictOf(counted, service, tasks, progress);
   const specs =
     verdict.reason === '' || (counted.endedTaskIds.length === 0 && !tasks.current.some(isOverdue))
       ? []
@@ -201,6 +208,30 @@ function summaryOf({ state, headline }: Progress, { isJob, change }: DeployedSer
   return isJob || change !== DeployedService_Change.UPDATED ? headline : `new version ${headline}`;
 }
 
+/** The verdict on a service that only waits for other members of its replicated group, or for nodes. */
+function verdictOnOthers(
+  { change, wanted, isJob }: DeployedService,
+  service: Service,
+  { all, current, hasStopping, hasUnheard, isSteady }: Tasks,
+  { services, tasksOf, nodes, nowMs }: SwarmSnapshot,
+): Pick<DeployedService, 'state' | 'reason'> | undefined {
+  if (waitOf(service, all) !== undefined) return undefined;
+  const swarm = { services, tasksOf, nodes: () => [...nodes.values()] };
+  const member = memberInTheWay(service, swarm, nowMs);
+  // In a group of replicas, the one that does not get healthy decides.
+  if (member !== undefined && (member.service.id !== service.id || member.kind === 'without node'))
+    return { state: isStuck(member) ? STALLED : WAITING, reason: `waits for ${memberWords(member)}` };
+  const waiting = replicasWithoutNode(service, tasksOf(service.id), swarm.nodes);
+  const steady = current.filter(isSteady).length;
+  const isRestDone = steady + waiting.length === wanted && all.filter(isLive).length === wanted;
+  if (waiting[0] === undefined || !isRestDone || hasStopping || hasUnheard) return undefined;
+  // A version that has run nowhere needs the node.
+  const isUnchanged = change === DeployedService_Change.UNCHANGED;
+  const hasRun = (steady > 0 && !isJob) || waiting.every((replica) => hasRunBefore(service, replica, nowMs));
+  if (!isUnchanged && (!hasRun || isUpdating(service))) return undefined;
+  return { state: DONE, reason: `${steady > 0 ? 'lacks a replica on' : 'waits for'} ${waiting[0].awaited}` };
+}
+
 function verdictOf(
   { endedTaskIds }: DeployedService,
   service: Service,
@@ -225,9 +256,9 @@ function verdictOf(
   if (hopeless !== undefined)
     return { state: FAILED, reason: `it runs, but has never been healthy (${hopeless.status?.err})` };
   if (unreachable !== undefined) return { state: FAILED, reason: `its new task runs, but ${unreachable.status?.err}` };
-  const isStuck = (task: Task): boolean =>
+  const isStalled = (task: Task): boolean =>
     isOverdue(task) || (taskState(task) <= TaskState.READY && Boolean(task.status?.err));
-  return { state: current.some(isStuck) && !hasStopping ? STALLED : WORKING, reason: details };
+  return { state: current.some(isStalled) && !hasStopping ? STALLED : WORKING, reason: details };
 }
 
 /** With a limit of attempts, the restart policy decides. */

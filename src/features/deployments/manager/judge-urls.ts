@@ -11,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { failedUrls, failureText, pendingUrls, waitText } from '../../proxy/model/url-checks.js';
-import { revisionsOf, servicesOfStack } from '../../stacks/model/index.js';
+import { lacksNode, revisionsOf, servicesOfStack } from '../../stacks/model/index.js';
 
 /** Keeps the record small. URLs that work are the first to be left out. */
 const RECORDED_MAX = 100;
@@ -29,9 +29,10 @@ export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckU
   if (judged.state !== Deployment_State.SUCCEEDED || check === undefined) return judged;
   const { stack, number, order, services: members } = judged;
   // Single changes and automatic rollbacks list only the services that they change.
-  const services = servicesOfStack(tx, stack).filter(
-    ({ id }) => order === undefined || members.some(({ serviceId }) => serviceId === id),
-  );
+  const services = servicesOfStack(tx, stack).filter(({ id }) => {
+    const member = members.find(({ serviceId }) => serviceId === id);
+    return member === undefined ? order === undefined : !lacksNode(member) || member.running > 0;
+  });
   // A further change or a crash starts the wait again.
   const versions = members.map((one) => `${one.serviceId} ${one.digest} ${one.endedTaskIds.length}`);
   const all = check(

@@ -7,10 +7,10 @@ import {
   type Deployment,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { stackSettings } from '../../stacks/model/index.js';
+import { lacksNode, stackSettings } from '../../stacks/model/index.js';
 import { judgeService, type SwarmSnapshot } from './judge-service.js';
 
-const { WORKING, WAITING, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
+const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
 
 /** How long a deployment continues after a failure, so that its record tells what became of the other services. */
 const AFTERMATH_MS = 5_000;
@@ -23,7 +23,10 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
     startedMs: msFromTimestamp(deployment.startedAt),
     goesBack: stackSettings(present)?.goesBack === true,
   };
-  const services = deployment.services.map((member) => judgeService(member, snapshot, course));
+  const judged = deployment.services.map((member) => judgeService(member, snapshot, course));
+  // Others may still turn out to need a service that waits for its node.
+  const isOver = judged.every(({ state }) => state === DONE);
+  const services = judged.map((one) => (lacksNode(one) && !isOver ? { ...one, state: STALLED } : one));
   const inState = (...states: readonly DeployedService_State[]): readonly DeployedService[] =>
     services.filter(({ state }) => states.includes(state));
   const ended = (state: Deployment_State, causes: readonly DeployedService[]): Deployment => ({
@@ -48,6 +51,7 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
 export function judgeIn(tx: ReadTransaction, deployment: Deployment, nowMs: number): Deployment {
   return judgeDeployment(deployment, {
     serviceOf: (id) => tx.get('service', id),
+    services: () => tx.find('service', by.all()),
     tasksOf: (id) => tx.find('task', by.service(id)),
     nodes: new Map(tx.find('node', by.all()).map((node) => [node.id, node])),
     nowMs,

@@ -21,6 +21,7 @@ import {
 } from '../../../api/index.js';
 import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
 import { asksForPlan, checkService, draftService, storeService } from '../../../manager/control-api/index.js';
+import { replicasWithoutNode } from '../../../specs/awaited-nodes.js';
 import { hasEndedItself, replicasOf, type Replica } from '../../../specs/replicas.js';
 import { isStopped, resumed } from '../../../specs/stops.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
@@ -66,6 +67,13 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
   return { ...result, detail: 'it is stopped, and starts again' };
 }
 
+/** Starts an update that changes nothing, as `service restart` does. */
+export function replaceTasks(tx: WriteTransaction, context: Writer['context'], { id, spec }: Service): void {
+  if (spec === undefined) return;
+  const desired = { serviceId: id, spec: forced(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
+  storeService(tx, context, draftService(tx, context, desired));
+}
+
 /** Leaves a service alone that is as declared and well. So it keeps its previous spec, and no change is reported. */
 function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
   const { context } = writer;
@@ -79,7 +87,8 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
     };
   }
   const tasks = tx.find('task', by.service(serviceId));
-  const needsForce = sameTaskSpec(before.spec.task, after.spec.task) && hasGivenUp(before, tasks);
+  const isWithoutNode = replicasWithoutNode(before, tasks, () => tx.find('node', by.all())).length > 0;
+  const needsForce = sameTaskSpec(before.spec.task, after.spec.task) && hasGivenUp(before, tasks) && !isWithoutNode;
   const store = (change: DeployedService_Change): WriteResult['member'] & object => {
     const desired = { serviceId, spec: forced(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
     return deployedService(storeService(tx, context, needsForce ? draftService(tx, context, desired) : draft), change);

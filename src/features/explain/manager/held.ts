@@ -11,6 +11,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { movedFrom } from '../../../specs/labels.js';
+import { memberInTheWay, memberWords, objectsIn } from '../../../specs/member-health.js';
 import { taskWait, updateWait } from '../../../specs/waits.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { momentWords, nodeWords } from './words.js';
@@ -22,6 +23,8 @@ export function heldReasons(facts: TaskFacts): readonly Reason[] {
   const wait = taskWait(task);
   if (wait !== undefined) return [{ kind: 'start-order', text: `it ${wait.text}` }];
   if (isStandingBy(task)) {
+    const member = service && memberInTheWay(service, objectsIn(tx), nowMs);
+    if (member !== undefined) return [{ kind: 'predecessor', text: `it waits for ${memberWords(member)}` }];
     const text = `task ${task.standby?.taskId} keeps running until this one is prepared, with its image, and has its turn`;
     return [{ kind: 'predecessor', text }];
   }

@@ -32,6 +32,7 @@ import { isDismissed } from './dismissals.js';
 import { damagedLogsFindings } from '../../logs/manager/findings.js';
 import { failedCheck, failureFindings } from './failure-rules.js';
 import { identified, listed, superseded } from './listing.js';
+import { memberFindings } from './member-rules.js';
 import { ServiceFindings } from './service-findings.js';
 
 /** Polling interval while nobody asks. They give findings their start times, and feed the metrics. */
@@ -100,6 +101,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
     ({ pace }: Scan) => services.scan(pace),
     ...[
       (tx: ReadTransaction, nowMs: number) => dataFindings(tx, nowMs, lastBackups(tx)),
+      memberFindings,
       encryptionFindings,
       clientIpFindings,
       routeFindings,

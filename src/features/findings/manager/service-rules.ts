@@ -22,6 +22,16 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, remedy, type Remedy } from '../../../base/index.js';
 import { isPerNode } from '../../../manager/orchestrator/index.js';
+import {
+  hasMajority,
+  healthWords,
+  isStuck,
+  memberInTheWay,
+  membersWith,
+  memberWords,
+  objectsIn,
+} from '../../../specs/member-health.js';
+import { MEMBER_OF_LABEL, memberOf } from '../../../specs/members.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';
 import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
@@ -77,10 +87,10 @@ export function findingOfService(facts: ServiceFacts, before: Shortage | undefin
       failing(facts) ??
       waitingInOrder(service, tasks, nowMs) ??
       withoutNode(facts))
-    : (neverHealthy(facts, shortage) ??
-      (shortage && lacking(facts, shortage)) ??
+    : (asMember(neverHealthy(facts, shortage) ?? (shortage && lacking(facts, shortage)), facts) ??
       pausedUpdate(facts) ??
       waitingUpdate(facts) ??
+      waitingMember(facts) ??
       failing(facts) ??
       waitingInOrder(service, tasks, nowMs) ??
       withoutNode(facts) ??
@@ -107,6 +117,32 @@ function causes({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'follows'> 
   if ((waitOf(service, tasks) ?? waitInVain(service)) === undefined) return {};
   const upstream = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
   return { follows: upstream.map(({ name }) => serviceFindingId(name)) };
+}
+
+/** A replicated group works as long as a majority of its members does. */
+function asMember(trouble: Trouble | undefined, { tx, service }: ServiceFacts): Trouble | undefined {
+  const members = trouble === undefined ? [] : membersWith(service, objectsIn(tx));
+  if (trouble === undefined || members.length < 2) return trouble;
+  const severity = hasMajority(members) ? 'warning' : 'critical';
+  return { ...trouble, severity, what: `${trouble.what}; ${healthWords(service, members)}` };
+}
+
+function waitingMember({ tx, service, nowMs }: ServiceFacts): Trouble | undefined {
+  const member = memberInTheWay(service, objectsIn(tx), nowMs);
+  const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
+  if (member === undefined || !isStuck(member) || nowMs - sinceMs < LACK_MS) return undefined;
+  const name = nameOf(service);
+  return {
+    code: 'update-waits',
+    what: `the update of ${name} waits for ${memberWords(member)}`,
+    why: `${memberOf(service)} would lack another member`,
+    ...remedy(
+      'repair that member; or, to update this one anyway:',
+      argv`swarmctl service update ${name} --label-rm ${MEMBER_OF_LABEL}`,
+    ),
+    sinceMs,
+    follows: [serviceFindingId(nameOf(member.service))],
+  };
 }
 
 function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceMs }: Shortage): Trouble | undefined {

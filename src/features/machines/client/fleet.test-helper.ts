@@ -15,6 +15,7 @@ import type {
   Build,
   Facts,
   Machine,
+  MemberSummary,
   Workstation,
   NodeSummary,
   PackageFile,
@@ -98,6 +99,8 @@ export class Fleet {
     this.changes.push(what);
     if (this.changes.length === this.changesMax) throw refusal('ssh fails (the connection was lost)');
   }
+
+  members: readonly MemberSummary[] = [];
 
   /** The first manager that answers leads. */
   nodes(): readonly NodeSummary[] | undefined {
@@ -187,6 +190,7 @@ export class FakeMachine implements Machine {
   contextObstacle = async (): Promise<undefined> => undefined;
   setupObstacle = async (): Promise<string | undefined> => this.obstacle;
   nodes = async (): Promise<readonly NodeSummary[] | undefined> => (this.isUp ? this.fleet.nodes() : undefined);
+  members = async () => (this.isUp && this.fleet.nodes() !== undefined ? this.fleet.members : undefined);
   unlockKey = async (): Promise<string> => this.fleet.unlockKey;
   upgradeProxy = async () => ({ hasFailed: false, text: '' });
   doctor = async (): Promise<string> => `the report of ${this.name}`;

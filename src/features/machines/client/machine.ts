@@ -33,6 +33,8 @@ export interface Machine extends AsyncDisposable {
   join(address: string, managers: readonly string[], token: string): Promise<void>;
   /** On a manager: the nodes, as the leader sees them. Undefined if none answers. */
   nodes(): Promise<readonly NodeSummary[] | undefined>;
+  /** On a manager: the members of all replicated groups. Undefined if no leader answers. */
+  members(): Promise<readonly MemberSummary[] | undefined>;
   /** On a manager: the key that unlocks managers; empty if they need none. */
   unlockKey(): Promise<string>;
   unlock(key: string): Promise<void>;
@@ -140,6 +142,15 @@ export interface NodeSummary {
   readonly name: string;
   readonly isReady: boolean;
   readonly manager: { readonly isReachable: boolean; readonly isLeader: boolean } | undefined;
+}
+
+/** A member of a replicated group. */
+export interface MemberSummary {
+  /** Equal for the members of one group. */
+  readonly group: string;
+  readonly name: string;
+  /** The id of the node on which it is healthy. Undefined if it is not. */
+  readonly nodeId: string | undefined;
 }
 
 /** The user's computer. */

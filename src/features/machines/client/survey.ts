@@ -1,7 +1,9 @@
 import { X509Certificate } from 'node:crypto';
 
+import { NAMESPACE_LABEL } from '../../../api/index.js';
 import { readJson } from '../../../base/index.js';
-import type { Build, DockerFacts, Facts, NodeSummary } from './machine.js';
+import { MEMBER_OF_LABEL } from '../../../specs/members.js';
+import type { Build, DockerFacts, Facts, MemberSummary, NodeSummary } from './machine.js';
 import { API_SOCKET, UNIT_FILES } from './setup/units.js';
 
 export const INSTALLED = '/opt/swarmkit-ts';
@@ -91,6 +93,44 @@ export function parseNodes(output: string): readonly NodeSummary[] | undefined {
       ? { isReachable: standing.Reachability === 'reachable', isLeader: standing.Leader === true }
       : undefined,
   }));
+}
+
+interface InspectedService {
+  readonly ID: string;
+  readonly Spec: {
+    readonly Name: string;
+    readonly Labels: Readonly<Record<string, string>>;
+    readonly Mode: { readonly Replicated?: { readonly Replicas?: number } };
+  };
+}
+
+interface InspectedTask {
+  readonly ServiceID: string;
+  readonly NodeID?: string;
+  readonly DesiredState: string;
+  readonly Status: { readonly State: string };
+}
+
+/** Prints a JSON array of two others: the services of replicated groups, and their tasks. */
+export const MEMBERS_SCRIPT = `
+ids=$(${DOCKER} service ls --quiet --filter label=${MEMBER_OF_LABEL})
+if [ -z "$ids" ]; then echo '[[], []]'; exit; fi
+tasks=$(${DOCKER} service ps --quiet --no-trunc --filter desired-state=running $ids)
+echo '['; ${DOCKER} service inspect $ids; echo ','
+if [ -z "$tasks" ]; then echo '[]'; else ${DOCKER} inspect --type task $tasks; fi
+echo ']'`;
+
+export function parseMembers(output: string): readonly MemberSummary[] | undefined {
+  const objects = jsonOf(output) as [readonly InspectedService[], readonly InspectedTask[]] | undefined;
+  if (objects === undefined) return undefined;
+  const [services, tasks] = objects;
+  const running = tasks.filter(({ DesiredState, Status }) => DesiredState === 'running' && Status.State === 'running');
+  return services.flatMap(({ ID, Spec: { Name, Labels, Mode } }) => {
+    const group = `${Labels[NAMESPACE_LABEL] ?? ''}/${Labels[MEMBER_OF_LABEL]}`;
+    const own = running.filter(({ ServiceID }) => ServiceID === ID);
+    const length = Mode.Replicated?.Replicas ?? 0;
+    return Array.from({ length }, (_, at) => ({ group, name: Name, nodeId: own[at]?.NodeID }));
+  });
 }
 
 export function parseBuild(text: string): Build | undefined {

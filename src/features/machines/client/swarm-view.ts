@@ -3,18 +3,23 @@ import {
   isEncryptedNetwork,
   isIngressNetwork,
   isInMesh,
+  isRunnable,
   managerAddresses,
   msFromTimestamp,
+  nameOf,
   NodeStatus_State,
   RaftMemberStatus_Reachability,
   shownNodeName,
+  TaskState,
+  taskState,
   type Node,
 } from '../../../api/index.js';
 import { refusal, splitHostPort } from '../../../base/index.js';
+import { MEMBER_OF_LABEL, memberCount, memberKeyOf } from '../../../specs/members.js';
 import type { Connection } from '../../connection.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
 import { SSH_LABEL } from '../model/index.js';
-import type { NodeSummary } from './machine.js';
+import type { MemberSummary, NodeSummary } from './machine.js';
 import type { Peer } from './ports.js';
 
 /** The swarm that a machine is to join. */
@@ -71,6 +76,19 @@ export function summaryOf(node: Node): NodeSummary {
     isReady: status?.state === NodeStatus_State.READY,
     manager: managerStatus && { isReachable, isLeader: managerStatus.leader },
   };
+}
+
+/** The members of all replicated groups. */
+export async function listMembers({ control, call }: Connection): Promise<readonly MemberSummary[]> {
+  const { services } = await control.listServices({ filters: { labels: { [MEMBER_OF_LABEL]: '' } } }, call);
+  if (services.length === 0) return [];
+  const { tasks } = await control.listTasks({ filters: { serviceIds: services.map(({ id }) => id) } }, call);
+  const running = tasks.filter((task) => isRunnable(task) && taskState(task) === TaskState.RUNNING);
+  return services.flatMap((service) => {
+    const own = running.filter(({ serviceId }) => serviceId === service.id);
+    const member = { group: memberKeyOf(service) ?? '', name: nameOf(service) };
+    return Array.from({ length: memberCount(service) }, (_, at) => ({ ...member, nodeId: own[at]?.nodeId }));
+  });
 }
 
 function peerOf(node: Node): Peer {

@@ -1,6 +1,6 @@
 import { argv, commandLine } from '../../../base/index.js';
 import { isInSwarm, nodeIdOf } from './checks.js';
-import type { Build, Facts, NodeSummary } from './machine.js';
+import type { Build, Facts, MemberSummary, NodeSummary } from './machine.js';
 import { INSTALLED } from './survey.js';
 
 /** What an upgrade makes of a machine. */
@@ -53,6 +53,17 @@ export function quorumObstacle(facts: Facts, nodes: readonly NodeSummary[] | und
   if (away.length === 0 || !managers.some((one) => one.id === id && !away.includes(one))) return undefined;
   if (managers.length - away.length - 1 > managers.length / 2) return undefined;
   return `the swarm would lose its quorum, because it does not reach ${away.map(({ name }) => name).join(', ')}`;
+}
+
+/** Why a replicated group cannot do without its member on this machine. */
+export function memberObstacle(facts: Facts, members: readonly MemberSummary[]): string | undefined {
+  // A swarmd that does not answer serves no member, and the upgrade may be its repair.
+  if (facts.docker?.state !== 'active') return undefined;
+  for (const own of members.filter(({ nodeId }) => nodeId === facts.docker?.nodeId)) {
+    const missing = members.find(({ group, nodeId }) => group === own.group && nodeId === undefined);
+    if (missing !== undefined) return `it runs ${own.name}, whose group lacks ${missing.name}`;
+  }
+  return undefined;
 }
 
 /** The number of managers, if they are so few that the restart of this machine pauses the swarm. */

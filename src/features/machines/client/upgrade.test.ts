@@ -77,6 +77,18 @@ describe('node upgrade', () => {
     expect(fleet.changes.length).toBe(code === 0 ? 2 : 0);
   });
 
+  it('restarts a machine with a member of a replicated group only while the other members are healthy', async () => {
+    swarmOf('m1 m2 m3 w1');
+    const member = (name: string, nodeId?: string) => ({ group: 'shop/db', name, nodeId });
+    fleet.members = [member('db1', 'm1'), member('db2', 'm2'), member('db3')];
+    expect(await run('node upgrade m2', 1)).toContain('m2 was not restarted: it runs db2, whose group lacks db3');
+    expect(fleet.changes).toEqual([]);
+    await run('node upgrade m3');
+    fleet.members = [member('db1', 'm1'), member('db2', 'm2'), member('db3', 'm3')];
+    await run('node upgrade m2');
+    expect(fleet.changes).toEqual(['m3 install', 'm3 restart', 'm2 install', 'm2 restart']);
+  });
+
   it('looks at the quorum again just before the restart', async () => {
     const machine = swarmOf('m1 m2 m3');
     const install = machine('m2').install.bind(machine('m2'));

@@ -1,15 +1,16 @@
 import { Code, errorText, refusal, SwarmError } from '../../../base/index.js';
 import type { Connection, Report } from '../../connection.js';
 import { machineProblems, nodeIdOf } from './checks.js';
-import type { Build, Facts, Machine, Workstation, NodeSummary, PackageFile } from './machine.js';
+import type { Build, Facts, Machine, MemberSummary, Workstation, NodeSummary, PackageFile } from './machine.js';
 import { choosePackage } from './packages.js';
 import type { SshTarget } from './ssh-target.js';
 import { ChecksFailed, waitUntilClear, type MachineEvent } from './steps.js';
-import { summaryOf } from './swarm-view.js';
+import { listMembers, summaryOf } from './swarm-view.js';
 import {
   absenceOf,
   kindOf,
   managersIfPaused,
+  memberObstacle,
   newerRelease,
   quorumObstacle,
   rankOf,
@@ -20,6 +21,8 @@ import {
 /** Several elections fit into each. */
 const QUORUM_TIMEOUT_MS = 30_000;
 const RETURN_TIMEOUT_MS = 120_000;
+/** For a member of a replicated group to get healthy, as after the upgrade of its machine. */
+const MEMBERS_TIMEOUT_MS = 120_000;
 
 export interface UpgradeRequest {
   readonly targets: readonly SshTarget[];
@@ -213,10 +216,35 @@ class Upgrade {
       const remedy = 'bring all managers back, or remove those that are lost, and run the same command again';
       throw refusal(`${machine.target.text} was not restarted: ${obstacle}: ${remedy}`);
     }
+    await this.#checkMembers(machine, facts);
     const managers = managersIfPaused(facts, nodes);
     if (managers === undefined || this.#isPauseAccepted) return;
     await this.deps.confirm({ kind: 'pause', managers });
     this.#isPauseAccepted = true;
+  }
+
+  async #checkMembers(machine: Machine, facts: Facts): Promise<void> {
+    const obstacle = await waitUntilClear(this.connection, MEMBERS_TIMEOUT_MS, async () => {
+      const members = await this.#members();
+      if (members !== undefined) return memberObstacle(facts, members);
+      // Without a leader, the quorum decides.
+      return (await this.#nodes()) === undefined ? undefined : 'the members of replicated groups cannot be listed';
+    });
+    if (obstacle === undefined) return;
+    const remedy = 'see swarmctl cluster doctor, repair or remove that member, and run the same command again';
+    throw refusal(`${machine.target.text} was not restarted: ${obstacle}: ${remedy}`);
+  }
+
+  async #members(): Promise<readonly MemberSummary[] | undefined> {
+    for (const manager of this.#managers) {
+      const members = await manager.members();
+      if (members !== undefined) return members;
+    }
+    if (this.#managers.size > 0 || !this.isConnected) return undefined;
+    return await listMembers(this.connection).catch(() => {
+      this.connection.signal.throwIfAborted();
+      return undefined;
+    });
   }
 
   async #awaitReturn(machine: Machine, build: Build, key: string): Promise<void> {

@@ -1,6 +1,16 @@
-import { isDown, isRunnable, NodeSpec_Availability, TaskState, taskState, type Task } from '../../../api/index.js';
+import {
+  isDown,
+  isRunnable,
+  nameOf,
+  NodeSpec_Availability,
+  TaskState,
+  taskState,
+  type Task,
+} from '../../../api/index.js';
 import { pollUntil } from '../../../base/index.js';
 import { DRAIN_LABEL, movedFrom } from '../../../specs/labels.js';
+import { membersWith, memberWords, missingBeside, type SwarmObjects } from '../../../specs/member-health.js';
+import { MEMBER_OF_LABEL, memberOf } from '../../../specs/members.js';
 import { pollBy, type Connection, type Report } from '../../connection.js';
 import { whyTasksWait } from '../model/index.js';
 
@@ -49,7 +59,7 @@ async function drainStateOf(connection: Connection, nodeId: string): Promise<Dra
   const serviceIds = [...new Set(staying.map(({ serviceId }) => serviceId))].filter((id) => id !== '');
   const [replacements, waiting] = await Promise.all([
     newestReplacements(connection, staying, serviceIds),
-    waitingServices(connection, serviceIds),
+    waitingServices(connection, staying, serviceIds),
   ]);
   const inProgress = replacements.filter(
     (task) => task.desiredState <= TaskState.RUNNING && taskState(task) <= TaskState.RUNNING,
@@ -60,13 +70,33 @@ async function drainStateOf(connection: Connection, nodeId: string): Promise<Dra
 }
 
 /** Why the drain moves no task of some replicated services now. */
-async function waitingServices({ control, call }: Connection, idPrefixes: string[]): Promise<readonly string[]> {
+async function waitingServices(
+  connection: Connection,
+  staying: readonly Task[],
+  idPrefixes: string[],
+): Promise<readonly string[]> {
   if (idPrefixes.length === 0) return [];
-  const { services } = await control.listServices({ filters: { idPrefixes } }, call);
+  const { services } = await connection.control.listServices({ filters: { idPrefixes } }, connection.call);
+  const swarm = services.some((service) => memberOf(service) !== undefined) ? await listMembers(connection) : undefined;
   return services.flatMap((service) => {
+    const members = swarm === undefined ? [] : membersWith(service, swarm);
+    const [missing] = staying.flatMap((task) => missingBeside(task, members) ?? []);
+    if (missing !== undefined) return `${nameOf(service)} waits for ${memberWords(missing)}`;
     const reason = service.spec?.mode.case === 'replicated' ? whyTasksWait(service) : undefined;
     return reason === undefined ? [] : `${service.spec?.annotations?.name} stays because ${reason}`;
   });
+}
+
+/** What tells the health of all replicated groups. */
+async function listMembers({ control, call }: Connection): Promise<SwarmObjects> {
+  const { services } = await control.listServices({ filters: { labels: { [MEMBER_OF_LABEL]: '' } } }, call);
+  const { tasks } = await control.listTasks({ filters: { serviceIds: services.map(({ id }) => id) } }, call);
+  const { nodes } = await control.listNodes({}, call);
+  return {
+    services: () => services,
+    tasksOf: (id) => tasks.filter(({ serviceId }) => serviceId === id),
+    nodes: () => nodes,
+  };
 }
 
 /** The newest replacement of each task that has any. It may have failed. */

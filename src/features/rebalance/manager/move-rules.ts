@@ -17,6 +17,7 @@ import {
 import { asCopyOf } from '../../../manager/orchestrator/task.js';
 import { keptMountsOf } from '../../../specs/kept-mounts.js';
 import { MOVE_LABEL, MOVE_REASON_LABEL, movedFrom } from '../../../specs/labels.js';
+import { memberOf } from '../../../specs/members.js';
 import { updateWait } from '../../../specs/waits.js';
 import { isHeld } from '../../automation/model/index.js';
 import { staysWithData, unlabelledPatterns } from '../../data/model/index.js';
@@ -46,7 +47,7 @@ export type MoveStep =
 
 /** Whether the new task may run at the same time as the old one. */
 export function isStartFirst(service: Service): boolean {
-  if (keepsAddress(service.spec?.task)) return false;
+  if (keepsAddress(service.spec?.task) || memberOf(service) !== undefined) return false;
   switch (service.spec?.annotations?.labels[MOVE_ORDER_LABEL]) {
     case 'start-first':
       return true;

@@ -14,6 +14,7 @@ import {
 } from '../../../api/index.js';
 import { monotonicAt, newId, type Instant, type Logger, type Pace, type Random } from '../../../base/index.js';
 import { DRAIN_LABEL, isDrainingSafely, movedFrom } from '../../../specs/labels.js';
+import { membersWith, missingBeside, objectsIn, stopsInPlace } from '../../../specs/member-health.js';
 import { isLive } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { taskWait, updateWait } from '../../../specs/waits.js';
@@ -35,6 +36,9 @@ import {
 
 /** Pause before a task is moved again after its move has failed or was given up. */
 const BACK_OFF_MS = 60_000;
+
+/** How often a drain looks whether the other members of a replicated group are healthy again. */
+const MEMBERS_POLL_MS = 1_000;
 
 export interface MoveOptions {
   readonly reason: MoveReason;
@@ -63,6 +67,7 @@ export class Moves {
   readonly #backOffUntilMs = new Map<string, number>();
   /** Budgets of services with moves in progress. */
   readonly #budgets = new Map<string, number>();
+  #awaitsMembers = false;
 
   constructor({ random, log }: { readonly random: Random; readonly log: Logger }) {
     this.#random = random;
@@ -111,6 +116,7 @@ export class Moves {
       if (untilMs > monotonicMs) ends.push(untilMs);
       else this.#backOffUntilMs.delete(key);
     }
+    if (this.#awaitsMembers && this.isBusy) ends.push(monotonicMs + MEMBERS_POLL_MS);
     return ends.length === 0 ? undefined : Math.min(...ends);
   }
 
@@ -128,6 +134,7 @@ export class Moves {
       batch.update((tx) => this.#advanceOne(tx, replacementId, now));
       if (pace.isDue()) await pace.rest();
     }
+    this.#awaitsMembers = false;
     for (const nodeId of this.#draining) {
       const tasks = batch.update((tx) => this.#tasksToMove(tx, nodeId));
       for (const task of tasks) {
@@ -169,7 +176,7 @@ export class Moves {
       canSpareOne:
         old === undefined ||
         taskState(old) !== TaskState.RUNNING ||
-        (service !== undefined && this.#canSpareOne(tx, service)),
+        (service !== undefined && this.#canSpareOne(tx, service) && !awaitsMembers(tx, old)),
       isLate: now.monotonicMs >= giveUpAtMs(known),
     });
     switch (step) {
@@ -213,8 +220,10 @@ export class Moves {
       return [];
     }
     const staying = tx.find('task', by.node(nodeId)).filter((task) => isToLeave(tx, task));
-    if (staying.length === 0) tx.update('node', withoutLabel(node, NodeSpec_Availability.DRAIN));
-    return staying.filter((task) => !this.#leaving.has(task.id));
+    const moving = staying.filter((task) => !stopsWithNode(tx, task));
+    if (staying.some((task) => awaitsMembers(tx, task))) this.#awaitsMembers = true;
+    else if (moving.length === 0) tx.update('node', withoutLabel(node, NodeSpec_Availability.DRAIN));
+    return moving.filter((task) => !this.#leaving.has(task.id));
   }
 
   #add(replacement: Task, now: Instant): void {
@@ -256,6 +265,16 @@ function isToLeave(tx: ReadTransaction, task: Task): boolean {
   if (taskWait(task) !== undefined) return false;
   const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
   return (mode === 'replicated' || mode === 'replicatedJob' || mode === 'globalJob') && isLive(task);
+}
+
+function stopsWithNode(tx: ReadTransaction, task: Task): boolean {
+  const service = tx.get('service', task.serviceId);
+  return service?.spec?.mode.case === 'replicated' && stopsInPlace(service, task, objectsIn(tx));
+}
+
+function awaitsMembers(tx: ReadTransaction, task: Task): boolean {
+  const service = tx.get('service', task.serviceId);
+  return service !== undefined && missingBeside(task, membersWith(service, objectsIn(tx))) !== undefined;
 }
 
 function isLost(node: Node | undefined): boolean {

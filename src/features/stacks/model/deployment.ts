@@ -52,6 +52,11 @@ export function isInTheWay(deployment: Deployment): boolean {
   return cameWhole(deployment) && !isFinished(deployment) && !isStalled;
 }
 
+/** Whether the service counts as done although it waits for a node that is down or drained. Its reason names that. */
+export function lacksNode({ state, reason }: DeployedService): boolean {
+  return state === DONE && reason !== '';
+}
+
 /** Whether the service should have running tasks, and has none of any version. */
 export function runsNothing({ isJob, state, wanted, running, runningOld }: DeployedService): boolean {
   return !isJob && state !== DONE && wanted > 0 && running + runningOld === 0;

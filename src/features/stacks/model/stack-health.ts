@@ -21,6 +21,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { cached } from '../../../base/index.js';
+import { hasRunBefore, replicasWithoutNode } from '../../../specs/awaited-nodes.js';
 import { staysComplete } from '../../../specs/completion.js';
 import { replicasOf, THRESHOLDS, uptimeMs } from '../../../specs/replicas.js';
 import { isHalted } from '../../../specs/stops.js';
@@ -48,8 +49,13 @@ export function runningMs(tx: ReadTransaction, service: Service, nowMs: number):
   const done = all.filter((task) => isComplete(task) && taskDigest(task.spec) === taskDigest(service.spec?.task));
   const filled = new Set([...tasks, ...done].map(({ slot }) => slot));
   if (mode?.case === 'replicated' && filled.size < Number(mode.value.replicas)) return -1;
-  if (tasks.some((task) => taskState(task) !== TaskState.RUNNING)) return -1;
-  return tasks.reduce((least, task) => Math.min(least, lifeMs(task, nowMs)), Infinity);
+  // A lost node is not the fault of a version that has run.
+  const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
+  const excused = replicasWithoutNode(service, all, () => tx.find('node', by.all()))
+    .filter((replica) => tasks.some(isRunning) || hasRunBefore(service, replica, nowMs))
+    .flatMap(({ live }) => live);
+  if (tasks.some((task) => !isRunning(task) && !excused.includes(task))) return -1;
+  return tasks.filter(isRunning).reduce((least, task) => Math.min(least, lifeMs(task, nowMs)), Infinity);
 }
 
 /**

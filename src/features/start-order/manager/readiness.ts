@@ -5,7 +5,6 @@ import {
   hasRolledItselfBack,
   imageOfSpec,
   isComplete,
-  isDown,
   isJob,
   isPaused,
   isRunnable,
@@ -13,7 +12,7 @@ import {
   NodeSpec_Availability,
   RestartPolicy_RestartCondition,
   TaskState,
-  taskState,
+  updatedMs,
   type Service,
   type Task,
 } from '../../../api/index.js';
@@ -21,11 +20,15 @@ import { jobSlotState } from '../../../manager/orchestrator/job-progress.js';
 import { isPerNode, jobIteration, replicas } from '../../../manager/orchestrator/mode.js';
 import { groupTasks, lastTask, type Slot } from '../../../manager/orchestrator/slot.js';
 import { isInvalidNode, isUp, slotKey } from '../../../manager/orchestrator/task.js';
+import { hasRunBefore, replicasWithoutNode } from '../../../specs/awaited-nodes.js';
 import { staysComplete } from '../../../specs/completion.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
+import { hasMajority, membersWith, objectsIn } from '../../../specs/member-health.js';
+import { memberOf } from '../../../specs/members.js';
+import { isLive } from '../../../specs/replicas.js';
 import { hasStopPhase, isStopped } from '../../../specs/stops.js';
 import type { DirtyCheck } from '../../../specs/task-dirty.js';
-import { awaitsHealth, updateWait, type Obstacle, type Wait } from '../../../specs/waits.js';
+import { awaitsHealth, updateWait, waitOf, type Obstacle, type Wait } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isPatient, isSameImage, upstreamOf, waitFor, type Upstream } from '../model/index.js';
 
@@ -65,22 +68,27 @@ function obstacleIn(
   if (service.spec?.annotations?.labels[CRON_LABEL] !== undefined) return 'cron';
   if (hasStopPhase(service)) return isStopped(service) ? 'stopped' : 'busy';
   const tasks = waiter.tx.find('task', by.service(service.id));
-  if (isJob(service)) return jobObstacle(service, tasks, waiter);
-  const obstacle = serviceObstacle(service, tasks, waiter);
-  if (obstacle !== 'busy' || !isStartEnough) return obstacle;
-  return hasStarted(service, tasks, waiter) || lacksOnlyNodes(service, tasks, waiter) ? undefined : obstacle;
+  const obstacle = isJob(service) ? jobObstacle(service, tasks, waiter) : serviceObstacle(service, tasks, waiter);
+  if (obstacle !== 'busy') return obstacle;
+  if (isStartEnough && !isJob(service) && hasStarted(service, tasks, waiter)) return undefined;
+  return lacksOnlyNodes(service, tasks, waiter, isStartEnough) ? undefined : obstacle;
 }
 
-/** Whether this version has started in all replicas, and some have lost their node since. A hotfix must not wait for that. */
-function lacksOnlyNodes(service: Service, tasks: readonly Task[], { tx, check }: Waiter): boolean {
-  if (isPerNode(service) || isUpdating(service)) return false;
-  const started = tasks.filter((task) => {
-    const node = tx.get('node', task.nodeId);
-    const isLost = (node === undefined || isDown(node)) && taskState(task) >= TaskState.RUNNING;
-    const isWaitedFor = () => tasks.some((one) => one.slot === task.slot && isRunnable(one) && one.nodeId === '');
-    return (isUp(task) || (isLost && task.nodeId !== '' && isWaitedFor())) && !check.isDirty(service, task, node);
-  });
-  return new Set(started.map(({ slot }) => slot)).size >= replicas(service);
+/**
+ * Whether the service only waits for nodes that are down or drained, and the waiting one can do without them: it needs
+ * no more than an earlier start, or other replicas or members serve it.
+ */
+function lacksOnlyNodes(service: Service, tasks: readonly Task[], waiter: Waiter, isStartEnough: boolean): boolean {
+  const { tx, check } = waiter;
+  const swarm = objectsIn(tx);
+  const waiting = replicasWithoutNode(service, tasks, swarm.nodes);
+  if (waiting.length === 0 || waitOf(service, tasks) !== undefined) return false;
+  const hasRun = waiting.every((replica) => hasRunBefore(service, replica, updatedMs(waiter.service)));
+  if (isJob(service)) return hasRun && tasks.filter(isLive).length === waiting.length;
+  const up = tasks.filter((task) => isUp(task) && !check.isDirty(service, task, tx.get('node', task.nodeId))).length;
+  if (up + waiting.length < replicas(service) || (up > 0 && isUpdating(service))) return false;
+  if (isStartEnough && hasRun) return true;
+  return memberOf(service) === undefined ? up > 0 : hasMajority(membersWith(service, swarm));
 }
 
 /** Whether all replicas have started, and only their health is open. An update without a health check is waited out. */

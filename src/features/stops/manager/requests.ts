@@ -13,6 +13,7 @@ import { tasksToHalt } from '../../../manager/orchestrator/slot.js';
 import { isUp } from '../../../manager/orchestrator/task.js';
 import { SINCE_0_13 } from '../../../specs/abilities.js';
 import { oneOffOf, runOf } from '../../../specs/job-kinds.js';
+import { memberOf } from '../../../specs/members.js';
 import { managersWithout, olderManagersWords } from '../../../specs/older-managers.js';
 import { isLive } from '../../../specs/replicas.js';
 import { hasStopPhase, isHalted, resumed } from '../../../specs/stops.js';
@@ -22,8 +23,13 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 import { selectServices, type Selection, type Verb } from '../model/verbs.js';
 
+export interface VerbPlan extends Selection {
+  /** Members of replicated groups keep their phase. An update restarts them, one at a time. */
+  readonly rolling: readonly Service[];
+}
+
 /** The services of a request, each with its new phase. */
-export function planVerb(tx: ReadTransaction, verb: Verb, { stack, serviceIds }: StackServicesRequest): Selection {
+export function planVerb(tx: ReadTransaction, verb: Verb, { stack, serviceIds }: StackServicesRequest): VerbPlan {
   const all = servicesOfStack(tx, stack);
   if (all.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} not found: see swarmctl stack ls`);
   const named = serviceIds.map((id) => {
@@ -36,8 +42,10 @@ export function planVerb(tx: ReadTransaction, verb: Verb, { stack, serviceIds }:
   const risks = verb === 'start' ? [] : services.flatMap((service) => failedUpdateRisk(tx, service, stack) ?? []);
   if (verb === 'restart' && risks[0] !== undefined) throw refusal(`nothing was restarted: ${risks[0]}`);
   const jobs = verb === 'stop' ? unfinishedJobs(tx, named.length === 0 ? all : services) : [];
+  const rolling = services.filter((one) => verb === 'restart' && memberOf(one) !== undefined && !hasStopPhase(one));
   return {
-    services: services.map((service) => ({ ...service, stopPhase: phaseAfter(tx, verb, service) })),
+    services: services.map((one) => (rolling.includes(one) ? one : { ...one, stopPhase: phaseAfter(tx, verb, one) })),
+    rolling,
     notes: [...notes, ...risks, ...jobs.map((job) => `job ${job} runs to its end; swarmctl service rm ${job} ends it`)],
   };
 }

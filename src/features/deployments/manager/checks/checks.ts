@@ -2,6 +2,7 @@ import { fullNetworks } from '../full-networks.js';
 import type { Change, Objection, Way } from './change.js';
 import { firstStartVariables } from './first-start-variables.js';
 import { losses } from './losses.js';
+import { weakGroups } from './members.js';
 import { missingObjects } from './missing-objects.js';
 import { clientPasswords, sharedPasswords, unsavedPasswords } from './passwords.js';
 import { secondServers } from './second-servers.js';
@@ -27,6 +28,7 @@ export const CHECKS = {
   'full network': { find: overfilledNetworks, refuses: ['deployment'] },
   'no node': { find: strandedTasks, refuses: ['deployment'] },
   'stopped dependency': { find: stoppedDependencies, refuses: ['deployment'] },
+  'weak group': { find: weakGroups, refuses: [] },
   loss: { find: losses, refuses: [] },
   'unsaved password': { find: unsavedPasswords, refuses: [] },
   'shared password': { find: sharedPasswords, refuses: [] },

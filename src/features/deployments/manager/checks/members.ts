@@ -1,0 +1,28 @@
+import { hasHealthCheck, type Service } from '../../../../api/index.js';
+import { fellowMembers, MEMBER_OF_LABEL, memberCount, memberOf } from '../../../../specs/members.js';
+import { writtenServices, type Change, type Objection } from './change.js';
+
+/** Warns of a replicated group that cannot give what its label promises, when the group is made or changes its size. */
+export function weakGroups(change: Change): readonly Objection[] {
+  // A single update sees a group that is only partly there.
+  if (change.way !== 'deployment') return [];
+  return writtenServices(change).flatMap(({ name, old, next }) => {
+    const group = memberOf(next);
+    const size = sizeOf(next, change.after);
+    const isAsBefore = old !== undefined && memberOf(old) === group && sizeOf(old, change.before) === size;
+    if (group === undefined || isAsBefore) return [];
+    const texts = [
+      size === 1 && `${name} is the only member of ${group}: give the others the same label ${MEMBER_OF_LABEL}`,
+      size === 2 && `${group} has two members, so it loses its majority with either of them: add a third`,
+      size > change.facts.nodes.length &&
+        `${group} has ${size} members, and each needs a node of its own: add nodes, or remove members`,
+      !hasHealthCheck(next.spec?.task) &&
+        `${name} has no health check, so an update cannot tell when it has rejoined ${group}: add one`,
+    ];
+    return texts.filter((text) => text !== false).map((text) => ({ service: name, text }));
+  });
+}
+
+function sizeOf(service: Service, all: readonly Service[]): number {
+  return [service, ...fellowMembers(service, all)].reduce((sum, one) => sum + memberCount(one), 0);
+}

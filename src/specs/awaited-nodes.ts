@@ -1,0 +1,80 @@
+// A node that is down or drained holds up no deployment that does not need it. This file tells which replicas only wait
+// for such a node.
+import {
+  createdMs,
+  isComplete,
+  isDown,
+  isDrained,
+  isJob,
+  nodeName,
+  TaskState,
+  taskState,
+  type Node,
+  type Service,
+  type Task,
+} from '../api/index.js';
+import { pinOf } from './data-pin.js';
+import { memberOf } from './members.js';
+import { replicasOf, type Replica } from './replicas.js';
+import { DirtyCheck, sameProgram } from './task-dirty.js';
+
+/** The swarm forgets the tasks of a node that has been down for a day. Their replacements are a little younger. */
+const FORGOTTEN_MS = 23 * 3_600_000;
+
+/** A replica that has no node, because the one that it needs is unavailable. */
+export interface WaitingReplica extends Replica {
+  /** Such as `node w1, which is down`. */
+  readonly awaited: string;
+}
+
+/** @param nodes all of the swarm. It is called only if a task has found no node. */
+export function replicasWithoutNode(
+  service: Service,
+  tasks: readonly Task[],
+  nodes: () => readonly Node[],
+): readonly WaitingReplica[] {
+  if (!tasks.some(hasNoNode)) return [];
+  const all = nodes();
+  return replicasOf(service, tasks).flatMap((replica) => {
+    const isPending = replica.live.length > 0 && replica.live.every(hasNoNode);
+    const awaited = isPending ? awaitedNode(service, replica, all) : undefined;
+    return awaited === undefined ? [] : { ...replica, awaited };
+  });
+}
+
+/** Whether the service's present program has run in the replica. That of a job must have completed. */
+export function hasRunBefore(service: Service, { tasks, live }: Replica, nowMs: number): boolean {
+  const isProof = (task: Task): boolean =>
+    (isJob(service) ? isComplete(task) : taskState(task) >= TaskState.RUNNING && task.nodeId !== '') &&
+    sameProgram(service.spec?.task, task.spec);
+  return tasks.some(isProof) || (!isJob(service) && live.every((task) => nowMs - createdMs(task) >= FORGOTTEN_MS));
+}
+
+function hasNoNode({ nodeId, status }: Task): boolean {
+  return nodeId === '' && status?.state === TaskState.PENDING && status.err !== '';
+}
+
+function awaitedNode(service: Service, { tasks }: Replica, nodes: readonly Node[]): string | undefined {
+  const nodeOf = (id: string | undefined): Node | undefined => nodes.find((node) => node.id === id);
+  const pin = pinOf(service.spec?.task);
+  if (pin !== '') return nodeOf(pin) === undefined ? 'a node that was removed' : unavailable(nodeOf(pin));
+  const last = nodeOf(tasks.find(({ nodeId }) => nodeId !== '')?.nodeId);
+  return unavailable(last) ?? unavailable(lackingNode(service, nodes));
+}
+
+/** An unavailable node without which the service's placement allows too few tasks. */
+function lackingNode(service: Service, nodes: readonly Node[]): Node | undefined {
+  const { mode, task } = service.spec ?? {};
+  const replicas = mode?.case === 'replicated' ? Number(mode.value.replicas) : 1;
+  const perNode = memberOf(service) === undefined ? Number(task?.placement?.maxReplicas ?? 0n) || replicas : 1;
+  const check = new DirtyCheck();
+  const fitting = nodes.filter((node) => check.fits(service, node));
+  const lacking = fitting.filter((node) => unavailable(node) !== undefined);
+  const needed = Math.ceil(replicas / perNode);
+  return fitting.length >= needed && fitting.length - lacking.length < needed ? lacking[0] : undefined;
+}
+
+function unavailable(node: Node | undefined): string | undefined {
+  if (node === undefined || !(isDown(node) || isDrained(node))) return undefined;
+  return `node ${nodeName(node)}, which is ${isDown(node) ? 'down' : 'drained'}`;
+}

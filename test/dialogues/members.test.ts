@@ -1,0 +1,331 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+
+import { imageOfSpec, isDrained, serviceNameOf, type Task } from '../../src/api/index.js';
+import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
+import { FindingsWatch } from '../../src/features/findings/manager/index.js';
+import { revisionsOf } from '../../src/features/stacks/model/index.js';
+import { isUp } from '../../src/manager/orchestrator/task.js';
+import { by } from '../../src/store/index.js';
+import { ServiceDialogue } from './dialogue.test-helper.js';
+
+const MEMBER = 'healthy com.swarmkit.data=stay com.swarmkit.member-of=db';
+const DEPLOY = 'deploy --timeout 2m';
+
+let dialogue: ServiceDialogue;
+/** The fewest members that have run at one time. */
+let fewest: number;
+
+beforeEach(async () => {
+  dialogue = new ServiceDialogue();
+  await dialogue.start();
+  await run('nodes w1 w2 w3', 'image db:1 start=5s', 'image db:2 start=5s', 'image bad start=5s unhealthy');
+});
+
+afterEach(() => dialogue.stop());
+
+async function run(...commands: readonly string[]): Promise<string> {
+  let output = '';
+  for (const command of commands) output += await dialogue.answer(command);
+  expect(output).not.toMatch(/swarmctl: (?!warning)/);
+  return output;
+}
+
+async function fail(command: string): Promise<string> {
+  const output = await dialogue.answer(command);
+  expect(output).toMatch(/swarmctl: (?!warning)/);
+  return output;
+}
+
+function members(image: string, count = 3, words = ''): string[] {
+  return Array.from({ length: count }, (_, at) =>
+    `declare db${at + 1} ${image} volume=v${at + 1} ${MEMBER} ${words}`.trim(),
+  );
+}
+
+const replicas = (image: string): string =>
+  `declare db ${image} replicas=3 start-first volume=v{{.Task.Slot}} ${MEMBER}`;
+
+function running(prefix = 'shop_db'): readonly Task[] {
+  const tasks = dialogue.world.store.view((tx) => tx.find('task', by.all()));
+  return tasks.filter((task) => isUp(task) && serviceNameOf(task).startsWith(prefix));
+}
+
+const images = (prefix?: string): string[] =>
+  running(prefix)
+    .map(({ spec }) => imageOfSpec(spec))
+    .sort();
+const nodes = (): string[] =>
+  running()
+    .map(({ nodeId }) => nodeId)
+    .sort();
+const nodeOf = (service: string): string => running(`shop_${service}`)[0]?.nodeId ?? '';
+const hasDrained = (id: string): boolean => dialogue.world.store.view((tx) => isDrained(tx.get('node', id)));
+
+/** Counts the members that run from now on. */
+function watch(): void {
+  const { clock } = dialogue.world;
+  const own = dialogue;
+  const look = (): void => {
+    if (own !== dialogue) return;
+    fewest = Math.min(fewest, running().length);
+    clock.setTimer(100, look);
+  };
+  fewest = Infinity;
+  look();
+}
+
+async function findings(): Promise<string> {
+  const { store, clock } = dialogue.world;
+  const found = await dialogue.world.wait(new FindingsWatch({ store, clock, log: SILENT_LOGGER }).list(NEVER));
+  const text = found.map(({ severity, code, what, action }) => `${severity} ${code}: ${what}: ${action}`).join('\n');
+  return text;
+}
+
+describe.each([
+  ['services', members],
+  ['replicas', (image: string) => [replicas(image)]],
+])('a group of %s', (_shape, declare) => {
+  beforeEach(async () => {
+    await run('service create --name other --image web:1 --replicas 5 --constraint node.hostname!=w1');
+    await run(...declare('db:1'), DEPLOY, 'advance 1m');
+    watch();
+  });
+
+  it('runs on different nodes, although one is emptier', () => {
+    expect(nodes()).toEqual(['w1', 'w2', 'w3']);
+  });
+
+  it('is updated, rolled back and restarted one member at a time', async () => {
+    await run(...declare('db:2'), DEPLOY);
+    expect(images()).toEqual(['db:2', 'db:2', 'db:2']);
+    await run('stack rollback shop --yes');
+    expect(images()).toEqual(['db:1', 'db:1', 'db:1']);
+    const before = running().map(({ id }) => id);
+    await run('stack restart shop');
+    expect(running().filter(({ id }) => !before.includes(id))).toHaveLength(3);
+    expect(fewest).toBe(2);
+  });
+
+  it('keeps its turns through elections', async () => {
+    await run(...declare('db:2'), 'deploy --detach');
+    for (let round = 0; round < 10; round++) await run('advance 2s', 'change-leader');
+    await run('advance 1m');
+    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
+  });
+
+  it('loses only one member to a bad version, and takes the correction', async () => {
+    await run(...declare('bad'));
+    await fail(DEPLOY);
+    await run('advance 3m');
+    expect(images()).toEqual(['db:1', 'db:1']);
+    await run(...declare('db:2'), DEPLOY);
+    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
+  });
+
+  it('starts together after a stop', async () => {
+    await run('stack stop shop', 'stack start shop --detach', 'advance 8s');
+    expect(nodes()).toEqual(['w1', 'w2', 'w3']);
+  });
+
+  it('keeps its majority while a node is down, and continues when that is back', async () => {
+    await run('lose w3', 'advance 1m', ...declare('db:2'));
+    expect(await fail(DEPLOY)).toMatch(/waits for member shop_db\S+ on node w3, which is down/);
+    expect(images()).toEqual(['db:1', 'db:1']);
+    await run('return w3', 'advance 1m');
+    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
+  });
+
+  it('has a warning for one missing member, and a critical finding for two', async () => {
+    await run('lose w3', 'advance 3m');
+    const one = await findings();
+    expect(one).toMatch(/warning service-.*2 of the 3 members of db are healthy.*needs no restore.*data assign/);
+    expect(one).not.toMatch(/critical|data restore/);
+    await run('lose w2', 'advance 3m');
+    const two = await findings();
+    expect(two).toMatch(/critical service-.*1 of the 3 members of db is healthy/);
+    expect(two).not.toContain('needs no restore');
+  });
+
+  it('lets a safe drain stop a member only while the others are healthy', async () => {
+    await run('node drain w1 --wait');
+    expect(await fail('node drain w2 --wait --timeout 1m')).toMatch(/waits for member .* on node w1, which is drained/);
+    expect(hasDrained('w2')).toBe(false);
+    await run('node activate w1', 'advance 30s');
+    expect([hasDrained('w2'), nodes(), fewest]).toEqual([true, ['w1', 'w3'], 2]);
+  });
+
+  it('moves a member only to a node without another, and only while the others are healthy', async () => {
+    expect(await fail('node drain w1 --move-data --yes')).toContain('each member of db needs a node of its own');
+    await run('nodes w4', 'lose w3', 'advance 1m');
+    expect(await fail('node drain w1 --move-data --yes')).toContain('its group lacks member');
+    await run('return w3', 'advance 1m', 'node drain w1 --move-data --yes', 'advance 10s');
+    expect([nodes(), fewest]).toEqual([['w2', 'w3', 'w4'], 2]);
+  });
+
+  it('holds up no deployment of an application that needs it healthy while a node is down', async () => {
+    const after = declare('db:1').map((line) => line.split(' ')[1]);
+    const shop = (version: number) => [
+      `image migrate:${version} ends=1s`,
+      `declare migrate migrate:${version} job after=${after.join()}`,
+      `declare web web:${version} after=migrate`,
+    ];
+    await run(...shop(1), DEPLOY, 'lose w3', 'advance 1m');
+    expect(await run(...shop(2), DEPLOY)).toContain('node w3, which is down');
+    expect(images('shop_web')).toEqual(['web:2']);
+    await run('lose w2', 'advance 1m', ...shop(3));
+    await fail(DEPLOY);
+    expect(images('shop_web')).toEqual(['web:2']);
+  });
+});
+
+describe('an update of a group that is not healthy', () => {
+  it('replaces the broken member first', async () => {
+    await run(...members('db:1'), `declare db3 bad volume=v3 ${MEMBER}`);
+    await fail(DEPLOY);
+    watch();
+    await run(...members('db:2'), DEPLOY);
+    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
+  });
+
+  it('reaches the last healthy member, which may be the cause', async () => {
+    await run(...members('bad'), ...members('db:1', 1));
+    await fail(DEPLOY);
+    await run(...members('db:2', 1), 'deploy --detach', 'advance 1m');
+    expect(images()).toEqual(['db:2']);
+  });
+
+  it('leaves the last healthy member alone if the others are lost long after a bad update', async () => {
+    await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 11m');
+    await run(`lose ${nodes()[0]}`, 'advance 5m');
+    expect(images()).toEqual(['db:1']);
+  });
+
+  it('does not take the majority, and tells the way on', async () => {
+    await run(...members('db:1'), `declare db3 bad volume=v3 ${MEMBER}`, 'deploy --detach', 'advance 1m');
+    await run(...members('db:2', 1), 'deploy --detach --take-over', 'advance 2m');
+    const [, command = ''] =
+      /update-waits: .*shop_db3, which is not healthy.*swarmctl (.*)/.exec(await findings()) ?? [];
+    expect(images()).toEqual(['db:1', 'db:1']);
+    await run(command, 'advance 30s');
+    expect(images()).toEqual(['db:1', 'db:2']);
+  });
+
+  it('does without a member on a node that is down if a majority stays', async () => {
+    await run('nodes w4 w5', ...members('db:1', 5), DEPLOY);
+    await run(`lose ${nodeOf('db5')}`, 'advance 1m');
+    watch();
+    await run(...members('db:2', 4), DEPLOY);
+    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2', 'db:2'], 3]);
+  });
+});
+
+describe('mistakes', () => {
+  it('warns of a mistyped name, and treats that service as any other', async () => {
+    const plan = await run(...members('db:1'), `declare db3 db:1 volume=v3 ${MEMBER}b`, 'deploy --plan');
+    expect(plan).toMatch(/shop_db3 is the only member of dbb/);
+    await run(DEPLOY);
+    expect(await fail(`node drain ${nodeOf('db3')} --wait`)).toContain('stay with their data');
+  });
+
+  it('warns of a group of two, and updates it one member at a time', async () => {
+    expect(await run(...members('db:1', 2), 'deploy --plan')).toContain('db has two members');
+    await run(DEPLOY);
+    watch();
+    await run(...members('bad', 2), 'deploy --detach', 'advance 5m');
+    await run(...members('db:2', 2), DEPLOY);
+    expect([images(), fewest]).toEqual([['db:2', 'db:2'], 1]);
+    await run(`lose ${nodeOf('db1')}`, 'advance 3m');
+    expect(await findings()).toMatch(/critical.*1 of the 2 members/);
+  });
+
+  it('lets a member too many wait for a node of its own, also while another is stopped', async () => {
+    const plan = await run(...members('db:1', 4), 'deploy --plan');
+    expect(plan).toMatch(/another member of db is on 3 nodes[^]*db has 4 members, and each needs a node of its own/);
+    await fail(DEPLOY);
+    await run(`stack stop shop ${serviceNameOf(running()[0]!)}`, 'advance 10s');
+    expect(running()).toHaveLength(2);
+    await run('stack start shop --detach', 'nodes w4', 'advance 20s');
+    expect(nodes()).toEqual(['w1', 'w2', 'w3', 'w4']);
+  });
+
+  it('keeps members with their data if they shared a node before the label, and says so', async () => {
+    await run(...members('db:1', 3, 'on=w1').map((line) => line.replace(/ \S+member-of=db/, '')), DEPLOY);
+    await run(...members('db:2'), DEPLOY);
+    expect(nodes()).toEqual(['w1', 'w1', 'w1']);
+    expect(await findings()).toMatch(/members-share-node: .* share w1: .*data move/);
+    expect(await fail('node drain w1 --wait')).toContain('stay with their data');
+  });
+
+  it('waits a moment for members without a health check, and warns of them', async () => {
+    const declare = (image: string) => members(image).map((line) => line.replace(' healthy', ''));
+    expect(await run(...declare('web:1'), 'deploy --plan')).toContain('shop_db1 has no health check');
+    await run(DEPLOY, 'image crash ends=2s exit=1', ...declare('crash'), 'deploy --detach', 'advance 5m');
+    expect(images().filter((image) => image === 'web:1')).toHaveLength(2);
+  });
+
+  it('keeps members apart whose sidecars choose the nodes', async () => {
+    const pair = (n: number) => [
+      `declare a${n} web:1 com.swarmkit.group=g${n}`,
+      `declare db${n} db:1 volume=v${n} ${MEMBER} com.swarmkit.group=g${n}`,
+    ];
+    await run('service create --name other --image web:1 --replicas 9 --constraint node.hostname!=w1');
+    await run(...[1, 2, 3].flatMap(pair), DEPLOY, 'node drain w1 --wait --timeout 1m');
+    expect(nodes()).toEqual(['w2', 'w3']);
+  });
+
+  it('refuses the label on a global service', async () => {
+    const create = 'service create --name db --image db:1 --mode global --label com.swarmkit.member-of=db';
+    expect(await fail(create)).toContain('only a service of the mode replicated');
+  });
+});
+
+describe.each(['lose', 'node drain'])('a stack without members, after "%s" of the node of a service', (verb) => {
+  const FILES = 'volume=files com.swarmkit.data=stay';
+  let home: string;
+
+  beforeEach(async () => {
+    await run('image init ends=1s', `declare init init job ${FILES}`, `declare files files:1 ${FILES} after=init`);
+    await run('declare web web:1', DEPLOY, 'advance 1m');
+    home = nodeOf('files');
+    await run(`${verb} ${home}`, 'advance 1m');
+  });
+
+  it('is deployed with a warning, and its revision counts as good', async () => {
+    const web = 'declare web web:2 after=files com.swarmkit.after.start-only=files';
+    expect(await run(web, DEPLOY, 'advance 1m')).toMatch(new RegExp(`waits for node ${home}, which is (down|drained)`));
+    expect(images('shop_web')).toEqual(['web:2']);
+    expect(dialogue.world.store.view((tx) => revisionsOf(tx, 'shop').at(-1)?.state)).toBe('good');
+  });
+
+  it('is deployed again and again, also after the swarm has forgotten the lost tasks', async () => {
+    await run(
+      'declare files files:1 volume=files com.swarmkit.data=stay',
+      'declare init',
+      `${DEPLOY} --prune`,
+      'advance 25h',
+    );
+    for (const version of [2, 3])
+      await run(`declare web web:${version} after=files com.swarmkit.after.start-only=files`, DEPLOY);
+    expect(images('shop_web')).toEqual(['web:3']);
+  }, 60_000);
+
+  it.each([
+    ['that service', `declare files files:2 ${FILES} after=init`],
+    ['a job that needs the node', `declare init init:2 job ${FILES}`],
+    ['a service that needs it healthy', 'declare web web:2 after=files'],
+  ])('waits for the node if it changes %s, and lets the next deployment pass', async (_what, change) => {
+    await run(change);
+    await fail(DEPLOY);
+    await run('declare web web:3', 'deploy --detach', 'advance 20s');
+    expect(images('shop_web')).toEqual(['web:3']);
+  });
+});
+
+it('deploys a service with one replica on each node while one of them is down', async () => {
+  const web = (image: string) => `declare web ${image} replicas=3 per-node=1`;
+  await run(web('web:1'), DEPLOY, 'lose w3', 'advance 1m');
+  expect(await run(web('web:2'), 'declare front web:1 after=web', DEPLOY)).toContain('lacks a replica on node w3');
+  expect(images('shop_web')).toEqual(['web:2', 'web:2']);
+  await run('return w3', 'advance 1m');
+  expect(images('shop_web')).toEqual(['web:2', 'web:2', 'web:2']);
+});
