@@ -15,7 +15,7 @@ export const LABELS = {
   'member-of': [
     'service',
     USER,
-    'the services of a stack that have the same value are the members of one replicated group, such as `db`',
+    'the services of a stack that have the same value are the members of one [replicated group](members.md), such as `db`',
   ],
   'network-mode': [
     'container',

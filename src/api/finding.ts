@@ -9,7 +9,7 @@ export const SEVERITY_ORDER = ['critical', 'warning', 'note'] as const;
 // biome-ignore format: related codes share a line
 export type FindingCode =
   | 'service-down' | 'service-lacks-tasks' | 'service-failing' | 'service-never-healthy' | 'service-without-node' | 'job-failed' | 'job-waits'
-  | 'update-paused' | 'rollback-paused' | 'update-waits' | 'update-rolled-back' | 'order-failed' | 'order-waits'
+  | 'members-share-node' | 'update-paused' | 'rollback-paused' | 'update-waits' | 'update-rolled-back' | 'order-failed' | 'order-waits'
   | 'takeover-stuck'
   | 'deployment-failed' | 'stack-cannot-go-back' | 'stack-went-back' | 'stack-too-large' | 'traefik-name-taken'
   | 'cron-no-node' | 'cron-failed' | 'cron-skipped' | 'cron-unfinished' | 'on-hold'

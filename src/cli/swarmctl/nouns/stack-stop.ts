@@ -4,6 +4,7 @@ import { readService } from '../../../features/connection.js';
 import { awaitService } from '../../../features/deployments/client/follow-service.js';
 import { sendVerb } from '../../../features/stops/client/send-verb.js';
 import type { Verb } from '../../../features/stops/model/verbs.js';
+import { memberOf } from '../../../specs/members.js';
 import { isStopped } from '../../../specs/stops.js';
 import type { Progress } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
@@ -42,7 +43,10 @@ export function addStopCommands(noun: Noun): void {
 async function follow(session: Session, verb: Verb, ids: string[]): Promise<void> {
   const [view, shown] = [new ProgressView(session.terminal), new Map<string, Progress>()];
   const wait = async (id: string): Promise<void> => {
-    await awaitService(session, id, { aim: 'restart' }, (now) => view.show(...shown.set(id, now).values()));
+    const isUpdated = verb === 'restart' && memberOf(await readService(session, id)) !== undefined;
+    await awaitService(session, id, { aim: isUpdated ? 'rollback' : 'restart' }, (now) =>
+      view.show(...shown.set(id, now).values()),
+    );
     if (isStopped(await readService(session, id)) === (verb === 'stop')) return;
     const text = `service ${shown.get(id)?.name ?? id} was ${verb === 'stop' ? 'started' : 'stopped'} again meanwhile`;
     throw new SwarmError(Code.ABORTED, text);

@@ -136,6 +136,8 @@ async function judged({ control, call, clock }: Connection, deployment: Deployme
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
   return judgeDeployment(deployment, {
     serviceOf: (id) => services.find((service) => service.id === id),
+    // Such a leader updates members all at once.
+    services: () => [],
     tasksOf: (id) => byService.get(id) ?? [],
     nodes: new Map(nodes.map((node) => [node.id, node])),
     nowMs: clock.nowMs(),
