@@ -85,7 +85,8 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
     volume: volumeAccess(executor, inspector, (name, pull, signal) => cleaner?.fetching(name, pull, signal) ?? pull()),
   };
   let tunnels: AgentTunnels | undefined;
-  const labelDelayMs = (): number => (cleaner?.isPruning ? Infinity : (tunnels?.graceMs ?? 0));
+  const labelDelayMs = (): number =>
+    cleaner?.isPruning ? Infinity : Math.max(tunnels?.graceMs ?? 0, logs?.graceMs ?? 0);
   const disk = new DiskWatch(deps, labelDelayMs);
   const failure = new FailureLabel(deps);
   const containers = executor.localVolumes?.containers;

@@ -70,6 +70,21 @@ export class DockerClient {
     return (answer as { readonly Warnings: readonly string[] | null }).Warnings ?? [];
   }
 
+  /** `docker service logs --follow`: the frames of the answer. */
+  async *followLogs(service: string, query: Record<string, string>, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    const answer = await this.#router.handle({
+      method: 'GET',
+      path: `/services/${service}/logs`,
+      query: new URLSearchParams({ stdout: '1', follow: '1', ...query }),
+      headers: new Map(),
+      body: async () => new Uint8Array(),
+      chunks: () => ReadableStream.from([]),
+      signal,
+    });
+    if (isPassOn(answer)) throw new Error('the request is for an engine');
+    yield* answer.body as AsyncIterable<Uint8Array>;
+  }
+
   async #request(method: string, path: string, query: Record<string, string> = {}, body?: unknown): Promise<unknown> {
     const bytes = new TextEncoder().encode(body === undefined ? '' : printJson(body));
     const answer = this.#router.handle({

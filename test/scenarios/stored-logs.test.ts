@@ -1,78 +1,14 @@
-import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, utimesSync, writeFileSync } from 'node:fs';
 
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 
-import { create as createMessage, isRunnable, LogStream, ServiceSchema, StoredLogs } from '../../src/api/index.js';
-import { canceled, NEVER } from '../../src/base/index.js';
-import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
+import { create as createMessage, ServiceSchema, StoredLogs } from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
 import { SWARM_KEYS_PREFIX } from '../../src/features/backups/model/swarm-repository.js';
-import { logFile } from '../../src/platform/log-store/log-file.js';
 import { createClient } from '../../src/rpc/index.js';
-import { SimCluster } from '../../src/sim/cluster.js';
-import { CONTROL_SOCKET, PRESENT, type SimMachine } from '../../src/sim/machine.js';
-import { by } from '../../src/store/index.js';
+import { CONTROL_SOCKET } from '../../src/sim/machine.js';
+import { begin, SHOP, textsOf } from './logging-swarm.js';
 import { operated } from './operated-swarm.js';
-import { PrintedLog } from './printed-log.js';
-
-const SHOP = 'com.docker.stack.namespace=shop';
-
-const textsOf = (out: string): string => out.replace(/.*❯ /g, '').trim().replaceAll('\n', ' ');
-
-/** `shop_web` runs on a worker, and `shop_db` on the manager. */
-async function begin({ workerStores = true } = {}) {
-  const directory = mkdtempSync(`${tmpdir()}/stored-logs-`);
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const cluster = new SimCluster({ seed: 1 });
-  const [disk, printed] = [{ hasSpace: true }, new Map<string, PrintedLog>()];
-  const logOf = (id: string) => printed.set(id, printed.get(id) ?? new PrintedLog(cluster.clock)).get(id) as PrintedLog;
-  const add = async (name: string, stores: boolean, start: () => SimMachine) => {
-    const store = logFile(`${directory}/${name}`, cluster.clock, () => disk.hasSpace);
-    onTestFinished(() => store.close());
-    cluster.program = (options, deps) => PRESENT(options, { ...deps, ...(stores && { openLogs: () => store }) });
-    const machine = start();
-    const { intercept } = machine.executor;
-    machine.executor.intercept = (controller) => {
-      intercept?.(controller);
-      const { clock } = machine.life ?? cluster;
-      controller.logs = (options, signal) => logOf(controller.task.id).read(options, clock, signal);
-    };
-    await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
-    return { machine, store };
-  };
-  await add('manager', true, () => cluster.addManager());
-  const { machine: worker, store } = await add('worker', workerStores, () => cluster.addWorker());
-  const start = (command: string) => {
-    const shell = Object.assign(new TestWorld(), { clock: cluster.clock });
-    shell.terminal.input = 'data';
-    shell.channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
-    return { ended: shell.run(command), interrupt: () => shell.interrupt.abort(canceled('swarmctl')) };
-  };
-  const run = (command: string) => cluster.wait(start(command).ended, 120_000);
-  const ok = async (command: string) => {
-    const result = await run(command);
-    expect(result.code, result.err).toBe(0);
-    await cluster.step(1_000);
-    return { ...result, out: textsOf(result.out) };
-  };
-  const create = (name: string, flags: string) =>
-    ok(`service create --name shop_${name} --image a --label ${SHOP} ${flags} --detach`);
-  await create('web', '--constraint node.role==worker');
-  await create('db', '--constraint node.role==manager');
-  const log = (name: string): PrintedLog => {
-    const tasks = cluster.store.view((tx) => tx.find('task', by.all())).filter(isRunnable);
-    return logOf(
-      tasks.find((task) => task.serviceAnnotations?.name.startsWith(`shop_${name}`))?.id ?? expect.unreachable(),
-    );
-  };
-  const print = async (name: string, ...texts: string[]): Promise<void> => {
-    for (const text of texts) log(name).print(text, text.startsWith('e') ? LogStream.STDERR : LogStream.STDOUT);
-    await cluster.step(2_000);
-  };
-  const logs = async (args = '') => (await ok(`stack logs shop ${args}`)).out;
-  const now = () => new Date(cluster.clock.nowMs() - 1).toISOString();
-  return { cluster, worker, store, directory, disk, start, run, ok, create, log, print, logs, now };
-}
 
 it.each([true, false])(
   'searches both streams of all nodes in order of time (the worker stores: %s)',

@@ -55,7 +55,11 @@ export interface Controller {
    * The task's output, in order. With `follow` it ends when the task has ended and all is read, otherwise at the
    * current end.
    */
-  logs?(options: LogSubscriptionOptions, signal: AbortSignal): AsyncIterable<ControllerLogMessage>;
+  logs?(
+    options: LogSubscriptionOptions,
+    signal: AbortSignal,
+    observer?: LogObserver,
+  ): AsyncIterable<ControllerLogMessage>;
   /** Replaces the file with the routes of a started task of the swarm's proxy, beside the other operations. */
   writeRoutes?(text: string): Promise<void>;
   /**
@@ -76,6 +80,14 @@ export type AccessAction = Exclude<TaskAccess['action'], { readonly case: undefi
 
 /** A line of output, before the agent adds the task's context. */
 export type ControllerLogMessage = Pick<LogMessage, 'timestamp' | 'stream' | 'attrs' | 'data'>;
+
+/** A reader that stores a log. It learns which lines are missing, and may get new lines up to a minute late. */
+export interface LogObserver {
+  /** Called before the lines that follow the gap. */
+  addGap(gap: { readonly fromMs: number; readonly toMs: number; readonly reason: string }): Promise<void>;
+  /** Says whether the log of a running task is so damaged that its new lines cannot be read. */
+  setUnreadable(isUnreadable: boolean): void;
+}
 
 /** The reason why a task ended: a non-zero exit code, a signal or a failed health check. Fatal for the task. */
 export class ExitError extends SwarmError {

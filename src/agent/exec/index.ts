@@ -6,6 +6,7 @@ export * from './health.js';
 export * from './images.js';
 export * from './joined-network.js';
 export type * from './local-volumes.js';
+export * from './log-deadline.js';
 export * from './log-selection.js';
 export * from './log-throttle.js';
 export type * from './mounted-files.js';

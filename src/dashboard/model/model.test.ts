@@ -31,6 +31,7 @@ describe('texts', () => {
 
   test('of logs lose colours and control characters, never markup', () => {
     expect(plainLine('\u001b[31m<b>red</b>\u001b[0m\u0007\u001b]0;title\u0007\tx')).toBe('<b>red</b>\tx');
+    expect(plainLine('progress 10%\rprogress 99%\rdone\r\u001b[0m')).toBe('done');
   });
 });
 

@@ -140,7 +140,7 @@ function Top({ route, live }: { readonly route: Route; readonly live: Live }): J
         <input
           type="search"
           id="filter"
-          placeholder={`Filter, such as ${example}`}
+          placeholder={view === 'logs' ? 'Filter the lines shown' : `Filter, such as ${example}`}
           aria-label="Filter"
           value={query.get('filter') ?? ''}
           onInput={change}

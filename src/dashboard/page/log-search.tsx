@@ -44,9 +44,15 @@ export function SearchForm({
         Until <input name="until" type="datetime-local" step={1} defaultValue={localTime(query.get('until'))} />
       </label>
       <label>
-        Text <input name="grep" autocapitalize="off" defaultValue={query.get('grep') ?? ''} />
+        Text{' '}
+        <input
+          name="grep"
+          placeholder="in all stored lines"
+          autocapitalize="off"
+          defaultValue={query.get('grep') ?? ''}
+        />
       </label>
-      <button type="submit">Search</button>
+      <button type="submit">Search stored logs</button>
     </form>
   );
 }

@@ -7,7 +7,7 @@ import type { LinkFault, StackRow } from '../model/inventory.js';
 import { stackHref } from '../model/route.js';
 import type { ServiceRow } from '../model/rows.js';
 import { listedServices, runsOf, serviceKind } from '../model/service-state.js';
-import { count, duration } from '../model/text.js';
+import { count, dateText } from '../model/text.js';
 import { taskLabel, type OpenFinding } from '../model/verdict.js';
 import { Asked } from './asked.js';
 import { Deployments, useStackDetail } from './deployments.js';
@@ -112,7 +112,7 @@ function revisionText({ present, revisions }: StackRow): string {
 }
 
 function previewText(expiresMs: number, nowMs: number): string {
-  return `a preview that ${expiresMs > nowMs ? `expires in ${duration(expiresMs - nowMs)}` : 'has expired'}`;
+  return `a preview that ${expiresMs > nowMs ? `expires on ${dateText(expiresMs)}` : 'has expired'}`;
 }
 
 export function Stack(props: ObjectProps): JSX.Element {

@@ -9,10 +9,12 @@ import {
   LogStream,
   type LogMessage,
   type LogSelector,
+  type SubscribeLogsRequest,
   type SubscribeLogsRequestSchema,
   type Task,
 } from '../../api/index.js';
 import { concatBytes, errorText, onAbort, sleep, SwarmError } from '../../base/index.js';
+import { subscribedLines } from '../../features/logs/client/follow-logs.js';
 import {
   ApiError,
   looseBoolean,
@@ -163,9 +165,11 @@ async function* logChunks(
   given: LogOptions,
   tty: boolean,
 ): AsyncIterable<Uint8Array> {
-  const { manager } = managerCall(context, request);
+  const { signal } = request;
+  const open = (next: SubscribeLogsRequest) =>
+    managerCall(context, request).manager.logs.subscribeLogs(next, { signal });
   try {
-    for await (const { messages } of manager.logs.subscribeLogs(subscribe, { signal: request.signal })) {
+    for await (const messages of subscribedLines(open, subscribe, context.clock, signal)) {
       // A line may arrive for a thousand clients at once. Each gets it in a turn of its own, and what arrives until
       // then in its next one, so that other calls do not wait for all of them.
       await sleep(context.clock, 0, request.signal);

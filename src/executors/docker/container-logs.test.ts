@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { NEVER } from '../../base/index.js';
+import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { SimClock } from '../../sim/index.js';
 import { ContainerLog } from './container-logs.js';
 import type { Engine } from './engine.js';
@@ -16,11 +17,11 @@ it('a line reaches each follower of a container in a turn of its own', async () 
       yield Buffer.concat([Buffer.from([1, 0, 0, 0, 0, 0, 0, line.length]), line]);
     },
   };
-  const selection = { stdout: true, stderr: true, follow: true, tail: undefined, sinceMs: 0 };
+  const container = { Id: 'web', Config: { Tty: false } } as ContainerInspect;
   const turnsLeft: number[] = [];
   const followers = Array.from({ length: FOLLOWERS }, async () => {
-    const log = new ContainerLog({ client, clock } as unknown as Engine, 'web', selection);
-    for await (const { data } of log.read(false, NEVER)) {
+    const log = new ContainerLog({ client, clock } as unknown as Engine, container);
+    for await (const { data } of log.read({ follow: true }, NEVER)) {
       expect(Buffer.from(data).toString()).toBe('text\n');
       turnsLeft.push(clock.pendingTimers);
     }

@@ -1,52 +1,58 @@
-import { TimestampSchema, type Timestamp } from '@bufbuild/protobuf/wkt';
+import { TimestampSchema } from '@bufbuild/protobuf/wkt';
 
-import { LogThrottle } from '../../agent/exec/index.js';
-import type { ControllerLogMessage, LogSelection } from '../../agent/exec/index.js';
+import type { ControllerLogMessage } from '../../agent/exec/index.js';
 import { create, LogAttrSchema, LogStream } from '../../api/index.js';
-import { sleep, type Clock } from '../../base/index.js';
-import { logFrames, parseLogLine, rawLines, type Frame, type Query } from '../../platform/docker-client/index.js';
+import { Code, isSwarmError, sleep, type Clock } from '../../base/index.js';
+import {
+  logFrames,
+  parseLogLine,
+  rawLines,
+  type ContainerInspect,
+  type Frame,
+} from '../../platform/docker-client/index.js';
 import { containerPath, type Engine } from './engine.js';
+import type { ContainerState, EngineLog, LogRequest } from './log-reads.js';
 
-/** The output of a container. A second read continues where the first one broke off. */
-export class ContainerLog {
-  readonly #engine: Engine;
-  readonly #name: string;
-  readonly #selection: LogSelection;
-  /** Time of the last line, and the number of lines read with that time. */
-  #time: string | undefined;
-  #lines = 0;
+/** A container's log in the engine's API. */
+export class ContainerLog implements EngineLog {
+  readonly isCostlyToFollow: boolean;
+  readonly #isTerminal: boolean;
 
-  constructor(engine: Engine, name: string, selection: LogSelection) {
-    this.#engine = engine;
-    this.#name = name;
-    this.#selection = selection;
+  constructor(
+    private readonly engine: Engine,
+    private readonly container: ContainerInspect,
+  ) {
+    this.#isTerminal = container.Config.Tty;
+    // Each follower takes a thread and an inotify instance of the engine. Linux allows a user 128 by default.
+    this.isCostlyToFollow = container.HostConfig?.LogConfig?.Type === 'journald';
   }
 
-  /** The existing lines. With `follow`, continues until the container ends. */
-  async *read(tty: boolean, signal: AbortSignal): AsyncGenerator<ControllerLogMessage, void, undefined> {
-    const throttle = new LogThrottle(this.#engine.clock);
-    const { stdout, stderr, follow } = this.#selection;
-    const query = { stdout, stderr, follow, timestamps: true, details: true, ...this.#part() };
-    const path = `${containerPath(this.#name)}/logs`;
-    const answer = this.#engine.client.stream({ method: 'GET', path, query }, signal);
-    const chunks = inTurns(answer, this.#engine.clock, signal);
-    const known = { time: this.#time, lines: this.#lines };
-    for await (const frame of tty ? rawLines(chunks) : logFrames(chunks)) {
-      const message = messageOf(frame);
-      const time = engineTime(message.timestamp);
-      if (time === known.time && known.lines-- > 0) continue;
-      this.#lines = time === this.#time ? this.#lines + 1 : 1;
-      this.#time = time;
-      yield message;
-      await throttle.passed(frame.data.length, signal);
+  async state(signal: AbortSignal): Promise<ContainerState> {
+    const container = await this.engine.find<ContainerInspect>(`${containerPath(this.container.Id)}/json`, signal);
+    return stateOf(container);
+  }
+
+  async *read(request: LogRequest, signal: AbortSignal): AsyncGenerator<ControllerLogMessage, void, undefined> {
+    const { follow = false, tail = 'all', sinceMs = 0 } = request;
+    const since = sinceMs > 0 ? (sinceMs / 1000).toFixed(9) : undefined;
+    const query = { stdout: true, stderr: true, follow, timestamps: true, details: true, tail, since };
+    const path = `${containerPath(this.container.Id)}/logs`;
+    const answer = this.engine.client.stream({ method: 'GET', path, query }, signal);
+    const chunks = inTurns(answer, this.engine.clock, signal);
+    try {
+      for await (const frame of this.#isTerminal ? rawLines(chunks) : logFrames(chunks)) yield messageOf(frame);
+    } catch (error) {
+      // The engine answers with a conflict while it removes the container.
+      const isRemoved = isSwarmError(error, Code.NOT_FOUND) || isSwarmError(error, Code.ALREADY_EXISTS);
+      if (!isRemoved) throw error;
     }
   }
+}
 
-  #part(): Query {
-    if (this.#time !== undefined) return { since: this.#time, tail: 'all' };
-    const { tail = 'all', sinceMs } = this.#selection;
-    return { tail, since: sinceMs === 0 ? undefined : (sinceMs / 1000).toFixed(9) };
-  }
+export function stateOf(container: ContainerInspect | undefined): ContainerState {
+  const status = container?.State.Status;
+  if (status === undefined || status === 'removing' || status === 'dead') return 'removed';
+  return status === 'exited' || status === 'created' ? 'stopped' : 'running';
 }
 
 /**
@@ -62,11 +68,6 @@ async function* inTurns(
     await sleep(clock, 0, signal);
     yield chunk;
   }
-}
-
-/** Formats a time for the engine: seconds with nine decimals. */
-function engineTime(time: Timestamp | undefined): string {
-  return `${time?.seconds ?? 0n}.${String(time?.nanos ?? 0).padStart(9, '0')}`;
 }
 
 function messageOf({ stream, data: line }: Frame): ControllerLogMessage {

@@ -379,7 +379,7 @@ describe('a task in a container', () => {
     const asked: (string | null)[] = [];
     engine.mishap = ({ url = '' }, response) => {
       if (!url.includes('/logs')) return false;
-      asked.push(new URL(url, 'http://engine').searchParams.get('since'));
+      asked.push(new URL(url, 'http://engine').searchParams.get('tail'));
       if (asked.length === 1) response.write(frames('1 a', '2.5 b', '2.5 c'), () => response.destroy());
       else if (asked.length === 2) response.destroy();
       else {
@@ -392,7 +392,7 @@ describe('a task in a container', () => {
     let text = '';
     for await (const { data } of controller.logs(options, NEVER)) text += String(Buffer.from(data)).trim();
     expect(text).toBe('abcde');
-    expect(asked).toEqual([null, '1767225602.500000000', '1767225602.500000000']);
+    expect(asked.slice(0, 3)).toEqual(['all', '1', '1']);
   });
 
   it('ends its log streams when it is closed before it ever ran', async () => {

@@ -11,6 +11,7 @@ import {
   type Controller,
   type ControllerLogMessage,
   type Dependencies,
+  type LogObserver,
   type ReportHealthWait,
 } from '../../agent/exec/index.js';
 import {
@@ -48,7 +49,7 @@ import { hasBoundFiles, removeBoundFiles, StandInFiles, writeBoundFiles } from '
 import { ContainerAccess, copiedPath, errorOutput } from './container-access.js';
 import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';
 import { removeTaskContainer } from './container-files.js';
-import { ContainerLog } from './container-logs.js';
+import { ContainerLog, stateOf } from './container-logs.js';
 import { containerOptions, type ContainerOptions } from './container-options.js';
 import type { EngineNetworks } from './engine-networks.js';
 import { containerPath, type Engine } from './engine.js';
@@ -57,6 +58,8 @@ import { prepareFolders } from './folder-volumes.js';
 import type { Grants } from './grants.js';
 import { checkArchitecture } from './image-fitness.js';
 import { pullImage } from './image-puller.js';
+import { LogReader } from './log-reader.js';
+import { TailHangs } from './log-reads.js';
 import { checkMounts, checkMountVersions, uncreatedSources, volumeRequests } from './mounts.js';
 import { networkMode } from './networks.js';
 import { OneOffClient } from './one-off-client.js';
@@ -70,7 +73,7 @@ import { TaskNetworks } from './task-networks.js';
 
 export const TASK_ID_LABEL = 'com.docker.swarm.task.id';
 
-/** Wait before an interrupted log is read again, in milliseconds. */
+/** How often the follower of a log asks an engine that is away whether the container has started. */
 const LOG_RETRY_MS = 500;
 
 /** The engine reports the end of a container this much later than that of the commands in it, at most. */
@@ -103,6 +106,7 @@ export class DockerController implements Controller {
   readonly #hooks: ReturnType<ContainerOptions['postStartHooks']>;
   readonly #networks: TaskNetworks;
   readonly #shared: SharedNetwork;
+  readonly #tailHangs: TailHangs;
   /** Only for a one-off command. */
   readonly #client: OneOffClient | undefined;
 
@@ -119,6 +123,7 @@ export class DockerController implements Controller {
     this.#grants = grants;
     this.#networks = new TaskNetworks(task, networks, engine);
     this.#shared = new SharedNetwork(task, engine);
+    this.#tailHangs = new TailHangs(engine.clock);
     if (oneOffOf(task.serviceAnnotations) !== undefined) this.#client = new OneOffClient(container.tty, engine.clock);
   }
 
@@ -235,15 +240,14 @@ export class DockerController implements Controller {
   async *logs(
     options: LogSubscriptionOptions,
     signal: AbortSignal,
+    observer?: LogObserver,
   ): AsyncGenerator<ControllerLogMessage, void, undefined> {
     const selection = logSelection(options);
-    const log = new ContainerLog(this.#engine, this.#name, selection);
-    if (selection.follow) {
-      yield* this.#follow(log, signal);
-      return;
-    }
-    const container = await this.#find(signal);
-    if (container !== undefined) yield* log.read(container.Config.Tty, signal);
+    const container = await (selection.follow ? this.#followedContainer(signal) : this.#find(signal));
+    if (container === undefined) return;
+    const log = new ContainerLog(this.#engine, container);
+    const deps = { log, hangs: this.#tailHangs, clock: this.#engine.clock, observer };
+    yield* new LogReader(selection, stateOf(container), deps).lines(signal);
   }
 
   async *access(action: AccessAction, input: AsyncIterable<TunnelPart>, signal: AbortSignal): AsyncIterable<SentPart> {
@@ -267,15 +271,11 @@ export class DockerController implements Controller {
     yield* action.case === 'attach' ? (this.#client?.serve(parts, isUnstarted, signal) ?? parts) : parts;
   }
 
-  /** Containers may survive a restart of the engine, so continue to read their output. */
-  async *#follow(log: ContainerLog, signal: AbortSignal): AsyncGenerator<ControllerLogMessage, void, undefined> {
+  /** Containers may survive a restart of the engine, so a follower waits for the engine too. */
+  async #followedContainer(signal: AbortSignal): Promise<ContainerInspect | undefined> {
     for (;;) {
       try {
-        const started = await this.#whenStarted(signal);
-        if (started === undefined) return;
-        yield* log.read(started.Config.Tty, signal);
-        const container = await this.#find(signal);
-        if (container === undefined || hasEnded(container.State.Status)) return;
+        return await this.#whenStarted(signal);
       } catch (error) {
         if (!isSwarmError(error, Code.UNAVAILABLE)) throw error;
       }

@@ -1,6 +1,12 @@
 import { parseSwitch, StoredLogs } from '../../api/index.js';
 import type { Feature } from '../feature.js';
-import { DAMAGED_LOGS_LABEL, KEEP_LOGS_LABEL, KEEP_LOGS_SIZE_LABEL, LOGS_LABEL } from './model/labels.js';
+import {
+  DAMAGED_LOGS_LABEL,
+  KEEP_LOGS_LABEL,
+  KEEP_LOGS_SIZE_LABEL,
+  LOGS_LABEL,
+  UNREADABLE_LOGS_LABEL,
+} from './model/labels.js';
 
 export const logs: Feature = {
   labels: {
@@ -8,6 +14,7 @@ export const logs: Feature = {
     [KEEP_LOGS_LABEL]: { deploy: 'admin' },
     [KEEP_LOGS_SIZE_LABEL]: { deploy: 'admin' },
     [DAMAGED_LOGS_LABEL]: { deploy: 'admin' },
+    [UNREADABLE_LOGS_LABEL]: { deploy: 'admin' },
   },
   services: () => [{ service: StoredLogs, repeatable: [StoredLogs.method.removeLogs] }],
 };

@@ -88,6 +88,14 @@ describe('streams of the engine', () => {
     );
   });
 
+  it('of a terminal are also split where invalid UTF-8 has made a piece longer', async () => {
+    const time = '2024-05-06T07:08:09.123456789Z  ';
+    const texts = [`\uFFFD${'x'.repeat(16_383)}`, '\uFFFD'.repeat(16_384), 'y'.repeat(16_384), 'end\r\n'];
+    const data = Buffer.from(texts.map((text) => time + text).join(''));
+    const lines = await all(rawLines(pieces(data, [16_420, 16_430, 40_000])));
+    expect(lines.map((line) => parseLogLine(line.data).data.toString())).toEqual(texts);
+  });
+
   it('of JSON are decoded, however the bytes are split', async () => {
     const data = Buffer.from('{"a":1}\r\n\n{"a":"ü"}\n{"a":3}');
     await fc.assert(

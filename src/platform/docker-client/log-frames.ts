@@ -53,12 +53,19 @@ const PIECE_BYTES = 16 * 1024;
 /** Maximum length of a timestamp. */
 const TIME_BYTES_MAX = 40;
 
+/** The driver `json-file` stores each byte that is not valid UTF-8 as U+FFFD, which has three. */
+const STORED_PIECE_BYTES_MAX = 3 * PIECE_BYTES;
+
 /** The end of the first entry in the buffer; undefined until it is known. */
 function entryEnd(buffer: Buffer): number | undefined {
   const lineEnd = buffer.indexOf(0x0a);
-  const pieceEnd = textStart(buffer) + PIECE_BYTES;
-  if (lineEnd > pieceEnd || (lineEnd === -1 && buffer.length > pieceEnd)) {
-    if (timeEnd(buffer, pieceEnd) !== undefined) return pieceEnd;
+  const start = textStart(buffer);
+  if ((lineEnd === -1 ? buffer.length : lineEnd) > start + PIECE_BYTES) {
+    if (timeEnd(buffer, start + PIECE_BYTES) !== undefined) return start + PIECE_BYTES;
+    // A piece that has grown ends where its timestamp and attributes are repeated.
+    const nextPiece = buffer.indexOf(buffer.subarray(0, start), start + PIECE_BYTES);
+    const isInLine = nextPiece !== -1 && (lineEnd === -1 || nextPiece < lineEnd);
+    if (isInLine && nextPiece <= start + STORED_PIECE_BYTES_MAX) return nextPiece;
   }
   return lineEnd === -1 ? undefined : lineEnd + 1;
 }

@@ -83,6 +83,7 @@ export interface ContainerInspect {
   readonly HostConfig?: {
     readonly CpuShares?: number;
     readonly Dns?: readonly string[] | null;
+    readonly LogConfig?: { readonly Type?: string };
     readonly NetworkMode?: string;
     readonly PortBindings?: PortMap | null;
     readonly RestartPolicy?: { readonly Name?: string };

@@ -31,7 +31,8 @@ async function resume(log: ReturnType<typeof logOf>, stored: number, rotated = 0
     yield* start < 0 ? [] : lines.slice(start);
   };
   const gaps: unknown[] = [];
-  const reading = { cursor: JSON.parse(JSON.stringify(cursor)) as Cursor, follow: false, onGap: gaps.push.bind(gaps) };
+  const observer = { addGap: async (gap: unknown) => void gaps.push(gap), setUnreadable: () => undefined };
+  const reading = { cursor: JSON.parse(JSON.stringify(cursor)) as Cursor, follow: false, observer };
   const numbers: number[] = [];
   for await (const { data } of linesAfter({ logs } as Controller, reading, NEVER)) numbers.push(Number(String(data)));
   return { numbers, gaps };

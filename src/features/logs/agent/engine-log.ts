@@ -1,12 +1,11 @@
-import type { Controller, ControllerLogMessage } from '../../../agent/exec/index.js';
+import type { Controller, ControllerLogMessage, LogObserver } from '../../../agent/exec/index.js';
 import { create, LogSubscriptionOptionsSchema, msFromTimestamp, timestampFromMs } from '../../../api/index.js';
 import { endOf, isPast, newAfter, OVERLAP_MS, type Cursor, type StepBack } from '../model/cursor.js';
-import type { Gap } from '../model/log-store.js';
 
 /** To find a time, an engine reads its whole log. So the cursor is first looked for among so many last lines. */
 const RECENT_LINES = 200;
 
-const ROTATED = "the container's log was rotated before the node had read it";
+const ROTATED = "the container's log was rotated or emptied before the node had read it";
 
 /** An engine stores this much with each line. */
 export const LINE_OVERHEAD_BYTES = 70;
@@ -22,6 +21,7 @@ interface Reading {
   readonly sinceMs?: number;
   /** 0 for all lines. */
   readonly tail?: number;
+  readonly observer?: LogObserver;
 }
 
 export type EngineLines = AsyncIterable<ControllerLogMessage> | readonly ControllerLogMessage[];
@@ -30,13 +30,13 @@ export function engineLines(controller: Controller, reading: Reading, signal: Ab
   const { follow = false, sinceMs = 0, tail = 0 } = reading;
   const since = sinceMs > 0 ? timestampFromMs(Math.floor(sinceMs)) : undefined;
   const options = create(LogSubscriptionOptionsSchema, { follow, since, tail: tail === 0 ? 0n : BigInt(-tail - 1) });
-  return controller.logs?.(options, signal) ?? [];
+  return controller.logs?.(options, signal, reading.observer) ?? [];
 }
 
 /** The lines after the cursor. Reports a gap if the log no longer reaches back to it. */
 export async function* linesAfter(
   controller: Controller,
-  { cursor, follow, onGap }: { cursor: Cursor; follow: boolean; onGap: (gap: Gap) => unknown },
+  { cursor, follow, observer }: { cursor: Cursor; follow: boolean; observer: LogObserver },
   signal: AbortSignal,
 ): AsyncGenerator<ControllerLogMessage, void, undefined> {
   const fromMs = endOf(cursor);
@@ -44,7 +44,7 @@ export async function* linesAfter(
   const isNew = newAfter(cursor);
   const { stepBack } = cursor;
   if (stepBack !== undefined && (await hasStepBack(controller, stepBack, signal))) {
-    for await (const line of linesFrom(controller, { stepBack, follow }, signal))
+    for await (const line of linesFrom(controller, { stepBack, follow, observer }, signal))
       if (isNew(line.stream, msFromTimestamp(line.timestamp))) yield line;
     return;
   }
@@ -54,10 +54,12 @@ export async function* linesAfter(
   const readings: readonly Reading[] = isRecent ? [recent, { sinceMs }] : [{ sinceMs }];
   for (const reading of readings) {
     let isJoined = false;
-    for await (const line of engineLines(controller, { ...reading, follow }, signal)) {
+    let hasReachedCursor = false;
+    for await (const line of engineLines(controller, { ...reading, follow, observer }, signal)) {
       const atMs = msFromTimestamp(line.timestamp);
       if (!isJoined && reading.tail !== undefined && atMs >= sinceMs) break;
-      if (!isJoined && atMs > fromMs) await onGap({ fromMs, toMs: atMs, reason: ROTATED });
+      if (!hasReachedCursor && atMs > fromMs) await observer.addGap({ fromMs, toMs: atMs, reason: ROTATED });
+      hasReachedCursor ||= atMs >= fromMs;
       isJoined = true;
       if (isNew(line.stream, atMs)) yield line;
     }
@@ -73,11 +75,11 @@ function hasStepBack(controller: Controller, stepBack: StepBack, signal: AbortSi
 /** The lines from that place on. Those before it have times that say nothing about their order. */
 async function* linesFrom(
   controller: Controller,
-  { stepBack, follow }: { stepBack: StepBack; follow: boolean },
+  { stepBack, follow, observer }: { stepBack: StepBack; follow: boolean; observer: LogObserver },
   signal: AbortSignal,
 ): AsyncGenerator<ControllerLogMessage, void, undefined> {
   const isAfterStep = isPast(stepBack);
-  for await (const line of engineLines(controller, { sinceMs: stepBack.toMs - OVERLAP_MS, follow }, signal)) {
+  for await (const line of engineLines(controller, { sinceMs: stepBack.toMs - OVERLAP_MS, follow, observer }, signal)) {
     const atMs = msFromTimestamp(line.timestamp);
     // The second condition ends the wait for a place that was rotated away just now.
     if (isAfterStep(line.stream, atMs) || atMs > stepBack.peakMs) yield line;

@@ -20,7 +20,7 @@ import {
   type FeatureLog,
 } from '../../../base/index.js';
 import type { RpcChannel } from '../../../rpc/index.js';
-import { DAMAGED_LOGS_LABEL } from '../model/labels.js';
+import { DAMAGED_LOGS_LABEL, UNREADABLE_LOGS_LABEL } from '../model/labels.js';
 import { DEFAULT_LIMITS, isInScope, type Limits, type LogStore } from '../model/log-store.js';
 import { isStored, originOf, type IsRestricted } from '../model/origin.js';
 import { NodeSearch } from './node-search.js';
@@ -33,6 +33,12 @@ const PERIOD_MS = 60_000;
 /** Each search holds a block of each replica in memory. */
 const SEARCHES_MAX = 16;
 
+/** How long a change of the node's labels waits for running searches. */
+const SEARCH_GRACE_MS = 120_000;
+
+/** Limits the size of the node's description. */
+const REPORTED_TASKS_MAX = 50;
+
 interface KeeperDeps {
   readonly store: LogStore;
   readonly tasks: () => readonly WorkerTask[];
@@ -44,7 +50,7 @@ interface KeeperDeps {
 /** Stores the logs of this node's tasks, and serves the leader's orders about them. */
 export class LogKeeper {
   #damagedPath: string | undefined;
-  #shownPath: string | undefined;
+  #labels: Readonly<Record<string, string>> = {};
   readonly #recorders = new Map<string, Recorder>();
   /** Undefined until a leader has announced them. */
   #limits: Limits | undefined;
@@ -55,10 +61,20 @@ export class LogKeeper {
 
   constructor(private readonly deps: KeeperDeps) {}
 
-  /** Engine labels for the node's description. A change needs a new session, which ends all tunnels. */
+  /** How long a change that needs a new session should wait. A new session ends all searches. */
+  get graceMs(): number {
+    return this.#searches > 0 ? SEARCH_GRACE_MS : 0;
+  }
+
+  /** Engine labels for the node's description. A change needs a new session. */
   labels(mayChange: boolean): Readonly<Record<string, string>> {
-    if (mayChange) this.#shownPath = this.#damagedPath;
-    return this.#shownPath === undefined ? {} : { [DAMAGED_LOGS_LABEL]: this.#shownPath };
+    if (!mayChange) return this.#labels;
+    const unreadableIds = [...this.#recorders].flatMap(([id, { openGap }]) => (openGap === undefined ? [] : id));
+    this.#labels = {
+      ...(this.#damagedPath !== undefined && { [DAMAGED_LOGS_LABEL]: this.#damagedPath }),
+      ...(unreadableIds.length > 0 && { [UNREADABLE_LOGS_LABEL]: unreadableIds.slice(0, REPORTED_TASKS_MAX).join() }),
+    };
+    return this.#labels;
   }
 
   observe(task: Task, controller: Controller): void {
@@ -145,10 +161,10 @@ export class LogKeeper {
         .tasks()
         .flatMap(({ task, controller }) =>
           controller !== undefined && this.#isSearched(task) && isInScope(search, originOf(task))
-            ? { task, controller, isCaughtUp: caughtUp.has(task.id) }
+            ? { task, controller, isCaughtUp: caughtUp.has(task.id), openGap: this.#recorders.get(task.id)?.openGap }
             : [],
         );
-      yield* new NodeSearch(search, this.deps.store, present, signal).pages();
+      yield* new NodeSearch(search, this.deps.store, present, this.deps.clock, signal).pages();
     } finally {
       this.#searches--;
     }

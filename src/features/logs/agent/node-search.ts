@@ -1,6 +1,6 @@
 import { TimestampSchema } from '@bufbuild/protobuf/wkt';
 
-import type { Controller, ControllerLogMessage } from '../../../agent/exec/index.js';
+import { withIdleTimeout, type Controller, type ControllerLogMessage } from '../../../agent/exec/index.js';
 import {
   create,
   hasEnded,
@@ -13,7 +13,7 @@ import {
   type LogSearch,
   type Task,
 } from '../../../api/index.js';
-import { errorText } from '../../../base/index.js';
+import { errorText, type Clock } from '../../../base/index.js';
 import { linesIn, matches, timeOf, type LineFilter } from '../model/block.js';
 import { endOf, newAfter } from '../model/cursor.js';
 import type { Contents, Extent, Gap, LogStore, Replica, Scan, Scanned, TaskOrigin } from '../model/log-store.js';
@@ -22,9 +22,12 @@ import { pagesOf, type TaskLine } from '../model/pages.js';
 import { filterOf, matchesEnd } from '../model/search.js';
 import { compareTimes, type Lines } from '../model/time-order.js';
 import { engineLines, linesAfter, type EngineLines } from './engine-log.js';
-import { isUnreadable } from './recorder.js';
+import { keepsNoLog } from './recorder.js';
 
 const BATCH_LINES = 100;
+
+/** How long a search waits for a container's next line. The lines of all other tasks wait with it. */
+const CONTAINER_TIMEOUT_MS = 20_000;
 
 /** A selected task that the node still has. */
 export interface PresentTask {
@@ -32,6 +35,8 @@ export interface PresentTask {
   readonly controller: Controller;
   /** Whether its newest line is stored. */
   readonly isCaughtUp: boolean;
+  /** The newest lines, if they cannot be read. */
+  readonly openGap: Gap | undefined;
 }
 
 type Stream = AsyncGenerator<Lines<TaskLine>, void, undefined>;
@@ -40,12 +45,15 @@ type Stream = AsyncGenerator<Lines<TaskLine>, void, undefined>;
 export class NodeSearch {
   readonly #filter: LineFilter;
   readonly #gaps: string[] = [];
+  /** A gap may be found both in the store and in the container. */
+  readonly #namedGaps = new Set<string>();
   readonly #running: ReadonlySet<string>;
 
   constructor(
     private readonly search: LogSearch,
     private readonly store: LogStore,
     private readonly present: readonly PresentTask[],
+    private readonly clock: Clock,
     private readonly signal: AbortSignal,
   ) {
     this.#filter = filterOf(search);
@@ -108,15 +116,17 @@ export class NodeSearch {
     const origin = originOf(present.task);
     const lineOf = this.#linesOf(origin);
     const batch: TaskLine[] = [];
+    if (present.openGap !== undefined) this.#noteGapIfSearched(origin, present.openGap);
+    const read = (signal: AbortSignal) => this.#unstored(present, extent, signal);
     try {
-      for await (const line of this.#unstored(present, extent)) {
+      for await (const line of withIdleTimeout(this.clock, CONTAINER_TIMEOUT_MS, this.signal, read)) {
         const atMs = msFromTimestamp(line.timestamp);
         if (atMs > this.#filter.untilMs) break;
         if (matches(this.#filter, atMs, line.data) && batch.push(lineOf(line)) === BATCH_LINES) yield batch.splice(0);
       }
     } catch (error) {
       this.signal.throwIfAborted();
-      if (!isUnreadable(error)) this.#gaps.push(`cannot read a container of ${origin.name}: ${errorText(error)}`);
+      if (!keepsNoLog(error)) this.#gaps.push(`cannot read a container of ${origin.name}: ${errorText(error)}`);
     }
     yield batch;
   }
@@ -124,20 +134,24 @@ export class NodeSearch {
   async *#unstored(
     { task, controller, isCaughtUp }: PresentTask,
     extent: Extent | undefined,
+    signal: AbortSignal,
   ): AsyncIterable<ControllerLogMessage> {
     const { sinceMs, untilMs } = this.#filter;
     const tail = matchesEnd(this.search) ? this.search.tail : 0;
-    const read = (): EngineLines => engineLines(controller, { sinceMs, tail }, this.signal);
-    if (extent === undefined) return yield* read();
+    const observer = {
+      addGap: async (gap: Gap) => this.#noteGapIfSearched(originOf(task), gap),
+      setUnreadable: () => undefined,
+    };
+    if (extent === undefined) return yield* engineLines(controller, { sinceMs, tail, observer }, signal);
+    const read = (): EngineLines => engineLines(controller, { sinceMs, tail }, signal);
     const { firstMs, cursor } = extent;
     for await (const line of sinceMs < firstMs ? read() : []) {
       if (msFromTimestamp(line.timestamp) >= firstMs) break;
       yield line;
     }
     if (isCaughtUp || endOf(cursor) > untilMs) return;
-    const onGap = (gap: Gap) => gap.toMs >= sinceMs && this.#noteGap(originOf(task), gap);
     if (tail === 0 || cursor.stepBack !== undefined)
-      return yield* linesAfter(controller, { cursor, follow: false, onGap }, this.signal);
+      return yield* linesAfter(controller, { cursor, follow: false, observer }, signal);
     const isNew = newAfter(cursor);
     for await (const line of read()) if (isNew(line.stream, msFromTimestamp(line.timestamp))) yield line;
   }
@@ -149,9 +163,15 @@ export class NodeSearch {
     return ({ timestamp, stream, data }) => ({ $typeName, context, timestamp, stream, data, attrs: [], task });
   }
 
+  #noteGapIfSearched(replica: Replica, gap: Gap): void {
+    if (gap.toMs >= this.#filter.sinceMs && gap.fromMs <= this.#filter.untilMs) this.#noteGap(replica, gap);
+  }
+
   #noteGap({ service, slot }: Replica, { fromMs, toMs, reason }: Gap): void {
     const [from, to] = [fromMs, toMs].map((ms) => new Date(ms).toISOString());
     const when = fromMs === 0 ? `before ${to}` : `between ${from} and ${to}`;
-    this.#gaps.push(`lines of ${slot === 0 ? service : `${service}.${slot}`} may be missing ${when}: ${reason}`);
+    const text = `lines of ${slot === 0 ? service : `${service}.${slot}`} may be missing ${when}: ${reason}`;
+    if (!this.#namedGaps.has(text)) this.#gaps.push(text);
+    this.#namedGaps.add(text);
   }
 }

@@ -1,4 +1,4 @@
-import { LogThrottle, type Controller } from '../../../agent/exec/index.js';
+import { LogThrottle, type Controller, type LogObserver } from '../../../agent/exec/index.js';
 import { LogStream, msFromTimestamp } from '../../../api/index.js';
 import {
   backOffMs,
@@ -26,6 +26,8 @@ const REMOVAL_WAIT_MS = 5_000;
 const SEARCH_WAIT_MS = 1_000;
 const POLL_MS = 20;
 
+const UNREADABLE = "the container's log is damaged, and the engine cannot read it until the container stops";
+
 const BACK_OFF = { factorMs: 1_000, maxMs: 60_000 };
 
 interface RecorderDeps {
@@ -45,6 +47,7 @@ export class Recorder {
   #sealed: { readonly block: Block; readonly cursor: Cursor } | undefined;
   /** Whether nothing more is to be read or stored. */
   #isDone = false;
+  #isUnreadable = false;
   readonly #turns = new OneAtATime();
   readonly #life = new AbortController();
   #following: Promise<void> | undefined;
@@ -54,6 +57,12 @@ export class Recorder {
     private readonly controller: Controller,
     private readonly deps: RecorderDeps,
   ) {}
+
+  /** The lines that are missing so far, if the engine delivers none of the running container's new lines. */
+  get openGap(): Gap | undefined {
+    if (!this.#isUnreadable || this.#isDone) return undefined;
+    return { fromMs: endOf(this.#cursor ?? {}), toMs: this.deps.clock.nowMs(), reason: UNREADABLE };
+  }
 
   start(): void {
     this.#following = this.#follow(this.#life.signal);
@@ -103,10 +112,10 @@ export class Recorder {
     try {
       await within(clock, REMOVAL_WAIT_MS, signal, async (limited) => {
         await this.stop();
-        if (!this.#isDone) await this.#copy(false, limited);
+        if (!this.#isDone) await this.#copy('rest', limited);
       });
     } catch (error) {
-      if (signal.aborted || this.#isDone || isUnreadable(error)) return;
+      if (signal.aborted || this.#isDone || keepsNoLog(error)) return;
       const isLate = isSwarmError(error, Code.DEADLINE_EXCEEDED);
       const reason = isLate ? 'the container was removed before the node had read its log' : errorText(error);
       const fromMs = Math.min(this.#sealed?.block.firstMs ?? Infinity, endOf(this.#cursor ?? {}));
@@ -126,9 +135,11 @@ export class Recorder {
     const { clock, log } = this.deps;
     for (let failures = 0; !this.#isDone && !signal.aborted; ) {
       try {
-        await this.#copy(true, signal);
+        // Only a read that ends notices damage which the engine skips in silence, so a stream begins after one.
+        await this.#copy('backlog', signal);
+        while (!this.#isDone) await this.#copy('stream', signal);
       } catch (error) {
-        if (signal.aborted || isUnreadable(error)) return;
+        if (signal.aborted || keepsNoLog(error)) return;
         reportBug(log, error);
         const fields = { 'task.id': this.origin.id, error: errorText(error) };
         if (failures === 0) log.warn(fields, 'cannot store the log of a task, will retry');
@@ -137,16 +148,22 @@ export class Recorder {
     }
   }
 
-  /** Returns early if the log must be opened again. */
-  async #copy(follow: boolean, signal: AbortSignal): Promise<void> {
+  /** A stream returns early if the log must be opened again. */
+  async #copy(part: 'backlog' | 'stream' | 'rest', signal: AbortSignal): Promise<void> {
     const { store, clock, oldestMs } = this.deps;
     const cursor = (this.#cursor ??= (await store.extent(this.origin.id))?.cursor ?? {});
     await this.flush();
-    const onGap = (gap: Gap) => store.addGap(this.origin, gap);
-    const lines =
-      endOf(cursor) === 0
-        ? engineLines(this.controller, { follow, sinceMs: await oldestMs() }, signal)
-        : linesAfter(this.controller, { cursor, follow, onGap }, signal);
+    const isFirstRead = endOf(cursor) === 0;
+    if (isFirstRead && part === 'backlog') return;
+    const follow = part === 'stream';
+    const observer: LogObserver = {
+      // A read begins before the cursor, and so may pass an earlier gap again.
+      addGap: async (gap) => (gap.toMs > endOf(cursor) ? store.addGap(this.origin, gap) : undefined),
+      setUnreadable: (isUnreadable) => (this.#isUnreadable = isUnreadable),
+    };
+    const lines = isFirstRead
+      ? engineLines(this.controller, { follow, sinceMs: await oldestMs(), observer }, signal)
+      : linesAfter(this.controller, { cursor, follow, observer }, signal);
     const [skips, throttle] = [new SkipDetector(clock.nowMs()), new LogThrottle(clock, BYTES_PER_SECOND_MAX)];
     for await (const { timestamp, stream, data } of lines) {
       const [atMs, bytes] = [msFromTimestamp(timestamp), data.length + LINE_OVERHEAD_BYTES];
@@ -155,15 +172,15 @@ export class Recorder {
       const isError = stream === LogStream.STDERR;
       this.#writer.add({ seconds: Number(timestamp?.seconds ?? 0), nanos: timestamp?.nanos ?? 0, isError, data });
       advance(cursor, stream, atMs);
-      if (follow) await throttle.passed(bytes, signal);
+      if (part !== 'rest') await throttle.passed(bytes, signal);
     }
     signal.throwIfAborted();
     await this.flush();
-    this.#isDone = true;
+    if (part !== 'backlog') this.#isDone = true;
   }
 }
 
 /** Whether the container's log driver keeps nothing to read, as `none` does. */
-export function isUnreadable(error: unknown): boolean {
+export function keepsNoLog(error: unknown): boolean {
   return isSwarmError(error, Code.UNIMPLEMENTED);
 }

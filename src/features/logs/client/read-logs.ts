@@ -2,6 +2,7 @@ import { msFromTimestamp, timestampFromMs } from '../../../api/index.js';
 import type { Report } from '../../connection.js';
 import { checkSearch, matchesEnd } from '../model/search.js';
 import { LogMarks, type Lines } from '../model/time-order.js';
+import { subscribedLines } from './follow-logs.js';
 import { lastLines, LiveHistory } from './live-history.js';
 import { isEmpty, type LogAccess, type LogEvent, type LogQuery } from './query.js';
 import { SearchedHistory } from './searched-history.js';
@@ -38,7 +39,13 @@ export async function* readLogs(
   // With a tail, engines read only the end of a large file.
   const tail = query.tail === undefined ? 0n : lastLines(OVERLAP_LINES);
   const request = { selector: query.selector, options: { follow: true, tail, ...(since && { since }) } };
-  for await (const { messages } of connection.logs.subscribeLogs(request, { signal: connection.signal })) {
+  const { logs, clock, signal } = connection;
+  for await (const messages of subscribedLines(
+    (next) => logs.subscribeLogs(next, { signal }),
+    request,
+    clock,
+    signal,
+  )) {
     yield ((await search?.select(messages)) ?? messages).filter((line) => marks.isNew(line));
   }
 }

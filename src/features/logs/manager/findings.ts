@@ -1,8 +1,38 @@
-import { nodeName, type Finding, type Node } from '../../../api/index.js';
+import { hasEnded, nameOf, nodeName, type Finding, type Node } from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
-import { DAMAGED_LOGS_LABEL } from '../model/labels.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { DAMAGED_LOGS_LABEL, UNREADABLE_LOGS_LABEL } from '../model/labels.js';
 
-export function damagedLogsFindings(node: Node, nowMs: number): readonly Finding[] {
+/** What the nodes report about logs in their engine labels. */
+export function logFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  const nodes = tx.find('node', by.all());
+  return nodes.flatMap((node) => [...damagedStoreFindings(node, nowMs), ...unreadableLogFindings(tx, node, nowMs)]);
+}
+
+/** One for each service with such a task on the node. */
+function unreadableLogFindings(tx: ReadTransaction, node: Node, nowMs: number): readonly Finding[] {
+  const taskIds = node.description?.engine?.labels[UNREADABLE_LOGS_LABEL]?.split(',') ?? [];
+  const tasks = taskIds.flatMap((id) => tx.get('task', id) ?? []);
+  const running = tasks.filter((task) => task.nodeId === node.id && !hasEnded(task));
+  const serviceIds = new Set(running.map(({ serviceId }) => serviceId));
+  const services = [...serviceIds].flatMap((id) => tx.get('service', id) ?? []);
+  return services.map((service) => ({
+    id: `container-log-unreadable:${node.id}:${service.id}`,
+    severity: 'warning',
+    code: 'container-log-unreadable',
+    subject: nameOf(service),
+    what: `new log lines of ${nameOf(service)} on node ${nodeName(node)} cannot be read or stored`,
+    why: "the container's log file is damaged, for example by a full disk, and the engine stops reading there",
+    ...remedy(
+      `check that the disk of ${nodeName(node)} has free space, then replace the container:`,
+      argv`swarmctl service restart ${nameOf(service)}`,
+    ),
+    sinceMs: nowMs,
+    nodeId: node.id,
+  }));
+}
+
+function damagedStoreFindings(node: Node, nowMs: number): readonly Finding[] {
   const path = node.description?.engine?.labels[DAMAGED_LOGS_LABEL];
   if (path?.endsWith('.damaged') !== true) return [];
   const subject = nodeName(node);

@@ -17,8 +17,9 @@ import {
   SwarmError,
   within,
   type Clock,
+  type Timer,
 } from '../../../base/index.js';
-import type { AgentRequests } from '../../../manager/agent-requests/index.js';
+import type { AgentRequests, Listener } from '../../../manager/agent-requests/index.js';
 import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 
 /** The wait for a node that has no session yet, as after an election. */
@@ -50,8 +51,7 @@ export class LogOrders {
     const anyListener = async () => find() ?? agents.listener(node.id, 'takesInventory');
     if ((await pollUntil(anyListener, { clock, signal, ...SESSION_WAIT })) === undefined)
       throw failure('does not answer');
-    const listener = find();
-    if (listener === undefined) return;
+    if (find() === undefined) return;
     signal.throwIfAborted();
     const value = create(LogOrderSchema, { id: `${clock.nowMs()}-${++this.#count}`, order });
     const [key, reports] = [`${node.id} ${value.id}`, new Handoff<ReportLogsRequest>()];
@@ -60,16 +60,32 @@ export class LogOrders {
       this.#awaited.delete(key);
       reports.close();
     });
-    listener.requests.push({ request: { case: 'logOrder', value } });
+    using sending = this.#sendUntilAnswered(node, value, signal);
     for (;;) {
       const next = await within(clock, SILENCE_MS, signal, () => reports.next()).catch((error: unknown) => {
         throw isSwarmError(error, Code.DEADLINE_EXCEEDED) ? failure('does not answer') : error;
       });
       if (next.done === true) return signal.throwIfAborted();
       const { page, isLast, error } = next.value;
+      if (page !== undefined) sending[Symbol.dispose]();
       if (error !== '') throw failure(`has failed (${error})`);
       if (isLast) return;
       if (page !== undefined) yield page;
     }
+  }
+
+  /** Sends the order again to each new session of the node, which starts one whenever its labels change. */
+  #sendUntilAnswered(node: Node, order: LogOrder, signal: AbortSignal): Disposable {
+    const { agents, clock } = this.deps;
+    let asked: Listener | undefined;
+    let timer: Timer | undefined;
+    const send = (): void => {
+      const listener = agents.listener(node.id, 'storesLogs');
+      if (listener !== asked) listener?.requests.push({ request: { case: 'logOrder', value: order } });
+      asked = listener;
+      if (!signal.aborted) timer = clock.setTimer(SESSION_WAIT.periodMs, send);
+    };
+    send();
+    return { [Symbol.dispose]: () => timer?.cancel() };
   }
 }
