@@ -186,6 +186,7 @@ export const LABELS = {
   'keep-logs': ['cluster', '`swarmctl cluster update`', 'how long nodes [store logs](logs.md#limits): `14d`'],
   'keep-logs-size': ['cluster', '`swarmctl cluster update`', 'the bytes that stored logs may take on each node'],
   'damaged-logs': ['engine', 'nodes', 'the path of a damaged file of stored logs, which the node has set aside'],
+  'unreadable-logs': ['engine', 'nodes', 'the ids of running tasks whose logs the engine cannot read'],
   'network-options': [
     'cluster',
     '`swarmctl cluster update`',

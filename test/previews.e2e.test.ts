@@ -184,14 +184,14 @@ requires({ ...DNS_LAB, postgres: true, browser: true })('examples/shop with the 
     dashboard.setDefaultTimeout(HEAVY.timeoutMs);
     await dashboard.goto(await serveDashboard(lab, swarm.manager.swarmd.controlSocket));
     await dashboard.getByRole('link', { name: 'Stacks' }).click();
-    const rows = dashboard.getByRole('row').filter({ hasText: 'a preview that expires in' });
+    const rows = dashboard.getByRole('row').filter({ hasText: 'a preview that expires on' });
     const link = rows.getByRole('link', { name: `shop-pr-2.${DOMAIN}` });
     expect(await link.getAttribute('href')).toBe(`https://shop-pr-2.${DOMAIN}`);
     expect(await rows.count()).toBe(2);
     expect(await pageFaults(dashboard)).toEqual([]);
     await rows.getByRole('link', { name: 'shop-pr-2', exact: true }).click();
     await dashboard.getByRole('heading', { name: 'shop-pr-2' }).waitFor();
-    await dashboard.getByText(/^a preview that expires in/).waitFor();
+    await dashboard.getByText(/^a preview that expires on/).waitFor();
   });
 
   step('refuses the key of previews everything else, and an admin a preview of production', async () => {

@@ -30,7 +30,7 @@ export type FindingCode =
   | 'single-manager' | 'stock-managers' | 'older-managers' | 'different-versions' | 'clock-difference'
   | 'certificate-expires' | 'certificate-expired' | 'certificates-not-signed' | 'locked' | 'lock-differs'
   | 'root-expires' | 'root-expired' | 'root-rotation' | 'root-rotation-waits'
-  | 'stored-logs-damaged'
+  | 'stored-logs-damaged' | 'container-log-unreadable'
   | 'clear-text' | 'encryption-ignored' | 'encryption-incompatible' | 'client-ip-lost' | 'port-held'
   | 'host-elsewhere' | 'host-locked' | 'certificate-missing'
   | 'proxy-behind' | 'host-refused' | 'host-unrouted'

@@ -29,7 +29,7 @@ import { payloadFindings } from '../../secret-versions/manager/index.js';
 import { takeoverFindings } from '../../adoption/manager/takeover-rules.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
-import { damagedLogsFindings } from '../../logs/manager/findings.js';
+import { logFindings } from '../../logs/manager/findings.js';
 import { failedCheck, failureFindings } from './failure-rules.js';
 import { identified, listed, superseded } from './listing.js';
 import { memberFindings } from './member-rules.js';
@@ -97,7 +97,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
     ...[holdFindings, olderManagerFindings, loginFindings, backupFindings, trustFindings].map(viewing),
     ofNodes,
     viewing((tx) => tx.find('node', by.all()).flatMap(failureFindings)),
-    viewing((tx, nowMs) => tx.find('node', by.all()).flatMap((node) => damagedLogsFindings(node, nowMs))),
+    viewing(logFindings),
     ({ pace }: Scan) => services.scan(pace),
     ...[
       (tx: ReadTransaction, nowMs: number) => dataFindings(tx, nowMs, lastBackups(tx)),
