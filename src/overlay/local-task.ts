@@ -1,4 +1,5 @@
 import {
+  containerOfSpec,
   createdMs,
   isIngressNetwork,
   isOverlayNetwork,
@@ -81,9 +82,17 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
     serviceName: task.serviceAnnotations?.name ?? '',
     attachments,
     ...portLabelsOf(task),
+    ...replicaNameOf(task),
     // Agents up to 0.11.0 stored their tasks without the creation time.
     ...(keepsAddress(task.spec) ? { heirSinceMs: Math.floor(createdMs(task) || statusMs(task)) } : {}),
   };
+}
+
+/** The templates are expanded by now, so only the number shows that the hostname and a volume belong to the slot. */
+function replicaNameOf({ spec, slot }: Task): Pick<LocalTask, 'replicaName'> {
+  const { hostname = '', mounts = [] } = containerOfSpec(spec) ?? {};
+  const hasSlot = (name: string): boolean => name.match(/\d+/g)?.includes(`${slot}`) === true;
+  return hasSlot(hostname) && mounts.some(({ source }) => hasSlot(source)) ? { replicaName: hostname } : {};
 }
 
 function roleOf({ spec }: Task): Pick<TaskAttachment, 'role'> {

@@ -72,6 +72,8 @@ export interface LocalTask {
   readonly keepsClientIp?: true;
   /** Present if the task takes over the addresses of the one before it: when it was created. */
   readonly heirSinceMs?: number;
+  /** The hostname of a replica with volumes of its own. It resolves before the task is healthy, so that peers find it. */
+  readonly replicaName?: string;
   /** The published TCP ports of the container, if they lead to the address that its hostname stands for. */
   readonly hostnamePorts?: readonly number[];
   /** That address, once the container runs. */

@@ -45,6 +45,14 @@ export function balancerKey(address: string): string {
   return `balancer-${address}`;
 }
 
+/**
+ * The key for the names of an endpoint that is not healthy yet. It differs from the endpoint's own, because stock engines
+ * add an endpoint to its service only when the entry is created.
+ */
+export function startingKey(endpointId: string): string {
+  return `starting-${endpointId}`;
+}
+
 /** Encodes the location of an endpoint. `address` includes the prefix length. */
 export function peerEntry(address: string, mac: string, host: string, heirSinceMs = 0, role = ''): Uint8Array {
   const record = create(gossip.PeerRecordSchema, {
@@ -83,6 +91,12 @@ export function endpointEntry(
     keepsClientsOutside: [...keepsClientsOutside],
   });
   return toBinary(gossip.EndpointRecordSchema, record);
+}
+
+/** Encodes only a task's own names, as for a container without a service. */
+export function ownNamesEntry(name: string, hostname: string, address: string): Uint8Array {
+  const record = { name, virtualIp: NO_ADDRESS, endpointIp: address, taskAliases: [hostname] };
+  return toBinary(gossip.EndpointRecordSchema, create(gossip.EndpointRecordSchema, record));
 }
 
 /** The valid locations. Tunnels support only hosts with the same IP version as this one. */

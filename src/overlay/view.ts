@@ -3,7 +3,15 @@ import type { TableEntry } from '../gossip/index.js';
 import type { BalancedService, Balancing, BridgedTask, EntryNode, Item } from './items.js';
 import { NetworkNames } from './names.js';
 import { subnetWith, version6Of, type OverlayPlan } from './plan.js';
-import { balancedServices, balancerKey, endpointRecords, peersOf, publishedPorts, type Peer } from './records.js';
+import {
+  balancedServices,
+  balancerKey,
+  endpointRecords,
+  peersOf,
+  publishedPorts,
+  startingKey,
+  type Peer,
+} from './records.js';
 
 /** What all nodes say about a network, this one included. */
 export interface Heard {
@@ -38,7 +46,7 @@ export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'end
 export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): NetworkView {
   const peers = [...ownersOf(heard, ownHost).values()];
   const remote = peers.filter(({ host }) => host !== ownHost);
-  const records = usableRecords(heard, new Set(peers.map(({ key }) => key)));
+  const records = usableRecords(heard, new Set(peers.flatMap(({ key }) => [key, startingKey(key)])));
   const endpoints = new Set(peers.map(({ address }) => address));
   const services = plan.isIngress ? [] : balancedServices(records);
   const isolated = new Set(peers.filter(({ role }) => role === 'preview').map(({ address }) => address));
@@ -52,7 +60,9 @@ export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): Networ
       ...records
         .map(({ virtualIp, serviceId }) => [virtualIp, serviceId] as const)
         .filter(([ip]) => !endpoints.has(ip)),
-      ...records.map(({ endpointIp, serviceId }) => [endpointIp, serviceId] as const),
+      ...records
+        .filter(({ serviceId }) => serviceId !== '')
+        .map(({ endpointIp, serviceId }) => [endpointIp, serviceId] as const),
     ]),
     hosts: [...new Set(remote.map(({ host }) => host))],
     entries: plan.isIngress ? entryNodes(peers) : [],

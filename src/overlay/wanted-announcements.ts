@@ -2,7 +2,7 @@ import type { Facts, LocalEndpoint } from './facts.js';
 import { networkPlace } from './machine.js';
 import type { LocalNetwork } from './node-spec.js';
 import { withPrefixLength } from './plan.js';
-import { balancerKey, endpointEntry, ENDPOINTS, peerEntry, PEERS } from './records.js';
+import { balancerKey, endpointEntry, ENDPOINTS, ownNamesEntry, peerEntry, PEERS, startingKey } from './records.js';
 import { ownSubnets } from './wanted-clients.js';
 import { bridgeMac } from './wanted-network.js';
 
@@ -44,6 +44,7 @@ export function announcementsOf(
   return [
     location({ id: balancerKey(balancer), address: balancer, mac: bridgeMac(network, present) }),
     ...endpoints.map(location),
+    ...(plan.isIngress ? [] : endpoints.flatMap(namesWhileStarting)),
     ...endpoints.flatMap(({ id: key, isPresent, owner }) => {
       if (!isPresent || owner === undefined) return [];
       // If a task's container was started again, only swarmd can tell whether it is healthy.
@@ -55,4 +56,12 @@ export function announcementsOf(
       return [{ table: ENDPOINTS, key, value: endpointEntry(owner.task, owner.attachment, keepsOutside) }];
     }),
   ];
+}
+
+/** Replicas whose health needs a quorum must find each other first. Their service's name still waits for their health. */
+function namesWhileStarting({ id, address, isPresent, owner }: LocalEndpoint): readonly Announcement[] {
+  if (!isPresent || owner === undefined || owner.attachment.added !== undefined) return [];
+  const { name, replicaName, state } = owner.task;
+  if (replicaName === undefined || (state !== 'starting' && state !== 'early')) return [];
+  return [{ table: ENDPOINTS, key: startingKey(id), value: ownNamesEntry(name, replicaName, address) }];
 }

@@ -7,6 +7,7 @@ import { itemKey, itemsOf, namesOf, type FoundItem } from './items.js';
 import { placeKey } from './machine.js';
 import { MACVLAN_CABLE } from './plan.js';
 import { ENDPOINTS, PEERS } from './records.js';
+import { viewOf } from './view.js';
 import { wantedState } from './wanted.js';
 
 const [BLUE, INGRESS] = [testPlan('blue', 1), testPlan('ingress', 0)];
@@ -53,6 +54,17 @@ describe('the wanted state', () => {
     ['was started again without swarmd', { ...WEB, id: 'other' }, [PEERS]],
   ])('always tells where a task is, but offers only a ready one: it %s', (_, endpoint, tables) => {
     expect(tablesOfWeb({ ...withCables(WEB.cable), endpoints: [endpoint] })).toEqual(tables);
+  });
+
+  it("tells the name of a starting replica, but not its service's", () => {
+    const replica = testEndpoint(BLUE, 5, { state: 'starting', replicaName: 'kv-1' });
+    const told = wantedState({ ...withCables(WEB.cable), endpoints: [replica] }).announcements.get('blue') ?? [];
+    const entries = (wanted: string) =>
+      new Map(told.filter(({ table }) => table === wanted).map(({ key, value }) => [key, { node: 'a', value }]));
+    const heard = { peers: entries(PEERS), endpoints: entries(ENDPOINTS), isSilent: () => false, isSynced: true };
+    const { names, services } = viewOf(BLUE, OWN_HOST, heard);
+    expect(['kv-1', 'web', 'tasks.web'].map((name) => names.find(name))).toEqual([['10.0.1.5'], undefined, undefined]);
+    expect(services).toEqual([]);
   });
 
   it('gives up a container that has lost its cable', () => {

@@ -49,6 +49,22 @@ it('takes image, secret, mounts and labels from a service with the name of the j
   expect(services['files-backup']).toMatchObject({ ...own, volumes: [nas, { source: 'files' }], deploy: { labels } });
 });
 
+it('gives the volume of each replica a job, which one service adjusts', () => {
+  const web = { ...WEB, deploy: { replicas: 2, placement: { max_replicas_per_node: 1 } } };
+  const name = '{{.Service.Name}}-{{.Task.Slot}}';
+  const { services, volumes, obstacles } = translated({
+    name,
+    services: { web, 'files-backup': { image: 'mine', scale: 0 } },
+  });
+  expect([obstacles, Object.keys(services)]).toEqual([[], ['web', 'files-1-backup', 'files-2-backup']]);
+  expect(volumes).toMatchObject({ files: { name }, 'files-2': { name: 'shop_web-2' } });
+  expect(services['files-2-backup']).toMatchObject({
+    image: 'mine',
+    volumes: [{ source: 'files-2', target: '/data/files-2' }],
+    deploy: { labels: { 'com.swarmkit.backup.of': 'shop_web-2' } },
+  });
+});
+
 it('gives the job the schedule of its tests, and refuses a wrong one', () => {
   const testing = (value: string) => translated({ labels: { ...DAILY, 'com.swarmkit.backup.test': value } });
   expect(testing('off')).toMatchObject({
@@ -71,7 +87,7 @@ it.each<[Given, string]>([
   [{ labels: { ...DAILY, 'com.swarmkit.backup.keep': 'daily=0' } }, 'write counts for'],
   [{ labels: { ...DAILY, 'com.swarmkit.backup.keep': '' } }, 'write counts for'],
   [{ labels: { ...DAILY, 'com.swarmkit.backup.changing': 'yes' } }, 'write fail or allow'],
-  [{ name: 'files{{.Task.Slot}}' }, 'stands for several volumes'],
+  [{ name: 'files{{.Node.ID}}' }, 'stands for several volumes'],
   [{ services: { agent: { ...WEB, deploy: { mode: 'global' } } } }, 'service agent has different files on each'],
   [{ services: { 'files-backup': { image: 'mine' } } }, 'a backup job has this name'],
   [{ services: { 'files-backup': { scale: 0, command: ['dump'] } } }, 'a backup job has this name'],

@@ -28,11 +28,12 @@ import {
   type JobSettings,
 } from '../../backups/model/index.js';
 import { ENTRYPOINT } from '../../backups/model/script.js';
-import { COPY_LABEL, isVolumeName } from '../../data/model/index.js';
+import { COPY_LABEL, isPerSlot, isVolumeName, volumeInSlot, volumePattern } from '../../data/model/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../jobs/manager/index.js';
 import { localVolumesOf } from '../model/mounts.js';
 import { isSpread } from '../model/placement.js';
 import {
+  isGlobal,
   mapValues,
   membersOf,
   replicasOf,
@@ -98,23 +99,32 @@ async function storedRepository(
  */
 export function withBackupJobs(project: Project, secret: Payload | 'swarm' | undefined, remarks: Remarks): Project {
   const jobs: Record<string, ProjectService> = {};
+  const services = { ...project.services };
+  const volumes = { ...project.volumes };
   for (const [key, volume] of Object.entries(project.volumes ?? {})) {
-    const settings = settingsOf({ project, key, volume, turn: Object.keys(jobs).length }, remarks);
+    const settings = settingsOf({ project, key, volume }, remarks);
     if (settings === undefined) continue;
-    const name = serviceNameFor(key, 'backup');
-    const base = project.services[name];
-    checkJob({ name, service: base ?? { scale: 0 }, project }, name in jobs, remarks);
+    const baseName = serviceNameFor(key, 'backup');
+    const base = project.services[baseName];
+    delete services[baseName];
     if (secret === undefined && !hasSecret(base)) {
       const remedy = `write RESTIC_REPOSITORY and RESTIC_PASSWORD into ${SECRET_FILE}, and give it to the whole swarm with ${commandLine(argv`swarmctl cluster backup --to restic.env --recovery-file FILE`)}. For this stack alone, put it beside the Compose file, or create the secret ${project.name}-restic from it`;
       remarks.refuse(`volumes.${key}.labels`, `its backups need a repository: ${remedy}`);
     }
-    jobs[name] = jobOf(key, settings, base ?? {}, secret !== 'swarm');
+    for (const [ownKey, ownName] of slotVolumesOf({ project, key, volume }) ?? [[key, volume.name]]) {
+      const name = serviceNameFor(ownKey, 'backup');
+      const isTaken = name in jobs || (ownKey !== key && (ownKey in volumes || name in services));
+      checkJob({ name, service: base ?? { scale: 0 }, project }, isTaken, remarks);
+      const own = { ...settings, ...seriesOf(project.name, ownKey), volume: ownName, turn: Object.keys(jobs).length };
+      jobs[name] = jobOf(ownKey, own, base ?? {}, secret !== 'swarm');
+      volumes[ownKey] = { ...volume, name: ownName };
+    }
   }
   const needsSecret = Object.values(jobs).some(({ secrets }) => secrets?.some(({ source }) => source === SECRET_KEY));
   return {
     ...project,
-    services: { ...project.services, ...jobs },
-    volumes: mapValues(project.volumes, withoutOurLabels),
+    services: { ...services, ...jobs },
+    volumes: mapValues(volumes, withoutOurLabels),
     ...(needsSecret && typeof secret === 'object' && { secrets: { ...project.secrets, [SECRET_KEY]: secret } }),
   };
 }
@@ -123,11 +133,38 @@ interface Candidate {
   readonly project: Project;
   readonly key: string;
   readonly volume: Declared;
-  readonly turn: number;
+}
+
+type SharedSettings = Omit<JobSettings, 'host' | 'path' | 'volume' | 'turn'>;
+
+function usersOf({ project, key }: Candidate): readonly NamedService[] {
+  return membersOf(project).filter(({ service }) =>
+    service.volumes?.some(({ type, source }) => type === 'volume' && source === key),
+  );
+}
+
+/**
+ * For a volume with the slot in its name: the key and the name of each replica's volume, such as `kv-1` and `shop_kv-1`.
+ * Undefined for any other, and if the file does not tell the names.
+ */
+function slotVolumesOf(candidate: Candidate): readonly (readonly [key: string, name: string])[] | undefined {
+  const { project, key, volume } = candidate;
+  const users = usersOf(candidate);
+  const patterns = users.map(({ name, service }) => {
+    const annotations = { name: `${project.name}_${name}`, labels: service.deploy?.labels ?? {} };
+    const isKnown = !isGlobal(service) && !volume.name.includes('.Service.ID');
+    return isKnown ? volumePattern(volume.name, '', annotations) : undefined;
+  });
+  const [pattern] = patterns;
+  if (pattern === undefined || !isPerSlot(pattern) || patterns.some((other) => other !== pattern)) return undefined;
+  const replicas = Math.max(...users.map(({ service }) => replicasOf(service)));
+  const slots = Array.from({ length: replicas }, (_, index) => BigInt(index + 1));
+  return slots.map((slot) => [`${key}-${slot}`, volumeInSlot(pattern, slot)]);
 }
 
 /** Undefined unless the volume asks for backups, and a service that is deployed mounts it. */
-function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks): JobSettings | undefined {
+function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | undefined {
+  const { key, volume } = candidate;
   const { name, labels = {} } = volume;
   const place = (label: string): string => `volumes.${key}.labels.${label}`;
   const { [BACKUP_LABEL]: schedule, [BACKUP_KEEP_LABEL]: rules, [BACKUP_CHANGING_LABEL]: changing = 'fail' } = labels;
@@ -140,9 +177,7 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
     } else if (schedule === undefined)
       remarks.note('backup-label', place(label), `it has no effect without ${BACKUP_LABEL}`);
   }
-  const users = membersOf(project).filter(({ service }) =>
-    service.volumes?.some(({ type, source }) => type === 'volume' && source === key),
-  );
+  const users = usersOf(candidate);
   if (!schedule || users.length === 0) return undefined;
   const problem = scheduleProblem(schedule);
   if (problem !== undefined) remarks.refuse(place(BACKUP_LABEL), `${problem}: write a schedule such as "0 3 * * *"`);
@@ -155,10 +190,11 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
   const testProblem = testScheduleProblem(test);
   if (testProblem !== undefined) remarks.refuse(place(BACKUP_TEST_LABEL), testProblem);
   const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
-  if (!isVolumeName(name)) {
+  const isForEachSlot = slotVolumesOf(candidate) !== undefined;
+  if (!isVolumeName(name) && !isForEachSlot) {
     const remedy = 'remove the label, and give each its job with swarmctl data backup VOLUME --schedule';
     remarks.refuse(place(BACKUP_LABEL), `${name} stands for several volumes: ${remedy}`);
-  } else if (spread !== undefined) {
+  } else if (spread !== undefined && !isForEachSlot) {
     const remedy = 'keep it on one node, or remove the label';
     remarks.refuse(place(BACKUP_LABEL), `service ${spread.name} has different files on each of its nodes: ${remedy}`);
   }
@@ -171,13 +207,10 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
   }
   const allowsChanges = changing === 'allow';
   return {
-    ...seriesOf(project.name, key),
-    volume: name,
     schedule,
     keep: keep ?? '',
     allowsChanges,
     pauseMs,
-    turn,
     test,
     dump,
     load,
