@@ -8,6 +8,7 @@ import { create, LogSearchSchema, type LogSearch } from '../../api/index.js';
 import { NEVER } from '../../base/index.js';
 import { NodeSearch } from '../../features/logs/agent/node-search.js';
 import { BlockWriter } from '../../features/logs/model/block.js';
+import { SimClock } from '../../sim/clock.js';
 import { logFile } from './log-file.js';
 
 function open() {
@@ -24,7 +25,7 @@ function open() {
   };
   const search = async (service: string, more: Partial<Pick<LogSearch, 'tail' | 'text'>> = {}) => {
     const asked = create(LogSearchSchema, { services: [service], ...more });
-    const pages = await Array.fromAsync(new NodeSearch(asked, store, [], NEVER).pages());
+    const pages = await Array.fromAsync(new NodeSearch(asked, store, [], new SimClock(), NEVER).pages());
     const lines = pages.flatMap((page) => page.lines.map(({ data }) => Buffer.from(data).toString()));
     return { lines, gaps: pages.flatMap(({ gaps }) => gaps).join() };
   };
