@@ -2,7 +2,7 @@ import assert from 'node:assert';
 import { posix } from 'node:path';
 
 import { containerOfSpec, Mount_Type, type Task } from '../../../src/api/index.js';
-import { SimCluster } from '../../../src/sim/cluster.js';
+import { SimCluster, type SimClusterOptions } from '../../../src/sim/cluster.js';
 import type { ComposeContainer, SimCompose, SimMount } from '../../../src/sim/compose.js';
 import type { SimScript } from '../../../src/sim/executor.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../../src/sim/machine.js';
@@ -43,8 +43,12 @@ export class ComposeSwarm {
   readonly #checkouts = new Map<string, Checkout>();
   #shell: Shell | undefined;
 
-  constructor(seed = 1, watchers: (cluster: SimCluster) => readonly StoreWatcher[] = () => []) {
-    this.cluster = new SimCluster({ seed, watchers, script: (task) => this.#script(task) });
+  constructor(
+    seed = 1,
+    watchers: (cluster: SimCluster) => readonly StoreWatcher[] = () => [],
+    openHistory?: SimClusterOptions['openHistory'],
+  ) {
+    this.cluster = new SimCluster({ seed, watchers, openHistory, script: (task) => this.#script(task) });
   }
 
   async start(): Promise<this> {

@@ -21,6 +21,8 @@ const stored = secretKind('com.swarmkit.takeover/', ({ spec }) =>
 
 export const takeovers = {
   all: stored.all,
+  holds: stored.holds,
+  recordIn: stored.recordIn,
   get: (tx: ReadTransaction, stack: string): Takeover | undefined => stored.get(tx, withCaseKept(stack)),
   put: (tx: WriteTransaction, random: Random, takeover: Takeover): void =>
     stored.put(tx, random, withCaseKept(projectOf(takeover).stack), toBinary(TakeoverSchema, takeover)),

@@ -40,6 +40,15 @@ export interface Deed {
   readonly address: string;
   readonly action: string;
   readonly object: string;
+  /** For the history. It is not written to the log. */
+  readonly about?: RequestDetails;
+}
+
+/** What a call names, by kind. It holds no values. */
+export interface RequestDetails {
+  readonly stack?: string;
+  readonly volumes?: readonly string[];
+  readonly variables?: { readonly set: readonly string[]; readonly removed: readonly string[] };
 }
 
 /** A line of the file. Both lines of a change have the same time and number. */

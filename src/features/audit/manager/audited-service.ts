@@ -6,7 +6,7 @@ import { mapHandlers, type AnyHandler, type BoundService } from '../../../rpc/in
 import type { Store } from '../../../store/index.js';
 import { resultOf, SOCKET_USER, TOKENS_READ, type AuditLog, type Deed } from './audit-log.js';
 import { objectName } from './object-name.js';
-import { isInspection, subjectOf } from './subject.js';
+import { detailsOf, isInspection, subjectOf } from './subject.js';
 
 /** Every other method is logged, so a new one is too. */
 const ONLY_READS = /^(Get(?!UnlockKey)|List|Read|Check|Examine|Explain|Plan|Compare|Watch|Subscribe)/;
@@ -32,7 +32,7 @@ export function auditedService(
     const deedOf = (request: unknown): Deed => {
       const { action, objects } = subjectOf(method, request as object);
       const object = store.view((tx) => objects.map((id) => objectName(tx, id)).join(' '));
-      return { user, address, action, object: masked(object) };
+      return { user, address, action, object: masked(object), about: detailsOf(method, request as object) };
     };
     const ifRefused = (request: unknown) => (outcome: CallResult) => {
       if (!('error' in outcome) || !isSwarmError(outcome.error, Code.PERMISSION_DENIED)) return;

@@ -1,6 +1,16 @@
 import type { DescMethod } from '@bufbuild/protobuf';
 
-import { Images, Operator, SwarmBackups, Tunnels, type Annotations, type TunnelMessage } from '../../../api/index.js';
+import {
+  Images,
+  Operator,
+  SwarmBackups,
+  Tunnels,
+  Variables,
+  type Annotations,
+  type TunnelMessage,
+  type UpdateVariablesRequest,
+} from '../../../api/index.js';
+import type { RequestDetails } from './audit-log.js';
 
 /** Fields of requests that name their object, and hold nothing secret. */
 const NAMING =
@@ -49,6 +59,16 @@ export function subjectOf(method: DescMethod, request: object): Subject {
     action: isDryRun ? `${action} (dry run)` : action,
     objects: objects.length > 0 ? objects : [annotations?.name ?? ''],
   };
+}
+
+export function detailsOf(method: DescMethod, request: object): RequestDetails {
+  if (method === Variables.method.updateVariables) {
+    const { stack, set, remove } = request as UpdateVariablesRequest;
+    return { stack, variables: { set: set.map(({ name }) => name), removed: remove.map(({ name }) => name) } };
+  }
+  const { stack, volume, volumes } = request as Readonly<Record<string, unknown>>;
+  const isName = (value: unknown): value is string => typeof value === 'string' && value !== '';
+  return { ...(isName(stack) && { stack }), volumes: [volume, volumes].flat().filter(isName) };
 }
 
 function tunnelSubject({ part }: TunnelMessage): Subject {

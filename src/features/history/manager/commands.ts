@@ -1,31 +1,109 @@
+import { stackOf } from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import type { Deed } from '../../audit/manager/index.js';
+import { dataRecord, servicesOf } from '../../data/model/index.js';
 import type { Happening } from './timeline.js';
 
-/** The store tells what these have changed, so their entries only supply the author. */
-const SEEN_IN_STORE =
-  /^((service|node) (create|update|remove)|dashboard (scale|restart|rollback|stop|start|drain|activate))$/;
+export const SERVICE_REMOVAL = 'service remove';
 
-/** Among the other actions of the audit log are execs, copies and the steps of a deployment. */
-const CHANGES =
-  /^(?!container|resource|extension).* (create|update|remove|add|set|order|renew|mute|move|assign|forget|prune|enable|disable|cancel|resolve|rebalance|run|dismiss|(stop|start|restart)(-stack)?)$/;
+/** The actions after which their object has no version in the store. */
+export const REMOVALS: readonly string[] = [SERVICE_REMOVAL, 'node remove'];
 
-/** The entry of a request that has succeeded; undefined if it changes nothing in the swarm. */
+/** The store shows what these actions have changed, so their entries only supply the author of that change. */
+const SEEN_IN_STORE = actions({
+  service: ['create', 'update', 'remove'],
+  node: ['create', 'update', 'remove'],
+  dashboard: ['scale', 'restart', 'rollback', 'stop', 'start', 'drain', 'activate'],
+});
+
+/** The object of these actions is the name of a stack. */
+const ON_STACKS = actions({ dashboard: ['stop-stack', 'start-stack', 'restart-stack'] });
+
+/** The actions that are listed as entries. The audit log also has execs, copies and the steps of a deployment. */
+const LISTED = actions({
+  alert: ['set', 'remove'],
+  alerts: ['mute'],
+  certificate: ['add', 'order', 'renew', 'remove'],
+  cluster: ['update'],
+  config: ['create', 'update', 'remove'],
+  conflict: ['resolve'],
+  dashboard: ['run', 'rebalance', 'dismiss', 'link create'],
+  data: ['move', 'assign', 'forget', 'prune'],
+  explain: ['rebalance'],
+  handback: ['finish'],
+  image: ['prune'],
+  login: ['set', 'remove'],
+  logs: ['remove'],
+  network: ['create', 'remove', 'prune'],
+  node: ['prune'],
+  plugin: ['create', 'set', 'enable', 'disable', 'remove'],
+  proxy: ['enable', 'disable'],
+  repository: ['set', 'remove'],
+  restore: ['start', 'cancel'],
+  secret: ['create', 'update', 'remove'],
+  stack: ['stop', 'start', 'restart', 'data remove'],
+  swarm: ['update'],
+  task: ['remove'],
+  user: ['add', 'update', 'renew', 'remove'],
+  variables: ['update'],
+  volume: ['create', 'update', 'remove', 'prune'],
+}).union(ON_STACKS);
+
+/** Words for the actions whose own names would mean little. */
+const WORDS = new Map([
+  ['restore start', (volumes: string) => `start of a restore or a restore test of ${volumes}`],
+  ['handback finish', (stack: string) => `${stack} was handed back to Compose`],
+]);
+
+/** A long list would be cut in the middle of a name. */
+const VARIABLES_NAMED_MAX = 10;
+
+/**
+ * The entry of a request, to be added if that succeeds. Undefined if it changes nothing in the swarm.
+ * @param storeVersion the store's version when the request began.
+ */
 export function commandOf(
-  { user, action, object }: Deed,
+  tx: ReadTransaction,
+  deed: Deed,
   startMs: number,
   storeVersion: bigint,
 ): Happening | undefined {
-  const isSeen = SEEN_IN_STORE.test(action);
-  if (!isSeen && !CHANGES.test(action)) return undefined;
-  const what = `${action === 'restore start' ? 'start of a restore or a restore test of' : action} ${object}`.trim();
+  const { user, action, object } = deed;
+  const isSeenInStore = SEEN_IN_STORE.has(action);
+  if (!isSeenInStore && !LISTED.has(action)) return undefined;
+  const what = (WORDS.get(action)?.(object) ?? `${action} ${object}`).trim();
   return {
     topic: `command ${user} ${what}`,
     kind: 'command',
     tone: 'note',
     startMs,
     what,
+    why: changedVariables(deed),
+    action,
     author: user,
-    ...(isSeen && { changedObject: object, storeVersion }),
-    ...(/stack|^variables/.test(action) && { stack: object.split(' ')[0] ?? '' }),
+    stack: ON_STACKS.has(action) ? object : (deed.about?.stack ?? stackOfVolumes(tx, deed.about?.volumes ?? [])),
+    ...(isSeenInStore && { changedObject: object, storeVersion }),
   };
+}
+
+/** The first stack that owns or mounts one of the volumes. Empty if there is none. */
+export function stackOfVolumes(tx: ReadTransaction, volumes: readonly string[]): string {
+  if (volumes.length === 0) return '';
+  const owners = volumes.map((volume) => dataRecord(tx, volume)?.stack);
+  const users = servicesOf(tx, volumes).map(({ spec }) => stackOf(spec));
+  return [...owners, ...users].find(Boolean) ?? '';
+}
+
+function changedVariables({ about }: Deed): string {
+  const { set = [], removed = [] } = about?.variables ?? {};
+  const parts = [
+    set.length > 0 && `set ${listOf(set, VARIABLES_NAMED_MAX)}`,
+    removed.length > 0 && `removed ${listOf(removed, VARIABLES_NAMED_MAX)}`,
+  ];
+  return parts.filter(Boolean).join('; ');
+}
+
+function actions(verbsByNoun: Readonly<Record<string, readonly string[]>>): ReadonlySet<string> {
+  return new Set(Object.entries(verbsByNoun).flatMap(([noun, verbs]) => verbs.map((verb) => `${noun} ${verb}`)));
 }

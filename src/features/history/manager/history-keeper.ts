@@ -1,10 +1,9 @@
 import { History, type Finding } from '../../../api/index.js';
 import { errorText, isSwarmError, Pace, runTogether, sleep, SteadyClock, type Component } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
-import { by, type Store } from '../../../store/index.js';
+import type { Store } from '../../../store/index.js';
 import { actsForLeader, type PastProblem } from '../../alerts/manager/index.js';
 import { objectName, type Deed } from '../../audit/manager/index.js';
-import { DEPLOYMENT_KIND } from '../../stacks/model/index.js';
 import { KEPT_MS, MINUTE_MS } from '../model/ranges.js';
 import { addSample, expireSamples, readChart } from './charts.js';
 import { commandOf } from './commands.js';
@@ -15,7 +14,7 @@ import { PAGE, type HistoryFile } from './history-file.js';
 import { happeningsOf, mayMatter } from './object-changes.js';
 import { BOOTS, noteBoot, OutageWatch } from './outages.js';
 import { readTimeline } from './read-timeline.js';
-import { recordHappening } from './record-changes.js';
+import { storedDeployments } from './record-changes.js';
 import { Sampler, type SamplerDeps } from './sampler.js';
 import { Timeline, type Happening } from './timeline.js';
 
@@ -89,7 +88,7 @@ export class HistoryKeeper implements Component {
   /** A client of this manager begins a request. Call the result if it succeeds. */
   begin(deed: Deed): () => void {
     const { clock, store } = this.#deps;
-    const command = commandOf(deed, clock.nowMs(), store.version);
+    const command = store.view((tx) => commandOf(tx, deed, clock.nowMs(), store.version));
     return () => this.#add(command && { ...command, endMs: clock.nowMs() });
   }
 
@@ -111,7 +110,7 @@ export class HistoryKeeper implements Component {
   async #followStore(signal: AbortSignal): Promise<never> {
     const { store, group, clock } = this.#deps;
     using changes = store.watch({
-      tables: ['node', 'service', 'task', 'resource'],
+      tables: ['node', 'service', 'task', 'resource', 'secret'],
       commits: false,
       filter: (event) => (group.isLeading || this.#isStandIn) && mayMatter(event),
     });
@@ -165,10 +164,8 @@ export class HistoryKeeper implements Component {
   #beginRecording() {
     const { store, clock, latestFindings } = this.#deps;
     store.view((tx) => {
-      for (const resource of tx.find('resource', by.resourceKind(DEPLOYMENT_KIND))) {
-        const deployment = recordHappening(tx, resource);
-        if (clock.nowMs() - (deployment?.startMs ?? 0) < KEPT_MS) this.#add(deployment);
-      }
+      for (const deployment of storedDeployments(tx))
+        if (clock.nowMs() - deployment.startMs < KEPT_MS) this.#add(deployment);
     });
     const findings = new FindingRecorder(latestFindings(), { store, clock, timeline: this.#timeline });
     return { findings, sampler: new Sampler(this.#deps) };

@@ -22,13 +22,19 @@ import { CRON_OF_LABEL, isDrainingSafely, ONE_OFF_OF_LABEL } from '../../../spec
 import { haveSameMeaning } from '../../../specs/same-meaning.js';
 import { isStopped } from '../../../specs/stops.js';
 import { by, type ObjectEvent, type ReadTransaction } from '../../../store/index.js';
+import { takeovers } from '../../adoption/model/takeovers.js';
 import { asByPerson, automaticChange } from '../../automation/model/index.js';
 import { backedUpBy } from '../../backups/model/index.js';
+import { DATA_KIND, dataRecordIn } from '../../data/model/index.js';
+import { servicesOfStack } from '../../stacks/model/index.js';
+import { SERVICE_REMOVAL } from './commands.js';
 import { ownerOf } from './owner.js';
-import { recordHappening, specVersionKey } from './record-changes.js';
+import { ofMove, ofTakeover, recordHappening, specVersionKey } from './record-changes.js';
 import type { Happening } from './timeline.js';
 
 type EventOf<T> = Extract<ObjectEvent, { readonly table: T }>;
+
+export const STACK_REMOVAL = 'stack remove';
 
 const { COMPLETED, ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_UpdateState;
 const ROLLBACKS: readonly unknown[] = [ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED];
@@ -41,6 +47,7 @@ const UPDATE_STEPS = new Map<unknown, string>([
 
 /** Is cheap, and rules out the steps of healthy tasks. */
 export function mayMatter(event: ObjectEvent): boolean {
+  if (event.table === 'secret') return takeovers.holds(event.object);
   if (event.table !== 'task') return true;
   if (event.kind !== 'update' || taskState(event.object) === taskState(event.oldObject)) return false;
   return hasFailed(event.object) || isComplete(event.object);
@@ -48,10 +55,17 @@ export function mayMatter(event: ObjectEvent): boolean {
 
 /** What people want to know of a change in the store. */
 export function happeningsOf(tx: ReadTransaction, event: ObjectEvent, nowMs: number): readonly Happening[] {
-  if (event.table === 'service') return ofService(event, nowMs);
+  if (event.table === 'service') return [...ofService(event, nowMs), ...ofStackRemoval(tx, event, nowMs)];
   if (event.table === 'node') return ofNode(event, nowMs);
   if (event.table === 'task') return ofTask(tx, event.object);
-  if (event.table !== 'resource' || event.kind === 'remove') return [];
+  if (event.kind === 'remove') return [];
+  if (event.table === 'secret') {
+    const result = takeovers.holds(event.object) ? ofTakeover(event.object) : undefined;
+    return result === undefined ? [] : [result];
+  }
+  if (event.table !== 'resource') return [];
+  if (event.kind === 'update' && event.object.kind === DATA_KIND)
+    return ofMove(tx, dataRecordIn(event.oldObject), dataRecordIn(event.object), nowMs);
   const [now, before] = [event.object, event.kind === 'update' ? event.oldObject : undefined].map(
     (resource) => resource && recordHappening(tx, resource),
   );
@@ -99,7 +113,8 @@ function ofService(event: EventOf<'service'>, startMs: number): readonly Happeni
     // A rollback returns to an earlier version, and is no part of the deployment that made that.
     specVersions: kind !== 'remove' && ROLLBACKS.includes(state) ? [] : [version],
   });
-  if (kind !== 'update') return [change(kind === 'create' ? 'was created' : 'was removed')];
+  if (kind === 'remove') return [{ ...change('was removed'), action: SERVICE_REMOVAL }];
+  if (kind !== 'update') return [change('was created')];
   const { oldObject: old } = event;
   const why = automaticChange(object)?.reason;
   const step = state === old.updateStatus?.state ? undefined : UPDATE_STEPS.get(state);
@@ -109,6 +124,15 @@ function ofService(event: EventOf<'service'>, startMs: number): readonly Happeni
     ...(step === undefined ? [] : [{ ...change(step), tone: 'ok' as const, changedObject: '' }]),
     ...(isStopped(old) === isStopped(object) ? [] : [{ ...change(stop), specVersions: [] }]),
   ];
+}
+
+/** A stack ends with its last service. */
+function ofStackRemoval(tx: ReadTransaction, event: EventOf<'service'>, startMs: number): readonly Happening[] {
+  const stack = stackOf(event.object.spec);
+  if (event.kind !== 'remove' || stack === undefined || !isDeclared(event.object)) return [];
+  if (servicesOfStack(tx, stack).some(isDeclared)) return [];
+  const change = changeOf(event, nameOf(event.object), `the stack ${stack} was removed`, startMs);
+  return [{ ...change, stack, action: STACK_REMOVAL }];
 }
 
 function specChanges({ spec: before, specVersion }: Service, service: Service): readonly string[] {

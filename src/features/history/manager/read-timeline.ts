@@ -1,6 +1,8 @@
 import type { ReadTimelineRequest, TimelineEntry } from '../../../api/index.js';
-import { compareTexts, invalid, type Pace } from '../../../base/index.js';
-import { HOUR_MS } from '../model/ranges.js';
+import { compareTexts, invalid, LONG_STEP, type Pace } from '../../../base/index.js';
+import { HOUR_MS, MINUTE_MS } from '../model/ranges.js';
+import { REMOVALS, SERVICE_REMOVAL } from './commands.js';
+import { STACK_REMOVAL } from './object-changes.js';
 import type { Timeline } from './timeline.js';
 
 /** An answer stays well below the limit of a message. */
@@ -9,60 +11,146 @@ const LISTED_MAX = 2_000;
 /** A command and its change may be recorded by different managers, whose clocks differ. */
 const CLOCK_SLACK_MS = 2_000;
 
-export async function readTimeline(timeline: Timeline, request: ReadTimelineRequest, pace: Pace) {
-  const [sinceMs, untilMs] = [request.sinceMs, request.untilMs || Infinity];
+/** The removal of a stack stands for the removals of its services in this time before it. */
+const STACK_REMOVAL_MS = MINUTE_MS;
+
+/**
+ * The newest entries that the request asks for, in the order of their starts. A month may have 50,000, so each loop over
+ * them yields to the event loop.
+ */
+export async function readTimeline(timeline: Pick<Timeline, 'since'>, request: ReadTimelineRequest, pace: Pace) {
+  const { sinceMs, isRestricted } = request;
+  const untilMs = request.untilMs || Infinity;
   if (!(sinceMs <= untilMs)) throw invalid('since: must be a time before until');
   // The deployment or command that made a change may have ended before it.
   const stored = await timeline.since(sinceMs - HOUR_MS, pace);
-  const entries = withoutDeployedChanges(withAuthors(stored, request.isRestricted))
-    .filter((entry) => (entry.isOngoing || entry.endMs >= sinceMs) && entry.startMs <= untilMs)
-    .filter((entry) => isWanted(entry, request) && !(request.isRestricted && isForAdmins(entry)))
-    .sort((a, b) => a.startMs - b.startMs || compareTexts(a.id, b.id));
+  const related = await RelatedEntries.of(stored, pace);
   const limit = Math.min(request.limit || LISTED_MAX, LISTED_MAX);
-  return {
-    entries: entries.slice(-limit).map((entry) => ({ ...entry, specVersions: [] })),
-    hasMore: entries.length > limit,
-  };
+
+  let listed: TimelineEntry[] = [];
+  let count = 0;
+  for (const entry of stored) {
+    if (pace.isDue()) await pace.rest();
+    const isInPeriod = (entry.isOngoing || entry.endMs >= sinceMs) && entry.startMs <= untilMs;
+    const isAllowed = !isRestricted || !isForAdmins(entry);
+    if (!isInPeriod || !isAllowed || !isWanted(entry, request) || related.isPartOfAnother(entry)) continue;
+    count++;
+    listed.push(entry);
+    // One sort of all entries would block for too long.
+    if (listed.length >= 2 * limit) listed = newest(listed, limit);
+  }
+
+  const entries: TimelineEntry[] = [];
+  for (const entry of newest(listed, limit)) {
+    const author = entry.author || (isRestricted ? '' : related.authorOf(entry));
+    entries.push({ ...entry, author, specVersions: [] });
+    if (pace.isDue(LONG_STEP)) await pace.rest();
+  }
+  return { entries, hasMore: count > limit };
+}
+
+function newest(entries: TimelineEntry[], limit: number): TimelineEntry[] {
+  return entries.sort((a, b) => a.startMs - b.startMs || compareTexts(a.id, b.id)).slice(-limit);
 }
 
 /** Commands belong to the audit log. Findings about no application or node name users and receivers of alerts. */
-function isForAdmins({ kind, stack, service, nodeId }: TimelineEntry): boolean {
-  return kind === 'command' || (kind === 'finding' && stack + service + nodeId === '');
+function isForAdmins(entry: TimelineEntry): boolean {
+  const isAboutSwarm = !isAboutApplication(entry) && entry.nodeId === '';
+  return entry.kind === 'command' || (entry.kind === 'finding' && isAboutSwarm);
 }
 
-function isWanted(entry: TimelineEntry, { kinds, stack, service, nodeId }: ReadTimelineRequest): boolean {
+function isAboutApplication({ stack, service }: { readonly stack: string; readonly service: string }): boolean {
+  return stack !== '' || service !== '';
+}
+
+/** Whoever asks about one subject also gets what may be the cause of its problems: outages, nodes or deployments. */
+function isWanted(entry: TimelineEntry, request: ReadTimelineRequest): boolean {
+  const { kinds, stack, service, nodeId } = request;
   if (kinds.length > 0 && !kinds.includes(entry.kind)) return false;
   if (entry.kind === 'outage') return true;
   if (nodeId !== '') return entry.nodeId === nodeId || entry.kind === 'deployment';
-  if (stack + service === '') return true;
-  if (entry.stack + entry.service === '') return entry.nodeId !== '';
-  return service !== '' && entry.service !== '' ? entry.service === service : stack !== '' && entry.stack === stack;
+  if (!isAboutApplication(request)) return true;
+  if (!isAboutApplication(entry)) return entry.nodeId !== '';
+  if (service !== '' && entry.service !== '') return entry.service === service;
+  return stack !== '' && entry.stack === stack;
 }
 
-/** Gives each change the author of the last command that began before it, and drops those commands. */
-function withAuthors(entries: readonly TimelineEntry[], isRestricted: boolean): readonly TimelineEntry[] {
-  const isSource = ({ kind, changedObject }: TimelineEntry): boolean => kind === 'command' && changedObject !== '';
-  const keyAt = (object: string, atMs: number): string => `${object} ${Math.floor(atMs / CLOCK_SLACK_MS)}`;
-  const commands = Map.groupBy(entries.filter(isSource), ({ changedObject, endMs }) => keyAt(changedObject, endMs));
-  return entries.flatMap((entry) => {
-    const { kind, author, changedObject, startMs, storeVersion } = entry;
-    if (kind !== 'change' || author !== '' || isRestricted) return isSource(entry) ? [] : entry;
-    const [command] = [-CLOCK_SLACK_MS, 0, CLOCK_SLACK_MS]
-      .flatMap((offsetMs) => commands.get(keyAt(changedObject, startMs + offsetMs)) ?? [])
-      .filter((one) => (storeVersion === 0n ? one.what.includes(' remove ') : one.storeVersion <= storeVersion))
-      .sort((a, b) => Number(b.storeVersion - a.storeVersion) || b.startMs - a.startMs);
-    return { ...entry, author: command?.author ?? '' };
-  });
+/** Joins changes with their commands and deployments, which may have been recorded by other managers, or later. */
+class RelatedEntries {
+  /** The commands that changed a service or node, by {@link commandKey}. */
+  readonly #commands = new Map<string, TimelineEntry[]>();
+  /** The changes of services, by the version of the spec that each belongs to. */
+  readonly #changes = new Map<string, TimelineEntry[]>();
+  /** The versions of specs that deployments have written. */
+  readonly #deployedVersions = new Set<string>();
+  /** By stack. */
+  readonly #stackRemovals = new Map<string, TimelineEntry[]>();
+
+  static async of(entries: readonly TimelineEntry[], pace: Pace): Promise<RelatedEntries> {
+    const related = new RelatedEntries();
+    for (const entry of entries) {
+      related.#add(entry);
+      if (pace.isDue(1 + entry.specVersions.length)) await pace.rest();
+    }
+    return related;
+  }
+
+  /** Whether a change, a deployment or the removal of a stack stands for the entry. */
+  isPartOfAnother(entry: TimelineEntry): boolean {
+    if (entry.kind === 'command') return entry.changedObject !== '';
+    if (entry.kind !== 'change') return false;
+    return this.#deployedVersions.has(entry.specVersions[0] ?? '') || this.#precedesStackRemoval(entry);
+  }
+
+  /** For an entry that was stored without one. A deployment by `docker stack deploy` has the authors of its changes. */
+  authorOf(entry: TimelineEntry): string {
+    if (entry.kind === 'change') return this.#commandOf(entry)?.author ?? '';
+    if (entry.kind !== 'deployment') return '';
+    const changes = entry.specVersions.flatMap((version) => this.#changes.get(version) ?? []);
+    const authors = changes.map((change) => change.author || this.authorOf(change));
+    return [...new Set(authors.filter(Boolean))].join(', ');
+  }
+
+  #add(entry: TimelineEntry): void {
+    const { kind, action, changedObject, endMs, stack, specVersions } = entry;
+    if (kind === 'command' && changedObject !== '') append(this.#commands, commandKey(changedObject, endMs), entry);
+    if (kind === 'change' && specVersions[0] !== undefined) append(this.#changes, specVersions[0], entry);
+    if (kind === 'deployment') for (const version of specVersions) this.#deployedVersions.add(version);
+    if (action === STACK_REMOVAL) append(this.#stackRemovals, stack, entry);
+  }
+
+  /** The last command for the object that began before the change, and ended at about its time. */
+  #commandOf({ changedObject, startMs, storeVersion }: TimelineEntry): TimelineEntry | undefined {
+    const isRemoval = storeVersion === 0n;
+    const candidates = [-CLOCK_SLACK_MS, 0, CLOCK_SLACK_MS]
+      .flatMap((offsetMs) => this.#commands.get(commandKey(changedObject, startMs + offsetMs)) ?? [])
+      .filter((command) => (isRemoval ? REMOVALS.includes(actionOf(command)) : command.storeVersion <= storeVersion));
+    return candidates.sort((a, b) => Number(b.storeVersion - a.storeVersion) || b.startMs - a.startMs)[0];
+  }
+
+  /** If the last services go at once, each may find the stack empty. So a stack's removal also hides an earlier one. */
+  #precedesStackRemoval({ action, stack, startMs }: TimelineEntry): boolean {
+    if (action !== SERVICE_REMOVAL && action !== STACK_REMOVAL) return false;
+    return (this.#stackRemovals.get(stack) ?? []).some((removal) => {
+      const laterByMs = removal.startMs - startMs;
+      const isLater = action === SERVICE_REMOVAL ? laterByMs >= 0 : laterByMs > 0;
+      return isLater && laterByMs < (action === SERVICE_REMOVAL ? STACK_REMOVAL_MS : CLOCK_SLACK_MS);
+    });
+  }
 }
 
-/** A deployment stands for its changes. That of `docker stack deploy` has its author from them. */
-function withoutDeployedChanges(entries: readonly TimelineEntry[]): readonly TimelineEntry[] {
-  const deployed = new Set(entries.flatMap(({ kind, specVersions }) => (kind === 'deployment' ? specVersions : [])));
-  const isDeployed = ({ kind, specVersions: [key = ''] }: TimelineEntry) => kind === 'change' && deployed.has(key);
-  const changes = Map.groupBy(entries.filter(isDeployed), ({ specVersions }) => specVersions[0]);
-  return entries.flatMap((entry) => {
-    if (entry.kind !== 'deployment' || entry.author !== '') return isDeployed(entry) ? [] : entry;
-    const authors = entry.specVersions.flatMap((key) => changes.get(key) ?? []).flatMap(({ author }) => author || []);
-    return { ...entry, author: [...new Set(authors)].join(', ') };
-  });
+/** Commands for one object share a key if they end within the same two seconds. */
+function commandKey(object: string, atMs: number): string {
+  return `${object} ${Math.floor(atMs / CLOCK_SLACK_MS)}`;
+}
+
+/** Release 0.13 stored a command's action only as the first two words of its text. */
+function actionOf({ action, what }: TimelineEntry): string {
+  return action || what.split(' ', 2).join(' ');
+}
+
+function append(lists: Map<string, TimelineEntry[]>, key: string, entry: TimelineEntry): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [entry]);
+  else list.push(entry);
 }

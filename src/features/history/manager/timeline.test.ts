@@ -1,15 +1,17 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 
 import { create, logReport, ReadChartRequestSchema, ReadTimelineRequestSchema } from '../../../api/index.js';
 import { NEVER, Pace } from '../../../base/index.js';
 import { SqliteHistoryFile } from '../../../platform/history-file.js';
 import { SimClock } from '../../../sim/index.js';
+import { MemoryStore } from '../../../store/index.js';
 import { DAY_MS, HOUR_MS, MINUTE_MS } from '../model/ranges.js';
 import { addSample, expireSamples, readChart } from './charts.js';
 import { commandOf } from './commands.js';
+import { PAGE } from './history-file.js';
 import { readTimeline } from './read-timeline.js';
 import { Timeline, type Happening } from './timeline.js';
 
@@ -58,14 +60,15 @@ it('stores no quoted log line and no password of a URL', () => {
 });
 
 it('gives changes in the same second their own authors, which only admins see', async () => {
-  const { add, read, timeline, startMs } = start();
+  const { add, read, timeline, startMs, clock } = start();
+  const store = new MemoryStore({}, { clock });
   for (const [user, action, version] of [
     ['ann', 'service update', 5n],
     ['bob', 'service update', 6n],
     ['eve', 'user add', 6n],
     ['eve', 'task exec', 7n],
   ] as const) {
-    const command = commandOf({ user, action, object: 'web', address: '' }, startMs, version);
+    const command = store.view((tx) => commandOf(tx, { user, action, object: 'web', address: '' }, startMs, version));
     if (command !== undefined) timeline.add(command);
   }
   for (const [storeVersion, minute] of [
@@ -78,6 +81,51 @@ it('gives changes in the same second their own authors, which only admins see', 
     (await read({ isRestricted })).map((one) => `${one.what}:${one.author}`);
   expect(await lines(false)).toEqual(['change 5:ann', 'change 6:bob', 'user add web:eve', 'change 9:']);
   expect(await lines(true)).toEqual(['change 5:', 'change 6:', 'change 9:']);
+});
+
+it('finds the author of a removal in a command of 0.13, which has no action', async () => {
+  const { add, read } = start();
+  add('service update remove', 0, { kind: 'command', changedObject: 'remove', storeVersion: 9n, author: 'bob' });
+  add('service remove remove', 0, { kind: 'command', changedObject: 'remove', storeVersion: 5n, author: 'ann' });
+  add('remove was removed', 0, { kind: 'change', changedObject: 'remove' });
+  expect(await read()).toMatchObject([{ what: 'remove was removed', author: 'ann' }]);
+});
+
+it('reads any number of entries in short stretches, between which other work runs', async () => {
+  const { add, file, timeline, clock } = start();
+  const kinds = ['task', 'command', 'change', 'deployment'] as const;
+  const count = 10 * PAGE;
+  for (let at = 0; at < count; at++) {
+    const fields = { kind: kinds[at % 4] ?? 'task', changedObject: 'web', specVersions: [String(at)] };
+    add(`entry ${at}`, (at * 7_919) % count, fields);
+  }
+
+  // The work of a stretch is the number of entries that it decodes or looks at. Its time is always up.
+  const touched = new Set<unknown>();
+  let touchedMax = 0;
+  let elapsedMs = 0;
+  const pace = new Pace(Object.assign(clock, { monotonicMs: () => (elapsedMs += 1_000) }), NEVER);
+  const endStretch = async (): Promise<void> => {
+    touchedMax = Math.max(touchedMax, touched.size);
+    touched.clear();
+  };
+  vi.spyOn(pace, 'rest').mockImplementation(endStretch);
+  const after = file.after.bind(file);
+  vi.spyOn(file, 'after').mockImplementation((...args) => {
+    const records = after(...args);
+    for (const record of records) touched.add(record);
+    return records;
+  });
+  const watched = <T extends object>(entry: T): T =>
+    new Proxy(entry, { get: (target, key) => touched.add(target) && Reflect.get(target, key) });
+  const since: Timeline['since'] = async (...args) => (await timeline.since(...args)).map(watched);
+
+  const { entries, hasMore } = await readTimeline({ since }, create(ReadTimelineRequestSchema, { limit: 50 }), pace);
+  await endStretch();
+  expect(touchedMax).toBeLessThanOrEqual(PAGE);
+  const starts = entries.map(({ startMs }) => startMs);
+  const all = (await timeline.since(0, pace)).filter(({ kind }) => kind !== 'command').map(({ startMs }) => startMs);
+  expect([starts, hasMore]).toEqual([all.sort((a, b) => a - b).slice(-50), true]);
 });
 
 it('keeps the average and the peak of each step, and fine steps only as long as a chart shows them', async () => {

@@ -1,5 +1,5 @@
 import { create, masked, TimelineEntrySchema, toBinary, type TimelineEntry } from '../../../api/index.js';
-import { oneLine, type Clock, type Pace } from '../../../base/index.js';
+import { LONG_STEP, oneLine, type Clock, type Pace } from '../../../base/index.js';
 import { DAY_MS, KEPT_MS, MINUTE_MS } from '../model/ranges.js';
 import { keyOf, nextRecord, PAGE, valuesIn, type HistoryFile } from './history-file.js';
 
@@ -82,7 +82,7 @@ export class Timeline {
       const records = this.file.after(SERIES, last, PAGE);
       for (const entry of valuesIn(TimelineEntrySchema, records)) entries.set(entry.id, entry);
       last = records[PAGE - 1];
-      if (pace.isDue()) await pace.rest();
+      if (pace.isDue(LONG_STEP)) await pace.rest();
     }
     return [...entries.values()];
   }
