@@ -158,10 +158,8 @@ requires({ ...MACHINES, newestEngine: true })('damaged container logs', () => {
     const lostMax = { emptied: 1, torn: 1, nul: 1, full: 20, rotated: 0, clock: 0 };
     for (const service of SERVICES) {
       const missing = missingNumbers(output, service.name, await countOf(service));
-      console.log(service.name, await countOf(service), missing.join());
       expect.soft(missing.length, `${service.name}\n${output.err}`).toBeLessThanOrEqual(lostMax[service.damage]);
     }
-    console.log(output.err);
     expect(output.err).not.toMatch(/shop_(rotated|clock)/);
     const earlyLines = (await search(`--until ${new Date(stepMs - STEP_BACK_MS + 60_000).toISOString()}`)).out;
     for (const { name } of ofDamage('clock')) expect(earlyLines).toContain(`❯ ${name} `);

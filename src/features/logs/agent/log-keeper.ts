@@ -23,20 +23,20 @@ import type { RpcChannel } from '../../../rpc/index.js';
 import { DAMAGED_LOGS_LABEL, UNREADABLE_LOGS_LABEL } from '../model/labels.js';
 import { DEFAULT_LIMITS, isInScope, type Limits, type LogStore } from '../model/log-store.js';
 import { isStored, originOf, type IsRestricted } from '../model/origin.js';
-import { NodeSearch } from './node-search.js';
+import { NodeSearch, type LocalTask } from './node-search.js';
 import { Recorder } from './recorder.js';
 import { sendPages } from './send-pages.js';
 
 /** Period in which the lines of quiet tasks are stored, and old lines are deleted. */
 const PERIOD_MS = 60_000;
 
-/** Each search holds a block of each replica in memory. */
+/** Searches that may run at a time. Each holds a block of each replica in memory. */
 const SEARCHES_MAX = 16;
 
 /** How long a change of the node's labels waits for running searches. */
 const SEARCH_GRACE_MS = 120_000;
 
-/** Limits the size of the node's description. */
+/** Unreadable logs that the node's label lists. Each makes the node's description larger. */
 const REPORTED_TASKS_MAX = 50;
 
 interface KeeperDeps {
@@ -47,15 +47,17 @@ interface KeeperDeps {
   readonly log: FeatureLog;
 }
 
-/** Stores the logs of this node's tasks, and serves the leader's orders about them. */
+/** Stores the logs of this node's tasks, and answers the leader's requests to search or delete them. */
 export class LogKeeper {
+  /** The path of an earlier, damaged store. */
   #damagedPath: string | undefined;
   #labels: Readonly<Record<string, string>> = {};
+  /** By task id. */
   readonly #recorders = new Map<string, Recorder>();
   /** Undefined until a leader has announced them. */
   #limits: Limits | undefined;
   #steadyClock: SteadyClock | undefined;
-  #searches = 0;
+  #searchCount = 0;
   #isClosed = false;
   readonly #wakeUp = new WakeUp();
 
@@ -63,10 +65,13 @@ export class LogKeeper {
 
   /** How long a change that needs a new session should wait. A new session ends all searches. */
   get graceMs(): number {
-    return this.#searches > 0 ? SEARCH_GRACE_MS : 0;
+    return this.#searchCount > 0 ? SEARCH_GRACE_MS : 0;
   }
 
-  /** Engine labels for the node's description. A change needs a new session. */
+  /**
+   * Engine labels for the node's description.
+   * @param mayChange false while a new session, which a change needs, would interrupt something.
+   */
   labels(mayChange: boolean): Readonly<Record<string, string>> {
     if (!mayChange) return this.#labels;
     const unreadableIds = [...this.#recorders].flatMap(([id, { openGap }]) => (openGap === undefined ? [] : id));
@@ -77,19 +82,22 @@ export class LogKeeper {
     return this.#labels;
   }
 
+  /** Starts to record a task, if it has started and is not recorded yet. */
   observe(task: Task, controller: Controller): void {
-    if (!this.#recorders.has(task.id)) this.#add(task, controller)?.start();
+    if (!this.#recorders.has(task.id)) this.#addRecorder(task, controller)?.start();
   }
 
+  /** Stops the task and stores its last lines, which the removal of its container would delete. */
   async beforeRemoval(task: Task, controller: Controller, signal: AbortSignal): Promise<void> {
-    const recorder = this.#recorders.get(task.id) ?? this.#add(task, controller);
+    const recorder = this.#recorders.get(task.id) ?? this.#addRecorder(task, controller);
     if (recorder === undefined) return;
-    // If this fails, the removal stops the task.
+    // A failure does not matter here: the removal tries to stop the task again.
     if (!hasEnded(task)) await controller.shutdown(signal).catch(() => undefined);
     await recorder.finish(signal);
     this.#recorders.delete(task.id);
   }
 
+  /** Periodically deletes old lines, and stores the blocks that are not full yet. */
   async run(signal: AbortSignal): Promise<never> {
     const { store, clock, log } = this.deps;
     for (;;) {
@@ -106,7 +114,8 @@ export class LogKeeper {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled([...this.#recorders.values()].map((one) => one.stop().then(() => one.flush())));
+    const recorders = [...this.#recorders.values()];
+    await Promise.allSettled(recorders.map((recorder) => recorder.stop().then(() => recorder.flush())));
   }
 
   taker(channel: RpcChannel): RequestTaker {
@@ -124,22 +133,24 @@ export class LogKeeper {
     };
   }
 
-  /** The time by which lines are too old. */
+  /** The current time, for the age of lines. It does not follow a clock that jumps ahead. */
   async #steadyMs(): Promise<number> {
     const { store, clock } = this.deps;
     this.#steadyClock ??= new SteadyClock(clock, await store.trimmedMs());
     return this.#steadyClock.nowMs();
   }
 
-  #add(task: Task, controller: Controller): Recorder | undefined {
-    if (this.#isClosed || controller.logs === undefined || !this.#isSearched(task) || !isStored(task)) return undefined;
+  #addRecorder(task: Task, controller: Controller): Recorder | undefined {
+    const isRecorded = controller.logs !== undefined && this.#isSearchable(task) && isStored(task);
+    if (this.#isClosed || !isRecorded) return undefined;
     const oldestMs = async () => (await this.#steadyMs()) - (this.#limits ?? DEFAULT_LIMITS).keepMs;
     const recorder = new Recorder(originOf(task), controller, { ...this.deps, oldestMs });
     this.#recorders.set(task.id, recorder);
     return recorder;
   }
 
-  #isSearched(task: Task): boolean {
+  /** Whether the task has started, and every user may read its log. */
+  #isSearchable(task: Task): boolean {
     const state = taskState(task);
     return state >= TaskState.STARTING && state !== TaskState.REJECTED && !this.deps.isRestricted(task.spec);
   }
@@ -150,32 +161,38 @@ export class LogKeeper {
   }
 
   async *#search(search: LogSearch, signal: AbortSignal): AsyncGenerator<LogPage, void, undefined> {
-    if (this.#searches >= SEARCHES_MAX) throw refusal(`${SEARCHES_MAX} other searches are running: try again later`);
-    this.#searches++;
+    if (this.#searchCount >= SEARCHES_MAX) throw refusal(`${SEARCHES_MAX} other searches are running: try again later`);
+    this.#searchCount++;
     try {
-      const recorders = [...this.#recorders].filter(([, { origin }]) => isInScope(search, origin));
-      const caughtUp = new Set(
-        await Promise.all(recorders.map(async ([id, one]) => (await one.catchUp(signal)) && id)),
-      );
-      const present = this.deps
-        .tasks()
-        .flatMap(({ task, controller }) =>
-          controller !== undefined && this.#isSearched(task) && isInScope(search, originOf(task))
-            ? { task, controller, isCaughtUp: caughtUp.has(task.id), openGap: this.#recorders.get(task.id)?.openGap }
-            : [],
-        );
-      yield* new NodeSearch(search, this.deps.store, present, this.deps.clock, signal).pages();
+      const localTasks = await this.#localTasks(search, signal);
+      yield* new NodeSearch(search, this.deps.store, localTasks, this.deps.clock, signal).pages();
     } finally {
-      this.#searches--;
+      this.#searchCount--;
     }
   }
 
-  /** The stack's last containers may still be on their way out. */
+  /** The search's tasks on this node, after their recorders have had a moment to catch up. */
+  async #localTasks(search: LogSearch, signal: AbortSignal): Promise<readonly LocalTask[]> {
+    const recorders = [...this.#recorders.values()].filter(({ origin }) => isInScope(search, origin));
+    const caughtUpIds = new Set<string>();
+    await Promise.all(
+      recorders.map(async (recorder) => {
+        if (await recorder.catchUp(signal)) caughtUpIds.add(recorder.origin.id);
+      }),
+    );
+    return this.deps.tasks().flatMap(({ task, controller }) => {
+      if (controller === undefined || !this.#isSearchable(task) || !isInScope(search, originOf(task))) return [];
+      return { task, controller, isCaughtUp: caughtUpIds.has(task.id), openGap: this.#recorders.get(task.id)?.openGap };
+    });
+  }
+
+  /** Deletes a stack's lines. Its tasks may still be stopping, and their last lines must not be stored afterwards. */
   async #removeStack(stack: string): Promise<void> {
-    const wanted = this.deps.tasks().filter(({ task }) => !hasEnded(task) && task.desiredState < TaskState.SHUTDOWN);
-    const kept = new Set(wanted.map(({ task }) => task.id));
-    for (const [id, recorder] of this.#recorders)
-      if (recorder.origin.stack === stack && !kept.has(id)) await recorder.discard();
+    const staying = this.deps.tasks().filter(({ task }) => !hasEnded(task) && task.desiredState < TaskState.SHUTDOWN);
+    const stayingIds = new Set(staying.map(({ task }) => task.id));
+    for (const [id, recorder] of this.#recorders) {
+      if (recorder.origin.stack === stack && !stayingIds.has(id)) await recorder.discard();
+    }
     await this.deps.store.removeStack(stack);
   }
 }

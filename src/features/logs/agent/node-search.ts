@@ -15,27 +15,27 @@ import {
 } from '../../../api/index.js';
 import { errorText, type Clock } from '../../../base/index.js';
 import { linesIn, matches, timeOf, type LineFilter } from '../model/block.js';
-import { endOf, newAfter } from '../model/cursor.js';
+import { endOf, afterCursorTest } from '../model/cursor.js';
 import type { Contents, Extent, Gap, LogStore, Replica, Scan, Scanned, TaskOrigin } from '../model/log-store.js';
 import { originOf } from '../model/origin.js';
 import { pagesOf, type TaskLine } from '../model/pages.js';
 import { filterOf, matchesEnd } from '../model/search.js';
 import { compareTimes, type Lines } from '../model/time-order.js';
-import { engineLines, linesAfter, type EngineLines } from './engine-log.js';
-import { keepsNoLog } from './recorder.js';
+import { containerLines, keepsNoLog, linesAfter, type ContainerLines } from './container-lines.js';
 
+/** Lines of a container that are passed on together. */
 const BATCH_LINES = 100;
 
 /** How long a search waits for a container's next line. The lines of all other tasks wait with it. */
 const CONTAINER_TIMEOUT_MS = 20_000;
 
-/** A selected task that the node still has. */
-export interface PresentTask {
+/** A task of the search whose container the node still has. */
+export interface LocalTask {
   readonly task: Task;
   readonly controller: Controller;
   /** Whether its newest line is stored. */
   readonly isCaughtUp: boolean;
-  /** The newest lines, if they cannot be read. */
+  /** The time since which the engine cannot read its log, if so. */
   readonly openGap: Gap | undefined;
 }
 
@@ -44,59 +44,64 @@ type Stream = AsyncGenerator<Lines<TaskLine>, void, undefined>;
 /** One search on one node. Containers supply the lines before and after those that are stored. */
 export class NodeSearch {
   readonly #filter: LineFilter;
+  /** Sentences about missing lines, for the next page. */
   readonly #gaps: string[] = [];
-  /** A gap may be found both in the store and in the container. */
+  /** All such sentences so far. The same gap may be found both in the store and in the container. */
   readonly #namedGaps = new Set<string>();
-  readonly #running: ReadonlySet<string>;
+  readonly #runningIds: ReadonlySet<string>;
 
   constructor(
     private readonly search: LogSearch,
     private readonly store: LogStore,
-    private readonly present: readonly PresentTask[],
+    private readonly localTasks: readonly LocalTask[],
     private readonly clock: Clock,
     private readonly signal: AbortSignal,
   ) {
     this.#filter = filterOf(search);
-    this.#running = new Set(present.flatMap(({ task }) => (hasEnded(task) ? [] : task.id)));
+    this.#runningIds = new Set(localTasks.flatMap(({ task }) => (hasEnded(task) ? [] : task.id)));
   }
 
+  /** The first page has only the names of the services that have stored lines. */
   async *pages(): AsyncGenerator<LogPage, void, undefined> {
     const { stack, services } = this.search;
-    const taskIds = this.present.map(({ task }) => task.id);
+    const taskIds = this.localTasks.map(({ task }) => task.id);
     const { replicas, extents, lastBlock } = await this.store.contents({ stack, services }, taskIds);
     yield create(LogPageSchema, { services: [...new Set(replicas.map(({ service }) => service))] });
-    const stored = replicas.map((replica) => this.#stored(replica, lastBlock));
-    const unstored = this.present.map((one) => this.#fromContainer(one, extents.get(one.task.id)));
+    const stored = replicas.map((replica) => this.#fromStore(replica, lastBlock));
+    const unstored = this.localTasks.map((local) => this.#fromContainer(local, extents.get(local.task.id)));
     yield* pagesOf([...stored, ...unstored], this.#gaps);
   }
 
-  async *#stored(replica: Contents['replicas'][number], lastBlock: number): Stream {
+  async *#fromStore(replica: Contents['replicas'][number], lastBlock: number): Stream {
     const whole = { ...this.#filter, replica: replica.key, lastBlock };
     const scan = this.search.tail === 0 ? whole : { ...whole, sinceMs: await this.#startOfTail(whole) };
-    // The blocks of two tasks overlap during an update that starts first.
+    // Lines wait here until no later block can have earlier ones. Two tasks overlap during a `start-first` update.
     const waiting: TaskLine[] = [];
     for await (const { blocks, next } of this.#scans(scan)) {
       for (const { taskId, name, data: block } of blocks) {
-        const lineOf = this.#linesOf({ ...replica, id: taskId, name });
+        const makeLine = this.#lineMaker({ ...replica, id: taskId, name });
         for (const { seconds, nanos, isError, data } of linesIn(block)) {
           const timestamp = create(TimestampSchema, { seconds: BigInt(seconds), nanos });
-          waiting.push(lineOf({ timestamp, stream: isError ? LogStream.STDERR : LogStream.STDOUT, data }));
+          waiting.push(makeLine({ timestamp, stream: isError ? LogStream.STDERR : LogStream.STDOUT, data }));
         }
       }
       waiting.sort(compareTimes);
-      const last = waiting.findLastIndex(({ timestamp }) => msFromTimestamp(timestamp) <= (next?.firstMs ?? Infinity));
-      yield waiting.splice(0, last + 1);
+      const nextBlockMs = next?.firstMs ?? Infinity;
+      const lastReady = waiting.findLastIndex(({ timestamp }) => msFromTimestamp(timestamp) <= nextBlockMs);
+      yield waiting.splice(0, lastReady + 1);
     }
     for (const gap of await this.store.gaps(replica.key, scan)) this.#noteGap(replica, gap);
   }
 
-  /** A time from which the replica has enough matches. */
+  /** The time from which the replica has as many matching lines as the search's tail asks for. */
   async #startOfTail(scan: Scan): Promise<number> {
-    let [missing, startMs] = [this.search.tail, Infinity];
+    let missing = this.search.tail;
+    let startMs = Infinity;
     for await (const { blocks } of this.#scans({ ...scan, isBackward: true })) {
       for (const line of blocks.flatMap(({ data }) => linesIn(data).reverse())) {
         startMs = Math.min(startMs, timeOf(line));
-        if (--missing === 0) return startMs;
+        missing--;
+        if (missing === 0) return startMs;
       }
     }
     return scan.sinceMs;
@@ -112,17 +117,19 @@ export class NodeSearch {
     } while (from !== undefined);
   }
 
-  async *#fromContainer(present: PresentTask, extent: Extent | undefined): Stream {
-    const origin = originOf(present.task);
-    const lineOf = this.#linesOf(origin);
+  /** The matching lines that only the container has. A failure is named as a gap, and does not end the search. */
+  async *#fromContainer(local: LocalTask, extent: Extent | undefined): Stream {
+    const origin = originOf(local.task);
+    const makeLine = this.#lineMaker(origin);
     const batch: TaskLine[] = [];
-    if (present.openGap !== undefined) this.#noteGapIfSearched(origin, present.openGap);
-    const read = (signal: AbortSignal) => this.#unstored(present, extent, signal);
+    if (local.openGap !== undefined) this.#noteGapIfSearched(origin, local.openGap);
+    const read = (signal: AbortSignal) => this.#unstoredLines(local, extent, signal);
     try {
       for await (const line of withIdleTimeout(this.clock, CONTAINER_TIMEOUT_MS, this.signal, read)) {
         const atMs = msFromTimestamp(line.timestamp);
         if (atMs > this.#filter.untilMs) break;
-        if (matches(this.#filter, atMs, line.data) && batch.push(lineOf(line)) === BATCH_LINES) yield batch.splice(0);
+        if (matches(this.#filter, atMs, line.data)) batch.push(makeLine(line));
+        if (batch.length === BATCH_LINES) yield batch.splice(0);
       }
     } catch (error) {
       this.signal.throwIfAborted();
@@ -131,8 +138,8 @@ export class NodeSearch {
     yield batch;
   }
 
-  async *#unstored(
-    { task, controller, isCaughtUp }: PresentTask,
+  async *#unstoredLines(
+    { task, controller, isCaughtUp }: LocalTask,
     extent: Extent | undefined,
     signal: AbortSignal,
   ): AsyncIterable<ControllerLogMessage> {
@@ -142,22 +149,26 @@ export class NodeSearch {
       addGap: async (gap: Gap) => this.#noteGapIfSearched(originOf(task), gap),
       setUnreadable: () => undefined,
     };
-    if (extent === undefined) return yield* engineLines(controller, { sinceMs, tail, observer }, signal);
-    const read = (): EngineLines => engineLines(controller, { sinceMs, tail }, signal);
+    if (extent === undefined) return yield* containerLines(controller, { sinceMs, tail, observer }, signal);
+    const read = (): ContainerLines => containerLines(controller, { sinceMs, tail }, signal);
     const { firstMs, cursor } = extent;
-    for await (const line of sinceMs < firstMs ? read() : []) {
+    // The container may still have old lines that the store has deleted.
+    const beginsBeforeStore = sinceMs < firstMs;
+    for await (const line of beginsBeforeStore ? read() : []) {
       if (msFromTimestamp(line.timestamp) >= firstMs) break;
       yield line;
     }
+    // It also has the newest lines, if the recorder is behind.
     if (isCaughtUp || endOf(cursor) > untilMs) return;
     if (tail === 0 || cursor.stepBack !== undefined)
       return yield* linesAfter(controller, { cursor, follow: false, observer }, signal);
-    const isNew = newAfter(cursor);
+    const isNew = afterCursorTest(cursor);
     for await (const line of read()) if (isNew(line.stream, msFromTimestamp(line.timestamp))) yield line;
   }
 
-  #linesOf({ id, name, service, slot }: TaskOrigin): (line: Omit<ControllerLogMessage, 'attrs'>) => TaskLine {
-    const task = create(LoggedTaskSchema, { id, name, service, slot, hasEnded: !this.#running.has(id) });
+  /** Returns a function that adds the task to each of its lines. It avoids `create`, which is slow for so many. */
+  #lineMaker({ id, name, service, slot }: TaskOrigin): (line: Omit<ControllerLogMessage, 'attrs'>) => TaskLine {
+    const task = create(LoggedTaskSchema, { id, name, service, slot, hasEnded: !this.#runningIds.has(id) });
     const context = create(LogContextSchema, { taskId: id });
     const $typeName = 'docker.swarmkit.v1.LogMessage';
     return ({ timestamp, stream, data }) => ({ $typeName, context, timestamp, stream, data, attrs: [], task });
@@ -168,9 +179,11 @@ export class NodeSearch {
   }
 
   #noteGap({ service, slot }: Replica, { fromMs, toMs, reason }: Gap): void {
-    const [from, to] = [fromMs, toMs].map((ms) => new Date(ms).toISOString());
+    const from = new Date(fromMs).toISOString();
+    const to = new Date(toMs).toISOString();
     const when = fromMs === 0 ? `before ${to}` : `between ${from} and ${to}`;
-    const text = `lines of ${slot === 0 ? service : `${service}.${slot}`} may be missing ${when}: ${reason}`;
+    const replica = slot === 0 ? service : `${service}.${slot}`;
+    const text = `lines of ${replica} may be missing ${when}: ${reason}`;
     if (!this.#namedGaps.has(text)) this.#gaps.push(text);
     this.#namedGaps.add(text);
   }

@@ -14,21 +14,37 @@ import {
   type FeatureLog,
 } from '../../../base/index.js';
 import { BlockWriter } from '../model/block.js';
-import { advance, endOf, type Cursor } from '../model/cursor.js';
+import { advance, endOf, lastTimeOf, type Cursor } from '../model/cursor.js';
 import type { Block, Gap, LogStore, TaskOrigin } from '../model/log-store.js';
-import { engineLines, LINE_OVERHEAD_BYTES, linesAfter, SkipDetector } from './engine-log.js';
+import { containerLines, keepsNoLog, linesAfter } from './container-lines.js';
+import { SkipDetector } from './skip-detector.js';
 
-/** About 20,000 usual lines. A task that prints more must not take the node's processor. */
+/** What an engine stores with each line besides its text. */
+const LINE_OVERHEAD_BYTES = 70;
+
+/** The fastest that a log is read, so that a flood does not take the node's processor. It is about 20,000 usual lines. */
 const BYTES_PER_SECOND_MAX = 4_000_000;
 
 /** How long the removal of a container, and a search, wait for its last lines. */
 const REMOVAL_WAIT_MS = 5_000;
 const SEARCH_WAIT_MS = 1_000;
+
+/** How often a search looks whether the recorder has caught up. */
 const POLL_MS = 20;
+
+/** How much longer a late removal waits for the store. The writes go on without it. */
+const LAST_WRITES_WAIT_MS = 20;
 
 const UNREADABLE = "the container's log is damaged, and the engine cannot read it until the container stops";
 
 const BACK_OFF = { factorMs: 1_000, maxMs: 60_000 };
+
+/**
+ * - `backlog`: the lines after the cursor that the container has now.
+ * - `stream`: all further lines, until the container ends or the engine may have skipped some.
+ * - `rest`: the last lines of a stopped container, as fast as possible.
+ */
+type CopyMode = 'backlog' | 'stream' | 'rest';
 
 interface RecorderDeps {
   readonly store: LogStore;
@@ -40,15 +56,15 @@ interface RecorderDeps {
 
 /** Copies the output of one task into the store. After a failure or a crash, it continues from the container's log. */
 export class Recorder {
-  /** Includes the lines that are not stored yet. Undefined until the store has been asked. */
+  /** How far the log was read, including lines that are not stored yet. Undefined until it is loaded from the store. */
   #cursor: Cursor | undefined;
   #writer = new BlockWriter();
-  /** The block that is being stored, or that the store has refused. */
-  #sealed: { readonly block: Block; readonly cursor: Cursor } | undefined;
+  /** A finished block that is being stored, or that the store has refused. It must be stored before any other. */
+  #pending: { readonly block: Block; readonly cursor: Cursor } | undefined;
   /** Whether nothing more is to be read or stored. */
   #isDone = false;
   #isUnreadable = false;
-  readonly #turns = new OneAtATime();
+  readonly #flushes = new OneAtATime();
   readonly #life = new AbortController();
   #following: Promise<void> | undefined;
 
@@ -79,24 +95,26 @@ export class Recorder {
     return this.stop();
   }
 
+  /** Stores the lines that have been read, even if their block is not full. */
   flush(): Promise<void> {
-    return this.#turns.run(async () => {
-      await this.#storeSealed();
+    return this.#flushes.run(async () => {
+      await this.#storePending();
       if (this.#writer.bytes === 0) return;
       const { firstMs, lastMs, data } = this.#writer;
-      this.#sealed = { block: { firstMs, lastMs, data }, cursor: { ...this.#cursor } };
+      this.#pending = { block: { firstMs, lastMs, data }, cursor: { ...this.#cursor } };
       this.#writer = new BlockWriter();
-      await this.#storeSealed();
+      await this.#storePending();
     });
   }
 
-  /** Returns whether all that the task has printed so far is stored. */
+  /** Waits briefly until all that the task has printed so far is stored. Returns whether it is. */
   async catchUp(signal: AbortSignal): Promise<boolean> {
     if (this.#isDone) return true;
     const { clock, log } = this.deps;
     const isRead = await within(clock, SEARCH_WAIT_MS, signal, async (limited) => {
-      for await (const { stream, timestamp } of engineLines(this.controller, { tail: 1 }, limited)) {
-        while ((this.#cursor?.[stream]?.[0] ?? 0) < msFromTimestamp(timestamp)) await sleep(clock, POLL_MS, limited);
+      for await (const { stream, timestamp } of containerLines(this.controller, { tail: 1 }, limited)) {
+        const newestMs = msFromTimestamp(timestamp);
+        while (lastTimeOf(this.#cursor ?? {}, stream) < newestMs) await sleep(clock, POLL_MS, limited);
       }
       return true;
     }).catch((error: unknown) => reportBug(log, error));
@@ -118,24 +136,25 @@ export class Recorder {
       if (signal.aborted || this.#isDone || keepsNoLog(error)) return;
       const isLate = isSwarmError(error, Code.DEADLINE_EXCEEDED);
       const reason = isLate ? 'the container was removed before the node had read its log' : errorText(error);
-      const fromMs = Math.min(this.#sealed?.block.firstMs ?? Infinity, endOf(this.#cursor ?? {}));
+      const fromMs = Math.min(this.#pending?.block.firstMs ?? Infinity, endOf(this.#cursor ?? {}));
       log.warn({ 'task.id': this.origin.id, error: reason }, 'the last lines of a task are not stored');
       const writes = [this.flush(), store.addGap(this.origin, { fromMs, toMs: clock.nowMs(), reason })];
-      await within(clock, POLL_MS, signal, () => Promise.all(writes)).catch(() => undefined);
+      await within(clock, LAST_WRITES_WAIT_MS, signal, () => Promise.all(writes)).catch(() => undefined);
     }
   }
 
-  async #storeSealed(): Promise<void> {
-    if (this.#sealed === undefined || this.#isDone) return;
-    await this.deps.store.append(this.origin, this.#sealed.block, this.#sealed.cursor);
-    this.#sealed = undefined;
+  async #storePending(): Promise<void> {
+    if (this.#pending === undefined || this.#isDone) return;
+    await this.deps.store.append(this.origin, this.#pending.block, this.#pending.cursor);
+    this.#pending = undefined;
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
-    for (let failures = 0; !this.#isDone && !signal.aborted; ) {
+    let failures = 0;
+    while (!this.#isDone && !signal.aborted) {
       try {
-        // Only a read that ends notices damage which the engine skips in silence, so a stream begins after one.
+        // A stream can pass over damage in the log's older part without a sign. A read to the end notices it.
         await this.#copy('backlog', signal);
         while (!this.#isDone) await this.#copy('stream', signal);
       } catch (error) {
@@ -143,44 +162,42 @@ export class Recorder {
         reportBug(log, error);
         const fields = { 'task.id': this.origin.id, error: errorText(error) };
         if (failures === 0) log.warn(fields, 'cannot store the log of a task, will retry');
-        await sleep(clock, backOffMs(++failures, BACK_OFF), signal).catch(() => undefined);
+        failures++;
+        await sleep(clock, backOffMs(failures, BACK_OFF), signal).catch(() => undefined);
       }
     }
   }
 
-  /** A stream returns early if the log must be opened again. */
-  async #copy(part: 'backlog' | 'stream' | 'rest', signal: AbortSignal): Promise<void> {
+  async #copy(mode: CopyMode, signal: AbortSignal): Promise<void> {
     const { store, clock, oldestMs } = this.deps;
-    const cursor = (this.#cursor ??= (await store.extent(this.origin.id))?.cursor ?? {});
+    this.#cursor ??= (await store.extent(this.origin.id))?.cursor ?? {};
+    const cursor = this.#cursor;
     await this.flush();
     const isFirstRead = endOf(cursor) === 0;
-    if (isFirstRead && part === 'backlog') return;
-    const follow = part === 'stream';
+    if (isFirstRead && mode === 'backlog') return;
+    const follow = mode === 'stream';
     const observer: LogObserver = {
       // A read begins before the cursor, and so may pass an earlier gap again.
       addGap: async (gap) => (gap.toMs > endOf(cursor) ? store.addGap(this.origin, gap) : undefined),
       setUnreadable: (isUnreadable) => (this.#isUnreadable = isUnreadable),
     };
     const lines = isFirstRead
-      ? engineLines(this.controller, { follow, sinceMs: await oldestMs(), observer }, signal)
+      ? containerLines(this.controller, { follow, sinceMs: await oldestMs(), observer }, signal)
       : linesAfter(this.controller, { cursor, follow, observer }, signal);
-    const [skips, throttle] = [new SkipDetector(clock.nowMs()), new LogThrottle(clock, BYTES_PER_SECOND_MAX)];
+    const skips = new SkipDetector(clock.nowMs());
+    const throttle = new LogThrottle(clock, BYTES_PER_SECOND_MAX);
     for await (const { timestamp, stream, data } of lines) {
-      const [atMs, bytes] = [msFromTimestamp(timestamp), data.length + LINE_OVERHEAD_BYTES];
-      if (follow && skips.mayFollowSkip(atMs, bytes, clock.nowMs())) return;
+      const atMs = msFromTimestamp(timestamp);
+      const bytes = data.length + LINE_OVERHEAD_BYTES;
+      if (follow && skips.isAfterPossibleSkip(atMs, bytes, clock.nowMs())) return;
       if (!this.#writer.hasRoom(atMs)) await this.flush();
       const isError = stream === LogStream.STDERR;
       this.#writer.add({ seconds: Number(timestamp?.seconds ?? 0), nanos: timestamp?.nanos ?? 0, isError, data });
       advance(cursor, stream, atMs);
-      if (part !== 'rest') await throttle.passed(bytes, signal);
+      if (mode !== 'rest') await throttle.passed(bytes, signal);
     }
     signal.throwIfAborted();
     await this.flush();
-    if (part !== 'backlog') this.#isDone = true;
+    if (mode !== 'backlog') this.#isDone = true;
   }
-}
-
-/** Whether the container's log driver keeps nothing to read, as `none` does. */
-export function keepsNoLog(error: unknown): boolean {
-  return isSwarmError(error, Code.UNIMPLEMENTED);
 }

@@ -2,10 +2,10 @@ import { StoredLogs, type LogPage } from '../../../api/index.js';
 import { errorText, reportBug, runTogether, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
-/** A long search without matches tells the leader that it goes on, and learns whether it should. */
+/** The period of empty reports. They tell the leader that a slow search is alive, and the node whether it is still wanted. */
 const KEEP_ALIVE_MS = 3_000;
 
-/** Answers an order, as fast as the reader takes the pages. */
+/** Sends the pages that answer a request of the leader. Each call returns only when the reader has taken its page. */
 export async function sendPages(
   orderId: string,
   pages: (signal: AbortSignal) => AsyncIterable<LogPage>,
@@ -16,7 +16,10 @@ export async function sendPages(
   const send = async (signal: AbortSignal): Promise<void> => {
     let error = '';
     try {
-      for await (const page of pages(signal)) if (!(await reportLogs({ orderId, page }, { signal })).isWanted) return;
+      for await (const page of pages(signal)) {
+        const { isWanted } = await reportLogs({ orderId, page }, { signal });
+        if (!isWanted) return;
+      }
     } catch (cause) {
       signal.throwIfAborted();
       reportBug(log, cause);
@@ -25,8 +28,11 @@ export async function sendPages(
     await reportLogs({ orderId, isLast: true, error }, { signal });
   };
   const keepAlive = async (signal: AbortSignal): Promise<void> => {
-    do await sleep(clock, KEEP_ALIVE_MS, signal);
-    while ((await reportLogs({ orderId }, { signal })).isWanted);
+    for (;;) {
+      await sleep(clock, KEEP_ALIVE_MS, signal);
+      const { isWanted } = await reportLogs({ orderId }, { signal });
+      if (!isWanted) return;
+    }
   };
   await runTogether(session, [send, keepAlive]).catch((error: unknown) =>
     log.debug({ error: errorText(error) }, 'cannot send stored logs'),

@@ -13,7 +13,7 @@ import { DeliveredLines } from '../../../manager/log-broker/delivered-lines.js';
 import { isErrorOfKind } from '../../../rpc/index.js';
 import type { Lines } from '../model/time-order.js';
 
-/** The attempts take about a minute, which is several elections. */
+/** Failed subscriptions in a row until a follower gives up. They take about a minute, which is several elections. */
 const ATTEMPTS_MAX = 15;
 const BACK_OFF = { factorMs: 250, maxMs: 5_000 };
 
@@ -75,7 +75,7 @@ function renewed(first: SubscribeLogsRequest, startMs: number, newestMs: number 
   if (options === undefined || (newestMs === undefined && options.tail !== NO_LINES)) return first;
   const lastMs = newestMs ?? startMs;
   const afterTailMs = options.tail === ALL_LINES ? 0 : Math.min(startMs, lastMs);
-  // Before that, some tasks may still have been sending their old lines.
+  // A young subscription may have broken off while some tasks were still sending their old lines.
   const hasRunLong = lastMs - OVERLAP_MS > startMs;
   const sinceMs = Math.max(msFromTimestamp(options.since), hasRunLong ? lastMs - OVERLAP_MS : afterTailMs);
   const since = sinceMs > 0 ? timestampFromMs(Math.floor(sinceMs)) : undefined;

@@ -1,18 +1,21 @@
-import { msFromTimestamp, timestampFromMs } from '../../../api/index.js';
+import { msFromTimestamp, timestampFromMs, type SubscribeLogsRequest } from '../../../api/index.js';
 import type { Report } from '../../connection.js';
-import { checkSearch, matchesEnd } from '../model/search.js';
+import { checkSearch, matchesEnd, tailOption } from '../model/search.js';
 import { LogMarks, type Lines } from '../model/time-order.js';
 import { subscribedLines } from './follow-logs.js';
-import { lastLines, LiveHistory } from './live-history.js';
+import { ContainerHistory } from './container-history.js';
 import { isEmpty, type LogAccess, type LogEvent, type LogQuery } from './query.js';
 import { SearchedHistory } from './searched-history.js';
 import type { LogSources } from './sources.js';
 
-/** How far new lines overlap the history, as the clocks of nodes differ, and as tasks print while it is read. */
+/** How far a follower reaches back into the history. The nodes' clocks differ, and tasks print while it is read. */
 const OVERLAP_MS = 60_000;
 const OVERLAP_LINES = 10_000n;
 
-/** The history in order of time; with `follow`, then new lines as they come. Throws at the end if lines are missing. */
+/**
+ * The history, which is all that was printed so far, in order of time. With `follow`, new lines come after it. If a node
+ * has failed, a follower gets a warning, and any other reader an error after the last line.
+ */
 export async function* readLogs(
   connection: LogAccess,
   sources: LogSources,
@@ -22,30 +25,32 @@ export async function* readLogs(
   checkSearch(query);
   const startMs = connection.clock.nowMs();
   const marks = new LogMarks();
-  const isPlain = query.stored === undefined && matchesEnd(query);
-  const search = isPlain ? undefined : new SearchedHistory(connection, sources, query, report);
-  const history = search ?? new LiveHistory(connection, sources, query, report);
+  const needsSearch = query.stored !== undefined || !matchesEnd(query);
+  const search = needsSearch ? new SearchedHistory(connection, sources, query, report) : undefined;
+  const history = search ?? new ContainerHistory(connection, sources, query, report);
   yield* history.read(marks);
   if (!query.follow || isEmpty(query.selector)) {
-    if (history.gap !== undefined) throw history.gap;
+    if (history.failure !== undefined) throw history.failure;
     return;
   }
-  if (history.gap !== undefined) await report({ kind: 'gap', text: history.gap.message });
-  // The clock of this machine may be ahead of all nodes.
+  if (history.failure !== undefined) await report({ kind: 'gap', text: history.failure.message });
+  const { logs, clock, signal } = connection;
+  const subscribe = (request: SubscribeLogsRequest) => logs.subscribeLogs(request, { signal });
+  const request = { selector: query.selector, options: followOptions(query, marks, startMs) };
+  for await (const lines of subscribedLines(subscribe, request, clock, signal)) {
+    const selected = search === undefined ? lines : await search.select(lines);
+    yield selected.filter((line) => marks.isNew(line));
+  }
+}
+
+/** The options of a subscription that begins somewhat before the end of the history. */
+function followOptions(query: LogQuery, marks: LogMarks, startMs: number) {
   const newest = marks.newest?.timestamp;
-  const overlapMs = newest === undefined ? 0 : Math.min(startMs, msFromTimestamp(newest)) - OVERLAP_MS;
-  const sinceMs = Math.max(overlapMs, query.sinceMs ?? 0);
+  // The start alone is not enough, because the clock of this machine may be ahead of all nodes.
+  const overlapStartMs = newest === undefined ? 0 : Math.min(startMs, msFromTimestamp(newest)) - OVERLAP_MS;
+  const sinceMs = Math.max(overlapStartMs, query.sinceMs ?? 0);
   const since = sinceMs > 0 ? timestampFromMs(sinceMs) : undefined;
   // With a tail, engines read only the end of a large file.
-  const tail = query.tail === undefined ? 0n : lastLines(OVERLAP_LINES);
-  const request = { selector: query.selector, options: { follow: true, tail, ...(since && { since }) } };
-  const { logs, clock, signal } = connection;
-  for await (const messages of subscribedLines(
-    (next) => logs.subscribeLogs(next, { signal }),
-    request,
-    clock,
-    signal,
-  )) {
-    yield ((await search?.select(messages)) ?? messages).filter((line) => marks.isNew(line));
-  }
+  const tail = query.tail === undefined ? 0n : tailOption(OVERLAP_LINES);
+  return { follow: true, tail, ...(since && { since }) };
 }

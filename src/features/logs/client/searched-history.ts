@@ -5,7 +5,7 @@ import { unlessUnknown } from '../../leader-abilities.js';
 import { matches } from '../model/block.js';
 import { filterOf, isNarrowed, matchesEnd, type Criteria } from '../model/search.js';
 import { LogMarks, merged, taskIdOf, type Lines } from '../model/time-order.js';
-import { LiveHistory } from './live-history.js';
+import { ContainerHistory } from './container-history.js';
 import { isEmpty, type LogAccess, type LogEvent, type LogQuery, type LogSelection } from './query.js';
 import type { LogSources } from './sources.js';
 import { Tail } from './tail.js';
@@ -18,9 +18,10 @@ const OLDER_MANAGER =
 
 /** The matching lines that nodes have stored, merged with those that only containers have. */
 export class SearchedHistory {
-  gap: Error | undefined;
-  /** 0 for all. Even if no line is shown, the last one tells where the new ones begin. */
-  readonly #count: number;
+  /** Why some lines are missing, such as a node that has broken off. */
+  failure: Error | undefined;
+  /** The last lines to ask for; 0 for all. `--tail 0` asks for one, which tells a follower where the new ones begin. */
+  readonly #tailLines: number;
   readonly #tail: Tail | undefined;
 
   constructor(
@@ -30,13 +31,14 @@ export class SearchedHistory {
     private readonly report: Report<LogEvent>,
   ) {
     const { tail, selector } = query;
-    this.#count = tail === undefined ? 0 : Math.min(Number(tail) || 1, TAIL_MAX);
+    this.#tailLines = tail === undefined ? 0 : Math.min(Number(tail) || 1, TAIL_MAX);
     if (tail === undefined) return;
-    this.#tail = new Tail(this.#count, async (line) =>
+    this.#tail = new Tail(this.#tailLines, async (line) =>
       'taskIds' in selector ? taskIdOf(line) : (await sources.of(line)).replica,
     );
   }
 
+  /** The lines in order of time. Notes in `marks` where each task has ended. */
   async *read(marks: LogMarks): AsyncGenerator<Lines, void, undefined> {
     using life = new LinkedController(this.connection.signal);
     try {
@@ -57,19 +59,21 @@ export class SearchedHistory {
     return this.#tail?.withoutEarlier(found) ?? found;
   }
 
+  /** The streams to merge: the nodes' search, and the containers of the tasks that it does not cover. */
   async #open(signal: AbortSignal): Promise<AsyncIterable<Lines>[]> {
     const { stored, selector, sinceMs, untilMs, text } = this.query;
-    if (stored === undefined) return [this.#live(selector)];
-    const request = { stack: stored.stack, services: stored.services, sinceMs, untilMs, text, tail: this.#count };
-    const pages = this.#noted(this.connection.storedLogs.searchLogs(request, { signal }));
+    if (stored === undefined) return [this.#fromContainers(selector)];
+    const request = { stack: stored.stack, services: stored.services, sinceMs, untilMs, text, tail: this.#tailLines };
+    const pages = this.#reportingGaps(this.connection.storedLogs.searchLogs(request, { signal }));
+    // A manager that does not know the call gives no first page.
     const first = (await pages.next().catch(unlessUnknown))?.value;
     stored.check?.(first?.services ?? []);
-    if (first !== undefined) return [this.#linesOf(pages), this.#live({ taskIds: first.liveTaskIds })];
+    if (first !== undefined) return [this.#linesOf(pages), this.#fromContainers({ taskIds: first.liveTaskIds })];
     if (isNarrowed(this.query)) await this.report({ kind: 'gap', text: OLDER_MANAGER });
-    return [this.#live(selector)];
+    return [this.#fromContainers(selector)];
   }
 
-  async *#noted(pages: AsyncIterable<LogPage>): AsyncGenerator<LogPage, undefined, undefined> {
+  async *#reportingGaps(pages: AsyncIterable<LogPage>): AsyncGenerator<LogPage, undefined, undefined> {
     for await (const page of pages) {
       for (const text of page.gaps) await this.report({ kind: 'gap', text });
       yield page;
@@ -84,16 +88,16 @@ export class SearchedHistory {
       }
     } catch (error) {
       if (!isSwarmError(error, Code.UNKNOWN)) throw error;
-      this.gap ??= error;
+      this.failure ??= error;
     }
   }
 
-  async *#live(selector: LogSelection): AsyncIterable<Lines> {
+  async *#fromContainers(selector: LogSelection): AsyncIterable<Lines> {
     if (isEmpty(selector)) return;
-    const tail = this.#count > 0 && matchesEnd(this.query) ? BigInt(this.#count) : undefined;
-    const history = new LiveHistory(this.connection, this.sources, { ...this.query, selector, tail }, this.report);
+    const tail = this.#tailLines > 0 && matchesEnd(this.query) ? BigInt(this.#tailLines) : undefined;
+    const history = new ContainerHistory(this.connection, this.sources, { ...this.query, selector, tail }, this.report);
     for await (const lines of history.read(new LogMarks())) yield matching(this.query, lines);
-    this.gap ??= history.gap;
+    this.failure ??= history.failure;
   }
 }
 

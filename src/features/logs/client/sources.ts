@@ -5,35 +5,36 @@ import { taskIdOf } from '../model/time-order.js';
 import type { LogAccess } from './query.js';
 
 /** Size limit of the cache. The cache is cleared when it is full. */
-const REMEMBERED_MAX = 10_000;
+const CACHED_MAX = 10_000;
 
 /** The task that has printed a line. */
 export interface LogSource {
   readonly taskId: string;
   readonly nodeId: string;
-  /** Of its service. Empty if the task is unknown. */
+  /** The name of its service. Empty if the task is unknown. */
   readonly name: string;
   readonly slot: number;
   readonly hasEnded: boolean;
-  /** The same for all tasks that have followed each other, also across the runs of a cron job. */
+  /** A key that is the same for all tasks that have followed each other in a slot or on a node, also across the runs of a cron job. */
   readonly replica: string;
 }
 
 /** Looks up the tasks of log lines, and caches them. */
 export class LogSources {
+  /** The manager's answers, by task and node. */
   readonly #known = new Map<string, Promise<LogSource>>();
-  /** By the context of a line, so that it is known for as long as the line is kept. */
+  /** What searches have said. The key is a line's context object, so an entry lives as long as its lines. */
   readonly #learned = new WeakMap<object, Promise<LogSource>>();
 
   constructor(private readonly connection: LogAccess) {}
 
-  /** Takes what the nodes know of the page's tasks, which may be long gone. */
+  /** Remembers the tasks that a page describes. The manager may have deleted them long ago. */
   learn({ lines, tasks }: LogPage): void {
     const byTask = Map.groupBy(lines, taskIdOf);
     for (const task of tasks) {
-      const own = byTask.get(task.id) ?? [];
-      const source = Promise.resolve(sourceOf(task, own[0]?.context?.nodeId ?? ''));
-      for (const { context } of own) if (context !== undefined) this.#learned.set(context, source);
+      const taskLines = byTask.get(task.id) ?? [];
+      const source = Promise.resolve(sourceOf(task, taskLines[0]?.context?.nodeId ?? ''));
+      for (const { context } of taskLines) if (context !== undefined) this.#learned.set(context, source);
     }
   }
 
@@ -42,13 +43,13 @@ export class LogSources {
     const key = `${taskId}@${nodeId}`;
     const known = (context && this.#learned.get(context)) ?? this.#known.get(key);
     if (known !== undefined) return known;
-    if (this.#known.size >= REMEMBERED_MAX) this.#known.clear();
-    const asked = this.#ask(taskId, nodeId);
+    if (this.#known.size >= CACHED_MAX) this.#known.clear();
+    const asked = this.#lookUp(taskId, nodeId);
     this.#known.set(key, asked);
     return asked;
   }
 
-  async #ask(taskId: string, nodeId: string): Promise<LogSource> {
+  async #lookUp(taskId: string, nodeId: string): Promise<LogSource> {
     const { control, call } = this.connection;
     const task = taskId === '' ? undefined : (await control.getTask({ taskId }, call).catch(ignoreMissing))?.task;
     if (task === undefined) return sourceOf({ id: taskId, service: taskId, name: '', slot: 0, hasEnded: true }, nodeId);

@@ -3,7 +3,7 @@ import { compareTimes, type Lines } from '../model/time-order.js';
 
 /** Keeps the last lines of each group, such as a replica. */
 export class Tail {
-  readonly #groups = new Map<string, { readonly line: LogMessage; readonly place: number }[]>();
+  readonly #groups = new Map<string, { readonly line: LogMessage; readonly sequence: number }[]>();
   #added = 0;
 
   /** @param count at least 1. */
@@ -12,18 +12,20 @@ export class Tail {
     private readonly groupOf: (line: LogMessage) => Promise<string>,
   ) {}
 
-  /** In the order in which they were added. */
+  /** The kept lines of all groups, in the order in which they were added. */
   get lines(): Lines {
     const kept = [...this.#groups.values()].flatMap((group) => group.slice(-this.count));
-    return kept.sort((a, b) => a.place - b.place).map(({ line }) => line);
+    return kept.sort((a, b) => a.sequence - b.sequence).map(({ line }) => line);
   }
 
   async add(lines: Lines): Promise<void> {
     for (const line of lines) {
       const key = await this.groupOf(line);
       const group = this.#groups.get(key) ?? [];
-      group.push({ line, place: this.#added++ });
-      this.#groups.set(key, group.length < 2 * this.count ? group : group.slice(-this.count));
+      group.push({ line, sequence: this.#added++ });
+      // A group is cut only when it has doubled, so that a line does not cost a copy of all others.
+      const isDue = group.length >= 2 * this.count;
+      this.#groups.set(key, isDue ? group.slice(-this.count) : group);
     }
   }
 

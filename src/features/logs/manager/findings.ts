@@ -9,7 +9,7 @@ export function logFindings(tx: ReadTransaction, nowMs: number): readonly Findin
   return nodes.flatMap((node) => [...damagedStoreFindings(node, nowMs), ...unreadableLogFindings(tx, node, nowMs)]);
 }
 
-/** One for each service with such a task on the node. */
+/** One finding for each service that has a running task with an unreadable log on the node. */
 function unreadableLogFindings(tx: ReadTransaction, node: Node, nowMs: number): readonly Finding[] {
   const taskIds = node.description?.engine?.labels[UNREADABLE_LOGS_LABEL]?.split(',') ?? [];
   const tasks = taskIds.flatMap((id) => tx.get('task', id) ?? []);

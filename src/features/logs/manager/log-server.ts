@@ -31,36 +31,42 @@ import type { IsRestricted } from '../model/origin.js';
 import { pagesOf, type TaskLine } from '../model/pages.js';
 import { checkSearch, isNarrowed } from '../model/search.js';
 import { taskIdOf, type Lines } from '../model/time-order.js';
-import { LogOrders } from './log-orders.js';
+import { NodeRequests, type NodeRequest } from './node-requests.js';
+
+/** How much older than the limit `--since` may be without a warning. `--since 14d` has aged by the time it arrives. */
+const AGE_TOLERANCE_MS = 60_000;
 
 interface LogServerDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'log'> {
   readonly agents: AgentRequests;
   readonly isRestricted: IsRestricted;
 }
 
+/** A node's answer to a search. */
 interface Answer {
   readonly node: Node;
+  /** From its first page: the services that have stored lines there. */
   readonly services: readonly string[];
+  /** The remaining pages. */
   readonly pages: AsyncIterable<LogPage>;
 }
 
-/** Searches and deletes the stored logs of all nodes. The store does not tell where removed tasks have run. */
+/** Searches and deletes stored logs. It always asks all nodes, because the swarm forgets where removed tasks have run. */
 export class LogServer implements Component {
-  readonly #orders: LogOrders;
+  readonly #requests: NodeRequests;
 
   constructor(private readonly deps: LogServerDeps) {
-    this.#orders = new LogOrders(deps);
+    this.#requests = new NodeRequests(deps);
   }
 
   service(): BoundService {
     return bindService(StoredLogs, {
       searchLogs: (search, { signal }) => this.#search(search, signal),
       removeLogs: async ({ stack }, { signal }) => ({ failures: await this.#remove(stack, signal) }),
-      reportLogs: async (report, context) => ({ isWanted: await this.#orders.take(callingNode(context), report) }),
+      reportLogs: async (report, context) => ({ isWanted: await this.#requests.take(callingNode(context), report) }),
     });
   }
 
-  /** Announces the limits. */
+  /** Tells the nodes the cluster's limits for stored logs, whenever they change. */
   run(signal: AbortSignal): Promise<void> {
     const { store, agents } = this.deps;
     const act = async (): Promise<undefined> => {
@@ -70,6 +76,7 @@ export class LogServer implements Component {
     return runReconciler(() => ({ tables: ['cluster'], observe: () => undefined, act }), this.deps, signal);
   }
 
+  /** Returns the failures of nodes. */
   async #remove(stack: string, signal: AbortSignal): Promise<string[]> {
     if (stack === '') throw invalid('stack: must not be empty');
     using life = new LinkedController(signal);
@@ -85,64 +92,66 @@ export class LogServer implements Component {
     using life = new LinkedController(signal);
     try {
       const { answers, failures } = await this.#askAll({ case: 'search', value: search }, life.signal);
-      const answered = new Set(answers.map(({ node }) => node.id));
+      const answeredIds = new Set(answers.map(({ node }) => node.id));
+      const missingNodes = failures.map((failure) => `${failure}, so its stored logs are missing`);
       yield this.deps.store.view((tx) =>
         create(LogPageSchema, {
           services: [...new Set(answers.flatMap(({ services }) => services))],
-          liveTaskIds: this.#liveTaskIds(tx, search, answered),
-          gaps: [...failures.map((one) => `${one}, so its stored logs are missing`), ...this.#limitsOf(tx, search)],
+          liveTaskIds: this.#liveTaskIds(tx, search, answeredIds),
+          gaps: [...missingNodes, ...this.#caveats(tx, search)],
         }),
       );
-      const [gaps, breaks]: [string[], string[]] = [[], []];
-      yield* pagesOf(
-        answers.map((answer) => linesOf(answer, gaps, breaks)),
-        gaps,
-      );
+      const gaps: string[] = [];
+      const errors: string[] = [];
+      const streams = answers.map((answer) => linesOf(answer, gaps, errors));
+      yield* pagesOf(streams, gaps);
       signal.throwIfAborted();
-      if (breaks.length > 0)
-        throw new SwarmError(Code.UNKNOWN, `lines are missing, because ${listOf(breaks)}: try again`);
+      if (errors.length > 0)
+        throw new SwarmError(Code.UNKNOWN, `lines are missing, because ${listOf(errors)}: try again`);
     } finally {
       life.abort(canceled('the search'));
     }
   }
 
-  /** Waits for the first page of each node. */
-  async #askAll(order: Parameters<LogOrders['ask']>[1], signal: AbortSignal) {
+  /** Sends the request to all nodes, and waits for the first page or the failure of each. */
+  async #askAll(request: NodeRequest, signal: AbortSignal) {
     const failures: string[] = [];
     const ask = async (node: Node): Promise<Answer[]> => {
-      const pages = this.#orders.ask(node, order, signal);
+      const pages = this.#requests.ask(node, request, signal);
       const first = await pages.next().catch((error: unknown) => void failures.push(errorText(error)));
       return first?.done === false ? [{ node, services: first.value.services, pages }] : [];
     };
-    const answers = await Promise.all(this.deps.store.view((tx) => tx.find('node', by.all())).map(ask));
+    const nodes = this.deps.store.view((tx) => tx.find('node', by.all()));
+    const answers = await Promise.all(nodes.map(ask));
     signal.throwIfAborted();
     return { answers: answers.flat(), failures: failures.sort() };
   }
 
-  #liveTaskIds(tx: ReadTransaction, search: LogSearch, answered: ReadonlySet<string>): string[] {
+  /** The tasks that no node's answer covers. The client reads their containers through the log broker. */
+  #liveTaskIds(tx: ReadTransaction, search: LogSearch, answeredIds: ReadonlySet<string>): string[] {
     return search.services
       .flatMap((name) => [...tx.find('service', by.name(name)), ...runsOf(tx, name)])
       .flatMap(({ id }) => tx.find('task', by.service(id)))
       .filter((task) => task.nodeId !== '' && taskState(task) >= TaskState.STARTING)
-      .filter(({ nodeId, spec }) => !answered.has(nodeId) || this.deps.isRestricted(spec))
+      .filter(({ nodeId, spec }) => !answeredIds.has(nodeId) || this.deps.isRestricted(spec))
       .map(({ id }) => id);
   }
 
   /** Why a search may find less than the user expects. */
-  *#limitsOf(tx: ReadTransaction, search: LogSearch): Generator<string> {
+  *#caveats(tx: ReadTransaction, search: LogSearch): Generator<string> {
     if (!isNarrowed(search)) return;
     const older = tx.find('node', by.all()).filter((node) => node.description?.engine && !hasAbility(node, SINCE_0_13));
     if (older.length > 0)
       yield `the logs of removed containers are missing on ${listOf(older.map(nodeName).sort())}: stock Docker and an older swarmd store none`;
     const spec = tx.find('cluster', by.all())[0]?.spec;
-    // `--since 14d` is a moment older by the time that it arrives.
-    const oldestMs = this.deps.clock.nowMs() - logLimits(spec).keepMs - 60_000;
-    if ((search.sinceMs ?? search.untilMs ?? Infinity) < oldestMs)
-      yield `nodes store logs for only ${keepLogsText(spec)}`;
+    const oldestMs = this.deps.clock.nowMs() - logLimits(spec).keepMs - AGE_TOLERANCE_MS;
+    const earliestAskedMs = search.sinceMs ?? search.untilMs ?? Infinity;
+    if (earliestAskedMs < oldestMs) yield `nodes store logs for only ${keepLogsText(spec)}`;
   }
 }
 
-async function* linesOf({ node, pages }: Answer, gaps: string[], breaks: string[]): AsyncIterable<Lines<TaskLine>> {
+/** A node's lines, with its id in their context. Adds the node's gaps to `gaps`, and to `errors` why it has broken off. */
+async function* linesOf({ node, pages }: Answer, gaps: string[], errors: string[]): AsyncIterable<Lines<TaskLine>> {
   try {
     for await (const page of pages) {
       gaps.push(...page.gaps.map((gap) => `node ${nodeName(node)}: ${gap}`));
@@ -158,6 +167,6 @@ async function* linesOf({ node, pages }: Answer, gaps: string[], breaks: string[
       });
     }
   } catch (error) {
-    breaks.push(errorText(error));
+    errors.push(errorText(error));
   }
 }

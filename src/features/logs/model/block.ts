@@ -1,21 +1,33 @@
-// The lines of a block, as docs/internals/formats.md describes them.
+// A block is a sequence of one task's lines, and the unit in which they are compressed, stored and deleted.
+// docs/internals/formats.md describes its bytes.
+
+/** Offsets in the header of a line, which starts with the seconds of its time. */
+const NANOS_OFFSET = 4;
+const STREAM_OFFSET = 8;
+const LENGTH_OFFSET = 9;
 const HEADER_BYTES = 13;
-const [STDOUT, STDERR] = [1, 2];
+
+const STDOUT = 1;
+const STDERR = 2;
+
+/** Longer lines are cut. */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/** Larger blocks are hardly faster to search, and each busy task holds one in memory. */
+/** The size at which a block is full. Larger ones are hardly faster to search, and each busy task holds one in memory. */
 export const BLOCK_BYTES = 128 * 1024;
 
-/** No block covers more time, so a search knows how early the first one can begin. */
+/** The longest time that a block covers. It tells a search how early the first relevant block can begin. */
 export const BLOCK_SPAN_MS = 3_600_000;
 
 export interface BlockLine {
   readonly seconds: number;
   readonly nanos: number;
+  /** Whether the line was written to standard error. */
   readonly isError: boolean;
   readonly data: Uint8Array;
 }
 
+/** Selects the lines between two times, both included, that contain a literal text. */
 export interface LineFilter {
   readonly sinceMs: number;
   readonly untilMs: number;
@@ -30,31 +42,34 @@ export function matches({ sinceMs, untilMs, text }: LineFilter, atMs: number, da
   return atMs >= sinceMs && atMs <= untilMs && (text === '' || bufferOf(data).includes(text));
 }
 
+/** Collects lines into a block. */
 export class BlockWriter {
+  /** The earliest and the latest time of its lines. */
   firstMs = Infinity;
   lastMs = -Infinity;
   bytes = 0;
   #buffer = Buffer.alloc(0);
 
-  /** A copy, because a view would take the whole buffer along to another thread. */
+  /** The block. It is a copy, because sending a view to the store's thread would copy the whole buffer. */
   get data(): Uint8Array {
     return new Uint8Array(this.#buffer.subarray(0, this.bytes));
   }
 
   hasRoom(atMs: number): boolean {
-    return this.bytes < BLOCK_BYTES && Math.max(this.lastMs, atMs) - Math.min(this.firstMs, atMs) <= BLOCK_SPAN_MS;
+    const spanMs = Math.max(this.lastMs, atMs) - Math.min(this.firstMs, atMs);
+    return this.bytes < BLOCK_BYTES && spanMs <= BLOCK_SPAN_MS;
   }
 
   add(line: BlockLine): void {
     const data = line.data.length > LINE_BYTES_MAX ? line.data.subarray(0, LINE_BYTES_MAX) : line.data;
-    const at = this.bytes;
+    const offset = this.bytes;
     this.bytes += HEADER_BYTES + data.length;
     if (this.bytes > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer], 2 * this.bytes);
-    this.#buffer.writeUInt32BE(line.seconds >>> 0, at);
-    this.#buffer.writeUInt32BE(line.nanos, at + 4);
-    this.#buffer.writeUInt8(line.isError ? STDERR : STDOUT, at + 8);
-    this.#buffer.writeUInt32BE(data.length, at + 9);
-    this.#buffer.set(data, at + HEADER_BYTES);
+    this.#buffer.writeUInt32BE(line.seconds >>> 0, offset);
+    this.#buffer.writeUInt32BE(line.nanos, offset + NANOS_OFFSET);
+    this.#buffer.writeUInt8(line.isError ? STDERR : STDOUT, offset + STREAM_OFFSET);
+    this.#buffer.writeUInt32BE(data.length, offset + LENGTH_OFFSET);
+    this.#buffer.set(data, offset + HEADER_BYTES);
     this.firstMs = Math.min(this.firstMs, timeOf(line));
     this.lastMs = Math.max(this.lastMs, timeOf(line));
   }
@@ -63,15 +78,15 @@ export class BlockWriter {
 export function linesIn(block: Uint8Array): BlockLine[] {
   const buffer = bufferOf(block);
   const lines: BlockLine[] = [];
-  for (let at = 0; at < buffer.length; ) {
-    const end = at + HEADER_BYTES + buffer.readUInt32BE(at + 9);
+  for (let offset = 0; offset < buffer.length; ) {
+    const end = offset + HEADER_BYTES + buffer.readUInt32BE(offset + LENGTH_OFFSET);
     lines.push({
-      seconds: buffer.readUInt32BE(at),
-      nanos: buffer.readUInt32BE(at + 4),
-      isError: buffer.readUInt8(at + 8) === STDERR,
-      data: buffer.subarray(at + HEADER_BYTES, end),
+      seconds: buffer.readUInt32BE(offset),
+      nanos: buffer.readUInt32BE(offset + NANOS_OFFSET),
+      isError: buffer.readUInt8(offset + STREAM_OFFSET) === STDERR,
+      data: buffer.subarray(offset + HEADER_BYTES, end),
     });
-    at = end;
+    offset = end;
   }
   return lines;
 }

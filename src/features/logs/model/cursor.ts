@@ -1,12 +1,16 @@
-/** How much earlier than its predecessor a line of the other stream may be stamped. */
+/**
+ * How much earlier than its predecessor a line may be stamped. The engine stamps standard output and standard error
+ * separately, so their lines overtake each other. A larger difference means that the clock was set back.
+ */
 export const OVERLAP_MS = 1_000;
 
 /** The place in a log at which the node's clock was set back. */
 export interface StepBack {
-  /** The times of the lines on both sides. */
+  /** The time of the newest line before the step. */
   readonly fromMs: number;
+  /** The time of the first line after it. */
   readonly toMs: number;
-  /** No line before this place is newer. */
+  /** The latest time of any line before the step, also of those before earlier steps. */
   readonly peakMs: number;
 }
 
@@ -14,60 +18,76 @@ export interface StepBack {
 type Mark = readonly [atMs: number, count: number];
 
 /**
- * How far a task's log was read, with a mark for each stream. An engine stamps the two streams separately, so only the
- * times within one are in order, and only between two steps of the clock.
+ * How far a task's log was read. It has a mark for each stream, because times are in order only within one stream, and
+ * only between two steps of the clock. It is stored as JSON.
  */
 export interface Cursor {
   [stream: number]: Mark;
-  /** The marks are of the lines after it. It is kept until their times have passed those of all earlier lines. */
+  /** The last step back. The marks count only lines after it. It is dropped once the clock has passed its peak. */
   stepBack?: StepBack | undefined;
 }
 
+/** A test that must be given each line of a read, in order, because it remembers the earlier ones. */
+type LineTest = (stream: number, atMs: number) => boolean;
+
+/** Moves the cursor past the next line. */
 export function advance(cursor: Cursor, stream: number, atMs: number): void {
   const fromMs = endOf(cursor);
-  if (atMs < fromMs - OVERLAP_MS) {
+  const isStepBack = atMs < fromMs - OVERLAP_MS;
+  if (isStepBack) {
     for (const key of streamsOf(cursor)) Reflect.deleteProperty(cursor, key);
     cursor.stepBack = { fromMs, toMs: atMs, peakMs: Math.max(fromMs, cursor.stepBack?.peakMs ?? 0) };
-  } else if (cursor.stepBack !== undefined && atMs > cursor.stepBack.peakMs + OVERLAP_MS) cursor.stepBack = undefined;
-  const last = cursor[stream];
-  cursor[stream] = [atMs, last?.[0] === atMs ? last[1] + 1 : 1];
+  } else if (cursor.stepBack !== undefined && atMs > cursor.stepBack.peakMs + OVERLAP_MS) {
+    cursor.stepBack = undefined;
+  }
+  const mark = cursor[stream];
+  cursor[stream] = [atMs, mark?.[0] === atMs ? mark[1] + 1 : 1];
 }
 
 /** The time of the newest line since the last step back; 0 if there is none. */
 export function endOf(cursor: Cursor): number {
   let endMs = 0;
-  for (const stream of streamsOf(cursor)) endMs = Math.max(endMs, cursor[stream]?.[0] ?? 0);
+  for (const stream of streamsOf(cursor)) endMs = Math.max(endMs, lastTimeOf(cursor, stream));
   return endMs;
 }
 
-/** Returns a test for each line of a second reading, in its order: whether the reading has passed this step back. */
-export function isPast(step: StepBack): (stream: number, atMs: number) => boolean {
-  const read: Cursor = {};
+/** The time of a stream's last line since the last step back; 0 if there is none. */
+export function lastTimeOf(cursor: Cursor, stream: number): number {
+  return cursor[stream]?.[0] ?? 0;
+}
+
+/** Returns a test of whether a line comes after this step back. */
+export function afterStepTest(step: StepBack): LineTest {
+  const replayed: Cursor = {};
   let hasPassed = false;
   return (stream, atMs) => {
-    advance(read, stream, atMs);
-    hasPassed ||= read.stepBack?.fromMs === step.fromMs && read.stepBack.toMs === step.toMs;
+    advance(replayed, stream, atMs);
+    hasPassed ||= replayed.stepBack?.fromMs === step.fromMs && replayed.stepBack.toMs === step.toMs;
     return hasPassed;
   };
 }
 
-/** Returns a test for each line of a second reading, in its order. It must begin after the cursor's step back. */
-export function newAfter(cursor: Cursor): (stream: number, atMs: number) => boolean {
-  const left: Record<number, Mark | undefined> = { ...cursor };
+/** Returns a test of whether a line comes after the cursor. If that has a step back, the read must begin after it. */
+export function afterCursorTest(cursor: Cursor): LineTest {
+  const unreachedMarks: Record<number, Mark | undefined> = { ...cursor };
   const endMs = endOf(cursor);
   let newestMs = 0;
   let isAfterLaterStep = false;
   return (stream, atMs) => {
+    // After the cursor, the clock may have been set back again. All lines from there on are new.
     isAfterLaterStep ||= newestMs >= endMs && atMs < newestMs - OVERLAP_MS;
     newestMs = Math.max(newestMs, atMs);
     if (isAfterLaterStep) return true;
-    // A stream without a mark may have lines from before a step back.
-    if (newestMs < endMs - OVERLAP_MS) return false;
-    const last = left[stream];
-    if (last === undefined) return true;
-    if (atMs < last[0]) return false;
-    left[stream] = atMs === last[0] && last[1] > 1 ? [atMs, last[1] - 1] : undefined;
-    return atMs > last[0];
+    // The marks cannot decide this: a step back has deleted those of streams that were silent since.
+    const isFarBeforeCursor = newestMs < endMs - OVERLAP_MS;
+    if (isFarBeforeCursor) return false;
+    const mark = unreachedMarks[stream];
+    if (mark === undefined) return true;
+    const [markMs, count] = mark;
+    if (atMs < markMs) return false;
+    const hasMoreAtMark = atMs === markMs && count > 1;
+    unreachedMarks[stream] = hasMoreAtMark ? [markMs, count - 1] : undefined;
+    return atMs > markMs;
   };
 }
 

@@ -1,18 +1,20 @@
 import type { Logs } from '../../../api/index.js';
 import { errorText } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
+import { tailOption } from './search.js';
 
 const LOG_LINES = 20n;
 
-/** The node of a failed task may be away. */
+/** The time limit of the call. The node of a failed task may not answer. */
 const LOG_TIMEOUT_MS = 20_000;
 
+/** The last lines of a task's container, for the report of a failure. It returns an error instead of throwing it. */
 export async function endOfLog(
   logs: RpcClient<typeof Logs>,
   taskId: string,
   signal: AbortSignal,
 ): Promise<{ readonly lastLines: readonly string[]; readonly logError?: string }> {
-  const request = { selector: { taskIds: [taskId] }, options: { follow: false, tail: -LOG_LINES - 1n } };
+  const request = { selector: { taskIds: [taskId] }, options: { follow: false, tail: tailOption(LOG_LINES) } };
   const lastLines: string[] = [];
   try {
     for await (const { messages } of logs.subscribeLogs(request, { signal, timeoutMs: LOG_TIMEOUT_MS })) {

@@ -3,18 +3,25 @@ import { readDurationMs } from '../../../base/index.js';
 import { KEEP_LOGS_LABEL, KEEP_LOGS_SIZE_LABEL } from './labels.js';
 import { DEFAULT_LIMITS, type Limits } from './log-store.js';
 
+const KEEP_MS_MIN = 60_000;
+const DAY_MS = 86_400_000;
+
+/** The advice after a wrong value of `--keep-logs`. */
 export const KEEP_LOGS_ALLOWED = 'write a duration of at least 1m, such as 12h or 14d';
+
 export const LOG_BYTES_MIN = 2 ** 20;
 
+/** The maximum age in milliseconds; undefined if the value is not allowed. */
 export function parseKeepLogs(value = ''): number | undefined {
   const ms = readDurationMs(value) ?? 0;
-  return ms >= 60_000 && ms <= Number.MAX_SAFE_INTEGER ? ms : undefined;
+  return ms >= KEEP_MS_MIN && ms <= Number.MAX_SAFE_INTEGER ? ms : undefined;
 }
 
 function parseBytes(value = ''): number | undefined {
   return /^\d{1,19}$/.test(value) && Number(value) >= LOG_BYTES_MIN ? Number(value) : undefined;
 }
 
+/** The cluster's limits, with the default for one that is missing or invalid. */
 export function logLimits(spec: ClusterSpec | undefined): Limits {
   const labels = spec?.annotations?.labels;
   return {
@@ -23,22 +30,28 @@ export function logLimits(spec: ClusterSpec | undefined): Limits {
   };
 }
 
-/** Such as `14d`. */
+/** The maximum age as the user has written it, such as `14d`. */
 export function keepLogsText(spec: ClusterSpec | undefined): string {
   const text = spec?.annotations?.labels[KEEP_LOGS_LABEL] ?? '';
-  return parseKeepLogs(text) === undefined ? `${DEFAULT_LIMITS.keepMs / 86_400_000}d` : text;
+  return parseKeepLogs(text) === undefined ? `${DEFAULT_LIMITS.keepMs / DAY_MS}d` : text;
 }
 
-/** Clients that write all labels know nothing of these, so leaving one out keeps it. */
+/**
+ * Checks the limits in an update of the cluster, and keeps those that it leaves out. Docker's clients replace all labels,
+ * and know nothing of these.
+ */
 export function withLogLimits(spec: ClusterSpec, old: ClusterSpec | undefined): ClusterSpec {
   const rules = [
     [KEEP_LOGS_LABEL, parseKeepLogs, KEEP_LOGS_ALLOWED],
     [KEEP_LOGS_SIZE_LABEL, parseBytes, `write a number of bytes, at least ${LOG_BYTES_MIN}`],
   ] as const;
-  return rules.reduce((result, [label, parse, allowed]) => {
-    const [given, stored] = [spec, old].map((each) => each?.annotations?.labels[label]);
-    if (given === stored) return result;
+  let result = spec;
+  for (const [label, parse, allowed] of rules) {
+    const given = spec.annotations?.labels[label];
+    const stored = old?.annotations?.labels[label];
+    if (given === stored) continue;
     if (given !== undefined && parse(given) === undefined) throw wrongLabel(label, given, allowed, '');
-    return withLabels(result, { [label]: given ?? stored });
-  }, spec);
+    result = withLabels(result, { [label]: given ?? stored });
+  }
+  return result;
 }

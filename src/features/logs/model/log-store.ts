@@ -1,6 +1,7 @@
 import type { LineFilter } from './block.js';
 import type { Cursor } from './cursor.js';
 
+/** The maximum age of stored lines, and their maximum size on one node. */
 export interface Limits {
   readonly keepMs: number;
   readonly bytesMax: number;
@@ -15,23 +16,27 @@ export interface Replica {
   readonly slot: number;
 }
 
+/** A task and its replica, as they are stored with its lines. */
 export interface TaskOrigin extends Replica {
   readonly id: string;
+  /** The name of the task's own service. It differs from `service` for a run of a cron job. */
   readonly name: string;
 }
 
-/** All services of the stack, and those with these names. */
+/** What a search covers: all services of the stack, and also those with these names. */
 export interface LogScope {
   readonly stack: string;
   readonly services: readonly string[];
 }
 
+/** Encoded lines of one task, with their earliest and latest time. See `block.ts`. */
 export interface Block {
   readonly firstMs: number;
   readonly lastMs: number;
   readonly data: Uint8Array;
 }
 
+/** A time in which lines of a replica may be missing. Users read the reason. */
 export interface Gap {
   /** 0 if all earlier lines are missing too. */
   readonly fromMs: number;
@@ -45,22 +50,28 @@ export interface Extent {
   readonly cursor: Cursor;
 }
 
+/** What the store holds for a search, at the search's start. */
 export interface Contents {
+  /** `key` is the replica's id in the store. */
   readonly replicas: readonly (Replica & { readonly key: number })[];
+  /** By task id. */
   readonly extents: ReadonlyMap<string, Extent | undefined>;
-  /** Later blocks are not within the extents. */
+  /** The id of the newest block. A search ignores later ones, and gets their lines from the containers. */
   readonly lastBlock: number;
 }
 
+/** A request for the next blocks of a replica. */
 export interface Scan extends LineFilter {
+  /** Its key and the last block, from `Contents`. */
   readonly replica: number;
   readonly lastBlock: number;
   readonly isBackward?: boolean;
+  /** Where the previous scan has stopped. */
   readonly from?: Scanned['next'];
 }
 
 export interface Scanned {
-  /** Only their matching lines. */
+  /** The blocks, reduced to their matching lines. */
   readonly blocks: readonly { readonly taskId: string; readonly name: string; readonly data: Uint8Array }[];
   /** The first block that was not read; undefined at the end. */
   readonly next: { readonly firstMs: number; readonly id: number } | undefined;
@@ -75,10 +86,13 @@ export interface LogStore {
   contents(scope: LogScope, taskIds: readonly string[]): Promise<Contents>;
   /** Reads some blocks of a replica, in the order of their first lines. */
   scan(scan: Scan): Promise<Scanned>;
-  /** One for each reason. */
+  /** The replica's gaps in this time. Those with the same reason are merged into one. */
   gaps(replica: number, range: LineFilter): Promise<readonly Gap[]>;
   removeStack(stack: string): Promise<void>;
-  /** Deletes what exceeds the limits, by default the last ones. Returns the path of a damaged file that was set aside. */
+  /**
+   * Deletes what exceeds the limits. Without limits, it uses those of the last call. Returns the path of an earlier,
+   * damaged store for as long as that file exists.
+   */
   trim(nowMs: number, limits: Limits | undefined): Promise<string | undefined>;
   /** The time that was last given to `trim`. */
   trimmedMs(): Promise<number | undefined>;

@@ -1,22 +1,28 @@
 import { create, LogPageSchema, type LoggedTask, type LogMessage, type LogPage } from '../../../api/index.js';
 import { merged, type Lines } from './time-order.js';
 
-/** Pages share a connection with heartbeats, and the leader holds one of each node. */
+/** The size of a page. It is small because pages share a connection with heartbeats, and the leader holds one of each node. */
 const PAGE_BYTES = 128 * 1024;
+
+/** What a line takes in a page besides its text. */
 const BYTES_PER_LINE = 100;
 
+/** A line with the description of its task. */
 export interface TaskLine extends LogMessage {
   readonly task: LoggedTask;
 }
 
-/** Merges the streams in order of time. Each page takes the gaps that have been added since the last one. */
+/**
+ * Merges the streams in order of time, and cuts the result into pages.
+ * @param gaps the streams add to this list while they are read. Each page empties it.
+ */
 export async function* pagesOf(
   streams: readonly AsyncIterable<Lines<TaskLine>>[],
   gaps: string[],
 ): AsyncGenerator<LogPage, void, undefined> {
   const lines: TaskLine[] = [];
   let bytes = 0;
-  const take = (): LogPage => {
+  const takePage = (): LogPage => {
     const tasks = [...new Map(lines.map(({ task }) => [task.id, task])).values()];
     bytes = 0;
     return { ...create(LogPageSchema), tasks, lines: lines.splice(0), gaps: gaps.splice(0) };
@@ -25,8 +31,8 @@ export async function* pagesOf(
     for (const line of batch) {
       lines.push(line);
       bytes += line.data.length + BYTES_PER_LINE;
-      if (bytes >= PAGE_BYTES) yield take();
+      if (bytes >= PAGE_BYTES) yield takePage();
     }
   }
-  if (lines.length + gaps.length > 0) yield take();
+  if (lines.length + gaps.length > 0) yield takePage();
 }

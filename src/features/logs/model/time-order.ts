@@ -14,52 +14,57 @@ export function compareTimes({ timestamp: a }: LogMessage, { timestamp: b }: Log
 
 /** Sorts lines by their time. Those of one task keep their order, also if its clock was set back. */
 export function inTimeOrder(lines: Lines): Lines {
-  const newest = new Map<string, LogMessage>();
-  const placed = lines.map((line) => {
-    const before = newest.get(taskIdOf(line));
-    const at = before !== undefined && compareTimes(before, line) > 0 ? before : line;
-    newest.set(taskIdOf(line), at);
-    return { line, at };
+  const newestByTask = new Map<string, LogMessage>();
+  // A line is sorted by the newest time that its task has had so far.
+  const keyed = lines.map((line) => {
+    const newest = newestByTask.get(taskIdOf(line));
+    const sortKey = newest !== undefined && compareTimes(newest, line) > 0 ? newest : line;
+    newestByTask.set(taskIdOf(line), sortKey);
+    return { line, sortKey };
   });
-  return placed.sort((a, b) => compareTimes(a.at, b.at)).map(({ line }) => line);
+  return keyed.sort((a, b) => compareTimes(a.sortKey, b.sortKey)).map(({ line }) => line);
 }
 
-interface Lane<Line = LogMessage> {
-  readonly rest: AsyncIterator<Lines<Line>>;
+/** One stream of a merge. */
+interface Input<Line = LogMessage> {
+  readonly batches: AsyncIterator<Lines<Line>>;
+  /** The current batch, and the index of its next line. */
   lines: Lines<Line>;
-  at: number;
+  index: number;
 }
 
 /** Merges streams that are each in order of time. It holds one batch of each, and the others wait meanwhile. */
 export async function* merged<Line extends LogMessage>(
   streams: readonly AsyncIterable<Lines<Line>>[],
 ): AsyncGenerator<Lines<Line>, void, undefined> {
-  const all = streams.map((stream): Lane<Line> => ({ rest: stream[Symbol.asyncIterator](), lines: [], at: 0 }));
-  const head = ({ lines, at }: Lane<Line>): Line => lines[at] as Line;
+  const all = streams.map((stream): Input<Line> => ({ batches: stream[Symbol.asyncIterator](), lines: [], index: 0 }));
+  const nextLine = ({ lines, index }: Input<Line>): Line => lines[index] as Line;
   const hasLines = await Promise.all(all.map(refill));
-  const lanes = all.filter((_, at) => hasLines[at]);
+  const inputs = all.filter((_, index) => hasLines[index]);
   let batch: Line[] = [];
-  while (lanes.length > 0) {
-    const first = lanes.reduce((a, b) => (compareTimes(head(b), head(a)) < 0 ? b : a));
-    batch.push(head(first));
-    if (++first.at < first.lines.length) continue;
+  while (inputs.length > 0) {
+    const earliest = inputs.reduce((a, b) => (compareTimes(nextLine(b), nextLine(a)) < 0 ? b : a));
+    batch.push(nextLine(earliest));
+    earliest.index++;
+    if (earliest.index < earliest.lines.length) continue;
     yield batch;
     batch = [];
-    if (!(await refill(first))) lanes.splice(lanes.indexOf(first), 1);
+    if (!(await refill(earliest))) inputs.splice(inputs.indexOf(earliest), 1);
   }
 }
 
-/** Returns false at the end of the stream. */
-async function refill(lane: Lane): Promise<boolean> {
+/** Reads the next batch that has lines. Returns false at the end of the stream. */
+async function refill(input: Input): Promise<boolean> {
   for (;;) {
-    const next = await lane.rest.next();
+    const next = await input.batches.next();
     if (next.done === true) return false;
-    [lane.lines, lane.at] = [next.value, 0];
-    if (lane.lines.length > 0) return true;
+    input.lines = next.value;
+    input.index = 0;
+    if (input.lines.length > 0) return true;
   }
 }
 
-/** Remembers how far the log of each task was read, so that a second reading can continue from there. */
+/** Remembers where the history of each task has ended, so that a follower can drop the lines that overlap it. */
 export class LogMarks {
   /** By task: its newest line, and how many lines have that time. */
   readonly #marks = new Map<string, { line: LogMessage; count: number }>();
@@ -75,17 +80,21 @@ export class LogMarks {
   note(line: LogMessage): void {
     const mark = this.#marks.get(taskIdOf(line));
     const order = mark === undefined ? 1 : compareTimes(line, mark.line);
-    // The data would keep the whole message in memory in which they came.
+    // The mark has no text, which would keep the buffer of the line's whole batch in memory.
     if (order > 0) this.#marks.set(taskIdOf(line), { line: { ...line, data: NO_DATA }, count: 1 });
     else if (order === 0 && mark !== undefined) mark.count++;
   }
 
-  /** For each line of the second reading, in its order. */
+  /** Whether the history lacked this line. Call it for each of the follower's lines, in order. */
   isNew(line: LogMessage): boolean {
     const mark = this.#marks.get(taskIdOf(line));
     if (mark === undefined) return true;
     const order = compareTimes(line, mark.line);
-    if (order < 0 || (order === 0 && mark.count-- > 0)) return false;
+    if (order < 0) return false;
+    if (order === 0 && mark.count > 0) {
+      mark.count--;
+      return false;
+    }
     this.#marks.delete(taskIdOf(line));
     return true;
   }

@@ -4,7 +4,7 @@ import { logSelection, type Controller } from '../../../agent/exec/index.js';
 import { LogStream, msFromTimestamp, timestampFromMs } from '../../../api/index.js';
 import { NEVER } from '../../../base/index.js';
 import { advance, type Cursor } from '../model/cursor.js';
-import { linesAfter } from './engine-log.js';
+import { linesAfter } from './container-lines.js';
 
 const START_MS = 1_800_000_000_000;
 

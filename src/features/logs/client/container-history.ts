@@ -2,6 +2,7 @@ import { taskState, TaskState, timestampFromMs, type LogMessage } from '../../..
 import { canceled, Code, isSwarmError, LinkedController } from '../../../base/index.js';
 import type { Report } from '../../connection.js';
 import { tasksWithRuns } from '../../jobs/manager/index.js';
+import { tailOption } from '../model/search.js';
 import { inTimeOrder, merged, taskIdOf, type Lines, type LogMarks } from '../model/time-order.js';
 import type { LogAccess, LogEvent, LogQuery, LogSelection } from './query.js';
 import type { LogSources } from './sources.js';
@@ -10,14 +11,14 @@ import type { LogSources } from './sources.js';
 const SORTED_BYTES_MAX = 32 * 2 ** 20;
 const BYTES_PER_LINE = 600;
 
-/** Streams at a time for a larger history. Each may fill some megabytes of buffers on its way. */
+/** The most streams that are opened for a larger history. Each may fill some megabytes of buffers on its way. */
 const STREAMS_MAX = 64;
 
 /** What the existing containers have printed so far. Nodes send it in no order, except that of each task. */
-export class LiveHistory {
+export class ContainerHistory {
   /** Why some lines are missing, such as a node that is down. */
-  gap: Error | undefined;
-  /** By task: one of its lines, and their number. */
+  failure: Error | undefined;
+  /** By task id: the context of its lines, and their number. */
   readonly #counts = new Map<string, { readonly context: LogMessage['context']; count: number }>();
 
   constructor(
@@ -27,12 +28,14 @@ export class LiveHistory {
     private readonly report: Report<LogEvent>,
   ) {}
 
+  /** The lines in order of time. Notes in `marks` where each task has ended. */
   async *read(marks: LogMarks): AsyncGenerator<Lines, void, undefined> {
     using life = new LinkedController(this.connection.signal);
     try {
       const all = await this.#collect(life.signal);
       const isShown = await this.#tailFilter();
-      for await (const lines of all === undefined ? await this.#byTask(life.signal) : [inTimeOrder(all)]) {
+      const batches = all === undefined ? await this.#byTask(life.signal) : [inTimeOrder(all)];
+      for await (const lines of batches) {
         for (const line of lines) marks.note(line);
         yield lines.filter(isShown);
       }
@@ -41,14 +44,15 @@ export class LiveHistory {
     }
   }
 
-  /** All lines; undefined if they are too many. For a tail it counts them anyway. */
+  /** All lines, or undefined if they are too many. With a tail it still reads on, to count the lines of each task. */
   async #collect(signal: AbortSignal): Promise<Lines | undefined> {
     const all: LogMessage[] = [];
     let bytes = 0;
     for await (const lines of this.#stream(this.query.selector, signal)) {
       for (const line of lines) {
         const counted = this.#counts.get(taskIdOf(line)) ?? { context: line.context, count: 0 };
-        if (counted.count++ === 0) this.#counts.set(taskIdOf(line), counted);
+        counted.count++;
+        this.#counts.set(taskIdOf(line), counted);
         bytes += line.data.length + BYTES_PER_LINE;
         if (bytes <= SORTED_BYTES_MAX) all.push(line);
       }
@@ -57,7 +61,10 @@ export class LiveHistory {
     return bytes <= SORTED_BYTES_MAX ? all : undefined;
   }
 
-  /** Nodes cut the log of each task. This drops the first lines of a replica that has had several. */
+  /**
+   * Returns a filter that applies the tail to each replica. Nodes apply it to each task, so a replica that has had
+   * several tasks has too many lines. The filter must see the lines in order, and drops the first ones.
+   */
   async #tailFilter(): Promise<(line: LogMessage) => boolean> {
     const { selector, tail } = this.query;
     const counted = await Promise.all(
@@ -67,15 +74,22 @@ export class LiveHistory {
       }),
     );
     if (tail === undefined) return () => true;
-    const surplus = new Map<string, { lines: number }>();
+    // The tasks of a replica share one counter.
+    const surplusByTask = new Map<string, { lines: number }>();
     for (const tasks of Map.groupBy(counted, ({ group }) => group).values()) {
-      const shared = { lines: tasks.reduce((sum, { count }) => sum + count, -Number(tail)) };
-      for (const { taskId } of tasks) surplus.set(taskId, shared);
+      const total = tasks.reduce((sum, { count }) => sum + count, 0);
+      const surplus = { lines: total - Number(tail) };
+      for (const { taskId } of tasks) surplusByTask.set(taskId, surplus);
     }
-    return (line) => (surplus.get(taskIdOf(line)) ?? { lines: 0 }).lines-- <= 0;
+    return (line) => {
+      const surplus = surplusByTask.get(taskIdOf(line));
+      if (surplus === undefined || surplus.lines <= 0) return true;
+      surplus.lines--;
+      return false;
+    };
   }
 
-  /** Reads the history again, with a stream for each task. */
+  /** Reads the history again with a stream for each task, and merges the streams. That needs little memory. */
   async #byTask(signal: AbortSignal): Promise<AsyncIterable<Lines>> {
     const taskIds = await this.#taskIds();
     if (taskIds.length > STREAMS_MAX) await this.report({ kind: 'unordered', tasksMax: STREAMS_MAX });
@@ -89,26 +103,23 @@ export class LiveHistory {
     const { control, call } = this.connection;
     const { services } = await control.listServices({ filters: { idPrefixes: selector.serviceIds } }, call);
     const tasks = await tasksWithRuns(this.connection, services);
-    return tasks.flatMap((task) => (task.nodeId !== '' && taskState(task) >= TaskState.STARTING ? task.id : []));
+    const started = tasks.filter((task) => task.nodeId !== '' && taskState(task) >= TaskState.STARTING);
+    return started.map(({ id }) => id);
   }
 
   async *#stream(selector: LogSelection, signal: AbortSignal): AsyncGenerator<Lines, void, undefined> {
     const { tail, sinceMs } = this.query;
     const since = sinceMs === undefined ? undefined : timestampFromMs(sinceMs);
-    // Even if no line is shown, the last one tells where the new ones begin.
-    const options = { follow: false, tail: tail === undefined ? 0n : lastLines(tail || 1n), ...(since && { since }) };
+    // A tail of 0 still asks for one line, which tells a follower where the new ones begin.
+    const options = { follow: false, tail: tail === undefined ? 0n : tailOption(tail || 1n), ...(since && { since }) };
     try {
       for await (const { messages } of this.connection.logs.subscribeLogs({ selector, options }, { signal })) {
         yield messages;
       }
     } catch (error) {
+      // The log broker ends a stream with this code if some nodes have not answered.
       if (!isSwarmError(error, Code.UNKNOWN)) throw error;
-      this.gap ??= error;
+      this.failure ??= error;
     }
   }
-}
-
-/** SwarmKit uses 0 for all lines and -(n + 1) for the last n. */
-export function lastLines(count: bigint): bigint {
-  return -(count + 1n);
 }
