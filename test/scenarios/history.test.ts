@@ -7,7 +7,7 @@ import { History, nameOf } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { attemptsOf, putAttempts, STATE_SUBJECT, withAttempt } from '../../src/features/backups/manager/attempts.js';
-import { happeningsOf, mayMatter } from '../../src/features/history/manager/object-changes.js';
+import { mayYieldEvents, storeEvents } from '../../src/features/history/manager/store-events.js';
 import { SqliteHistoryFile } from '../../src/platform/history-file.js';
 import { createClient } from '../../src/rpc/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
@@ -176,7 +176,7 @@ describe('the history', () => {
     const swarm = await RestoreSwarm.start();
     const { store, random, clock } = swarm.cluster;
     const [job] = store.view((tx) => tx.find('service', by.all()).filter(isCronJob).map(nameOf));
-    using changes = store.watch({ filter: mayMatter });
+    using changes = store.watch({ filter: mayYieldEvents });
     await swarm.succeed(`service run ${job}`);
     await swarm.succeed('data restore shop_pg --yes');
     for (const error of ['', 'it failed']) {
@@ -185,7 +185,7 @@ describe('the history', () => {
     }
     const told = changes
       .take()
-      .flatMap((event) => (event.kind === 'commit' ? [] : store.view((tx) => happeningsOf(tx, event, 0))));
+      .flatMap((event) => (event.kind === 'commit' ? [] : store.view((tx) => storeEvents(tx, event, 0))));
     expect(told.map(({ what }) => what)).toEqual([
       `${job} made a backup`,
       'restore of shop_pg succeeded',

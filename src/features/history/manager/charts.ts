@@ -8,65 +8,91 @@ import {
 } from '../../../api/index.js';
 import { invalid, type Pace } from '../../../base/index.js';
 import { DAY_MS, HOUR_MS, KEPT_MS, MINUTE_MS, RANGE_NAMES, RANGES, startOf } from '../model/ranges.js';
-import { keyOf, nextRecord, valuesIn, type HistoryFile } from './history-file.js';
+import { decodeValues, keyPrefix, newerRecord, recordKey, type HistoryFile } from './history-file.js';
 
-/** Each takes about 500 KB. */
+/** The number of stacks, services and nodes that get charts. Each takes about 500 KB. */
 const SUBJECTS_MAX = 1_000;
 
-/** The longest steps first. */
+/** Every sample is added to all three series. The longest steps come first. */
 const RESOLUTIONS = [
   { series: '1h', stepMs: HOUR_MS, keptMs: KEPT_MS },
   { series: '5m', stepMs: 5 * MINUTE_MS, keptMs: DAY_MS },
   { series: '1m', stepMs: MINUTE_MS, keptMs: HOUR_MS },
 ] as const;
 
-/** The values of one minute by their names, for subjects such as `stack shop`, `service shop_web` and `node ID`. */
-export type Sample = ReadonlyMap<string, Readonly<Record<string, number>>>;
+/** Values of one minute by their names, such as `cpus` and `requests`. */
+export type Measures = Readonly<Record<string, number>>;
 
-/** Adds a minute to its step in each resolution. Of too many subjects, the stacks come first, and the nodes last. */
+/** The measures of one minute by their subjects, such as `stack shop`, `service shop_web` and `node ID`. */
+export type Sample = ReadonlyMap<string, Measures>;
+
+/** Adds the minute that begins at `atMs` to its step in each resolution. */
 export async function addSample(file: HistoryFile, sample: Sample, atMs: number, pace: Pace): Promise<void> {
-  for (const subject of [...sample.keys()].sort().slice(-SUBJECTS_MAX)) {
-    const minute = create(ChartPointSchema);
-    for (const [name, value] of Object.entries(sample.get(subject) ?? {}))
-      minute.measures[name] = create(MeasuredSchema, { sum: value, peak: value, minutes: 1 });
+  // The alphabet puts nodes before services and stacks. So if there are too many subjects, nodes are dropped first.
+  const subjects = [...sample.keys()].sort().slice(-SUBJECTS_MAX);
+  for (const subject of subjects) {
+    const minute = pointOf(sample.get(subject) ?? {});
     const records = RESOLUTIONS.map(({ series, stepMs }) => {
-      const startMs = atMs - (atMs % stepMs);
-      const key = keyOf(subject, startMs);
-      const old = file.withPrefix(series, key, 1);
-      const value = toBinary(ChartPointSchema, joined(startMs, [...valuesIn(ChartPointSchema, old), minute]));
-      return nextRecord({ series, key, subject: '', endMs: startMs + stepMs, value }, old[0], atMs);
+      const startMs = startOfStep(atMs, stepMs);
+      const key = recordKey(subject, startMs);
+      const stored = file.withPrefix(series, key, 1);
+      const point = mergePoints(startMs, [...decodeValues(ChartPointSchema, stored), minute]);
+      const fields = { series, key, subject: '', endMs: startMs + stepMs, value: toBinary(ChartPointSchema, point) };
+      return newerRecord(fields, stored[0], atMs);
     });
     file.put(records);
     if (pace.isDue()) await pace.rest();
   }
 }
 
+/** Call it every minute. It removes up to twice as many points as a minute adds, and so catches up after a pause. */
 export function expireSamples(file: HistoryFile, nowMs: number): void {
   for (const { series, keptMs } of RESOLUTIONS) file.expire(series, nowMs - keptMs, 2 * SUBJECTS_MAX);
 }
 
+/** The points of a chart, the oldest first. They are merged from the coarsest series that is fine enough. */
 export function readChart(file: HistoryFile, request: ReadChartRequest, nowMs: number): ChartPoint[] {
-  const { stack, service, nodeId: node } = request;
   const range = RANGE_NAMES.find((name) => name === request.range);
   if (range === undefined) throw invalid(`range: must be one of ${RANGE_NAMES.join(', ')}`);
-  const [subject, other] = Object.entries({ stack, service, node }).filter(([, name]) => name !== '');
-  if (subject === undefined || other !== undefined) throw invalid('give exactly one of stack, service and node');
+  const subject = subjectOf(request);
   const { stepMs, steps } = RANGES[range];
-  const stored = RESOLUTIONS.find((one) => one.stepMs <= stepMs) ?? RESOLUTIONS[0];
-  const records = file.withPrefix(stored.series, keyOf(subject.join(' ')), (steps * stepMs) / stored.stepMs);
-  const points = valuesIn(ChartPointSchema, records.toReversed()).filter(
+  const resolution = RESOLUTIONS.find((one) => one.stepMs <= stepMs) ?? RESOLUTIONS[0];
+  const pointsMax = (steps * stepMs) / resolution.stepMs;
+  const newestFirst = file.withPrefix(resolution.series, keyPrefix(subject), pointsMax);
+  const points = decodeValues(ChartPointSchema, newestFirst.toReversed()).filter(
     ({ startMs }) => startMs >= startOf(range, nowMs) && startMs <= nowMs,
   );
-  return [...Map.groupBy(points, ({ startMs }) => startMs - (startMs % stepMs))].map((step) => joined(...step));
+  const byStep = Map.groupBy(points, ({ startMs }) => startOfStep(startMs, stepMs));
+  return [...byStep].map(([startMs, ofStep]) => mergePoints(startMs, ofStep));
 }
 
-function joined(startMs: number, points: readonly ChartPoint[]): ChartPoint {
-  const point = create(ChartPointSchema, { startMs });
+function subjectOf({ stack, service, nodeId }: ReadChartRequest): string {
+  const given = Object.entries({ stack, service, node: nodeId }).filter(([, name]) => name !== '');
+  const [subject] = given;
+  if (subject === undefined || given.length > 1) throw invalid('give exactly one of stack, service and node');
+  return subject.join(' ');
+}
+
+function startOfStep(atMs: number, stepMs: number): number {
+  return atMs - (atMs % stepMs);
+}
+
+function pointOf(measures: Measures): ChartPoint {
+  const point = create(ChartPointSchema);
+  for (const [name, value] of Object.entries(measures)) {
+    point.measures[name] = create(MeasuredSchema, { sum: value, peak: value, minutes: 1 });
+  }
+  return point;
+}
+
+/** A point keeps sums and their numbers of minutes instead of averages, so that points can be merged exactly. */
+function mergePoints(startMs: number, points: readonly ChartPoint[]): ChartPoint {
+  const merged = create(ChartPointSchema, { startMs });
   for (const [name, { sum, peak, minutes }] of points.flatMap(({ measures }) => Object.entries(measures))) {
-    const total = (point.measures[name] ??= create(MeasuredSchema));
+    const total = (merged.measures[name] ??= create(MeasuredSchema));
     total.sum += sum;
     total.peak = Math.max(total.peak, peak);
     total.minutes += minutes;
   }
-  return point;
+  return merged;
 }

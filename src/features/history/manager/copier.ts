@@ -2,9 +2,9 @@ import { History } from '../../../api/index.js';
 import { Code, isSwarmError, reportBug, sleep, within, type Clock, type FeatureLog } from '../../../base/index.js';
 import type { GroupMember, RaftGroup } from '../../../consensus/group/index.js';
 import { createClient, dialManager, type DialDeps, type RpcChannel } from '../../../rpc/index.js';
-import { PAGE, type HistoryFile } from './history-file.js';
+import { PAGE_SIZE, type HistoryFile } from './history-file.js';
 
-/** A manager that is lost for good takes the entries of this time with it. */
+/** The time between two rounds of copying. A manager that is lost for good takes the records of this time with it. */
 const PERIOD_MS = 3_000;
 const TIMEOUT_MS = 3_000;
 
@@ -17,12 +17,20 @@ export interface CopierDeps extends DialDeps {
   readonly log: FeatureLog;
 }
 
-/** Copies the new records of all other managers. Any of them may have led, or have taken a command. */
+/** The last failed attempt to copy from a manager. */
+interface Failure {
+  /** On the monotonic clock. */
+  readonly atMs: number;
+  /** False for a stock or older manager, which does not know the call. */
+  readonly keepsHistory: boolean;
+}
+
+/** Copies the new records of all other managers, because any of them may have led or have served a command. */
 export class Copier {
   /** By address. */
   readonly #channels = new Map<string, RpcChannel>();
   /** By node id. */
-  readonly #failures = new Map<string, { readonly atMs: number; readonly keepsHistory: boolean }>();
+  readonly #failures = new Map<string, Failure>();
 
   constructor(
     private readonly file: HistoryFile,
@@ -30,8 +38,9 @@ export class Copier {
   ) {}
 
   /** The node ids of the managers whose newest records may be missing. */
-  silent(): readonly string[] {
-    return this.#others().flatMap(({ nodeId }) => (this.#failures.get(nodeId)?.keepsHistory ? nodeId : []));
+  unreachableManagers(): readonly string[] {
+    const nodeIds = this.#others().map(({ nodeId }) => nodeId);
+    return nodeIds.filter((nodeId) => this.#failures.get(nodeId)?.keepsHistory === true);
   }
 
   async run(signal: AbortSignal): Promise<never> {
@@ -39,7 +48,10 @@ export class Copier {
       for (;;) {
         await sleep(this.deps.clock, PERIOD_MS, signal);
         const others = this.#others();
-        for (const addr of this.#channels.keys()) if (!others.some((one) => one.addr === addr)) this.#close(addr);
+        for (const addr of this.#channels.keys()) {
+          const isMember = others.some((member) => member.addr === addr);
+          if (!isMember) this.#close(addr);
+        }
         await Promise.all(others.map((member) => this.#tryCopy(member, signal)));
       }
     } finally {
@@ -49,7 +61,8 @@ export class Copier {
 
   async #tryCopy(member: GroupMember, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
-    if (clock.monotonicMs() - (this.#failures.get(member.nodeId)?.atMs ?? -Infinity) < RETRY_MS) return;
+    const failure = this.#failures.get(member.nodeId);
+    if (failure !== undefined && clock.monotonicMs() - failure.atMs < RETRY_MS) return;
     try {
       await this.#copy(member, signal);
       this.#failures.delete(member.nodeId);
@@ -62,21 +75,23 @@ export class Copier {
     }
   }
 
+  /** Reads page after page, from the position in that manager's file up to which this one has copied. */
   async #copy({ nodeId, addr }: GroupMember, signal: AbortSignal): Promise<void> {
     const { file, deps } = this;
     const channel = this.#channels.get(addr) ?? dialManager(deps, addr);
     this.#channels.set(addr, channel);
-    const note = `copied from ${nodeId}`;
+    const positionNote = `copied from ${nodeId}`;
     for (;;) {
-      const known = file.note(note);
+      const known = file.note(positionNote);
       const { records, position } = await within(deps.clock, TIMEOUT_MS, signal, (limited) =>
         createClient(History, channel).readHistoryRecords({ position: Number(known) || 0 }, { signal: limited }),
       );
       if (records.length === 0) return;
       file.put(records);
-      // A file that was replaced meanwhile needs all records again.
-      if (file.note(note) === known) file.setNote(note, String(position));
-      if (records.length < PAGE) return;
+      // If this manager's file was found damaged meanwhile, the new one has no note, and needs all records again.
+      const isSameFile = file.note(positionNote) === known;
+      if (isSameFile) file.setNote(positionNote, String(position));
+      if (records.length < PAGE_SIZE) return;
     }
   }
 

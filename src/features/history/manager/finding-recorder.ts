@@ -1,77 +1,110 @@
-import type { Finding, FindingCode } from '../../../api/index.js';
+import type { Finding, FindingCode, TimelineEntry } from '../../../api/index.js';
 import { instantOf, type Clock, type Instant, type Pace } from '../../../base/index.js';
 import type { Store } from '../../../store/index.js';
-import { keyOf } from './history-file.js';
-import { ownerOf } from './owner.js';
+import { keyPrefix } from './history-file.js';
+import { serviceAndStackOf } from './subjects.js';
 import type { Timeline } from './timeline.js';
 
-/** A new leader must hear from the nodes before it knows that a problem has ended. */
-const SETTLE_MS = 30_000;
+/** A new leader closes no entry for this long. It must hear from the nodes before it knows that a problem has ended. */
+const WARM_UP_MS = 30_000;
 
-/** The worst ones, as in the doctor's list. */
+/** Only so many findings get entries. The list has the worst ones first. */
 const FINDINGS_MAX = 1_000;
 
-/** The entry of an outage tells of these. */
-const LEADERLESS: readonly FindingCode[] = ['no-leader', 'quorum-lost'];
+/** These findings get no entries, because the entry of the outage tells of them. */
+const OUTAGE_CODES: readonly FindingCode[] = ['no-leader', 'quorum-lost'];
 
-interface Deps {
+interface FindingRecorderDeps {
   readonly timeline: Timeline;
   readonly store: Pick<Store, 'view'>;
   readonly clock: Clock;
 }
 
-/** Opens and closes the entries of findings, for as long as one manager records. */
+/** Keeps an ongoing entry for each finding, and closes it when the finding is gone. It lives while its manager records. */
 export class FindingRecorder {
-  readonly #settledMs: number;
-  /** Since when the findings of ongoing entries are gone, by the entry's id. */
-  #gone = new Map<string, Instant>();
+  /** On the monotonic clock. */
+  readonly #warmUpEndMs: number;
+  /** By the id of an ongoing entry: when its finding was first missing. */
+  #missingSince = new Map<string, Instant>();
 
-  /** @param last the list from before this manager began to record, which is out of date. */
+  /** @param lastList the list from before this manager began to record. It is out of date, and is not recorded. */
   constructor(
-    private last: readonly Finding[] | undefined,
-    private readonly deps: Deps,
+    private lastList: readonly Finding[] | undefined,
+    private readonly deps: FindingRecorderDeps,
   ) {
-    this.#settledMs = deps.clock.monotonicMs() + SETTLE_MS;
+    this.#warmUpEndMs = deps.clock.monotonicMs() + WARM_UP_MS;
   }
 
-  async record(findings: readonly Finding[] | undefined, pace: Pace): Promise<void> {
-    if (findings === undefined || findings === this.last) return;
-    this.last = findings;
-    const { timeline, clock } = this.deps;
-    const problems = findings.filter(({ severity, code }) => severity !== 'note' && !LEADERLESS.includes(code));
-    const byId = new Map(problems.map((finding) => [finding.id, finding]));
-    const covered = new Set(problems.flatMap(({ covers = [] }) => covers));
-    const ongoing = await timeline.ongoing(pace);
-    const [now, gone, recorded] = [instantOf(clock), new Map<string, Instant>(), new Set<Finding>()];
+  /** Brings the ongoing entries in line with the list, unless it has seen this very list already. */
+  async record(list: readonly Finding[] | undefined, pace: Pace): Promise<void> {
+    if (list === undefined || list === this.lastList) return;
+    this.lastList = list;
+    const findings = list.filter(({ severity, code }) => severity !== 'note' && !OUTAGE_CODES.includes(code));
+    const ongoing = await this.deps.timeline.ongoing(pace);
+    const now = instantOf(this.deps.clock);
+    const recorded = await this.#closeEnded(ongoing, findings, now, pace);
+
+    const ongoingIds = new Set(ongoing.map(({ findingId }) => findingId));
+    const unrecorded = findings.slice(0, FINDINGS_MAX).filter((finding) => !recorded.has(finding));
+    for (const finding of unrecorded) {
+      // A finding that has got another code or severity still has its old `sinceMs`, but its new entry begins now.
+      const hasChanged = ongoingIds.has(finding.id);
+      this.#open(finding, hasChanged ? now.nowMs : Math.min(now.nowMs, finding.sinceMs || Infinity));
+      if (pace.isDue()) await pace.rest();
+    }
+  }
+
+  /** Closes the entries whose findings are gone. Returns the findings that have an entry. */
+  async #closeEnded(
+    ongoing: readonly TimelineEntry[],
+    findings: readonly Finding[],
+    now: Instant,
+    pace: Pace,
+  ): Promise<ReadonlySet<Finding>> {
+    const byId = new Map(findings.map((finding) => [finding.id, finding]));
+    // A finding that another one covers is not listed, but has not ended.
+    const coveredIds = new Set(findings.flatMap(({ covers = [] }) => covers));
+    const isWarm = now.monotonicMs >= this.#warmUpEndMs;
+    const recorded = new Set<Finding>();
+    const missingSince = new Map<string, Instant>();
     for (const entry of ongoing) {
       const finding = byId.get(entry.findingId);
-      if (finding !== undefined && entry.id.startsWith(keyOf(topicOf(finding)))) recorded.add(finding);
-      else if (!covered.has(entry.findingId)) gone.set(entry.id, this.#gone.get(entry.id) ?? now);
-      const endMs = gone.get(entry.id)?.nowMs;
-      if (endMs !== undefined && now.monotonicMs >= this.#settledMs)
-        timeline.put({ ...entry, isOngoing: false, endMs: Math.max(entry.startMs, endMs) });
+      if (finding !== undefined && entry.id.startsWith(keyPrefix(topicOf(finding)))) {
+        recorded.add(finding);
+      } else if (!coveredIds.has(entry.findingId)) {
+        const since = this.#missingSince.get(entry.id) ?? now;
+        missingSince.set(entry.id, since);
+        if (isWarm) this.deps.timeline.put({ ...entry, isOngoing: false, endMs: Math.max(entry.startMs, since.nowMs) });
+      }
       if (pace.isDue()) await pace.rest();
     }
-    this.#gone = gone;
-    const known = new Set(ongoing.map(({ findingId }) => findingId));
-    for (const finding of problems.slice(0, FINDINGS_MAX).filter((one) => !recorded.has(one))) {
-      // A finding that has turned into another one keeps the start of the first.
-      this.#open(finding, known.has(finding.id) ? now.nowMs : Math.min(now.nowMs, finding.sinceMs || Infinity));
-      if (pace.isDue()) await pace.rest();
-    }
+    this.#missingSince = missingSince;
+    return recorded;
   }
 
   #open(finding: Finding, startMs: number): void {
     const { timeline, store } = this.deps;
-    const { id: findingId, severity, what, why, serviceId = '', nodeId = '', stack } = finding;
+    const { id: findingId, code: findingCode, severity, what, why, serviceId = '', nodeId = '' } = finding;
     const topic = topicOf(finding);
     const [last] = timeline.latest(topic);
-    if (last !== undefined && startMs <= last.endMs)
-      return timeline.put({ ...last, isOngoing: true, findingCode: finding.code });
-    const owner = store.view((tx) => ownerOf(tx, tx.get('service', serviceId)?.spec?.annotations));
-    const tone = severity === 'critical' ? 'failed' : 'warning';
-    const about = { ...owner, ...(stack && { stack }), nodeId, findingId, findingCode: finding.code };
-    timeline.add({ topic, kind: 'finding', tone, startMs, isOngoing: true, what, why, ...about });
+    const continuesLast = last !== undefined && startMs <= last.endMs;
+    if (continuesLast) return timeline.put({ ...last, isOngoing: true, findingCode });
+
+    const names = store.view((tx) => serviceAndStackOf(tx, tx.get('service', serviceId)?.spec?.annotations));
+    timeline.add({
+      topic,
+      kind: 'finding',
+      tone: severity === 'critical' ? 'failed' : 'warning',
+      startMs,
+      isOngoing: true,
+      what,
+      why,
+      service: names.service,
+      stack: finding.stack || names.stack,
+      nodeId,
+      findingId,
+      findingCode,
+    });
   }
 }
 

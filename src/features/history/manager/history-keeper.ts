@@ -1,4 +1,4 @@
-import { History, type Finding } from '../../../api/index.js';
+import { History, type Finding, type ReadTimelineRequest } from '../../../api/index.js';
 import { errorText, isSwarmError, Pace, runTogether, sleep, SteadyClock, type Component } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { Store } from '../../../store/index.js';
@@ -6,24 +6,23 @@ import { actsForLeader, type PastProblem } from '../../alerts/manager/index.js';
 import { objectName, type Deed } from '../../audit/manager/index.js';
 import { KEPT_MS, MINUTE_MS } from '../model/ranges.js';
 import { addSample, expireSamples, readChart } from './charts.js';
-import { commandOf } from './commands.js';
+import { commandEvent } from './command-events.js';
 import { Copier, type CopierDeps } from './copier.js';
-import { fileFindings, type FileFailure } from './file-findings.js';
+import { storedDeploymentEvents } from './deployment-events.js';
 import { FindingRecorder } from './finding-recorder.js';
-import { PAGE, type HistoryFile } from './history-file.js';
-import { happeningsOf, mayMatter } from './object-changes.js';
-import { BOOTS, noteBoot, OutageWatch } from './outages.js';
+import { fileFindings, PAGE_SIZE, type FileFailure, type HistoryFile } from './history-file.js';
+import { expireBoots, OutageWatch, recordBoot } from './outages.js';
 import { readTimeline } from './read-timeline.js';
-import { storedDeployments } from './record-changes.js';
 import { Sampler, type SamplerDeps } from './sampler.js';
-import { Timeline, type Happening } from './timeline.js';
+import { mayYieldEvents, storeEvents } from './store-events.js';
+import { Timeline, type TimelineEvent } from './timeline.js';
 
 const TICK_MS = 1_000;
 
-/** Entries that wait in memory while the disk fails. */
-const WAITING_MAX = 20_000;
+/** The number of events that wait in memory while the disk fails. Further ones are dropped. */
+const QUEUE_MAX = 20_000;
 
-/** The note with the last time by which records have expired. */
+/** The note that holds the time by which records last expired. After a restart, the steady clock continues from it. */
 const EXPIRY_NOTE = 'expiry';
 
 /** What the history needs of a manager's machine. */
@@ -37,24 +36,35 @@ interface HistoryDeps extends HistoryMachine, CopierDeps, SamplerDeps {
   readonly stateDir: string;
   readonly nodeId: string;
   readonly store: Store;
+  /** Returns the same array until the findings have been looked for again. */
   readonly latestFindings: () => readonly Finding[] | undefined;
   readonly alert: (problem: PastProblem) => void;
 }
 
-/** Keeps the timeline and the charts on every manager. The leader records them, and the others copy. */
+/** The parts that exist only while this manager is the one that records. */
+interface Recorder {
+  readonly findings: FindingRecorder;
+  readonly sampler: Sampler;
+}
+
+/** Keeps the timeline and the charts on every manager. One manager records them, and the others copy its records. */
 export class HistoryKeeper implements Component {
   readonly #deps: HistoryDeps;
   readonly #file: HistoryFile;
   readonly #timeline: Timeline;
   readonly #copier: Copier;
   readonly #outages: OutageWatch;
-  /** So that no request waits for the file, or fails with it. */
-  readonly #waiting: Happening[] = [];
+  /** Events that are not in the file yet. Thus no request waits for the file, or fails with it. */
+  readonly #queue: TimelineEvent[] = [];
   /** Undefined while another manager records. */
-  #recording: { readonly findings: FindingRecorder; readonly sampler: Sampler } | undefined;
-  #isStandIn = false;
+  #recorder: Recorder | undefined;
+  /** Whether this follower records because the leader is stock, or too old to keep a history. */
+  #recordsAsFollower = false;
+  /** The minute of the last tick, counted from 1970. */
   #minute: number | undefined;
+  /** Records expire by this clock, which does not follow a wall clock that jumps ahead. */
   #steadyClock: SteadyClock | undefined;
+  /** Set while the file cannot be used. */
   #failure: FileFailure | undefined;
 
   constructor(deps: HistoryDeps) {
@@ -66,30 +76,26 @@ export class HistoryKeeper implements Component {
   }
 
   service(): BoundService {
-    const { clock } = this.#deps;
-    const warningOf = (id: string) => `manager ${this.#nameOf(id)} does not answer, so its last entries may be missing`;
     return bindService(History, {
-      readTimeline: async (request, { signal }) => {
-        const pace = new Pace(clock, signal);
-        if (this.#failure === undefined) await this.#write(pace);
-        const warnings = [...this.#copier.silent().map(warningOf), ...this.findings().map(({ what }) => what)];
-        return { ...(await readTimeline(this.#timeline, request, pace)), warnings };
-      },
-      readChart: async (request) => ({ points: readChart(this.#file, request, clock.nowMs()) }),
-      readHistoryRecords: async ({ position }) => this.#file.changes(position, PAGE),
+      readTimeline: (request, { signal }) => this.#readTimeline(request, signal),
+      readChart: async (request) => ({ points: readChart(this.#file, request, this.#deps.clock.nowMs()) }),
+      readHistoryRecords: async ({ position }) => this.#file.changes(position, PAGE_SIZE),
     });
   }
 
+  /** What is wrong with this manager's file. */
   findings(): readonly Finding[] {
     const { nodeId } = this.#deps;
     return fileFindings({ nodeId, subject: this.#nameOf(nodeId) }, this.#file.damage, this.#failure);
   }
 
-  /** A client of this manager begins a request. Call the result if it succeeds. */
-  begin(deed: Deed): () => void {
+  /** The audit log calls it when a client of this manager begins a request, and calls the result if that succeeds. */
+  begin(request: Deed): () => void {
     const { clock, store } = this.#deps;
-    const command = store.view((tx) => commandOf(tx, deed, clock.nowMs(), store.version));
-    return () => this.#add(command && { ...command, endMs: clock.nowMs() });
+    const event = store.view((tx) => commandEvent(tx, request, clock.nowMs(), store.version));
+    return () => {
+      if (event !== undefined) this.#enqueue({ ...event, endMs: clock.nowMs() });
+    };
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -102,24 +108,37 @@ export class HistoryKeeper implements Component {
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
-      await this.#usingFile(() => this.#write());
+      await this.#tryFile(() => this.#flush());
       this.#file.close();
     }
   }
 
+  async #readTimeline(request: ReadTimelineRequest, signal: AbortSignal) {
+    const pace = new Pace(this.#deps.clock, signal);
+    // A user who has just changed something expects to see it.
+    if (this.#failure === undefined) await this.#flush(pace);
+    const ofOtherManagers = this.#copier
+      .unreachableManagers()
+      .map((nodeId) => `manager ${this.#nameOf(nodeId)} does not answer, so its last entries may be missing`);
+    const ofOwnFile = this.findings().map(({ what }) => what);
+    const listed = await readTimeline(this.#timeline, request, pace);
+    return { ...listed, warnings: [...ofOtherManagers, ...ofOwnFile] };
+  }
+
   async #followStore(signal: AbortSignal): Promise<never> {
     const { store, group, clock } = this.#deps;
-    using changes = store.watch({
+    using subscription = store.watch({
       tables: ['node', 'service', 'task', 'resource', 'secret'],
       commits: false,
-      filter: (event) => (group.isLeading || this.#isStandIn) && mayMatter(event),
+      filter: (change) => (group.isLeading || this.#recordsAsFollower) && mayYieldEvents(change),
     });
     for (;;) {
-      const events = await changes.next(signal);
-      const [nowMs, pace] = [clock.nowMs(), new Pace(clock, signal)];
-      for (const event of events) {
-        if (event.kind === 'commit') continue;
-        for (const happening of store.view((tx) => happeningsOf(tx, event, nowMs))) this.#add(happening);
+      const changes = await subscription.next(signal);
+      const nowMs = clock.nowMs();
+      const pace = new Pace(clock, signal);
+      for (const change of changes) {
+        if (change.kind === 'commit') continue;
+        for (const event of store.view((tx) => storeEvents(tx, change, nowMs))) this.#enqueue(event);
         if (pace.isDue()) await pace.rest();
       }
     }
@@ -129,82 +148,91 @@ export class HistoryKeeper implements Component {
     const { clock } = this.#deps;
     for (;;) {
       await sleep(clock, TICK_MS, signal);
-      await this.#usingFile(() => this.#tick(new Pace(clock, signal)), signal);
+      await this.#tryFile(() => this.#tick(new Pace(clock, signal)), signal);
     }
   }
 
   async #tick(pace: Pace): Promise<void> {
     const { store, group, clock, nodeId, latestFindings, alert } = this.#deps;
     const status = group.status();
-    const isRecorder = store.view((tx) => actsForLeader(tx, status));
-    this.#isStandIn = isRecorder && !status.isLeading;
-    this.#recording = isRecorder ? (this.#recording ?? this.#beginRecording()) : undefined;
+    const records = store.view((tx) => actsForLeader(tx, status));
+    this.#recordsAsFollower = records && !status.isLeading;
+    this.#recorder = records ? (this.#recorder ?? this.#beginRecording()) : undefined;
+
     const outage = this.#outages.check(status, this.#nameOf(nodeId));
-    if (outage !== undefined) alert(outage);
-    this.#add(outage);
+    if (outage !== undefined) {
+      alert(outage);
+      this.#enqueue(outage);
+    }
     this.#outages.save();
-    await this.#write(pace);
-    await this.#recording?.findings.record(latestFindings(), pace);
+    await this.#flush(pace);
+    await this.#recorder?.findings.record(latestFindings(), pace);
+
     this.#steadyClock ??= new SteadyClock(clock, Number(this.#file.note(EXPIRY_NOTE)) || undefined);
-    const before = this.#minute;
+    const lastMinute = this.#minute;
     this.#minute = Math.floor(clock.nowMs() / MINUTE_MS);
-    if (before === undefined || before === this.#minute) return;
+    if (lastMinute === undefined || lastMinute === this.#minute) return;
     await this.#expire(this.#steadyClock.nowMs(), pace);
-    await this.#endMinute(before * MINUTE_MS, pace);
+    await this.#recordMinute(lastMinute * MINUTE_MS, pace);
+  }
+
+  /** Adds the deployments that the store still has, because they may have ended while nobody recorded. */
+  #beginRecording(): Recorder {
+    const { store, clock, latestFindings } = this.#deps;
+    for (const event of store.view(storedDeploymentEvents)) {
+      if (clock.nowMs() - event.startMs < KEPT_MS) this.#enqueue(event);
+    }
+    const findings = new FindingRecorder(latestFindings(), { store, clock, timeline: this.#timeline });
+    return { findings, sampler: new Sampler(this.#deps) };
   }
 
   async #expire(steadyMs: number, pace: Pace): Promise<void> {
     this.#file.setNote(EXPIRY_NOTE, String(steadyMs));
     expireSamples(this.#file, steadyMs);
-    this.#file.expire(BOOTS, steadyMs - KEPT_MS, PAGE);
+    expireBoots(this.#file, steadyMs);
     await this.#timeline.trim(steadyMs, pace);
   }
 
-  /** Adds the deployments that the store still has, because they may have ended while nobody recorded. */
-  #beginRecording() {
-    const { store, clock, latestFindings } = this.#deps;
-    store.view((tx) => {
-      for (const deployment of storedDeployments(tx))
-        if (clock.nowMs() - deployment.startMs < KEPT_MS) this.#add(deployment);
-    });
-    const findings = new FindingRecorder(latestFindings(), { store, clock, timeline: this.#timeline });
-    return { findings, sampler: new Sampler(this.#deps) };
-  }
-
-  async #endMinute(startMs: number, pace: Pace): Promise<void> {
+  /** Stores the usage of the minute that has just ended, and the reboots that nodes have reported in it. */
+  async #recordMinute(startMs: number, pace: Pace): Promise<void> {
     const nowMs = this.#deps.clock.nowMs();
     const boots = this.#deps.usage.takeBoots();
-    if (this.#recording === undefined) return;
-    await addSample(this.#file, this.#recording.sampler.take(), startMs, pace);
+    if (this.#recorder === undefined) return;
+    await addSample(this.#file, this.#recorder.sampler.take(), startMs, pace);
     for (const [nodeId, boot] of boots) {
-      const atMs = noteBoot(this.#file, nodeId, boot, nowMs);
-      const what = `node ${this.#nameOf(nodeId)} rebooted`;
-      if (atMs !== undefined) this.#add({ topic: what, kind: 'node', tone: 'warning', startMs: atMs, what, nodeId });
+      const rebootMs = recordBoot(this.#file, nodeId, boot, nowMs);
+      if (rebootMs !== undefined) {
+        const what = `node ${this.#nameOf(nodeId)} rebooted`;
+        this.#enqueue({ topic: what, kind: 'node', tone: 'warning', startMs: rebootMs, what, nodeId });
+      }
       if (pace.isDue()) await pace.rest();
     }
   }
 
-  #add(happening: Happening | undefined): void {
-    if (happening !== undefined && this.#waiting.length < WAITING_MAX) this.#waiting.push(happening);
+  #enqueue(event: TimelineEvent): void {
+    if (this.#queue.length < QUEUE_MAX) this.#queue.push(event);
   }
 
-  async #write(pace?: Pace): Promise<void> {
-    for (let [next] = this.#waiting; next !== undefined; [next] = this.#waiting) {
-      this.#timeline.add(next);
-      this.#waiting.shift();
+  /** Writes the queue to the file. An event leaves the queue only afterwards, so a failed write is tried again. */
+  async #flush(pace?: Pace): Promise<void> {
+    while (this.#queue[0] !== undefined) {
+      this.#timeline.add(this.#queue[0]);
+      this.#queue.shift();
       if (pace?.isDue()) await pace.rest();
     }
   }
 
-  async #usingFile(work: () => Promise<void>, signal?: AbortSignal): Promise<void> {
+  /** Runs work that uses the file. A failure of the file becomes a finding, and does not stop the manager. */
+  async #tryFile(work: () => Promise<void>, signal?: AbortSignal): Promise<void> {
     const { clock, log } = this.#deps;
     try {
       await work();
       this.#failure = undefined;
     } catch (error) {
       if (signal?.aborted || !isSwarmError(error)) throw error;
-      if (this.#failure === undefined) log.warn({ error: errorText(error) }, 'cannot keep the history; trying again');
-      this.#failure ??= { why: errorText(error), sinceMs: clock.nowMs() };
+      if (this.#failure !== undefined) return;
+      log.warn({ error: errorText(error) }, 'cannot keep the history; trying again');
+      this.#failure = { why: errorText(error), sinceMs: clock.nowMs() };
     }
   }
 

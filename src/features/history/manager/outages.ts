@@ -1,28 +1,43 @@
+// Notices outages of the swarm and reboots of nodes, afterwards, from what was written to the file before.
+
 import { instantOf, type Clock, type Instant } from '../../../base/index.js';
 import type { GroupStatus } from '../../../consensus/group/index.js';
 import type { PastProblem } from '../../alerts/manager/index.js';
 import { durationWords } from '../../explain/manager/index.js';
 import type { Boot } from '../../usage/manager/index.js';
-import { DAY_MS } from '../model/ranges.js';
-import { keyOf, nextRecord, type HistoryFile } from './history-file.js';
-import type { Happening } from './timeline.js';
+import { DAY_MS, KEPT_MS } from '../model/ranges.js';
+import { keyPrefix, newerRecord, PAGE_SIZE, type HistoryFile } from './history-file.js';
+import type { TimelineEvent } from './timeline.js';
 
-/** Elections and restarts of swarmd are over sooner. */
-const OUTAGE_MS = 30_000;
+/** A shorter time without a leader is an election or a restart of swarmd, and no outage. */
+const OUTAGE_MIN_MS = 30_000;
 
-/** How exactly the start of an outage is known. */
+/** The note that holds when this manager last knew a leader, and its machine's boot id, with a space between them. */
+const LEADER_SEEN_NOTE = 'leader seen';
+
+/** How often that note is written. The start of an outage is known this exactly. */
 const NOTE_PERIOD_MS = 5_000;
-const NOTE = 'leader seen';
 
-export const BOOTS = 'boots';
+/** The series with one record for each node, which holds the node's last boot id. */
+const BOOTS = 'boots';
+
+/** The time since this manager last knew a leader. */
+interface Gap {
+  readonly startMs: number;
+  /** What this manager went through meanwhile. */
+  readonly why: string;
+  readonly hasRebooted: boolean;
+}
 
 /**
  * Notices that the swarm was without a leader. Only a manager that leads right after such a time knows that: if the
  * others had continued without it, its log would be too old for it to be elected.
  */
 export class OutageWatch {
-  #seen: Instant | undefined;
-  #notedMs = -Infinity;
+  /** Undefined until this process has known a leader. */
+  #leaderSeen: Instant | undefined;
+  /** On the monotonic clock. */
+  #savedMs = -Infinity;
 
   constructor(
     private readonly bootId: string,
@@ -30,45 +45,59 @@ export class OutageWatch {
     private readonly clock: Clock,
   ) {}
 
-  /** Returns the outage that has just ended. */
-  check({ leaderId, memberId, isLeading }: GroupStatus, name: string): (Happening & PastProblem) | undefined {
-    if (leaderId === 0n || (leaderId === memberId && !isLeading)) return undefined;
+  /** Call it every second. Returns the outage that has just ended, which is both an event and an alert. */
+  check(status: GroupStatus, managerName: string): (TimelineEvent & PastProblem) | undefined {
+    const { leaderId, memberId, isLeading } = status;
+    const isElectedButNotReady = leaderId === memberId && !isLeading;
+    if (leaderId === 0n || isElectedButNotReady) return undefined;
     const now = instantOf(this.clock);
-    const { startMs, why, hasRebooted } = this.#lastSeen(now, name);
-    this.#seen = now;
+    const { startMs, why, hasRebooted } = this.#gapUntil(now, managerName);
+    this.#leaderSeen = now;
+
     const lengthMs = Math.max(0, now.nowMs - startMs);
-    if (!isLeading || (lengthMs < OUTAGE_MS && !hasRebooted)) return undefined;
+    const isOutage = lengthMs >= OUTAGE_MIN_MS || hasRebooted;
+    if (!isLeading || !isOutage) return undefined;
     const what = `the swarm had no leader for ${durationWords(lengthMs)}`;
     return { topic: 'outage', kind: 'outage', tone: 'failed', startMs, endMs: startMs + lengthMs, what, why };
   }
 
+  /** Writes the note for the next process, if that is due. */
   save(): void {
-    if (this.#seen === undefined || this.#seen.monotonicMs - this.#notedMs < NOTE_PERIOD_MS) return;
-    this.file.setNote(NOTE, `${this.#seen.nowMs} ${this.bootId}`);
-    this.#notedMs = this.#seen.monotonicMs;
+    const seen = this.#leaderSeen;
+    if (seen === undefined || seen.monotonicMs - this.#savedMs < NOTE_PERIOD_MS) return;
+    this.file.setNote(LEADER_SEEN_NOTE, `${seen.nowMs} ${this.bootId}`);
+    this.#savedMs = seen.monotonicMs;
   }
 
-  #lastSeen({ nowMs, monotonicMs }: Instant, name: string) {
-    if (this.#seen !== undefined) {
+  #gapUntil(now: Instant, name: string): Gap {
+    if (this.#leaderSeen !== undefined) {
+      const elapsedMs = now.monotonicMs - this.#leaderSeen.monotonicMs;
       const why = `swarmd on ${name} did not restart, but reached too few managers or was suspended`;
-      return { startMs: nowMs - (monotonicMs - this.#seen.monotonicMs), why, hasRebooted: false };
+      return { startMs: now.nowMs - elapsedMs, why, hasRebooted: false };
     }
-    const [time, bootId = this.bootId] = this.file.note(NOTE)?.split(' ') ?? [];
-    const hasRebooted = bootId !== this.bootId;
-    const alone = `swarmd on ${name} restarted${bootId === '' ? '' : ', but its machine did not'}`;
-    return { startMs: Number(time) || nowMs, why: hasRebooted ? `the machine ${name} restarted` : alone, hasRebooted };
+    const [notedTime, notedBootId = this.bootId] = this.file.note(LEADER_SEEN_NOTE)?.split(' ') ?? [];
+    const startMs = Number(notedTime) || now.nowMs;
+    if (notedBootId !== this.bootId) return { startMs, why: `the machine ${name} restarted`, hasRebooted: true };
+    const isBootKnown = notedBootId !== '';
+    const why = `swarmd on ${name} restarted${isBootKnown ? ', but its machine did not' : ''}`;
+    return { startMs, why, hasRebooted: false };
   }
 }
 
-/** Remembers which boot a node is in. Returns when it restarted, if it was in another one before. */
-export function noteBoot(file: HistoryFile, nodeId: string, { id, atMs }: Boot, nowMs: number): number | undefined {
-  const [key, value] = [keyOf(nodeId), Buffer.from(id)];
+/** Stores the boot id that a node has reported. If the node had another one before, returns the time of its reboot. */
+export function recordBoot(file: HistoryFile, nodeId: string, boot: Boot, nowMs: number): number | undefined {
+  const key = keyPrefix(nodeId);
+  const value = Buffer.from(boot.id);
   const [old] = file.withPrefix(BOOTS, key, 1);
-  const isSame = old !== undefined && value.equals(old.value);
-  // It is written again each day, so that only the records of removed nodes expire.
-  if (isSame && nowMs - old.endMs < DAY_MS) return undefined;
-  file.put([nextRecord({ series: BOOTS, key, subject: '', endMs: nowMs, value }, old, nowMs)]);
-  if (old === undefined || isSame) return undefined;
-  // A node in a system container may report the uptime of its host.
-  return atMs > old.endMs ? atMs : nowMs;
+  const isSameBoot = old !== undefined && value.equals(old.value);
+  // An unchanged record is written again each day, so that only the records of removed nodes expire.
+  if (isSameBoot && nowMs - old.endMs < DAY_MS) return undefined;
+  file.put([newerRecord({ series: BOOTS, key, subject: '', endMs: nowMs, value }, old, nowMs)]);
+  if (old === undefined || isSameBoot) return undefined;
+  // A node in a system container may report the uptime of its host, which began before the old record.
+  return boot.atMs > old.endMs ? boot.atMs : nowMs;
+}
+
+export function expireBoots(file: HistoryFile, nowMs: number): void {
+  file.expire(BOOTS, nowMs - KEPT_MS, PAGE_SIZE);
 }

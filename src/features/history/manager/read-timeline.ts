@@ -1,14 +1,14 @@
 import type { ReadTimelineRequest, TimelineEntry } from '../../../api/index.js';
 import { compareTexts, invalid, LONG_STEP, type Pace } from '../../../base/index.js';
 import { HOUR_MS, MINUTE_MS } from '../model/ranges.js';
-import { REMOVALS, SERVICE_REMOVAL } from './commands.js';
-import { STACK_REMOVAL } from './object-changes.js';
+import { REMOVALS, SERVICE_REMOVAL } from './command-events.js';
+import { STACK_REMOVAL } from './store-events.js';
 import type { Timeline } from './timeline.js';
 
-/** An answer stays well below the limit of a message. */
+/** The number of entries in one answer. So many stay well below the size limit of a message. */
 const LISTED_MAX = 2_000;
 
-/** A command and its change may be recorded by different managers, whose clocks differ. */
+/** How far the times of a command and its change may differ. Different managers may have recorded them. */
 const CLOCK_SLACK_MS = 2_000;
 
 /** The removal of a stack stands for the removals of its services in this time before it. */
@@ -53,7 +53,7 @@ function newest(entries: TimelineEntry[], limit: number): TimelineEntry[] {
   return entries.sort((a, b) => a.startMs - b.startMs || compareTexts(a.id, b.id)).slice(-limit);
 }
 
-/** Commands belong to the audit log. Findings about no application or node name users and receivers of alerts. */
+/** Only admins see commands, as in the audit log, and findings about the swarm itself, which name users and webhooks. */
 function isForAdmins(entry: TimelineEntry): boolean {
   const isAboutSwarm = !isAboutApplication(entry) && entry.nodeId === '';
   return entry.kind === 'command' || (entry.kind === 'finding' && isAboutSwarm);
@@ -102,7 +102,7 @@ class RelatedEntries {
     return this.#deployedVersions.has(entry.specVersions[0] ?? '') || this.#precedesStackRemoval(entry);
   }
 
-  /** For an entry that was stored without one. A deployment by `docker stack deploy` has the authors of its changes. */
+  /** The author of an entry that was stored without one. `docker stack deploy` gets the authors of its changes. */
   authorOf(entry: TimelineEntry): string {
     if (entry.kind === 'change') return this.#commandOf(entry)?.author ?? '';
     if (entry.kind !== 'deployment') return '';
@@ -131,11 +131,9 @@ class RelatedEntries {
   /** If the last services go at once, each may find the stack empty. So a stack's removal also hides an earlier one. */
   #precedesStackRemoval({ action, stack, startMs }: TimelineEntry): boolean {
     if (action !== SERVICE_REMOVAL && action !== STACK_REMOVAL) return false;
-    return (this.#stackRemovals.get(stack) ?? []).some((removal) => {
-      const laterByMs = removal.startMs - startMs;
-      const isLater = action === SERVICE_REMOVAL ? laterByMs >= 0 : laterByMs > 0;
-      return isLater && laterByMs < (action === SERVICE_REMOVAL ? STACK_REMOVAL_MS : CLOCK_SLACK_MS);
-    });
+    const delaysMs = (this.#stackRemovals.get(stack) ?? []).map((removal) => removal.startMs - startMs);
+    if (action === SERVICE_REMOVAL) return delaysMs.some((delayMs) => delayMs >= 0 && delayMs < STACK_REMOVAL_MS);
+    return delaysMs.some((delayMs) => delayMs > 0 && delayMs < CLOCK_SLACK_MS);
   }
 }
 

@@ -1,65 +1,77 @@
 import type { Reading } from '../../../manager/metrics/index.js';
-import { by, type Store } from '../../../store/index.js';
+import { by, type ReadTransaction, type Store } from '../../../store/index.js';
 import type { UsageServer } from '../../usage/manager/index.js';
-import type { Sample } from './charts.js';
-import { ownerOf } from './owner.js';
+import type { Measures, Sample } from './charts.js';
+import { serviceAndStackOf } from './subjects.js';
 
 export interface SamplerDeps {
   readonly store: Pick<Store, 'view'>;
   readonly usage: Pick<UsageServer, 'lastMinute' | 'disks' | 'takeBoots'>;
-  /** The proxy's counters. */
+  /** The proxy's counters: of requests by URL and status, and of their seconds by URL. */
   readonly requests: () => readonly Reading[];
 }
 
 /** Sums up usage and requests for each node, service and stack. */
 export class Sampler {
+  /** The proxy's counters at the last sample, by URL and status. */
   #counters = new Map<string, number>();
 
   constructor(private readonly deps: SamplerDeps) {
+    // Reads the counters, so that the first sample does not have all earlier requests.
     this.take();
   }
 
-  /** Has the requests since the last call. */
+  /** The usage of the last minute, and the requests since the last call. */
   take(): Sample {
     const { store, usage } = this.deps;
     const sample = new Map<string, Record<string, number>>();
-    const add = (subject: string, values: Readonly<Record<string, number>>): void => {
-      const sums = sample.get(subject) ?? {};
-      for (const [name, value] of Object.entries(values)) sums[name] = (sums[name] ?? 0) + value;
-      sample.set(subject, sums);
+    const add = (subjects: readonly string[], measures: Measures): void => {
+      for (const subject of subjects) {
+        const sums = sample.get(subject) ?? {};
+        for (const [name, value] of Object.entries(measures)) sums[name] = (sums[name] ?? 0) + value;
+        sample.set(subject, sums);
+      }
     };
-    const [disks, requests] = [usage.disks(), this.#newRequests()];
+    const disks = usage.disks();
+    const requests = this.#newRequests();
     store.view((tx) => {
-      const addToService = (id: string, values: Readonly<Record<string, number>>): void => {
-        const owner = ownerOf(tx, tx.get('service', id)?.spec?.annotations);
-        for (const [kind, name] of Object.entries(owner)) if (name !== '') add(`${kind} ${name}`, values);
-      };
+      // Each id is that of a node or of a service.
       for (const { id, cpus, memoryBytes: memory, tasks } of usage.lastMinute()) {
         const disk = disks.get(id);
-        const values = { cpus, memory, tasks, ...(disk && { disk: disk.usedBytes, diskTotal: disk.totalBytes }) };
-        if (tx.get('node', id) === undefined) addToService(id, values);
-        else add(`node ${id}`, values);
+        const measures = { cpus, memory, tasks, ...(disk && { disk: disk.usedBytes, diskTotal: disk.totalBytes }) };
+        const isNode = tx.get('node', id) !== undefined;
+        add(isNode ? [`node ${id}`] : subjectsOfService(tx, id), measures);
       }
-      for (const { service, values } of requests)
-        addToService(tx.find('service', by.name(service))[0]?.id ?? '', values);
+      for (const { serviceName, measures } of requests) {
+        const [service] = tx.find('service', by.name(serviceName));
+        add(subjectsOfService(tx, service?.id ?? ''), measures);
+      }
     });
     return sample;
   }
 
-  #newRequests(): readonly { readonly service: string; readonly values: Record<string, number> }[] {
+  /** What each of the proxy's counters has gained since the last call. */
+  #newRequests(): readonly { readonly serviceName: string; readonly measures: Measures }[] {
     const before = this.#counters;
     this.#counters = new Map();
     return this.deps.requests().flatMap(({ suffix, labels, value }) => {
-      const { url, service = '', status } = labels;
-      if (status === undefined && suffix !== '_sum') return [];
+      const { url, service: serviceName = '', status } = labels;
+      const countsRequests = status !== undefined;
+      const countsSeconds = suffix === '_sum';
+      if (!countsRequests && !countsSeconds) return [];
       const key = `${url} ${status}`;
       const old = before.get(key) ?? 0;
       this.#counters.set(key, value);
-      // The counters of a route begin again when it is added again.
+      // The counters of a route begin at 0 when the route is added again.
       const added = value < old ? value : value - old;
-      const values =
-        status === undefined ? { seconds: added } : { requests: added, errors: status === '5xx' ? added : 0 };
-      return { service, values };
+      const measures = countsRequests ? { requests: added, errors: status === '5xx' ? added : 0 } : { seconds: added };
+      return { serviceName, measures };
     });
   }
+}
+
+/** What a service uses counts for the service and for its stack. */
+function subjectsOfService(tx: ReadTransaction, serviceId: string): readonly string[] {
+  const { service, stack } = serviceAndStackOf(tx, tx.get('service', serviceId)?.spec?.annotations);
+  return [...(service === '' ? [] : [`service ${service}`]), ...(stack === '' ? [] : [`stack ${stack}`])];
 }

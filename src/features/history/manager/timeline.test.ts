@@ -10,21 +10,24 @@ import { SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
 import { DAY_MS, HOUR_MS, MINUTE_MS } from '../model/ranges.js';
 import { addSample, expireSamples, readChart } from './charts.js';
-import { commandOf } from './commands.js';
-import { PAGE } from './history-file.js';
+import { commandEvent } from './command-events.js';
+import { PAGE_SIZE } from './history-file.js';
 import { readTimeline } from './read-timeline.js';
-import { Timeline, type Happening } from './timeline.js';
+import { Timeline, type TimelineEvent } from './timeline.js';
 
 function start() {
-  const [directory, clock] = [mkdtempSync(`${tmpdir()}/history-`), new SimClock()];
-  const [path, startMs] = [`${directory}/history.db`, clock.nowMs()];
+  const directory = mkdtempSync(`${tmpdir()}/history-`);
+  const path = `${directory}/history.db`;
+  const clock = new SimClock();
+  const startMs = clock.nowMs();
   const file = new SqliteHistoryFile(path, clock);
   onTestFinished(() => {
     file.close();
     rmSync(directory, { recursive: true });
   });
-  const [timeline, pace] = [new Timeline(file, clock), () => new Pace(clock, NEVER)];
-  const add = (what: string, minute: number, fields: Partial<Happening> = {}) =>
+  const timeline = new Timeline(file, clock);
+  const pace = () => new Pace(clock, NEVER);
+  const add = (what: string, minute: number, fields: Partial<TimelineEvent> = {}) =>
     timeline.add({ topic: what, kind: 'task', tone: 'failed', what, startMs: startMs + minute * MINUTE_MS, ...fields });
   const read = async (request = {}) =>
     (await readTimeline(timeline, create(ReadTimelineRequestSchema, request), pace())).entries;
@@ -68,7 +71,9 @@ it('gives changes in the same second their own authors, which only admins see', 
     ['eve', 'user add', 6n],
     ['eve', 'task exec', 7n],
   ] as const) {
-    const command = store.view((tx) => commandOf(tx, { user, action, object: 'web', address: '' }, startMs, version));
+    const command = store.view((tx) =>
+      commandEvent(tx, { user, action, object: 'web', address: '' }, startMs, version),
+    );
     if (command !== undefined) timeline.add(command);
   }
   for (const [storeVersion, minute] of [
@@ -94,7 +99,7 @@ it('finds the author of a removal in a command of 0.13, which has no action', as
 it('reads any number of entries in short stretches, between which other work runs', async () => {
   const { add, file, timeline, clock } = start();
   const kinds = ['task', 'command', 'change', 'deployment'] as const;
-  const count = 10 * PAGE;
+  const count = 10 * PAGE_SIZE;
   for (let at = 0; at < count; at++) {
     const fields = { kind: kinds[at % 4] ?? 'task', changedObject: 'web', specVersions: [String(at)] };
     add(`entry ${at}`, (at * 7_919) % count, fields);
@@ -122,7 +127,7 @@ it('reads any number of entries in short stretches, between which other work run
 
   const { entries, hasMore } = await readTimeline({ since }, create(ReadTimelineRequestSchema, { limit: 50 }), pace);
   await endStretch();
-  expect(touchedMax).toBeLessThanOrEqual(PAGE);
+  expect(touchedMax).toBeLessThanOrEqual(PAGE_SIZE);
   const starts = entries.map(({ startMs }) => startMs);
   const all = (await timeline.since(0, pace)).filter(({ kind }) => kind !== 'command').map(({ startMs }) => startMs);
   expect([starts, hasMore]).toEqual([all.sort((a, b) => a - b).slice(-50), true]);

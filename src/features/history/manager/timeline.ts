@@ -1,36 +1,48 @@
-import { create, masked, TimelineEntrySchema, toBinary, type TimelineEntry } from '../../../api/index.js';
+import {
+  create,
+  masked,
+  TimelineEntrySchema,
+  toBinary,
+  type HistoryRecord,
+  type TimelineEntry,
+} from '../../../api/index.js';
 import { LONG_STEP, oneLine, type Clock, type Pace } from '../../../base/index.js';
 import { DAY_MS, KEPT_MS, MINUTE_MS } from '../model/ranges.js';
-import { keyOf, nextRecord, PAGE, valuesIn, type HistoryFile } from './history-file.js';
+import { decodeValues, keyPrefix, newerRecord, PAGE_SIZE, recordKey, type HistoryFile } from './history-file.js';
 
 const SERIES = 'timeline';
 
-/** About 25 MB. */
+/** So many entries take about 25 MB. */
 const ENTRIES_MAX = 50_000;
 const TEXT_LENGTH_MAX = 400;
 
-/** The end of an ongoing entry's record, which therefore never expires. */
+/** The end time in the record of an ongoing entry. It keeps the record from expiring. */
 const ONGOING_MS = Number.MAX_SAFE_INTEGER;
 
-/** A repetition within this time joins the entry before it. That covers a job that runs every minute. */
-const BURST_MS = 90_000;
+/** An event that comes this soon after the last entry of its topic repeats that. It covers a job that runs every minute. */
+const FAST_REPETITION_MS = 90_000;
 
-/** So does a later one, once there are this many entries in a row with less than the time between them. */
-const ROW_ENTRIES = 3;
-const ROW_GAP_MS = 65 * MINUTE_MS;
+/**
+ * A slower event, such as an hourly one, repeats the last entry if its topic has three entries already, and the gaps
+ * between those and the event are all shorter than 65 minutes.
+ */
+const SLOW_REPETITION_ENTRIES = 3;
+const SLOW_REPETITION_MS = 65 * MINUTE_MS;
 
-export interface Happening extends Partial<Omit<TimelineEntry, '$typeName' | 'id' | 'count'>> {
-  /** The same for its repetitions. */
+/** The kinds of events whose repetitions are counted in one entry. Each event of another kind gets its own. */
+const COUNTED_KINDS: readonly TimelineEvent['kind'][] = ['finding', 'task', 'backup'];
+
+/** Something that has happened once. The timeline stores it as a new entry, or counts it in an earlier one. */
+export interface TimelineEvent extends Partial<Omit<TimelineEntry, '$typeName' | 'id' | 'count'>> {
+  /** Identifies what has happened, whenever that was. It is the first part of the entry's key, and is not shown. */
   readonly topic: string;
   readonly kind: 'finding' | 'task' | 'node' | 'outage' | 'deployment' | 'backup' | 'change' | 'command';
   readonly tone: 'ok' | 'note' | 'warning' | 'failed';
   readonly startMs: number;
   readonly what: string;
-  /** Replaces `what` once it has happened on several nodes. */
-  readonly whatOnSeveral?: string;
+  /** Replaces `what` once the entry counts events of more than one node. */
+  readonly whatOnSeveralNodes?: string;
 }
-
-const REPEATING: readonly Happening['kind'][] = ['finding', 'task', 'backup'];
 
 /** The entries in a manager's file. */
 export class Timeline {
@@ -39,35 +51,40 @@ export class Timeline {
     private readonly clock: Clock,
   ) {}
 
-  /** Counts a repetition, or replaces the entry that has the same topic and start. */
-  add({ topic, whatOnSeveral, ...fields }: Happening): void {
-    const { kind, startMs, endMs = startMs, what, why = '' } = fields;
-    const texts = { what: storedText(what), why: storedText(why) };
-    const entry = create(TimelineEntrySchema, { ...fields, ...texts, id: keyOf(topic, startMs), endMs, count: 1 });
-    const earlier = REPEATING.includes(kind) ? this.latest(topic) : [];
+  /** Counts the event if it is a repetition. Otherwise stores it, in place of any entry with the same topic and start. */
+  add(event: TimelineEvent): void {
+    const entry = entryOf(event);
+    const earlier = COUNTED_KINDS.includes(event.kind) ? this.latest(event.topic) : [];
     const [last] = earlier;
     if (last === undefined || !isRepetition(entry, earlier)) return this.put(entry);
+
+    const isOnAnotherNode = last.nodeId !== entry.nodeId;
     this.put({
       ...entry,
-      ...(last.nodeId !== entry.nodeId && { nodeId: '', what: whatOnSeveral ?? entry.what }),
+      ...(isOnAnotherNode && { nodeId: '', what: event.whatOnSeveralNodes ?? entry.what }),
       id: last.id,
       startMs: last.startMs,
-      endMs: Math.max(endMs, last.endMs),
+      endMs: Math.max(entry.endMs, last.endMs),
       count: last.count + 1,
     });
   }
 
+  /** Stores the entry under its id. */
   put(entry: TimelineEntry): void {
-    const { id: key, kind, service, stack, nodeId, isOngoing } = entry;
-    const subject = `${kind} ${service || stack || nodeId}`;
-    const endMs = isOngoing ? ONGOING_MS : entry.endMs;
-    const fields = { series: SERIES, key, subject, endMs, value: toBinary(TimelineEntrySchema, entry) };
-    this.file.put([nextRecord(fields, this.file.withPrefix(SERIES, key, 1)[0], this.clock.nowMs())]);
+    const fields = {
+      series: SERIES,
+      key: entry.id,
+      subject: `${entry.kind} ${entry.service || entry.stack || entry.nodeId}`,
+      endMs: entry.isOngoing ? ONGOING_MS : entry.endMs,
+      value: toBinary(TimelineEntrySchema, entry),
+    };
+    const [old] = this.file.withPrefix(SERIES, entry.id, 1);
+    this.file.put([newerRecord(fields, old, this.clock.nowMs())]);
   }
 
   /** The last few entries of a topic, the newest first. */
   latest(topic: string): readonly TimelineEntry[] {
-    return valuesIn(TimelineEntrySchema, this.file.withPrefix(SERIES, keyOf(topic), ROW_ENTRIES));
+    return decodeValues(TimelineEntrySchema, this.file.withPrefix(SERIES, keyPrefix(topic), SLOW_REPETITION_ENTRIES));
   }
 
   ongoing(pace: Pace): Promise<readonly TimelineEntry[]> {
@@ -76,31 +93,52 @@ export class Timeline {
 
   /** The entries that had not ended before this time. */
   async since(sinceMs: number, pace: Pace): Promise<readonly TimelineEntry[]> {
-    // An entry that changes meanwhile may come twice.
+    // By id, because an entry that gets a later end between two pages is read twice.
     const entries = new Map<string, TimelineEntry>();
-    for (let last: { endMs: number; key: string } | undefined = { endMs: sinceMs, key: '' }; last !== undefined; ) {
-      const records = this.file.after(SERIES, last, PAGE);
-      for (const entry of valuesIn(TimelineEntrySchema, records)) entries.set(entry.id, entry);
-      last = records[PAGE - 1];
+    let cursor: Pick<HistoryRecord, 'endMs' | 'key'> | undefined = { endMs: sinceMs, key: '' };
+    while (cursor !== undefined) {
+      const page = this.file.after(SERIES, cursor, PAGE_SIZE);
+      for (const entry of decodeValues(TimelineEntrySchema, page)) entries.set(entry.id, entry);
+      cursor = page.length === PAGE_SIZE ? page.at(-1) : undefined;
       if (pace.isDue(LONG_STEP)) await pace.rest();
     }
     return [...entries.values()];
   }
 
+  /** Removes a page of expired entries, and all entries beyond the limit on their number. */
   async trim(nowMs: number, pace: Pace): Promise<void> {
-    this.file.expire(SERIES, nowMs - KEPT_MS, PAGE);
+    this.file.expire(SERIES, nowMs - KEPT_MS, PAGE_SIZE);
     while (this.file.evict(SERIES, ENTRIES_MAX)) await pace.rest();
   }
 }
 
-/** No entry gathers more than a day, so that each day shows what went on in it. */
-function isRepetition(next: TimelineEntry, earlier: readonly TimelineEntry[]): boolean {
-  const gapsMs = earlier.map(({ endMs }, at) => (earlier[at - 1] ?? next).startMs - endMs);
-  if (Math.abs(next.startMs - (earlier[0]?.startMs ?? 0)) >= DAY_MS) return false;
-  return (gapsMs[0] ?? 0) < BURST_MS || (gapsMs.length === ROW_ENTRIES && gapsMs.every((ms) => ms < ROW_GAP_MS));
+function entryOf(event: TimelineEvent): TimelineEntry {
+  const { topic, whatOnSeveralNodes: _, ...fields } = event;
+  return create(TimelineEntrySchema, {
+    ...fields,
+    id: recordKey(topic, fields.startMs),
+    endMs: fields.endMs ?? fields.startMs,
+    what: storedText(fields.what),
+    why: storedText(fields.why ?? ''),
+    count: 1,
+  });
 }
 
-/** Masking drops quoted log lines, the output of health checks, and passwords in URLs. */
+/** @param earlier the last entries of the same topic, the newest first. */
+function isRepetition(next: TimelineEntry, earlier: readonly TimelineEntry[]): boolean {
+  // An entry covers at most a day, so that each day shows what went on in it.
+  const [last] = earlier;
+  if (last === undefined || Math.abs(next.startMs - last.startMs) >= DAY_MS) return false;
+  if (next.startMs - last.endMs < FAST_REPETITION_MS) return true;
+
+  const gapsMs = earlier.map((entry, at) => {
+    const following = earlier[at - 1] ?? next;
+    return following.startMs - entry.endMs;
+  });
+  return gapsMs.length === SLOW_REPETITION_ENTRIES && gapsMs.every((gapMs) => gapMs < SLOW_REPETITION_MS);
+}
+
+/** One short line, without quoted log lines, the output of health checks, and passwords in URLs. */
 function storedText(text: string): string {
   return oneLine(masked(text)).slice(0, TEXT_LENGTH_MAX).toWellFormed();
 }

@@ -2,9 +2,10 @@ export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
 export const DAY_MS = 24 * HOUR_MS;
 
+/** How long entries and the hourly points of charts are kept. */
 export const KEPT_MS = 35 * DAY_MS;
 
-/** The periods that charts show. */
+/** The periods that charts show, each as a number of steps with one point. */
 export const RANGES = {
   hour: { stepMs: MINUTE_MS, steps: 60 },
   day: { stepMs: 5 * MINUTE_MS, steps: 288 },
@@ -16,13 +17,13 @@ export type Range = keyof typeof RANGES;
 
 export const RANGE_NAMES = Object.keys(RANGES) as readonly Range[];
 
-/** The present lies in the last step. */
+/** The start of a chart's first step. The current time lies in its last step. */
 export function startOf(range: Range, nowMs: number): number {
   const { stepMs, steps } = RANGES[range];
   return (Math.floor(nowMs / stepMs) + 1 - steps) * stepMs;
 }
 
-/** The time whose log lines may explain an entry. */
+/** The period whose log lines may explain an entry of the timeline. */
 export function logPeriodOf(entry: { readonly startMs: number; readonly endMs: number; readonly isOngoing: boolean }) {
   return { sinceMs: entry.startMs - MINUTE_MS, untilMs: entry.isOngoing ? undefined : entry.endMs + MINUTE_MS };
 }

@@ -1,13 +1,14 @@
-import { stackOf } from '../../../api/index.js';
+// Turns the requests that the audit log hears of into events of the timeline. An action is a noun and a verb.
+
 import { listOf } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import type { Deed } from '../../audit/manager/index.js';
-import { dataRecord, servicesOf } from '../../data/model/index.js';
-import type { Happening } from './timeline.js';
+import { stackOfVolumes } from './subjects.js';
+import type { TimelineEvent } from './timeline.js';
 
 export const SERVICE_REMOVAL = 'service remove';
 
-/** The actions after which their object has no version in the store. */
+/** The actions that remove a service or node. The change that one makes has no version by which to find it. */
 export const REMOVALS: readonly string[] = [SERVICE_REMOVAL, 'node remove'];
 
 /** The store shows what these actions have changed, so their entries only supply the author of that change. */
@@ -56,20 +57,20 @@ const WORDS = new Map([
   ['handback finish', (stack: string) => `${stack} was handed back to Compose`],
 ]);
 
-/** A long list would be cut in the middle of a name. */
+/** The number of variables that an entry names. A longer list would be cut in the middle of a name. */
 const VARIABLES_NAMED_MAX = 10;
 
 /**
- * The entry of a request, to be added if that succeeds. Undefined if it changes nothing in the swarm.
+ * The event of a request, to be added if that succeeds. Undefined if it changes nothing in the swarm.
  * @param storeVersion the store's version when the request began.
  */
-export function commandOf(
+export function commandEvent(
   tx: ReadTransaction,
-  deed: Deed,
+  request: Deed,
   startMs: number,
   storeVersion: bigint,
-): Happening | undefined {
-  const { user, action, object } = deed;
+): TimelineEvent | undefined {
+  const { user, action, object } = request;
   const isSeenInStore = SEEN_IN_STORE.has(action);
   if (!isSeenInStore && !LISTED.has(action)) return undefined;
   const what = (WORDS.get(action)?.(object) ?? `${action} ${object}`).trim();
@@ -79,20 +80,12 @@ export function commandOf(
     tone: 'note',
     startMs,
     what,
-    why: changedVariables(deed),
+    why: changedVariables(request),
     action,
     author: user,
-    stack: ON_STACKS.has(action) ? object : (deed.about?.stack ?? stackOfVolumes(tx, deed.about?.volumes ?? [])),
+    stack: ON_STACKS.has(action) ? object : (request.about?.stack ?? stackOfVolumes(tx, request.about?.volumes ?? [])),
     ...(isSeenInStore && { changedObject: object, storeVersion }),
   };
-}
-
-/** The first stack that owns or mounts one of the volumes. Empty if there is none. */
-export function stackOfVolumes(tx: ReadTransaction, volumes: readonly string[]): string {
-  if (volumes.length === 0) return '';
-  const owners = volumes.map((volume) => dataRecord(tx, volume)?.stack);
-  const users = servicesOf(tx, volumes).map(({ spec }) => stackOf(spec));
-  return [...owners, ...users].find(Boolean) ?? '';
 }
 
 function changedVariables({ about }: Deed): string {
