@@ -2,16 +2,17 @@ import { parseSwitch, SiteCertificates, SwarmProxy } from '../../api/index.js';
 import { SINCE_0_11, SINCE_0_12, SINCE_0_13 } from '../../specs/abilities.js';
 import { PROXY_LABEL } from '../../specs/labels.js';
 import type { Feature, Label } from '../feature.js';
-import { parseCheck, parseCheckTimeoutMs } from './model/check-labels.js';
 import {
   AUTH_LABEL,
   CHECK_LABEL,
   CHECK_TIMEOUT_LABEL,
-  checkAddition,
+  checkCompanionLabel,
   checkedHosts,
   HOST_LABEL,
   HTTP2_LABEL,
   HTTPS_LABEL,
+  parseCheck,
+  parseCheckTimeoutMs,
   parseSticky,
   REDIRECT_LABEL,
   STICKY_LABEL,
@@ -27,13 +28,13 @@ export const proxy: Feature = {
       ability: SINCE_0_11,
     },
     [HTTPS_LABEL]: { deploy: 'free', place: 'service', check: (value) => !parseSwitch(HTTPS_LABEL, value) },
-    ...addition(REDIRECT_LABEL, 'checked', 'its redirects may answer 404'),
-    ...addition(AUTH_LABEL, 'free', 'a new label may leave the site without a password'),
-    ...addition(HTTP2_LABEL, 'free', 'the proxy may connect to it with HTTP/1.1'),
+    ...companionLabel(REDIRECT_LABEL, 'checked', 'its redirects may answer 404'),
+    ...companionLabel(AUTH_LABEL, 'free', 'a new label may leave the site without a password'),
+    ...companionLabel(HTTP2_LABEL, 'free', 'the proxy may connect to it with HTTP/1.1'),
     [STICKY_LABEL]: {
       deploy: 'free',
       place: 'service',
-      check: (value, spec) => parseSticky(value) && checkAddition(STICKY_LABEL, value, spec),
+      check: (value, spec) => parseSticky(value) && checkCompanionLabel(STICKY_LABEL, value, spec),
       loss: "a client's requests may reach different tasks",
       ability: SINCE_0_13,
     },
@@ -55,7 +56,8 @@ export const proxy: Feature = {
   ],
 };
 
-function addition(label: string, deploy: Label['deploy'], loss: string): Record<string, Label> {
-  const check: Label['check'] = (value, spec) => checkAddition(label, value, spec);
+/** Describes a label that has an effect only beside the host label. */
+function companionLabel(label: string, deploy: Label['deploy'], loss: string): Record<string, Label> {
+  const check: Label['check'] = (value, spec) => checkCompanionLabel(label, value, spec);
   return { [label]: { deploy, place: 'service', check, loss, ability: SINCE_0_12 } };
 }

@@ -5,11 +5,15 @@ import { AsyncQueue, within, type Clock } from '../../../base/index.js';
 import type { TunnelPart } from '../../../rpc/index.js';
 import { isProxyTask } from '../../../specs/labels.js';
 
-/** An engine cannot cancel a command. With a short limit, commands pile up on a slow node until health checks fail. */
+/**
+ * The timeout of a command in the proxy's container. It is long because an engine cannot cancel a command: with a short
+ * one, commands would pile up on a slow node until health checks fail.
+ */
 const COMMAND_TIMEOUT_MS = 120_000;
 
 const VERSION_LINES = new WeakMap<Controller, readonly string[]>();
 
+/** The controller of a running task of the proxy on this node. */
 export function runningProxy(worker: Pick<Worker, 'tasks'>): Controller | undefined {
   return [...worker.tasks()].findLast(({ task }) => isProxyTask(task.spec) && taskState(task) === TaskState.RUNNING)
     ?.controller;
@@ -25,7 +29,7 @@ export function askProxy(
   return within(clock, COMMAND_TIMEOUT_MS, signal, (inner) => outputOf(proxy, command, inner));
 }
 
-/** Such as 3.7.1. Each task is asked once. */
+/** Traefik's version, such as 3.7.1. Each task is asked only once. */
 export async function traefikVersionOf(proxy: Controller, clock: Clock, signal: AbortSignal): Promise<string> {
   const lines = VERSION_LINES.get(proxy) ?? (await askProxy(proxy, ['traefik', 'version'], clock, signal));
   VERSION_LINES.set(proxy, lines);

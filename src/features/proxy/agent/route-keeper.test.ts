@@ -10,7 +10,8 @@ import { RouteKeeper } from './route-keeper.js';
 
 it('runs one command at a time in a slow proxy, and reports its answer', async () => {
   const clock = new SimClock();
-  const [running, reported] = [{ now: 0, most: 0 }, new Set<string>()];
+  const running = { now: 0, most: 0 };
+  const reported = new Set<string>();
   async function* access() {
     running.most = Math.max(running.most, ++running.now);
     await sleep(clock, 40_000, NEVER);

@@ -24,7 +24,10 @@ import { askProxy, runningProxy, traefikVersionOf } from './proxy-task.js';
 import { RoutesFile, type Routes } from './routes-file.js';
 import { TrafficMeter } from './traffic-meter.js';
 
-/** Between two questions to a proxy that serves the current routes. Each also tries the ports of the services. */
+/**
+ * How often a proxy that serves the current routes is asked for its status. Each time, it also tries the services'
+ * ports.
+ */
 const STATUS_PERIOD_MS = 15_000;
 /** Between checks of a proxy that starts, or has yet to read its file. */
 const POLL_BACK_OFF = { baseMs: 100, factorMs: 50, maxMs: 2_000 };
@@ -67,6 +70,10 @@ export class RouteKeeper {
     return file;
   }
 
+  /**
+   * Receives the routes from the leader, while this node has a task of the proxy. They come in parts; the last has the
+   * version.
+   */
   async #follow(leader: Leader, signal: AbortSignal): Promise<void> {
     for (;;) {
       this.#routes = undefined;
@@ -76,7 +83,8 @@ export class RouteKeeper {
         for await (const part of untilAborted(leader.followRoutes({}, { signal }), signal)) {
           text += part.text;
           if (part.version === '') continue;
-          [this.#routes, text] = [{ ...part, text }, ''];
+          this.#routes = { ...part, text };
+          text = '';
           this.#wakeUps.write.notify();
         }
       } catch (error) {
@@ -90,11 +98,16 @@ export class RouteKeeper {
     }
   }
 
+  /** Writes the routes into each task of the proxy, and wakes the reporter when there is something new to report. */
   async #keepWriting(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
-    for (let [failure, known] = ['', '']; ; ) {
-      const [routes, proxies] = [this.#routes, this.#proxies()];
-      let waitMs = proxies.some(({ task }) => taskState(task) < TaskState.RUNNING) ? POLL_BACK_OFF.baseMs : Infinity;
+    let lastFailure = '';
+    let lastSummary = '';
+    for (;;) {
+      const routes = this.#routes;
+      const proxies = this.#proxies();
+      const isAnyStarting = proxies.some(({ task }) => taskState(task) < TaskState.RUNNING);
+      let waitMs = isAnyStarting ? POLL_BACK_OFF.baseMs : Infinity;
       for (const { task, controller } of proxies) {
         if (!routes || !controller || taskState(task) < TaskState.STARTING) continue;
         try {
@@ -102,31 +115,29 @@ export class RouteKeeper {
         } catch (error) {
           reportBug(log, error);
           signal.throwIfAborted();
-          if (errorText(error) !== failure) log.warn({ error: errorText(error) }, "cannot write the proxy's routes");
-          [failure, waitMs] = [errorText(error), RETRY_MS];
+          const failure = errorText(error);
+          if (failure !== lastFailure) log.warn({ error: failure }, "cannot write the proxy's routes");
+          lastFailure = failure;
+          waitMs = RETRY_MS;
         }
       }
-      const standing = [
-        routes?.version,
-        ...proxies.map(({ task, controller }) => [
-          task.id,
-          taskState(task),
-          controller && this.#fileOf(controller).isIncomplete,
-        ]),
-      ].join();
-      if (standing !== known) this.#wakeUps.report.notify();
-      known = standing;
-      await this.#wakeUps.write.waitUntil(
-        clock,
-        waitMs === Infinity ? undefined : clock.monotonicMs() + waitMs,
-        signal,
-      );
+      const taskStates = proxies.map(({ task, controller }) => [
+        task.id,
+        taskState(task),
+        controller && this.#fileOf(controller).isIncomplete,
+      ]);
+      const summary = [routes?.version, ...taskStates].join();
+      if (summary !== lastSummary) this.#wakeUps.report.notify();
+      lastSummary = summary;
+      const wakeAtMs = waitMs === Infinity ? undefined : clock.monotonicMs() + waitMs;
+      await this.#wakeUps.write.waitUntil(clock, wakeAtMs, signal);
     }
   }
 
+  /** Tells the leader which routes Traefik serves: often until they are the current ones, and then every 15 s. */
   async #keepReporting(leader: Leader, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
-    for (let misses = 0; ; ) {
+    for (let attempts = 0; ; ) {
       const wanted = this.#routes?.version;
       const proxy = runningProxy(this.deps.worker);
       if (wanted === undefined || proxy === undefined) {
@@ -138,31 +149,34 @@ export class RouteKeeper {
         const traefikVersion = await traefikVersionOf(proxy, clock, signal);
         const report = { ...(await this.#read(proxy, signal)), traefikVersion };
         await callWithin(clock, RPC_TIMEOUT_MS, signal, (call) => leader.reportRoutes(report, call));
-        misses = report.version === wanted ? 0 : misses + 1;
+        attempts = report.version === wanted ? 0 : attempts + 1;
       } catch (error) {
         signal.throwIfAborted();
         reportBug(log, error);
         log.debug({ error: errorText(error) }, 'cannot report what the proxy serves, will retry');
-        misses++;
+        attempts++;
       }
       // A slow node gets as long a pause as the command took.
       const tookMs = Math.min(clock.monotonicMs() - startMs, STATUS_PERIOD_MS);
-      const waitMs = misses === 0 ? STATUS_PERIOD_MS : Math.max(tookMs, backOffMs(misses, POLL_BACK_OFF));
+      const waitMs = attempts === 0 ? STATUS_PERIOD_MS : Math.max(tookMs, backOffMs(attempts, POLL_BACK_OFF));
       await this.#wakeUps.report.waitUntil(clock, clock.monotonicMs() + waitMs, signal);
     }
   }
 
-  /** One command prints the status and then the metrics, which begin with a comment. */
+  /**
+   * Reads Traefik's status and, if they are due, its metrics. One command prints both, and the metrics begin with a
+   * comment.
+   */
   async #read(proxy: Controller, signal: AbortSignal) {
     const nowMs = this.deps.clock.monotonicMs();
     const isDue = this.#meters.get(proxy)?.isDue(nowMs) ?? true;
     const command = isDue ? [...STATUS_COMMAND, METRICS_URL] : STATUS_COMMAND;
     const lines = await askProxy(proxy, command, this.deps.clock, signal);
-    const end = lines.findIndex((line) => line.startsWith('#'));
-    const [stamp = '', ...refused] = end < 0 ? lines : lines.slice(0, end);
+    const metricsStart = lines.findIndex((line) => line.startsWith('#'));
+    const [stamp = '', ...refused] = metricsStart < 0 ? lines : lines.slice(0, metricsStart);
     const version = this.#fileOf(proxy).noteLoaded(stamp);
     this.#wakeUps.write.notify();
-    if (end < 0) return { version, refused, ...(this.#meters.has(proxy) && { traffic: {} }) };
+    if (metricsStart < 0) return { version, refused, ...(this.#meters.has(proxy) && { traffic: {} }) };
     const meter = this.#meters.get(proxy) ?? new TrafficMeter();
     this.#meters.set(proxy, meter);
     return { version, refused, traffic: { routers: meter.read(lines, nowMs) } };

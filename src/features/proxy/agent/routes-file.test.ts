@@ -18,7 +18,8 @@ function begin() {
   const clock = new SimClock();
   const proxy: ConstructorParameters<typeof RoutesFile>[0] = {
     writeRoutes: async (text) => {
-      [node.server, node.stamp] = [/\/\/([\w-]+)/.exec(text)?.[1] ?? '', /v1\w+/.exec(text)?.[0] ?? ''];
+      node.server = /\/\/([\w-]+)/.exec(text)?.[1] ?? '';
+      node.stamp = /v1\w+/.exec(text)?.[0] ?? '';
     },
     guardUpstreams: async (wanted, mode) => {
       if (node.isBroken) throw new Error('no network process');
@@ -32,7 +33,9 @@ it('gives an address to another service only after Traefik has dropped it, also 
   const { node, clock, startAgent } = begin();
   await startAgent().update(routesTo('shop', 'task'), NEVER);
   await clock.advance(1_000);
-  const [file, blog, earlier] = [startAgent(), routesTo('blog', 'task'), node.stamp];
+  const file = startAgent();
+  const blog = routesTo('blog', 'task');
+  const earlier = node.stamp;
   const state = () => [node.server, node.guarded.find(({ address }) => address === 'task')?.serviceId];
   await file.update(blog, NEVER);
   expect(file.noteLoaded(earlier)).toBe('');
@@ -45,7 +48,8 @@ it('gives an address to another service only after Traefik has dropped it, also 
 
 it('forgets a former task after some minutes', async () => {
   const { node, clock, startAgent } = begin();
-  const [file, routes] = [startAgent(), routesTo('shop', 'new')];
+  const file = startAgent();
+  const routes = routesTo('shop', 'new');
   await file.update(routesTo('shop', 'old'), NEVER);
   for (const isGuarded of [true, true, false]) {
     await file.update(routes, NEVER);
@@ -57,7 +61,8 @@ it('forgets a former task after some minutes', async () => {
 
 it('writes virtual addresses while the node cannot guard the tasks', async () => {
   const { node, startAgent } = begin();
-  const [file, routes] = [startAgent(), routesTo('shop', 'task')];
+  const file = startAgent();
+  const routes = routesTo('shop', 'task');
   node.isBroken = true;
   await expect(file.update(routes, NEVER)).rejects.toThrow('no network process');
   expect(node.server).toBe('shop-vip');

@@ -5,19 +5,23 @@ import { fileText, withBalancers, type HttpSection } from '../model/traefik-bala
 import { GUARD_TIMEOUT_MS } from '../model/traefik.js';
 
 /** How long the addresses of former tasks stay guarded, so that open connections to a lost node are reset. */
-const FORMER_MS = 300_000;
+const KEEP_FORMER_MS = 300_000;
 
 export type Routes = Pick<RoutesPart, 'text' | 'version' | 'balancers'>;
 
 /**
- * The file of one task of the proxy. An address enters it only when the node guards it for its service, and stays
- * guarded until Traefik has loaded a file without it. So no request reaches another service that has got the address.
+ * The routes file of one task of the proxy.
+ * An address is guarded when the node diverts connections to it unless it belongs to a live task of the expected
+ * service. An address enters the file only once it is guarded, and stays guarded until Traefik has loaded a file
+ * without it. So no request reaches another service that has since got the address.
  */
 export class RoutesFile {
   #guarded: readonly Upstream[] = [];
+  /** The routes that were last written with guarded addresses. */
   #applied: Routes | undefined;
-  /** `stamp` is the version of the routes, with a suffix that is new for each file. */
+  /** The file's last contents. `stamp` is the version of the routes, with a suffix that is new for each write. */
   #written = { text: '', stamp: '', atMs: 0, count: 0 };
+  /** The stamp that Traefik last said it serves. */
   #loadedStamp: string | undefined;
 
   constructor(
@@ -30,17 +34,23 @@ export class RoutesFile {
     return this.#applied !== undefined && !this.#guardsAll(this.#applied);
   }
 
-  /** Takes the version that Traefik prints, and returns that of the routes which it serves in full. */
+  /**
+   * Takes the stamp that Traefik prints. Returns the version of the routes in it, or empty if an address is left out.
+   */
   noteLoaded(stamp: string): string {
     this.#loadedStamp = stamp;
     return this.isIncomplete ? '' : stamp.replace(/_.*/, '');
   }
 
-  /** Call it again after {@link noteLoaded}. */
+  /**
+   * Guards the routes' addresses, and writes the file. Call it again after {@link noteLoaded}, to release former
+   * addresses.
+   */
   async update(routes: Routes, signal: AbortSignal): Promise<void> {
     const { guardUpstreams } = this.proxy;
     if (guardUpstreams === undefined) return this.#write(routes.text, routes.version);
-    const [wanted, isNew] = [routes.balancers.flatMap(upstreamsOf), routes !== this.#applied];
+    const wanted = routes.balancers.flatMap(upstreamsOf);
+    const isNew = routes !== this.#applied;
     if (!isNew && !this.#canRelease(wanted)) return;
     try {
       // A task that is about to stop must leave the file at once.
@@ -51,16 +61,18 @@ export class RoutesFile {
       await this.#write(this.#textOf(routes), routes.version);
       this.#applied = routes;
     } catch (error) {
-      [this.#guarded, this.#applied] = [[], undefined];
+      this.#guarded = [];
+      this.#applied = undefined;
       if (!signal.aborted) await this.#write(routes.text, routes.version);
       throw error;
     }
   }
 
+  /** Whether to stop guarding the addresses that the routes no longer have. */
   #canRelease(wanted: readonly Upstream[]): boolean {
     if (this.#loadedStamp !== this.#written.stamp) return false;
     // An older leader does not say which addresses its file has.
-    const isDue = wanted.length === 0 || this.clock.monotonicMs() - this.#written.atMs >= FORMER_MS;
+    const isDue = wanted.length === 0 || this.clock.monotonicMs() - this.#written.atMs >= KEEP_FORMER_MS;
     return this.isIncomplete || (isDue && this.#guarded.length > wanted.length);
   }
 
@@ -69,6 +81,7 @@ export class RoutesFile {
     return balancers.flatMap(upstreamsOf).every((one) => keys.has(keyOf(one)));
   }
 
+  /** The leader's file, with those of the tasks' addresses that are guarded. */
   #textOf({ text, balancers }: Routes): string {
     const keys = new Set(this.#guarded.map(keyOf));
     const guarded = balancers.map((balancer) => {

@@ -5,10 +5,13 @@ import { isServerError } from '../model/url-checks.js';
 
 const PREFIX = 'traefik_router_request_duration_seconds_';
 
-/** The routes' status may be read many times a second, but the metrics can have megabytes. */
+/**
+ * The shortest time between two readings. The status may be read many times a second, but the metrics can have
+ * megabytes.
+ */
 const PERIOD_MS_MIN = 5_000;
 
-/** After a longer time without a leader, the requests of that time would look like a burst. */
+/** A reading after a longer gap, as without a leader, counts nothing: its requests would look like a burst. */
 const GAP_MS_MAX = 120_000;
 
 /** Traefik's status for a request whose client has left. */
@@ -29,30 +32,39 @@ export class TrafficMeter {
     return monotonicMs - this.#readMs >= PERIOD_MS_MIN;
   }
 
-  /** By router. The first reading counts nothing, because an earlier agent may have reported those requests. */
+  /**
+   * Takes the lines of Traefik's metrics, and returns the new requests by router. The first reading counts nothing,
+   * because an earlier agent may have reported those requests.
+   */
   read(lines: readonly string[], monotonicMs: number): Record<string, RequestCounts> {
     const before = monotonicMs - this.#readMs <= GAP_MS_MAX ? this.#values : undefined;
-    [this.#values, this.#readMs] = [new Map<string, number>(), monotonicMs];
+    this.#values = new Map();
+    this.#readMs = monotonicMs;
     const routers: Record<string, RequestCounts> = {};
     for (const line of lines) {
       if (!line.startsWith(PREFIX)) continue;
       const end = line.lastIndexOf(' ');
-      const [series, value] = [line.slice(PREFIX.length, end), Number(line.slice(end))];
+      const series = line.slice(PREFIX.length, end);
+      const value = Number(line.slice(end));
       if (!Number.isFinite(value)) continue;
       this.#values.set(series, value);
       const earlier = before === undefined ? value : (before.get(series) ?? 0);
       const router = value === earlier ? undefined : /\brouter="(https?-\w+)(-grpc)?@/.exec(series)?.[1];
+      if (router === undefined) continue;
       // Traefik starts again at 0 for a route that was removed and has come back.
-      if (router !== undefined)
-        add((routers[router] ??= noRequests()), series, value < earlier ? value : value - earlier);
+      const increase = value < earlier ? value : value - earlier;
+      routers[router] ??= noRequests();
+      add(routers[router], series, increase);
     }
     return routers;
   }
 }
 
+/** Adds the increase of one series of the histogram: its `count`, its `sum` or a `bucket`. */
 function add(counts: RequestCounts, series: string, amount: number): void {
   if (series.startsWith('count')) {
-    const [code, isGrpc] = [Number(/\bcode="(\d+)"/.exec(series)?.[1]), /\bprotocol="grpc/.test(series)];
+    const code = Number(/\bcode="(\d+)"/.exec(series)?.[1]);
+    const isGrpc = /\bprotocol="grpc/.test(series);
     addStatus(counts, isGrpc ? (GRPC_STATUSES[code] ?? code) : code, amount);
     if (isGrpc && code === GRPC_UNSEEN) counts.unverified += amount;
     return;
@@ -68,6 +80,12 @@ function addStatus(counts: RequestCounts, status: number, amount: number): void 
   if (isServerError(status)) {
     if (amount > counts.serverErrors) counts.errorStatus = status;
     counts.serverErrors += amount;
-  } else counts[status >= 400 ? 'clientErrors' : status >= 300 ? 'redirects' : 'successes'] += amount;
+  } else if (status >= 400) {
+    counts.clientErrors += amount;
+  } else if (status >= 300) {
+    counts.redirects += amount;
+  } else {
+    counts.successes += amount;
+  }
   if (status === CANCELED) counts.canceled += amount;
 }

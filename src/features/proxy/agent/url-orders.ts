@@ -1,3 +1,4 @@
+// Runs the URL checks that the leader asks for. A `UrlOrder` is one batch of them.
 import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { RequestTaker } from '../../../agent/request-taker.js';
 import type { Worker } from '../../../agent/worker.js';
@@ -6,11 +7,11 @@ import { cutAt, errorText, reportBug, type Clock, type FeatureLog } from '../../
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { checkPath } from '../model/traefik-monitoring.js';
 import { statusCommand } from '../model/traefik.js';
-import { ORDERS_MAX } from '../model/url-checks.js';
+import { BATCHES_MAX } from '../model/url-checks.js';
 import { askProxy, runningProxy } from './proxy-task.js';
 
-/** The leader sends more orders only after it has given up on earlier ones, whose commands still run. */
-const COMMANDS_MAX = ORDERS_MAX.awaited + ORDERS_MAX.background;
+/** Commands that may run at once. The leader exceeds this only after it has given up on batches that still run. */
+const COMMANDS_MAX = BATCHES_MAX.awaited + BATCHES_MAX.background;
 
 interface UrlOrderDeps {
   readonly worker: Pick<Worker, 'tasks'>;
@@ -19,25 +20,26 @@ interface UrlOrderDeps {
 }
 
 export function urlTaker(channel: RpcChannel, deps: UrlOrderDeps): RequestTaker {
-  const note = (error: unknown): undefined => {
+  const logFailure = (error: unknown): undefined => {
     reportBug(deps.log, error);
     deps.log.debug({ error: errorText(error) }, 'cannot check URLs');
   };
-  let commands = 0;
+  let runningCommands = 0;
   const check = async (order: UrlOrder, signal: AbortSignal): Promise<number[]> => {
-    if (commands >= COMMANDS_MAX) return [];
-    commands++;
-    return statusesOf(order, deps, signal).finally(() => commands--);
+    if (runningCommands >= COMMANDS_MAX) return [];
+    runningCommands++;
+    return statusesOf(order, deps, signal).finally(() => runningCommands--);
   };
   const urlOrder = async (order: UrlOrder, signal: AbortSignal): Promise<void> => {
-    const statuses = (await check(order, signal).catch(note)) ?? [];
+    const statuses = (await check(order, signal).catch(logFailure)) ?? [];
     await callWithin(deps.clock, RPC_TIMEOUT_MS, signal, (call) =>
       createClient(SwarmProxy, channel).reportUrls({ orderId: order.id, statuses }, call),
-    ).catch(note);
+    ).catch(logFailure);
   };
   return { abilities: ['checksUrls'], takes: { urlOrder } };
 }
 
+/** The HTTP status of each target, or 0 if the proxy could not send the request. */
 async function statusesOf({ targets }: UrlOrder, { worker, clock }: UrlOrderDeps, signal: AbortSignal) {
   const proxy = runningProxy(worker);
   if (proxy === undefined) return [];

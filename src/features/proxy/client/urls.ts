@@ -21,11 +21,11 @@ export async function awaitUrls(
   const { clock, signal, proxy, call } = connection;
   const request = { id, serviceIds: [...serviceIds] };
   const endMs = connection.timeLimit.deadlineMs();
-  for (let looks = 1; ; looks++) {
+  for (let attempts = 1; ; attempts++) {
     const { urls = [] } =
       (await withRetries(connection, () => proxy.checkUrls(request, call)).catch(unlessUnknown)) ?? {};
     if (pendingUrls(urls).length === 0 || clock.monotonicMs() >= endMs) return urls;
     await report(urls);
-    await sleep(clock, backOffMs(looks, BACK_OFF), signal);
+    await sleep(clock, backOffMs(attempts, BACK_OFF), signal);
   }
 }

@@ -13,13 +13,13 @@ import { createCsrFor, parsePrivateKey, signingAlgorithm, type PrivateKey, type 
 import type { OutsideWeb, WebAnswer, WebRequest } from './outside-web.js';
 
 const REQUEST_TIMEOUT_MS = 30_000;
-/** A CA may refuse any nonce, and sends a new one with the refusal. */
+/** Attempts of one request. A CA may refuse any nonce, and sends a new one with the refusal. */
 const NONCE_TRIES_MAX = 10;
-/** An order that takes longer counts as a failure, and is continued later. */
+/** Polls of one order. An order that takes longer counts as a failure, and is continued later. */
 const POLLS_MAX = 60;
 const POLL_MS = 1_000;
 const POLL_MS_MAX = 10_000;
-/** Let's Encrypt reads from replicas, which may not know yet what it has just created. */
+/** The waits after a 404. Let's Encrypt reads from replicas, which may not know yet what it has just created. */
 const NOT_FOUND_WAITS_MS = [1_000, 2_000, 4_000, 8_000, 15_000];
 const QUOTE_LENGTH_MAX = 400;
 const ERROR_PREFIX = 'urn:ietf:params:acme:error:';
@@ -27,11 +27,14 @@ const ERROR_PREFIX = 'urn:ietf:params:acme:error:';
 type Json = Readonly<Record<string, unknown>>;
 type Answer = WebAnswer & { readonly json: Json };
 
+/** Why an order has failed, by either challenge. */
 export class AcmeError extends Error {
   constructor(
     message: string,
     /**
-     * `unusable`: the CA serves nobody in this swarm. `limited`: the order may continue later. `refused`: it is over.
+     * `unusable`: no order can work, as when the CA does not answer.
+     * `limited`: this order may continue later, as after a rate limit.
+     * `refused`: the CA has ended this order.
      */
     readonly kind: 'unusable' | 'limited' | 'refused',
     /** From the CA's Retry-After. */
@@ -73,7 +76,7 @@ export class AcmeClient {
    * @param replaces the renewal id of the current certificate, or empty. It exempts the order from rate limits.
    */
   async begin(name: string, replaces: string, signal: AbortSignal): Promise<string> {
-    const { directory } = await this.#open(signal);
+    const { directory } = await this.#openSession(signal);
     const isRenewal = replaces !== '' && directory['renewalInfo'] !== undefined;
     const order = { identifiers: [{ type: 'dns', value: name }], ...(isRenewal && { replaces }) };
     try {
@@ -107,11 +110,12 @@ export class AcmeClient {
 
   /** When the CA wants a certificate renewed, if it says so. */
   async renewalWindow(id: string, signal: AbortSignal) {
-    const { renewalInfo } = (await this.#open(signal)).directory;
+    const { renewalInfo } = (await this.#openSession(signal)).directory;
     if (renewalInfo === undefined) return undefined;
     const answer = await this.#send({ url: `${urlIn(renewalInfo).replace(/\/$/, '')}/${id}`, method: 'GET' }, signal);
     const { start, end } = objectIn(answer.json['suggestedWindow']);
-    const [startMs, endMs] = [Date.parse(String(start)), Date.parse(String(end))];
+    const startMs = Date.parse(String(start));
+    const endMs = Date.parse(String(end));
     return startMs < endMs ? { startMs, endMs, waitMs: this.#waitMs(answer) } : undefined;
   }
 
@@ -134,7 +138,9 @@ export class AcmeClient {
     });
   }
 
-  /** An issued certificate counts against the CA's limits, so its order is kept if the download fails. */
+  /**
+   * Downloads the chain. A 404 does not end the order, because its certificate already counts against the CA's limits.
+   */
   async #download(url: string, signal: AbortSignal): Promise<string> {
     try {
       return (await this.#postToOrder(url, undefined, signal)).body;
@@ -143,6 +149,7 @@ export class AcmeClient {
     }
   }
 
+  /** Like `#post`, but repeats the request after a 404. */
   async #postToOrder(url: string, payload: Json | undefined, signal: AbortSignal): Promise<Answer> {
     for (const waitMs of NOT_FOUND_WAITS_MS) {
       try {
@@ -155,7 +162,7 @@ export class AcmeClient {
     return this.#post(url, payload, signal);
   }
 
-  #open(signal: AbortSignal) {
+  #openSession(signal: AbortSignal) {
     return (this.#session ??= this.#register(signal).catch((error: unknown) => {
       this.#session = undefined;
       if (isBug(error)) throw error;
@@ -163,7 +170,10 @@ export class AcmeClient {
     }));
   }
 
-  /** A CA that knows the key answers with the existing account, so its URL need not be stored. */
+  /**
+   * Reads the directory and registers the account. A CA that knows the key answers with the existing account, so its
+   * URL need not be stored.
+   */
   async #register(signal: AbortSignal) {
     const { directory: url, email, keyPem } = this.#options;
     const { json: directory, status } = await this.#send({ url, method: 'GET' }, signal);
@@ -171,7 +181,7 @@ export class AcmeClient {
     const key = await parsePrivateKey(this.#deps.crypto, keyPem, "the account's key");
     const contact = email === '' ? [] : [`mailto:${email}`];
     const signer = { directory, key, jwk: await jwkOf(this.#deps.crypto, key) };
-    const account = await this.#signed(
+    const account = await this.#sendSigned(
       signer,
       urlIn(directory['newAccount']),
       { termsOfServiceAgreed: true, contact },
@@ -180,15 +190,15 @@ export class AcmeClient {
     const session = { directory, key, kid: urlIn(account.headers['location']) };
     const known = account.json['contact'];
     if (Array.isArray(known) && known.join() !== contact.join())
-      await this.#signed(session, session.kid, { contact }, signal);
+      await this.#sendSigned(session, session.kid, { contact }, signal);
     return session;
   }
 
-  /** Without a payload, it only reads. */
+  /** Sends a request as the account. Without a payload, it only reads (POST-as-GET). */
   async #post(url: string, payload: Json | undefined, signal: AbortSignal): Promise<Answer> {
-    const session = await this.#open(signal);
+    const session = await this.#openSession(signal);
     try {
-      return await this.#signed(session, url, payload, signal);
+      return await this.#sendSigned(session, url, payload, signal);
     } catch (error) {
       // The CA may come back with other URLs, or without the account.
       if (error instanceof AcmeError && error.kind === 'unusable') this.#session = undefined;
@@ -196,7 +206,7 @@ export class AcmeClient {
     }
   }
 
-  async #signed(
+  async #sendSigned(
     { directory, key, ...identity }: { directory: Json; key: PrivateKey; kid?: string; jwk?: Json },
     url: string,
     content: Json | undefined,
@@ -244,10 +254,10 @@ export class AcmeClient {
     const isOfAccount = ['accountDoesNotExist', 'badNonce'].some((type) => json['type'] === ERROR_PREFIX + type);
     const kind = status >= 500 || isOfAccount ? 'unusable' : status === 429 ? 'limited' : 'refused';
     // Another leader has finalized the order, with the same key.
-    const isOvertaken = json['type'] === `${ERROR_PREFIX}orderNotReady`;
+    const isFinalizedElsewhere = json['type'] === `${ERROR_PREFIX}orderNotReady`;
     return new AcmeError(
       detailOf(json) ?? `HTTP ${status}`,
-      isOvertaken ? 'limited' : kind,
+      isFinalizedElsewhere ? 'limited' : kind,
       this.#waitMs(answer),
       status,
     );
@@ -266,7 +276,7 @@ export async function thumbprintOf(crypto: WebCrypto, key: PrivateKey): Promise<
   return base64url(new Uint8Array(await crypto.subtle.digest('SHA-256', text)));
 }
 
-/** The thumbprint needs the fields in this order. */
+/** The public key as a JSON Web Key. The thumbprint needs the fields in this order. */
 async function jwkOf(crypto: WebCrypto, key: PrivateKey): Promise<Json> {
   const { crv, kty, x, y } = await crypto.subtle.exportKey('jwk', key.publicKey);
   return { crv, kty, x, y };

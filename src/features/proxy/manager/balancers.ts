@@ -1,10 +1,10 @@
+// Which tasks get the requests of a route.
 import { hash } from 'node:crypto';
 
 import {
   BalancerSchema,
   create,
   isUpdating,
-  TaskState,
   unlessWrong,
   type Balancer,
   type FailingReplica,
@@ -14,7 +14,7 @@ import { splitHostPort, withoutPrefixLength } from '../../../base/index.js';
 import { parseSticky, STICKY_LABEL, type Route } from '../model/index.js';
 import { routeId } from '../model/site-states.js';
 import { serviceKey } from '../model/traefik-balancers.js';
-import { portOf, type TaskPort } from './task-ports.js';
+import { isStaying, portOf, type TaskPort } from './routed-tasks.js';
 
 interface BalancerFacts {
   readonly networkId: string;
@@ -22,13 +22,13 @@ interface BalancerFacts {
   readonly runningTasks: (serviceId: string) => readonly Task[];
 }
 
-/** One for each backend of these served routes. */
+/** One balancer for each backend of these served routes: its tasks, and the virtual address to use without them. */
 export function balancersOf(routes: readonly Route[], facts: BalancerFacts): Balancer[] {
   const byBackend = Map.groupBy(
     routes.filter(({ redirectTo }) => !redirectTo),
     ({ backend }) => backend,
   );
-  return [...byBackend.values()].map((own) => balancerOf(own, facts));
+  return [...byBackend.values()].map((sharing) => balancerOf(sharing, facts));
 }
 
 /** The backend by which a URL check reaches one task. */
@@ -36,33 +36,31 @@ export function taskBackend(backend: string, taskId: string): string {
   return `${backend}/${taskId}`;
 }
 
-export function isStaying({ desiredState }: Task): boolean {
-  return desiredState <= TaskState.RUNNING;
-}
-
 function balancerOf(routes: readonly Route[], { networkId, failingReplicas, runningTasks }: BalancerFacts): Balancer {
   const { service, backend, port, isHttp2 = false, isHttps } = routes[0] as Route;
-  const newest: TaskPort = { port, isHttp2 };
+  const currentPort: TaskPort = { port, isHttp2 };
   const running = runningTasks(service.id)
-    .map((task) => ({ task, address: addressIn(task, networkId), ...(portOf(task, service, routes) ?? newest) }))
+    .map((task) => ({ task, address: addressIn(task, networkId), ...(portOf(task, service, routes) ?? currentPort) }))
     .filter(({ address }) => address !== '')
     .sort((a, b) => a.task.id.localeCompare(b.task.id));
   const staying = running.filter(({ task }) => isStaying(task));
   const failing = staying.filter(({ task }) =>
     failingReplicas.some((one) => one.taskId === task.id && routes.some((route) => routeId(route) === one.routeId)),
   );
-  const isNewest = (one: TaskPort): boolean => one.port === port && one.isHttp2 === isHttp2;
-  const fallback = staying.find(isNewest) ?? staying[0] ?? running[0] ?? newest;
+  const hasCurrentPort = (one: TaskPort): boolean => one.port === port && one.isHttp2 === isHttp2;
+  const fallback = staying.find(hasCurrentPort) ?? staying[0] ?? running[0] ?? currentPort;
   const isSticky = unlessWrong(() => parseSticky(service.spec?.annotations?.labels[STICKY_LABEL])) === true;
-  // The virtual address follows an update of equal tasks without a reload of every Traefik for each of them.
-  // But Traefik sends all HTTP/2 requests over one connection, which would stay with its task until that ends.
-  const isVirtual = isUpdating(service) && !isSticky && !isHttp2 && failing.length === 0 && running.every(isNewest);
+  // Sticky sessions and excluded replicas need each task's address. So does HTTP/2: Traefik sends all such requests
+  // over one connection, which would stay with one task behind the virtual address until that task ends.
+  const needsTaskAddresses = isSticky || isHttp2 || failing.length > 0 || !running.every(hasCurrentPort);
+  // During an update, the virtual address saves a reload of every Traefik for each replaced task.
+  const usesVirtualAddress = isUpdating(service) && !needsTaskAddresses;
   return create(BalancerSchema, {
     name: serviceKey(backend),
     serviceId: service.id,
     networkId,
     fallback: { address: splitHostPort(backend).host, port: fallback.port, isHttp2: fallback.isHttp2 },
-    tasks: (isVirtual ? [] : staying).map((one) => ({
+    tasks: (usesVirtualAddress ? [] : staying).map((one) => ({
       address: one.address,
       port: one.port,
       isHttp2: one.isHttp2,

@@ -18,9 +18,9 @@ import { hostName } from '../model/index.js';
 import { AcmeError } from './acme-client.js';
 
 const ID_LENGTH = 12;
-/** For the clocks of the CA and of the leader. */
+/** How far in the future a certificate may begin, since the clocks of the CA and of the leader differ. */
 const EARLY_MS_MAX = 5 * 60_000;
-/** DER begins with a sequence. */
+/** The first byte of a file in DER, which is the tag of a sequence. */
 const DER_START = 0x30;
 
 /** Reads a user's files. Throws InvalidArgument unless the certificate can be served now. */
@@ -72,7 +72,7 @@ export function issuedFor(name: string, pem: string, key: PrivateKey) {
   }
 }
 
-/** The id for Renewal Information is empty if the certificate lacks its parts. */
+/** The certificate, and its id for Renewal Information (RFC 9773). The id is empty if it lacks an authority key id. */
 function issuedCertificateIn(pem: string, key: PrivateKey) {
   const chain = chainFor(key, certificatesIn(pem, "the CA's answer"));
   const keyId = toX509(chain[0]).getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
@@ -83,7 +83,10 @@ function issuedCertificateIn(pem: string, key: PrivateKey) {
   return { certificate: siteCertificate(chain, key), renewalId };
 }
 
-/** Leaves out keys, and roots that are too old to be read: clients have their own copy of a root. */
+/**
+ * The certificates in a PEM text, without roots that are signed with SHA-1. Those cannot be read, and clients have
+ * their own copy of a root.
+ */
 function certificatesIn(text: string | Uint8Array, what: string): readonly Certificate[] {
   const blocks = parsePem(text, what).filter(({ type, der }) => type === 'CERTIFICATE' && !isOldRoot(der));
   return parseCertificates(blocks.map(({ type, der }) => pemText(type, der)).join(''), what);

@@ -19,12 +19,13 @@ import {
   lastTenthMs,
   MINUTE_MS,
   PREVIEW_CERTIFICATES_MAX,
+  pointsElsewhere,
   previewsWaitUntilMs,
   proxyAnswers,
 } from './certificate-rules.js';
 import { noticeMs, OWN_NOTICE_MS, shadowedBy, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
-/** These cover a restart of a node or of the CA. */
+/** How long a problem lasts before it is reported. That covers a restart of a node or of the CA. */
 const ELSEWHERE_MS = 30_000;
 const FAILING_MS = MINUTE_MS;
 const MISSING_MS = 5 * MINUTE_MS;
@@ -33,11 +34,14 @@ const MISSING_BY_DNS_MS = 20 * MINUTE_MS;
 
 const PREVIEW_LIMIT = `previews have used up their ${PREVIEW_CERTIFICATES_MAX} certificates of the last seven days`;
 
-const ADD = argv`swarmctl certificate add --cert FILE --key FILE`;
+const ADD_COMMAND = argv`swarmctl certificate add --cert FILE --key FILE`;
 
-/** The finding about one name. Names whose problems have the same cause, or else the same id, share one finding. */
+/**
+ * The finding about one name, before names are merged. Those with the same `cause`, or else the same id, share one
+ * finding.
+ */
 type Problem = Omit<Finding, 'subject' | 'what'> & {
-  readonly site: RoutedHost;
+  readonly host: RoutedHost;
   /** The id of a finding that several names share. */
   readonly cause?: string;
   readonly what: (names: string) => string;
@@ -47,29 +51,34 @@ export function certificateFindings(tx: ReadTransaction, nowMs: number): readonl
   const settings = enabledProxy(tx);
   // A proxy that does not run has the finding of its service.
   if (settings === undefined || !proxyAnswers(tx, settings)) return [];
-  const sites = routedHostsOf(tx, nowMs);
-  const problems = sites.flatMap((site) => {
-    if (site.dnsName !== undefined) return [];
-    const record = HOST_RECORDS.get(tx, site.name);
-    const dns = record && site.isProbed ? elsewhereProblem(site, record, nowMs) : undefined;
-    const found =
-      site.isOrdered && site.own === undefined
-        ? record && (limitProblem(tx, site, record, nowMs) ?? orderProblem(site, record, settings, nowMs))
-        : ownProblem(site, record, settings, nowMs);
-    return [dns, found].filter((problem) => problem !== undefined);
+  const hosts = routedHostsOf(tx, nowMs);
+  const problems = hosts.flatMap((host) => {
+    if (host.dnsName !== undefined) return [];
+    const record = HOST_RECORDS.get(tx, host.name);
+    const ofDns = record && host.isProbed ? elsewhereProblem(host, record, nowMs) : undefined;
+    const needsOrder = host.isOrdered && host.own === undefined;
+    const ofCertificate = needsOrder
+      ? record && (limitProblem(tx, host, record, nowMs) ?? orderProblem(host, record, settings, nowMs))
+      : ownProblem(host, record, settings, nowMs);
+    return [ofDns, ofCertificate].filter((problem) => problem !== undefined);
   });
-  const groups = Map.groupBy([...problems, ...ofShadowed(problems, sites, nowMs)], ({ id, cause }) => cause ?? id);
+  const groups = Map.groupBy(
+    [...problems, ...shadowedProblems(problems, hosts, nowMs)],
+    ({ id, cause }) => cause ?? id,
+  );
   const byDns = settings.acmeDirectory === '' ? [] : DNS_RECORDS.all(tx);
   return [
-    ...[...groups.values()].flatMap(merged),
-    ...byDns.flatMap((record) => dnsFinding(record, sites, settings, nowMs) ?? []),
+    ...[...groups.values()].flatMap(mergedFinding),
+    ...byDns.flatMap((record) => dnsFinding(record, hosts, settings, nowMs) ?? []),
   ];
 }
 
-/** One finding stands for all names that wait for this certificate. */
+/**
+ * The finding about a certificate by the DNS challenge. It stands for all routed names that this certificate covers.
+ */
 function dnsFinding(
   record: HostRecord,
-  sites: readonly RoutedHost[],
+  hosts: readonly RoutedHost[],
   settings: ProxySettings,
   nowMs: number,
 ): Finding | undefined {
@@ -77,8 +86,8 @@ function dnsFinding(
   const failure = failureOf(record, settings);
   const sinceMs = failure?.sinceMs ?? Math.max(record.sinceMs, ordered?.renewAtMs ?? 0);
   if (!failure?.refused && nowMs - sinceMs < (failure ? FAILING_MS : MISSING_BY_DNS_MS)) return undefined;
-  const isLate = sites.some(
-    (site) => site.dnsName === name && site.certificate && nowMs >= lastTenthMs(site.certificate),
+  const isLate = hosts.some(
+    (host) => host.dnsName === name && host.certificate && nowMs >= lastTenthMs(host.certificate),
   );
   const certificate = ordered?.certificate;
   const waiting = order
@@ -89,7 +98,7 @@ function dnsFinding(
     retryAfterMs > nowMs
       ? remedy(
           `the swarm orders again at ${minuteText(retryAfterMs)}, as the CA asks; until then you can add your own:`,
-          ADD,
+          ADD_COMMAND,
         )
       : remedy(
           'the swarm retries automatically; to correct the provider, its keys, the resolvers or the image:',
@@ -111,48 +120,52 @@ function dnsFinding(
 }
 
 /** Until when the limit for previews holds back the name's first order. Zero if it does not. */
-function limitedUntilMs(tx: ReadTransaction, site: RoutedHost, nowMs: number): number {
-  const waits = site.isPreview && site.isOrdered && !site.certificate && !HOST_RECORDS.get(tx, site.name)?.order;
+function limitedUntilMs(tx: ReadTransaction, host: RoutedHost, nowMs: number): number {
+  const waits = host.isPreview && host.isOrdered && !host.certificate && !HOST_RECORDS.get(tx, host.name)?.order;
   return waits ? previewsWaitUntilMs(ACCOUNTS.get(tx, ''), nowMs) : 0;
 }
 
 function limitProblem(
   tx: ReadTransaction,
-  site: RoutedHost,
+  host: RoutedHost,
   { sinceMs }: HostRecord,
   nowMs: number,
 ): Problem | undefined {
-  const untilMs = limitedUntilMs(tx, site, nowMs);
+  const untilMs = limitedUntilMs(tx, host, nowMs);
   if (untilMs === 0) return undefined;
   return {
-    site,
-    id: `certificate:${site.name}`,
-    cause: `certificates:previews-${wildcardOf(site.name)}`,
+    host,
+    id: `certificate:${host.name}`,
+    cause: `certificates:previews-${wildcardOf(host.name)}`,
     severity: 'warning',
     code: 'certificate-missing',
     what: (names) => `there is no certificate for ${names}`,
     why: `${PREVIEW_LIMIT}, and get the next one at ${minuteText(untilMs)}; the rest of the CA's limit is kept for production`,
-    ...remedy('order one wildcard for all previews:', orderCommand(wildcardOf(site.name))),
+    ...remedy('order one wildcard for all previews:', orderCommand(wildcardOf(host.name))),
     sinceMs,
   };
 }
 
 /** A certificate that is about to expire also concerns the other names for which Traefik may choose it. */
-function ofShadowed(problems: readonly Problem[], sites: readonly RoutedHost[], nowMs: number): readonly Problem[] {
+function shadowedProblems(
+  problems: readonly Problem[],
+  hosts: readonly RoutedHost[],
+  nowMs: number,
+): readonly Problem[] {
   const expiring = problems.filter(({ code }) => code === 'certificate-expires');
-  return [...new Map(expiring.map((problem) => [problem.site.certificate, problem]))].flatMap(
+  return [...new Map(expiring.map((problem) => [problem.host.certificate, problem]))].flatMap(
     ([certificate, problem]) =>
       certificate && certificate.notAfterMs > nowMs
-        ? shadowedBy(certificate, sites).map((site) => ({ ...problem, site }))
+        ? shadowedBy(certificate, hosts).map((host) => ({ ...problem, host }))
         : [],
   );
 }
 
-/** What keeps a browser from the name right now. Empty if nothing is known to. */
-export function siteProblem(tx: ReadTransaction, site: RoutedHost, nowMs: number): string {
-  const { name, isHttps, isOrdered, isProbed, dnsName, certificate } = site;
+/** What keeps a browser from the name right now, for `proxy status`. Empty if nothing is known to. */
+export function hostProblem(tx: ReadTransaction, host: RoutedHost, nowMs: number): string {
+  const { name, isHttps, isOrdered, isProbed, dnsName, certificate } = host;
   if (certificate && certificate.notAfterMs <= nowMs) return `its certificate ${expiryOf(certificate, nowMs)}`;
-  if (limitedUntilMs(tx, site, nowMs) > 0) {
+  if (limitedUntilMs(tx, host, nowMs) > 0) {
     const command = commandLine(orderCommand(wildcardOf(name)));
     return `it has no certificate, because ${PREVIEW_LIMIT}; an admin can order a wildcard: ${command}`;
   }
@@ -164,18 +177,19 @@ export function siteProblem(tx: ReadTransaction, site: RoutedHost, nowMs: number
   return isOrdered || dnsName !== undefined ? 'it has no certificate yet' : 'it has no certificate';
 }
 
-function merged(problems: readonly Problem[]): readonly Finding[] {
+/** One finding for a group of problems. It has the texts of the worst one, and the names of all with its code. */
+function mergedFinding(problems: readonly Problem[]): readonly Finding[] {
   const weight = ({ severity, code }: Problem): number =>
     (severity === 'critical' ? 2 : 0) + (code === 'certificate-missing' ? 1 : 0);
-  const endMs = ({ site }: Problem): number => site.certificate?.notAfterMs ?? 0;
+  const endMs = ({ host }: Problem): number => host.certificate?.notAfterMs ?? 0;
   const [worst] = problems.toSorted((a, b) => weight(b) - weight(a) || endMs(a) - endMs(b));
   if (worst === undefined) return [];
-  const { site, what, event, cause, ...finding } = worst;
-  const names = problems.filter(({ code }) => code === worst.code).map((each) => each.site.name);
+  const { host, what, event, cause, ...finding } = worst;
+  const names = problems.filter(({ code }) => code === worst.code).map((each) => each.host.name);
   const isDismissible = event !== undefined && problems.every((each) => each.event !== undefined);
-  const stack = stackOf(site.service.spec);
-  const isOfStack = stack && problems.every((each) => stackOf(each.site.service.spec) === stack);
-  const about = { subject: site.name, ...(isOfStack && { stack }), ...(isDismissible && { event }) };
+  const stack = stackOf(host.service.spec);
+  const isOfStack = stack && problems.every((each) => stackOf(each.host.service.spec) === stack);
+  const about = { subject: host.name, ...(isOfStack && { stack }), ...(isDismissible && { event }) };
   return [
     {
       ...finding,
@@ -186,12 +200,13 @@ function merged(problems: readonly Problem[]): readonly Finding[] {
   ];
 }
 
-function elsewhereProblem(site: RoutedHost, { elsewhere, ordered }: HostRecord, nowMs: number): Problem | undefined {
+/** The problem of a name whose DNS records do not point to the swarm. */
+function elsewhereProblem(host: RoutedHost, { elsewhere, ordered }: HostRecord, nowMs: number): Problem | undefined {
   if (elsewhere === undefined || elsewhere.disproved || nowMs - elsewhere.sinceMs < ELSEWHERE_MS) return undefined;
   const { addresses, partly, sinceMs } = elsewhere;
-  const needsCa = site.isOrdered && site.own === undefined;
+  const needsCa = host.isOrdered && host.own === undefined;
   const certificate = needsCa ? ordered?.certificate : undefined;
-  const isAtStake = needsCa && nowMs >= (ordered?.renewAtMs ?? 0);
+  const isOrderDue = needsCa && nowMs >= (ordered?.renewAtMs ?? 0);
   const seen =
     addresses.length === 0
       ? 'the leader finds no A or AAAA record'
@@ -199,45 +214,47 @@ function elsewhereProblem(site: RoutedHost, { elsewhere, ordered }: HostRecord, 
   const loss =
     certificate === undefined ? 'a CA may issue no certificate' : `the certificate ${expiryOf(certificate, nowMs)}`;
   return {
-    site,
+    host,
     id: `host-elsewhere:${addresses.length === 0 ? 'no-address' : addresses.join()}`,
     severity: certificate && nowMs >= lastTenthMs(certificate) ? 'critical' : 'warning',
     code: 'host-elsewhere',
     what: (names) => `DNS for ${names} does not ${partly ? 'always ' : ''}point to this swarm`,
-    why: isAtStake ? `${seen}, and ${loss}` : seen,
+    why: isOrderDue ? `${seen}, and ${loss}` : seen,
     ...remedy(
       'point every A and AAAA record at a node that is up, and let ports 80 and 443 through to it; the swarm notices that automatically',
       addresses.length > 0 && 'a proxy in front must forward /.well-known/acme-challenge/',
-      isAtStake && remedy('to see what the CA says:', argv`swarmctl certificate ls`),
+      isOrderDue && remedy('to see what the CA says:', argv`swarmctl certificate ls`),
     ),
     sinceMs,
-    // Without an order, nothing can show that only the leader's view is wrong.
-    ...(!isAtStake && { event: needsCa ? `${sinceMs}` : 'unordered' }),
+    // Users may dismiss it while no order is due: only an order could show that the leader's view is wrong.
+    ...(!isOrderDue && { event: needsCa ? `${sinceMs}` : 'unordered' }),
   };
 }
 
+/** The problem of a name whose first order or renewal by the HTTP challenge is overdue. */
 function orderProblem(
-  site: RoutedHost,
+  host: RoutedHost,
   record: HostRecord,
   settings: ProxySettings,
   nowMs: number,
 ): Problem | undefined {
-  const { ordered, elsewhere } = record;
+  const { ordered } = record;
   const failure = failureOf(record, settings);
-  const isOfCa = failure?.refused === false;
-  if (elsewhere?.disproved === false && !isOfCa) return undefined;
+  const isCaUnusable = failure?.refused === false;
+  // elsewhereProblem names the cause.
+  if (pointsElsewhere(record) && !isCaUnusable) return undefined;
   const certificate = ordered && !isFromFormerCa(ordered, settings) ? ordered.certificate : undefined;
   const isLate = ordered?.certificate !== undefined && nowMs >= lastTenthMs(ordered.certificate);
   // Under a stock or older leader, no order is tried, so none fails.
   const sinceMs = failure?.sinceMs ?? Math.max(record.sinceMs, ordered?.renewAtMs ?? 0);
   const urgentMs = failure === undefined ? MISSING_MS : FAILING_MS;
   if (nowMs - sinceMs < (certificate === undefined || isLate ? urgentMs : DAY_MS)) return undefined;
-  const quoted = isOfCa ? `the CA at ${settings.acmeDirectory} cannot be used` : 'the CA says';
+  const quoted = isCaUnusable ? `the CA at ${settings.acmeDirectory} cannot be used` : 'the CA says';
   return {
-    site,
-    id: isOfCa ? 'certificate-authority' : `certificate:${site.name}`,
-    ...(!isOfCa && {
-      cause: `certificates:${certificate ? 'renewal' : 'order'}-${causeOf(failure?.error, site.name)}`,
+    host,
+    id: isCaUnusable ? 'certificate-authority' : `certificate:${host.name}`,
+    ...(!isCaUnusable && {
+      cause: `certificates:${certificate ? 'renewal' : 'order'}-${causeOf(failure?.error, host.name)}`,
     }),
     severity: isLate ? 'critical' : 'warning',
     code: certificate === undefined ? 'certificate-missing' : 'certificate-expires',
@@ -249,22 +266,22 @@ function orderProblem(
       failure === undefined
         ? "no order was made: it waits for its turn within the CA's limits, or for a leader of this release"
         : `${quoted}: ${failure.error}`,
-    ...(isOfCa
+    ...(isCaUnusable
       ? remedy(
           'the swarm keeps trying; let the managers reach the CA, or correct its settings:',
           argv`swarmctl proxy enable --help`,
         )
       : remedy(
           'remove the cause; the swarm retries automatically, or at once after',
-          argv`swarmctl certificate renew ${site.name}`,
+          argv`swarmctl certificate renew ${host.name}`,
           'or give the name a certificate of your own:',
-          ADD,
+          ADD_COMMAND,
         )),
     sinceMs,
   };
 }
 
-/** A CA's reasons for two names differ in the name, the token and times. */
+/** A hash that is equal for equal errors of two names. It leaves out what differs: the name, tokens and numbers. */
 function causeOf(error: string | undefined, name: string): string {
   if (error === undefined) return 'waiting';
   return createHash('sha256')
@@ -273,28 +290,28 @@ function causeOf(error: string | undefined, name: string): string {
     .slice(0, 8);
 }
 
-/** For a name that has the user's certificate, or that the swarm does not order. */
+/** The problem of a name that has the user's certificate, or that the swarm does not order. */
 function ownProblem(
-  site: RoutedHost,
+  host: RoutedHost,
   record: HostRecord | undefined,
   settings: ProxySettings,
   nowMs: number,
 ): Problem | undefined {
-  if (!site.isHttps) return undefined;
-  const { certificate } = site;
-  const needsDns = site.name.startsWith('*') && settings.acmeDirectory !== '';
+  if (!host.isHttps) return undefined;
+  const { certificate } = host;
+  const needsDns = host.name.startsWith('*') && settings.acmeDirectory !== '';
   const unordered = needsDns ? 'the swarm has no DNS provider for this wildcard' : 'the proxy is set to use no CA';
-  const order = needsDns && remedy('or order it:', orderCommand(site.name));
+  const order = needsDns && remedy('or order it:', orderCommand(host.name));
   if (certificate === undefined) {
     return {
-      site,
-      id: `certificate:${site.name}`,
+      host,
+      id: `certificate:${host.name}`,
       cause: `certificates:${needsDns ? 'wildcard' : 'no-ca'}`,
       severity: 'warning',
       code: 'certificate-missing',
       what: (names) => `there is no certificate for ${names}`,
       why: unordered,
-      ...remedy('add your own:', ADD, order, `or use plain HTTP with the label ${HTTPS_LABEL}=false`),
+      ...remedy('add your own:', ADD_COMMAND, order, `or use plain HTTP with the label ${HTTPS_LABEL}=false`),
       sinceMs: nowMs,
     };
   }
@@ -302,24 +319,24 @@ function ownProblem(
   const isLate = nowMs >= Math.max(lastTenthMs(certificate), notAfterMs - OWN_NOTICE_MS / 3);
   const sinceMs = noticeMs(certificate);
   if (nowMs < sinceMs) return undefined;
-  const failure = site.isOrdered && record ? failureOf(record, settings) : undefined;
-  const hasSuccessor = (record?.ordered?.certificate?.notAfterMs ?? 0) > (failure ? notAfterMs : nowMs);
+  const failure = host.isOrdered && record ? failureOf(record, settings) : undefined;
+  const hasReplacement = (record?.ordered?.certificate?.notAfterMs ?? 0) > (failure ? notAfterMs : nowMs);
   const isOrdering = nowMs < notAfterMs && nowMs - Math.max(sinceMs, record?.sinceMs ?? 0) < MISSING_MS;
-  if (site.isOrdered && (hasSuccessor || isOrdering)) return undefined;
-  const why = site.isOrdered ? `the CA has issued no replacement${failure ? `: ${failure.error}` : ' yet'}` : unordered;
+  if (host.isOrdered && (hasReplacement || isOrdering)) return undefined;
+  const why = host.isOrdered ? `the CA has issued no replacement${failure ? `: ${failure.error}` : ' yet'}` : unordered;
   return {
-    site,
+    host,
     id: `certificate:${id}`,
-    ...(site.own === undefined && { cause: 'certificates:renewal-no-ca' }),
+    ...(host.own === undefined && { cause: 'certificates:renewal-no-ca' }),
     severity: isLate ? 'critical' : 'warning',
     code: 'certificate-expires',
     what: (names) => `the certificate for ${names} ${expiryOf(certificate, nowMs)}`,
-    why: site.own === undefined ? why : `it is your own, and ${why}`,
+    why: host.own === undefined ? why : `it is your own, and ${why}`,
     ...remedy(
       'add a new one:',
-      ADD,
+      ADD_COMMAND,
       order,
-      site.isOrdered && remedy('or fix what stops the order:', argv`swarmctl certificate ls`),
+      host.isOrdered && remedy('or fix what stops the order:', argv`swarmctl certificate ls`),
     ),
     sinceMs,
   };

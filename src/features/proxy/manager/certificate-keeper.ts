@@ -29,13 +29,13 @@ import { enabledProxy, hasHostLabel, PROXY_KIND } from '../model/index.js';
 import { AcmeClient, AcmeError, thumbprintOf, type AcmeDeps } from './acme-client.js';
 import { issuedFor } from './certificate-files.js';
 import {
-  afterAsking,
+  afterRenewalInfo,
   afterFailure,
   afterIssue,
   afterOrder,
   afterPreviewOrder,
   afterProbe,
-  digestOf,
+  caSettingsDigest,
   keptUntilMs,
   MINUTE_MS,
   orderAtMs,
@@ -46,12 +46,14 @@ import {
 import { probeHost } from './host-probe.js';
 import { nextChangeMs, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
-/** Names that are probed or ordered at the same time. Let's Encrypt takes bursts of ten requests for a nonce. */
+/** How many names are probed or ordered at the same time. Let's Encrypt takes bursts of ten requests for a nonce. */
 const RECONCILES_MAX = { production: 8, previews: 2 };
 
-/** Between two probes of a name that leads here. */
+/** The time between two probes of a name that points to the swarm. */
 const PROBE_MS = 5 * MINUTE_MS;
-/** One that does not is probed after a tenth of the time for which that has lasted, within these limits. */
+/**
+ * A name that points elsewhere is probed again after a tenth of the time for which it has done so, within these limits.
+ */
 const REPROBE_MS_MIN = 5_000;
 const REPROBE_MS_MAX = MINUTE_MS;
 /** Many such names take turns, so that they cost the leader about two probes a second. */
@@ -59,8 +61,8 @@ const REPROBE_MS_PER_NAME = 500;
 /** An order waits this long for all proxies to answer its challenge. One that is stuck must not stop the orders. */
 const ROUTES_WAIT_MS_MAX = 15_000;
 const ROUTES_POLL_MS = 250;
-/** After a reconcile whose result could not be stored. */
-const REST_MS = 10_000;
+/** The shortest wait after a reconcile whose result could not be stored. */
+const RETRY_MS = 10_000;
 
 export type KeeperDeps = ReconcilerDeps &
   AcmeDeps & {
@@ -70,26 +72,32 @@ export type KeeperDeps = ReconcilerDeps &
     readonly answersChallenges: (name: string) => boolean;
   };
 
-/** What all visits of one pass share. */
-interface Setting {
+/** What the reconciles of one pass share. */
+interface OrderContext {
   readonly settings: ProxySettings;
   readonly account: AcmeAccount;
   readonly client: AcmeClient;
 }
 
 /**
- * Probes the routed names, and orders and renews their certificates. Each step is stored, so any leader can continue.
+ * Probes the routed names, and orders and renews their certificates by the HTTP challenge. Each step is stored, so any
+ * leader can continue.
  */
 export class CertificateKeeper implements Component {
   readonly #deps: KeeperDeps;
   readonly #wakeUp = new WakeUp();
+  /** The reconciles in progress, by name. */
   readonly #reconciles = new Map<string, { readonly isPreview: boolean; readonly done: Promise<void> }>();
-  /** By name, on the monotonic clock: when the next reconcile is due, and before which time there is none. */
-  readonly #next = new Map<string, Partial<Record<'probeAtMs' | 'restUntilMs' | 'failures', number>>>();
+  /** By name, on the monotonic clock: when the next probe is due, and until when to wait after `failures` errors. */
+  readonly #timers = new Map<string, Partial<Record<'probeAtMs' | 'retryAtMs' | 'failures', number>>>();
   /** The names whose last probe has failed. */
-  readonly #failing = new Set<string>();
-  /** Caches, so that the end of one reconcile does not read the records of all names. */
-  #sites: { readonly all: readonly RoutedHost[]; readonly fromMs: number; readonly untilMs: number } | undefined;
+  readonly #failingProbes = new Set<string>();
+  /**
+   * A cache of the probed names, and the period for which it is valid. Without it, the end of each reconcile would read
+   * all records.
+   */
+  #hosts: { readonly all: readonly RoutedHost[]; readonly fromMs: number; readonly untilMs: number } | undefined;
+  /** A cache of the results of `#schedule`. */
   readonly #dueMs = new Map<string, number>();
   #client: { readonly digest: string; readonly client: AcmeClient } | undefined;
 
@@ -102,13 +110,13 @@ export class CertificateKeeper implements Component {
     try {
       await runReconciler(
         () => {
-          this.#sites = undefined;
+          this.#hosts = undefined;
           return {
             tables: ['service', 'task', 'secret', 'resource'],
             filter: concernsCertificates,
             observe: (event) => {
               if (event.table !== 'secret' || OWN_CERTIFICATES.holds(event.object) || DNS_RECORDS.holds(event.object))
-                this.#sites = undefined;
+                this.#hosts = undefined;
               else if (HOST_RECORDS.holds(event.object)) this.#dueMs.delete(HOST_RECORDS.recordIn(event.object).name);
             },
             act: (_pace, isolation) => this.#act(isolation, reconciles.signal),
@@ -120,120 +128,125 @@ export class CertificateKeeper implements Component {
     } finally {
       reconciles.abort(canceled('the orders of certificates'));
       await Promise.all([...this.#reconciles.values()].map(({ done }) => done));
-      this.#next.clear();
-      this.#failing.clear();
+      this.#timers.clear();
+      this.#failingProbes.clear();
       this.#client = undefined;
     }
   }
 
+  /** Starts the reconciles that are due. Returns when the next one is. */
   async #act(isolation: Isolation, signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.#deps;
     const settings = store.view(enabledProxy);
     if (settings === undefined) return undefined;
     const account = store.view((tx) => ACCOUNTS.get(tx, '')) ?? (await this.#createAccount(signal));
-    const { all, untilMs } = await this.#currentSites(signal);
+    const { all, untilMs } = await this.#currentHosts(signal);
     if (!store.view((tx) => proxyAnswers(tx, settings))) {
-      this.#next.clear();
+      this.#timers.clear();
       return undefined;
     }
-    const setting = { settings, account, client: this.#clientFor(settings, account) };
+    const context = { settings, account, client: this.#clientFor(settings, account) };
     const startMs = clock.monotonicMs();
     let wakeAtMs = startMs + untilMs - clock.nowMs();
-    const due: { readonly site: RoutedHost; readonly atMs: number }[] = [];
-    for (const site of all) {
-      if (this.#reconciles.has(site.name)) continue;
+    const due: { readonly host: RoutedHost; readonly atMs: number }[] = [];
+    for (const host of all) {
+      if (this.#reconciles.has(host.name)) continue;
       const atMs =
-        this.#dueMs.get(site.name) ?? isolation.run(site.name, () => this.#schedule(site, setting)) ?? Infinity;
-      if (atMs <= startMs) due.push({ site, atMs });
+        this.#dueMs.get(host.name) ?? isolation.run(host.name, () => this.#schedule(host, context)) ?? Infinity;
+      if (atMs <= startMs) due.push({ host, atMs });
       else wakeAtMs = Math.min(wakeAtMs, atMs);
     }
-    for (const { site } of due.sort((a, b) => a.atMs - b.atMs)) {
-      const { name, isPreview } = site;
+    for (const { host } of due.sort((a, b) => a.atMs - b.atMs)) {
+      const { name, isPreview } = host;
       const running = [...this.#reconciles.values()].filter((other) => other.isPreview === isPreview);
       if (running.length >= RECONCILES_MAX[isPreview ? 'previews' : 'production']) continue;
       // Other names may have used up the account's orders since.
-      const atMs = this.#schedule(site, setting);
+      const atMs = this.#schedule(host, context);
       if (atMs > clock.monotonicMs()) wakeAtMs = Math.min(wakeAtMs, atMs);
-      else this.#reconciles.set(name, { isPreview, done: this.#attempt(site, setting, signal) });
+      else this.#reconciles.set(name, { isPreview, done: this.#reconcileAndReschedule(host, context, signal) });
     }
     return wakeAtMs;
   }
 
-  async #currentSites(signal: AbortSignal) {
+  async #currentHosts(signal: AbortSignal) {
     const nowMs = this.#deps.clock.nowMs();
-    if (this.#sites !== undefined && nowMs >= this.#sites.fromMs && nowMs < this.#sites.untilMs) return this.#sites;
+    if (this.#hosts !== undefined && nowMs >= this.#hosts.fromMs && nowMs < this.#hosts.untilMs) return this.#hosts;
     const routed = this.#deps.store.view((tx) => routedHostsOf(tx, nowMs));
     const all = routed.filter(({ isProbed }) => isProbed);
     await this.#forgetAllBut(routed, signal);
     this.#dueMs.clear();
-    return (this.#sites = { all, fromMs: nowMs, untilMs: Math.min(Math.ceil(nextChangeMs(routed)), nowMs + PROBE_MS) });
+    const untilMs = Math.min(Math.ceil(nextChangeMs(routed)), nowMs + PROBE_MS);
+    this.#hosts = { all, fromMs: nowMs, untilMs };
+    return this.#hosts;
   }
 
   /** Returns the time of the name's next reconcile, on the monotonic clock. */
-  #schedule({ name, isOrdered, isPreview }: RoutedHost, { settings, account }: Setting): number {
+  #schedule({ name, isOrdered, isPreview }: RoutedHost, { settings, account }: OrderContext): number {
     const { clock } = this.#deps;
-    const { probeAtMs = -Infinity, restUntilMs = -Infinity } = this.#next.get(name) ?? {};
+    const { probeAtMs = -Infinity, retryAtMs = -Infinity } = this.#timers.get(name) ?? {};
     const nowMs = clock.nowMs();
     const waitMs = isOrdered ? orderAtMs(this.#recordOf(name), account, settings, nowMs, isPreview) - nowMs : Infinity;
-    const atMs = Math.max(Math.min(probeAtMs, clock.monotonicMs() + waitMs), restUntilMs);
+    const atMs = Math.max(Math.min(probeAtMs, clock.monotonicMs() + waitMs), retryAtMs);
     this.#dueMs.set(name, atMs);
     return atMs;
   }
 
-  #attempt(host: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
-    const [{ clock, log }, { name }] = [this.#deps, host];
-    return this.#reconcile(host, setting, signal)
+  #reconcileAndReschedule(host: RoutedHost, context: OrderContext, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#deps;
+    const { name } = host;
+    return this.#reconcile(host, context, signal)
       .then(() => ({ probeAtMs: clock.monotonicMs() + this.#probePeriodMs(name) }))
       .catch((error: unknown) => {
         if (signal.aborted) return {};
         log.warn({ name, error: errorText(error) }, 'cannot store the state of a host name, will retry');
-        const failures = (this.#next.get(name)?.failures ?? 0) + 1;
-        return { failures, restUntilMs: clock.monotonicMs() + Math.max(REST_MS, noteFailure(log, error, failures)) };
+        const failures = (this.#timers.get(name)?.failures ?? 0) + 1;
+        return { failures, retryAtMs: clock.monotonicMs() + Math.max(RETRY_MS, noteFailure(log, error, failures)) };
       })
       .then((next) => {
         this.#dueMs.delete(name);
-        this.#next.set(name, next);
+        this.#timers.set(name, next);
         this.#reconciles.delete(name);
         // A preview that was removed in the meantime has left its record.
-        if (host.isPreview && !this.#sites?.all.includes(host)) this.#sites = undefined;
+        if (host.isPreview && !this.#hosts?.all.includes(host)) this.#hosts = undefined;
         this.#wakeUp.notify();
       });
   }
 
-  async #reconcile(host: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
+  /** Probes a name, and orders its certificate if that is due. */
+  async #reconcile(host: RoutedHost, context: OrderContext, signal: AbortSignal): Promise<void> {
     const { name, isOrdered, isPreview } = host;
     const { store, clock } = this.#deps;
-    const result = await probeHost(name, setting.account.thumbprint, this.#deps, signal);
-    await this.#change(
+    const result = await probeHost(name, context.account.thumbprint, this.#deps, signal);
+    await this.#updateRecord(
       name,
       (record) => afterProbe(withOwner(record, isPreview, clock.nowMs()), result, clock.nowMs()),
       signal,
     );
     if (!isOrdered) return;
-    await this.#askForWindow(name, setting, signal);
+    await this.#fetchRenewalInfo(name, context, signal);
     const account = store.view((tx) => ACCOUNTS.get(tx, ''));
     const nowMs = clock.nowMs();
-    if (orderAtMs(this.#recordOf(name), account, setting.settings, nowMs, isPreview) <= nowMs)
-      await this.#order(host, setting, signal);
+    if (orderAtMs(this.#recordOf(name), account, context.settings, nowMs, isPreview) <= nowMs)
+      await this.#order(host, context, signal);
   }
 
   #probePeriodMs(name: string): number {
     const { elsewhere } = this.#recordOf(name);
-    this.#failing.delete(name);
+    this.#failingProbes.delete(name);
     if (elsewhere?.disproved !== false) return PROBE_MS;
-    this.#failing.add(name);
+    this.#failingProbes.add(name);
     const backOffMs = Math.min((this.#deps.clock.nowMs() - elsewhere.sinceMs) / 10, REPROBE_MS_MAX);
-    return Math.min(Math.max(backOffMs, REPROBE_MS_MIN, this.#failing.size * REPROBE_MS_PER_NAME), PROBE_MS);
+    return Math.min(Math.max(backOffMs, REPROBE_MS_MIN, this.#failingProbes.size * REPROBE_MS_PER_NAME), PROBE_MS);
   }
 
-  async #order(host: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
+  async #order(host: RoutedHost, context: OrderContext, signal: AbortSignal): Promise<void> {
     const { name } = host;
     const { clock, crypto, log } = this.#deps;
-    const { settings, client } = setting;
+    const { settings, client } = context;
     const directory = settings.acmeDirectory;
     try {
       const { order: begun } = this.#recordOf(name);
-      const order = begun?.directory === directory ? begun : await this.#begin(host, setting, signal);
+      const order = begun?.directory === directory ? begun : await this.#beginOrder(host, context, signal);
       if (order === undefined) return;
       const key = await parsePrivateKey(crypto, order.keyPem, "the order's key");
       const endMs = clock.monotonicMs() + ROUTES_WAIT_MS_MAX;
@@ -254,19 +267,21 @@ export class CertificateKeeper implements Component {
   #endOrder(name: string, end: (record: HostRecord) => HostRecord, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
     const change = (record: HostRecord, tx: WriteTransaction): HostRecord => {
-      const [ended, account, url = ''] = [end(record), ACCOUNTS.get(tx, ''), record.order?.url];
+      const ended = end(record);
+      const account = ACCOUNTS.get(tx, '');
+      const url = record.order?.url ?? '';
       if (ended.order === undefined && account?.previewOrders[url] !== undefined)
         ACCOUNTS.put(tx, random, afterPreviewOrder(account, url, ended.failure ? 'refused' : 'issued', clock.nowMs()));
       return ended;
     };
-    return this.#change(name, change, signal);
+    return this.#updateRecord(name, change, signal);
   }
 
   /**
-   * The CA issues nothing before the order and its key are stored. Returns no order if another preview has taken the
-   * week's last certificate in the meantime.
+   * Creates an order at the CA, and stores it with its key before the CA can issue anything. Returns no order if
+   * another preview has taken the week's last certificate in the meantime.
    */
-  async #begin({ name, isPreview }: RoutedHost, { settings, account, client }: Setting, signal: AbortSignal) {
+  async #beginOrder({ name, isPreview }: RoutedHost, { settings, account, client }: OrderContext, signal: AbortSignal) {
     const { clock, crypto, random } = this.#deps;
     const directory = settings.acmeDirectory;
     const { ordered } = this.#recordOf(name);
@@ -274,16 +289,16 @@ export class CertificateKeeper implements Component {
     const order = create(AcmeOrderSchema, { directory, url, keyPem: keyPem(await generateKey(crypto)) });
     const change = (record: HostRecord, tx: WriteTransaction): HostRecord => {
       const nowMs = clock.nowMs();
-      const spent = afterOrder(ACCOUNTS.get(tx, '') ?? account, nowMs);
-      if (isPreview && previewsWaitUntilMs(spent, nowMs) > 0) return { ...record, order: undefined };
-      ACCOUNTS.put(tx, random, isPreview ? afterPreviewOrder(spent, url, 'begun', nowMs) : spent);
+      const counted = afterOrder(ACCOUNTS.get(tx, '') ?? account, nowMs);
+      if (isPreview && previewsWaitUntilMs(counted, nowMs) > 0) return { ...record, order: undefined };
+      ACCOUNTS.put(tx, random, isPreview ? afterPreviewOrder(counted, url, 'begun', nowMs) : counted);
       return { ...record, order };
     };
-    await this.#change(name, change, signal);
+    await this.#updateRecord(name, change, signal);
     return this.#recordOf(name).order;
   }
 
-  async #askForWindow(name: string, { settings, client }: Setting, signal: AbortSignal): Promise<void> {
+  async #fetchRenewalInfo(name: string, { settings, client }: OrderContext, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
     const { ordered } = this.#recordOf(name);
     if (ordered?.directory !== settings.acmeDirectory || ordered.renewalId === '' || ordered.askAtMs > clock.nowMs())
@@ -294,9 +309,9 @@ export class CertificateKeeper implements Component {
       .catch((error: unknown) => reportBug(this.#deps.log, error));
     const change = (record: HostRecord): HostRecord => ({
       ...record,
-      ordered: record.ordered && afterAsking(record.ordered, window, random.float(), clock.nowMs()),
+      ordered: record.ordered && afterRenewalInfo(record.ordered, window, random.float(), clock.nowMs()),
     });
-    await this.#change(name, change, signal);
+    await this.#updateRecord(name, change, signal);
   }
 
   async #createAccount(signal: AbortSignal): Promise<AcmeAccount> {
@@ -310,18 +325,22 @@ export class CertificateKeeper implements Component {
     return account;
   }
 
+  /**
+   * Drops the timers and the records that no name needs any more. A preview's record becomes production's if that has
+   * taken the name.
+   */
   async #forgetAllBut(routed: readonly RoutedHost[], signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
-    const sites = new Map(routed.map((site) => [site.name, site]));
-    for (const kept of [this.#next, this.#failing])
-      for (const name of kept.keys()) if (!sites.get(name)?.isProbed) kept.delete(name);
+    const hosts = new Map(routed.map((host) => [host.name, host]));
+    for (const kept of [this.#timers, this.#failingProbes])
+      for (const name of kept.keys()) if (!hosts.get(name)?.isProbed) kept.delete(name);
     for (const record of store.view(HOST_RECORDS.all)) {
       const { name, ofPreview } = record;
-      const site = sites.get(name);
-      if (ofPreview && site?.isPreview === false)
-        await this.#change(name, (stored) => ({ ...stored, ofPreview: false }), signal);
-      const isKept = (site !== undefined || !ofPreview) && keptUntilMs(record) > clock.nowMs();
-      if (site?.isProbed || this.#reconciles.has(name) || isKept) continue;
+      const host = hosts.get(name);
+      if (ofPreview && host?.isPreview === false)
+        await this.#updateRecord(name, (stored) => ({ ...stored, ofPreview: false }), signal);
+      const isKept = (host !== undefined || !ofPreview) && keptUntilMs(record) > clock.nowMs();
+      if (host?.isProbed || this.#reconciles.has(name) || isKept) continue;
       await orAborted(
         store.update((tx) => HOST_RECORDS.remove(tx, name)),
         signal,
@@ -329,9 +348,10 @@ export class CertificateKeeper implements Component {
     }
   }
 
+  /** The ACME client, which is kept with its session until the CA's settings change. */
   #clientFor(settings: ProxySettings, account: AcmeAccount): AcmeClient {
     const { acmeDirectory: directory, acmeRoot: roots, email } = settings;
-    const digest = digestOf(settings);
+    const digest = caSettingsDigest(settings);
     if (this.#client?.digest !== digest) {
       this.#client = {
         digest,
@@ -341,12 +361,13 @@ export class CertificateKeeper implements Component {
     return this.#client.client;
   }
 
+  /** The name's stored record, or a new one. */
   #recordOf(name: string): HostRecord {
     const { store, clock } = this.#deps;
     return store.view((tx) => HOST_RECORDS.get(tx, name)) ?? create(HostRecordSchema, { name, sinceMs: clock.nowMs() });
   }
 
-  async #change(
+  async #updateRecord(
     name: string,
     change: (record: HostRecord, tx: WriteTransaction) => HostRecord,
     signal: AbortSignal,

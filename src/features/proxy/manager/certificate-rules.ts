@@ -1,3 +1,4 @@
+// When to order a certificate, and how each result changes a name's record. All functions but `proxyAnswers` are pure.
 import { createHash } from 'node:crypto';
 
 import {
@@ -22,37 +23,45 @@ export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
 export const DAY_MS = 24 * HOUR_MS;
 
-/** So many at once, and then one more after each period. */
-interface Allowance {
+/**
+ * A rate limit of `burst` uses at once, and then one for each period. Its state is one stored time, `refilledMs`, at
+ * which the bucket is full again.
+ */
+interface TokenBucket {
   readonly burst: number;
   readonly periodMs: number;
 }
 
 /** Let's Encrypt allows a name 5 failed validations, and one more every 12 minutes. */
-const REFUSALS: Allowance = { burst: 4, periodMs: 15 * MINUTE_MS };
+const REFUSALS: TokenBucket = { burst: 4, periodMs: 15 * MINUTE_MS };
 /** It allows an account 300 orders, and one more every 36 seconds. */
-const ORDERS: Allowance = { burst: 250, periodMs: 40_000 };
+const ORDERS: TokenBucket = { burst: 250, periodMs: 40_000 };
 
 /** Previews leave production half of these orders, and half of the 50 certificates that a domain gets in a week. */
-const PREVIEW_ORDERS: Allowance = { ...ORDERS, burst: ORDERS.burst / 2 };
+const PREVIEW_ORDERS: TokenBucket = { ...ORDERS, burst: ORDERS.burst / 2 };
 export const PREVIEW_CERTIFICATES_MAX = 25;
 const WEEK_MS = 7 * DAY_MS;
 
 /** A name that seems to lead elsewhere is still ordered after this time, because NAT may hide a node from itself. */
-const BLIND_ORDER_MS = 2 * MINUTE_MS;
-/** The longest limit of Let's Encrypt lasts a week. */
+const ORDER_ANYWAY_MS = 2 * MINUTE_MS;
+/** The longest Retry-After that is obeyed. The longest limit of Let's Encrypt lasts a week. */
 const RETRY_AFTER_MS_MAX = WEEK_MS;
-/** Between two questions for Renewal Information, unless the CA names a time. Source: RFC 9773. */
-const ASK_MS = 6 * HOUR_MS;
+/** How often to ask for Renewal Information, unless the CA names a time. Source: RFC 9773. */
+const RENEWAL_INFO_PERIOD_MS = 6 * HOUR_MS;
 
-/** A task of the proxy runs only once it serves a table, and that has the answer to probes. */
+/** Whether a task of the proxy runs. It then serves a table, and so answers probes. */
 export function proxyAnswers(tx: ReadTransaction, { serviceId }: ProxySettings): boolean {
   return tx
     .find('task', by.service(serviceId))
     .some(({ status, desiredState }) => status?.state === TaskState.RUNNING && desiredState === TaskState.RUNNING);
 }
 
-/** When to begin or continue an order. */
+/** Whether the name's DNS records lead away from the swarm, as far as is known. A certificate from the CA disproves that. */
+export function pointsElsewhere({ elsewhere }: HostRecord): boolean {
+  return elsewhere?.disproved === false;
+}
+
+/** When to begin or continue an order, by the wall clock. */
 export function orderAtMs(
   record: HostRecord,
   account: AcmeAccount | undefined,
@@ -61,27 +70,33 @@ export function orderAtMs(
   isPreview = false,
 ): number {
   const failure = failureOf(record, settings);
-  // A clock that was ahead must not stop all orders.
+  // A failure in the future comes from a clock that was ahead, and must not stop all orders.
   const retryMs = failure === undefined || failure.atMs > nowMs + HOUR_MS ? 0 : retryAtMs(failure, record);
-  if (record.order?.directory === settings.acmeDirectory) return retryMs;
+  const hasOpenOrder = record.order?.directory === settings.acmeDirectory;
+  if (hasOpenOrder) return retryMs;
   const { ordered, elsewhere } = record;
+  const renewalMs = ordered === undefined || isFromFormerCa(ordered, settings) ? 0 : ordered.renewAtMs;
+  const waitsForDns = elsewhere !== undefined && pointsElsewhere(record) && elsewhere.sinceMs <= nowMs;
   return Math.max(
-    ordered === undefined || isFromFormerCa(ordered, settings) ? 0 : ordered.renewAtMs,
+    renewalMs,
     retryMs,
-    elsewhere?.disproved === false && elsewhere.sinceMs <= nowMs ? elsewhere.sinceMs + BLIND_ORDER_MS : 0,
+    waitsForDns ? elsewhere.sinceMs + ORDER_ANYWAY_MS : 0,
     allowedAtMs(REFUSALS, record.refusalsRefilledMs, nowMs),
     allowedAtMs(isPreview ? PREVIEW_ORDERS : ORDERS, account?.ordersRefilledMs ?? 0, nowMs),
     isPreview ? previewsWaitUntilMs(account, nowMs) : 0,
   );
 }
 
-/** Zero unless previews have used up their certificates of the last seven days. */
+/** When previews may order again. Zero unless they have used up their certificates of the last seven days. */
 export function previewsWaitUntilMs(account: AcmeAccount | undefined, nowMs: number): number {
   const timesMs = recentPreviewOrders(account, nowMs).map(([, atMs]) => atMs);
   return timesMs.length < PREVIEW_CERTIFICATES_MAX ? 0 : Math.min(...timesMs) + WEEK_MS;
 }
 
-/** An order counts from its start, and anew from its certificate. One that the CA has refused no longer counts. */
+/**
+ * Counts a preview's order against their weekly limit: from its start, and anew once it is issued. A refused order no
+ * longer counts.
+ */
 export function afterPreviewOrder(
   account: AcmeAccount,
   url: string,
@@ -96,13 +111,19 @@ function recentPreviewOrders(account: AcmeAccount | undefined, nowMs: number): r
   return Object.entries(account?.previewOrders ?? {}).filter(([, atMs]) => Math.abs(nowMs - atMs) < WEEK_MS);
 }
 
-/** What production has stored stays its own while a preview has the name. Returns the same record if nothing changes. */
+/**
+ * Sets `ofPreview`, which has a record deleted with its route. A record that production still needs stays production's
+ * while a preview has the name. Returns the same record if nothing changes.
+ */
 export function withOwner(record: HostRecord, isPreview: boolean, nowMs: number): HostRecord {
   const ofPreview = isPreview && (record.ofPreview || keptUntilMs(record) <= nowMs);
   return ofPreview === record.ofPreview ? record : { ...record, ofPreview };
 }
 
-/** A staging CA replaces no certificate before its time, because browsers do not trust it. */
+/**
+ * Whether a certificate must be replaced because the CA has changed. A change to a staging CA does not count, because
+ * browsers do not trust it.
+ */
 export function isFromFormerCa({ directory }: OrderedCertificate, { acmeDirectory }: ProxySettings): boolean {
   return directory !== acmeDirectory && !isStaging(acmeDirectory);
 }
@@ -113,41 +134,46 @@ export function isStaging(directory: string): boolean {
 
 /** The last failure, unless the user has changed the settings since. */
 export function failureOf({ failure }: HostRecord, settings: ProxySettings): OrderFailure | undefined {
-  return failure && failure.settings === digestOf(settings) ? failure : undefined;
+  return failure && failure.settings === caSettingsDigest(settings) ? failure : undefined;
 }
 
-export const digestOf = cached(({ acmeDirectory, acmeRoot, email }: ProxySettings) =>
+/** Changes with the settings that can make an order fail. */
+export const caSettingsDigest = cached(({ acmeDirectory, acmeRoot, email }: ProxySettings) =>
   createHash('sha256').update(`${acmeDirectory}\n${email}\n${acmeRoot}`).digest('base64url'),
 );
 
-/** Waits half as long as the failures have lasted. Only refusals count against the CA's limits. */
-function retryAtMs({ refused, sinceMs, atMs, retryAfterMs }: OrderFailure, { elsewhere }: HostRecord): number {
-  const shortestMs = elsewhere?.disproved === false ? HOUR_MS : MINUTE_MS;
-  const [minMs, maxMs] = refused ? [shortestMs, DAY_MS] : [10_000, 15 * MINUTE_MS];
-  return Math.max(atMs + Math.min(Math.max((atMs - sinceMs) / 2, minMs), maxMs), retryAfterMs);
+/** The back-off after a failure: half as long as the failures have lasted. It is longer after refusals, which count against the CA's limits. */
+function retryAtMs({ refused, sinceMs, atMs, retryAfterMs }: OrderFailure, record: HostRecord): number {
+  const afterRefusal = { minMs: pointsElsewhere(record) ? HOUR_MS : MINUTE_MS, maxMs: DAY_MS };
+  const { minMs, maxMs } = refused ? afterRefusal : { minMs: 10_000, maxMs: 15 * MINUTE_MS };
+  const backOffMs = Math.min(Math.max((atMs - sinceMs) / 2, minMs), maxMs);
+  return Math.max(atMs + backOffMs, retryAfterMs);
 }
 
 export function afterFailure(record: HostRecord, error: AcmeError, settings: ProxySettings, nowMs: number): HostRecord {
   const before = failureOf(record, settings);
   const refused = error.kind !== 'unusable';
   const failure = create(OrderFailureSchema, {
-    settings: digestOf(settings),
+    settings: caSettingsDigest(settings),
     refused,
     error: error.message,
     sinceMs: before?.refused === refused ? Math.min(before.sinceMs, nowMs) : nowMs,
     atMs: nowMs,
     retryAfterMs: nowMs + Math.min(error.waitMs, RETRY_AFTER_MS_MAX),
   });
-  // A CA that fails for so long may be unable to finish just this order.
-  if (error.kind !== 'refused')
-    return { ...record, failure, ...(nowMs - failure.sinceMs > DAY_MS && { order: undefined }) };
-  const refusalsRefilledMs = spent(REFUSALS, record.refusalsRefilledMs, nowMs);
+  if (error.kind !== 'refused') {
+    // The order is kept, but only for a day: the CA may be unable to finish just this one.
+    const isGivenUp = nowMs - failure.sinceMs > DAY_MS;
+    return { ...record, failure, ...(isGivenUp && { order: undefined }) };
+  }
+  const refusalsRefilledMs = refilledAfterUse(REFUSALS, record.refusalsRefilledMs, nowMs);
   const elsewhere = record.elsewhere && { ...record.elsewhere, disproved: false };
   return { ...record, failure, order: undefined, refusalsRefilledMs, elsewhere };
 }
 
+/** Counts a new order against the account's limit. */
 export function afterOrder(account: AcmeAccount, nowMs: number): AcmeAccount {
-  return { ...account, ordersRefilledMs: spent(ORDERS, account.ordersRefilledMs, nowMs) };
+  return { ...account, ordersRefilledMs: refilledAfterUse(ORDERS, account.ordersRefilledMs, nowMs) };
 }
 
 export function afterIssue(
@@ -159,7 +185,7 @@ export function afterIssue(
   const lifeMs = notAfterMs - notBeforeMs;
   // The second time keeps a leader whose clock is far ahead from ordering without end.
   const renewAtMs = Math.max(notBeforeMs + (lifeMs * 2) / 3, nowMs + lifeMs / 10);
-  const ordered = create(OrderedCertificateSchema, { ...issued, renewAtMs, askAtMs: nowMs + ASK_MS });
+  const ordered = create(OrderedCertificateSchema, { ...issued, renewAtMs, askAtMs: nowMs + RENEWAL_INFO_PERIOD_MS });
   const elsewhere = record.elsewhere && { ...record.elsewhere, disproved: !record.elsewhere.partly };
   return { ...record, ordered, order: undefined, failure: undefined, elsewhere };
 }
@@ -168,24 +194,25 @@ export function afterIssue(
  * Moves the renewal into the window that the CA suggests, but not into the certificate's last tenth.
  * @param chance in [0, 1).
  */
-export function afterAsking(
+export function afterRenewalInfo(
   ordered: OrderedCertificate,
   window: { readonly startMs: number; readonly endMs: number; readonly waitMs: number } | undefined,
   chance: number,
   nowMs: number,
 ): OrderedCertificate {
-  const askAtMs = nowMs + Math.min(Math.max(window?.waitMs || ASK_MS, HOUR_MS), DAY_MS);
+  const askAtMs = nowMs + Math.min(Math.max(window?.waitMs || RENEWAL_INFO_PERIOD_MS, HOUR_MS), DAY_MS);
   if (window === undefined || ordered.certificate === undefined || ordered.renewAtMs <= nowMs)
     return { ...ordered, askAtMs };
   const chosenMs = window.startMs + chance * (window.endMs - window.startMs);
   return { ...ordered, askAtMs, renewAtMs: Math.max(nowMs, Math.min(chosenMs, lastTenthMs(ordered.certificate))) };
 }
 
+/** When the last tenth of the certificate's lifetime begins. */
 export function lastTenthMs({ notBeforeMs, notAfterMs }: SiteCertificate): number {
   return notAfterMs - (notAfterMs - notBeforeMs) / 10;
 }
 
-/** Returns the same record if the probe has shown nothing new. */
+/** The record with a probe's result. Returns the same record if the probe has shown nothing new. */
 export function afterProbe(record: HostRecord, result: ProbeResult, nowMs: number): HostRecord {
   const { elsewhere: before, failure } = record;
   if (result.kind !== 'elsewhere') {
@@ -202,7 +229,7 @@ export function afterProbe(record: HostRecord, result: ProbeResult, nowMs: numbe
   return { ...record, elsewhere, ...(mayBeCorrected && { failure: { ...failure, atMs: 0 } }) };
 }
 
-/** The allowances and the CA's Retry-After still hold. */
+/** Ends the wait after a failure. The rate limits and the CA's Retry-After still hold. */
 export function withoutBackOff(record: HostRecord, nowMs: number): HostRecord {
   const { failure } = record;
   return {
@@ -212,21 +239,24 @@ export function withoutBackOff(record: HostRecord, nowMs: number): HostRecord {
   };
 }
 
-/** A name without a route keeps its record while a return would profit from it, or would have to wait. */
+/**
+ * Until when a name without a route keeps its record: while its certificate or its order could be used again, or a
+ * limit of the CA still applies to it.
+ */
 export function keptUntilMs({ ordered, order, failure, refusalsRefilledMs, sinceMs }: HostRecord): number {
   const orderMs = order === undefined ? 0 : (ordered?.renewAtMs ?? sinceMs) + RETRY_AFTER_MS_MAX;
   return Math.max(ordered?.certificate?.notAfterMs ?? 0, failure?.retryAfterMs ?? 0, refusalsRefilledMs, orderMs);
 }
 
-function allowedAtMs(allowance: Allowance, refilledMs: number, nowMs: number): number {
-  return believed(allowance, refilledMs, nowMs) - (allowance.burst - 1) * allowance.periodMs;
+function allowedAtMs(bucket: TokenBucket, refilledMs: number, nowMs: number): number {
+  return plausibleRefilledMs(bucket, refilledMs, nowMs) - (bucket.burst - 1) * bucket.periodMs;
 }
 
-function spent(allowance: Allowance, refilledMs: number, nowMs: number): number {
-  return Math.max(believed(allowance, refilledMs, nowMs), nowMs) + allowance.periodMs;
+function refilledAfterUse(bucket: TokenBucket, refilledMs: number, nowMs: number): number {
+  return Math.max(plausibleRefilledMs(bucket, refilledMs, nowMs), nowMs) + bucket.periodMs;
 }
 
-/** A time beyond what spending can reach comes from a clock that was ahead. */
-function believed({ burst, periodMs }: Allowance, refilledMs: number, nowMs: number): number {
+/** The stored time, or 0 if it is later than any use could have made it. It then comes from a clock that was ahead. */
+function plausibleRefilledMs({ burst, periodMs }: TokenBucket, refilledMs: number, nowMs: number): number {
   return refilledMs > nowMs + 2 * burst * periodMs ? 0 : refilledMs;
 }

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 
 import { signCertificate } from '../../../sim/acme-ca.test-helper.js';
 import { HTTPS_LABEL } from '../model/index.js';
-import { siteProblem } from './certificate-findings.js';
+import { hostProblem } from './certificate-findings.js';
 import { DAY_MS, MINUTE_MS } from './certificate-rules.js';
 import { CertificateWorld, SHOP, withShop } from './certificate-world.test-helper.js';
 import { routedHostsOf } from './served-certificates.js';
@@ -74,7 +74,8 @@ describe('certificate add', () => {
 
   it('refuses a certificate without host names, and warns of a missing intermediate', async () => {
     const world = new CertificateWorld();
-    const [nameless, { leaf, key }] = [await bought(world, []), await bought(world)];
+    const nameless = await bought(world, []);
+    const { leaf, key } = await bought(world);
     expect((await add(world, nameless.chain, nameless.key)).err).toContain('has no host name');
     expect(await add(world, leaf, key)).toMatchObject({ code: 0, err: expect.stringContaining('its issuer, Middle') });
   });
@@ -124,7 +125,7 @@ describe('an own certificate', () => {
     expect(await world.pass(DAY_MS)).toEqual(['critical certificate-expires']);
     const nowMs = world.clock.nowMs();
     expect(
-      world.store.view((tx) => routedHostsOf(tx, nowMs).map((site) => siteProblem(tx, site, nowMs))).join(),
+      world.store.view((tx) => routedHostsOf(tx, nowMs).map((host) => hostProblem(tx, host, nowMs))).join(),
     ).toContain('its certificate expired');
     world.ca.dns = undefined;
     expect([await world.pass(DAY_MS), world.issuers()]).toEqual([[], ['ca.test']]);

@@ -1,3 +1,4 @@
+// The calls behind `swarmctl certificate`.
 import {
   create,
   HostRecordSchema,
@@ -16,12 +17,12 @@ import { ACCOUNTS, DNS_RECORDS, HOST_RECORDS, OWN_CERTIFICATES } from '../model/
 import { coversName, enabledProxy, hostName } from '../model/index.js';
 import { ownCertificateIn } from './certificate-files.js';
 import type { KeeperDeps } from './certificate-keeper.js';
-import { failureOf, orderAtMs, withoutBackOff, withOwner } from './certificate-rules.js';
+import { failureOf, orderAtMs, pointsElsewhere, withoutBackOff, withOwner } from './certificate-rules.js';
 import { orderByDns } from './dns-settings.js';
 import { servedCertificates, shadowedBy, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
-/** Each routed name is compared with all of them. */
-const OWN_MAX = 500;
+/** The limit exists because each routed name is compared with all of them. */
+const OWN_CERTIFICATES_MAX = 500;
 
 type ServiceDeps = Pick<KeeperDeps, 'store' | 'clock' | 'random' | 'crypto'>;
 
@@ -41,25 +42,27 @@ export function certificateService(deps: ServiceDeps): BoundService {
   });
 }
 
+/** Stores a user's certificate, and removes those whose names it covers completely. */
 function add(tx: WriteTransaction, certificate: SiteCertificate, { random }: ServiceDeps): void {
   for (const { id, names } of OWN_CERTIFICATES.all(tx)) {
     if (names.every((name) => certificate.names.includes(name))) OWN_CERTIFICATES.remove(tx, id);
   }
-  if (OWN_CERTIFICATES.all(tx).length >= OWN_MAX) {
-    const text = `at most ${OWN_MAX} own certificates are allowed; remove one: swarmctl certificate rm ID`;
+  if (OWN_CERTIFICATES.all(tx).length >= OWN_CERTIFICATES_MAX) {
+    const text = `at most ${OWN_CERTIFICATES_MAX} own certificates are allowed; remove one: swarmctl certificate rm ID`;
     throw new SwarmError(Code.RESOURCE_EXHAUSTED, text);
   }
   OWN_CERTIFICATES.put(tx, random, certificate);
 }
 
+/** Warns where Traefik may serve an older certificate instead of a newer one, and the added one is either of them. */
 function overlapWarnings(tx: ReadTransaction, added: SiteCertificate, nowMs: number): readonly string[] {
-  const sites = routedHostsOf(tx, nowMs);
-  return servedCertificates(sites, nowMs).flatMap((older) => {
-    const shadowed = shadowedBy(older, sites).filter(({ certificate }) =>
+  const hosts = routedHostsOf(tx, nowMs);
+  return servedCertificates(hosts, nowMs).flatMap((older) => {
+    const shadowed = shadowedBy(older, hosts).filter(({ certificate }) =>
       [older.id, certificate?.id].includes(added.id),
     );
     if (shadowed.length === 0) return [];
-    const needing = listOf(sites.flatMap(({ name, certificate }) => (certificate?.id === older.id ? name : [])));
+    const needing = listOf(hosts.flatMap(({ name, certificate }) => (certificate?.id === older.id ? name : [])));
     return (
       `the proxy may serve certificate ${older.id} for ${listOf(shadowed.map(({ name }) => name))} until it expires, ` +
       `because it is still needed for ${needing}: to prevent that, add a newer certificate for ${needing}`
@@ -72,7 +75,7 @@ function remove(tx: WriteTransaction, name: string, deps: ServiceDeps): { id: st
   const nowMs = deps.clock.nowMs();
   const byDns = DNS_RECORDS.get(tx, name);
   if (byDns !== undefined) {
-    const warnings = withdraw(tx, byDns.ordered?.certificate, () => DNS_RECORDS.remove(tx, name), deps);
+    const warnings = removeServed(tx, byDns.ordered?.certificate, () => DNS_RECORDS.remove(tx, name), deps);
     return { id: name, warnings };
   }
   if (own === undefined) return removeOrdered(tx, name, nowMs);
@@ -81,11 +84,14 @@ function remove(tx: WriteTransaction, name: string, deps: ServiceDeps): { id: st
       `several certificates have the name ${name}; give one id: ${listOf([own, ...others].map(({ id }) => id))}`,
     );
   }
-  return { id: own.id, warnings: withdraw(tx, own, () => OWN_CERTIFICATES.remove(tx, own.id), deps) };
+  return { id: own.id, warnings: removeServed(tx, own, () => OWN_CERTIFICATES.remove(tx, own.id), deps) };
 }
 
-/** Returns warnings about the names that are left without another certificate. */
-function withdraw(
+/**
+ * Removes a certificate that the proxy may be serving. Returns warnings about the names that are left without another
+ * one.
+ */
+function removeServed(
   tx: WriteTransaction,
   certificate: SiteCertificate | undefined,
   removeRecord: () => void,
@@ -93,25 +99,25 @@ function withdraw(
 ): string[] {
   const nowMs = deps.clock.nowMs();
   const served = new Set(
-    routedHostsOf(tx, nowMs).flatMap((site) => (site.certificate?.id === certificate?.id ? site.name : [])),
+    routedHostsOf(tx, nowMs).flatMap((host) => (host.certificate?.id === certificate?.id ? host.name : [])),
   );
   removeRecord();
   if (certificate === undefined) return [];
-  const getsAnother = (site: RoutedHost): boolean => site.isOrdered || site.dnsName !== undefined;
-  const bare = routedHostsOf(tx, nowMs).filter(
-    (site) => served.has(site.name) && (site.certificate?.notAfterMs ?? 0) <= nowMs,
+  const getsAnother = (host: RoutedHost): boolean => host.isOrdered || host.dnsName !== undefined;
+  const uncovered = routedHostsOf(tx, nowMs).filter(
+    (host) => served.has(host.name) && (host.certificate?.notAfterMs ?? 0) <= nowMs,
   );
-  for (const site of bare) if (getsAnother(site)) handOver(tx, site, certificate, deps);
-  return [...Map.groupBy(bare, getsAnother)].map(([isOrdered, same]) => {
-    const names = listOf(same.map((site) => site.name));
+  for (const host of uncovered) if (getsAnother(host)) keepUntilReplaced(tx, host, certificate, deps);
+  return [...Map.groupBy(uncovered, getsAnother)].map(([isOrdered, same]) => {
+    const names = listOf(same.map((host) => host.name));
     return isOrdered
       ? `it is served for ${names} until the CA has issued a certificate`
       : `add another certificate for ${names}`;
   });
 }
 
-/** The name keeps a certificate while the first one is ordered. */
-function handOver(
+/** Copies a removed certificate into the name's record, so that it is served until an order has succeeded. */
+function keepUntilReplaced(
   tx: WriteTransaction,
   { name, isPreview }: RoutedHost,
   certificate: SiteCertificate,
@@ -125,7 +131,7 @@ function handOver(
 function removeOrdered(tx: WriteTransaction, name: string, nowMs: number): { id: string; warnings: string[] } {
   const needsIt = ({ isOrdered, dnsName }: RoutedHost): boolean =>
     isOrdered || (dnsName !== undefined && DNS_RECORDS.get(tx, dnsName)?.ordered === undefined);
-  if (routedHostsOf(tx, nowMs).some((site) => site.name === name && needsIt(site))) {
+  if (routedHostsOf(tx, nowMs).some((host) => host.name === name && needsIt(host))) {
     const command = commandLine(argv`swarmctl certificate renew ${name}`);
     throw refusal(
       `a route needs the certificate for ${name}; remove the name from its label, or get a new one: ${command}`,
@@ -142,9 +148,9 @@ function removeOrdered(tx: WriteTransaction, name: string, nowMs: number): { id:
 }
 
 function renew(tx: WriteTransaction, name: string, { clock, random }: ServiceDeps): { id: string } {
-  const site = routedHostsOf(tx, clock.nowMs()).find((each) => each.name === name);
-  const byDns = enabledProxy(tx)?.acmeDirectory ? DNS_RECORDS.get(tx, site?.dnsName ?? name) : undefined;
-  if (byDns === undefined && !site?.isOrdered) {
+  const host = routedHostsOf(tx, clock.nowMs()).find((each) => each.name === name);
+  const byDns = enabledProxy(tx)?.acmeDirectory ? DNS_RECORDS.get(tx, host?.dnsName ?? name) : undefined;
+  if (byDns === undefined && !host?.isOrdered) {
     const text = `the swarm orders no certificate for ${JSON.stringify(name)}: that needs a route with HTTPS, a CA, and no own certificate for the name; see swarmctl certificate ls`;
     throw refusal(text);
   }
@@ -164,41 +170,42 @@ function listed(tx: ReadTransaction, nowMs: number): ListedCertificate[] {
   const routed = routedHostsOf(tx, nowMs);
   const own = OWN_CERTIFICATES.all(tx).map((certificate) => {
     const { id, names } = certificate;
-    return { id, names, own: true, used: routed.some((site) => site.own?.id === id), ...factsOf(certificate) };
+    return { id, names, own: true, used: routed.some((host) => host.own?.id === id), ...issuerAndExpiry(certificate) };
   });
   const progressOf = (record: HostRecord | undefined, isPreview = false) => {
     if (record === undefined || !settings?.acmeDirectory) return undefined;
     const atMs = orderAtMs(record, ACCOUNTS.get(tx, ''), settings, nowMs, isPreview);
-    const dns = record.elsewhere?.disproved === false ? 'DNS for this name does not point to this swarm' : '';
+    const dns = pointsElsewhere(record) ? 'DNS for this name does not point to this swarm' : '';
     return {
       nextOrderAt: timestampFromMs(Math.ceil(Math.max(nowMs, atMs))),
       lastError: failureOf(record, settings)?.error ?? dns,
     };
   };
-  const sites = new Map(routed.map((site) => [site.name, site]));
+  const hosts = new Map(routed.map((host) => [host.name, host]));
   const wanted = routed.flatMap(({ name, isOrdered }) => (isOrdered ? name : []));
   const kept = HOST_RECORDS.all(tx).flatMap(({ name, ordered }) => (ordered === undefined ? [] : name));
   const byHttp = [...new Set([...wanted, ...kept])].map((name) => {
-    const [record, site] = [HOST_RECORDS.get(tx, name), sites.get(name)];
+    const record = HOST_RECORDS.get(tx, name);
+    const host = hosts.get(name);
     const certificate = record?.ordered?.certificate;
-    const used = site?.isHttps === true && site.certificate === certificate;
+    const used = host?.isHttps === true && host.certificate === certificate;
     return {
       id: name,
       names: [name],
       used,
-      ...factsOf(certificate),
-      ...(site?.isOrdered && progressOf(record, site.isPreview)),
+      ...issuerAndExpiry(certificate),
+      ...(host?.isOrdered && progressOf(record, host.isPreview)),
     };
   });
   const byDns = DNS_RECORDS.all(tx).map((record) => {
     const { name, dns, ordered } = record;
-    const used = routed.some((site) => site.isHttps && !site.own && coversName(name, site.name));
+    const used = routed.some((host) => host.isHttps && !host.own && coversName(name, host.name));
     return {
       id: name,
       names: [name],
       used,
       dnsProvider: dns?.provider ?? '',
-      ...factsOf(ordered?.certificate),
+      ...issuerAndExpiry(ordered?.certificate),
       ...progressOf(record),
     };
   });
@@ -207,6 +214,6 @@ function listed(tx: ReadTransaction, nowMs: number): ListedCertificate[] {
     .sort((a, b) => compareTexts(a.names.join(), b.names.join()));
 }
 
-function factsOf(certificate: SiteCertificate | undefined) {
+function issuerAndExpiry(certificate: SiteCertificate | undefined) {
   return certificate && { issuer: certificate.issuer, expiresAt: timestampFromMs(certificate.notAfterMs) };
 }

@@ -35,18 +35,18 @@ import { afterFailure, afterIssue, afterOrder, MINUTE_MS, orderAtMs } from './ce
 import { legoFailure, legoScript, legoTask } from './lego.js';
 
 const JOB_NAME = 'swarmkit-lego';
-/** lego waits up to an hour for its slowest providers. */
+/** The timeout of a job. lego waits up to an hour for its slowest providers. */
 const JOB_MINUTES_MAX = 90;
 const POLL_MS = 1_000;
-/** Renewals are due by the wall clock, which may be set. */
+/** The longest sleep. Renewals are due by the wall clock, which may be set in the meantime. */
 const WAIT_MS_MAX = 5 * MINUTE_MS;
-/** After an election, the job's node must connect again before its log can be read. */
+/** The waits before each attempt to read a job's log. After an election, its node must first connect again. */
 const LOG_WAITS_MS = [0, 1_000, 4_000, 10_000, 15_000, 30_000];
 
 interface DnsOrderDeps extends LeaderJobDeps {
   readonly log: FeatureLog;
   readonly crypto: WebCrypto;
-  /** Of the leader. */
+  /** The leader's own node, which runs the jobs if it can. */
   readonly nodeId: string;
   readonly connectLogs: () => RpcClient<typeof Logs>;
 }
@@ -76,23 +76,26 @@ export class DnsOrders implements Component {
         signal,
       );
     }
-    const [records, settings] = [store.view(DNS_RECORDS.all), store.view(enabledProxy)];
-    const open = records.find(({ order }) => order !== undefined);
-    if (open?.order !== undefined) {
-      if (open.order.directory === settings?.acmeDirectory) await this.#follow(open, open.order, settings, signal);
-      else await this.#change(open, () => ({ ...open, order: undefined }), signal);
+    const records = store.view(DNS_RECORDS.all);
+    const settings = store.view(enabledProxy);
+    const inProgress = records.find(({ order }) => order !== undefined);
+    if (inProgress?.order !== undefined) {
+      if (inProgress.order.directory === settings?.acmeDirectory)
+        await this.#takeResult(inProgress, inProgress.order, settings, signal);
+      else await this.#updateRecord(inProgress, () => ({ ...inProgress, order: undefined }), signal);
       return clock.monotonicMs() + POLL_MS;
     }
-    const [account, nowMs] = [store.view((tx) => ACCOUNTS.get(tx, '')), clock.nowMs()];
+    const account = store.view((tx) => ACCOUNTS.get(tx, ''));
+    const nowMs = clock.nowMs();
     if (!settings?.acmeDirectory || account === undefined) return undefined;
     const waitMs = (record: HostRecord): number => orderAtMs(record, account, settings, nowMs) - nowMs;
     const [next] = records.sort((a, b) => waitMs(a) - waitMs(b));
     if (next === undefined) return undefined;
-    if (waitMs(next) <= 0) await this.#begin(next, settings, signal);
+    if (waitMs(next) <= 0) await this.#startJob(next, settings, signal);
     return clock.monotonicMs() + Math.min(Math.max(waitMs(next), POLL_MS), WAIT_MS_MAX);
   }
 
-  async #begin(record: HostRecord, settings: ProxySettings, signal: AbortSignal): Promise<void> {
+  async #startJob(record: HostRecord, settings: ProxySettings, signal: AbortSignal): Promise<void> {
     const { store, clock, crypto, random } = this.deps;
     const { name, dns } = record;
     const node = store.view((tx) => jobNode(tx, this.deps.nodeId));
@@ -103,7 +106,8 @@ export class DnsOrders implements Component {
     const key = await generateKey(crypto);
     const csrPem = pemText('CERTIFICATE REQUEST', await createCsrFor(crypto, key, name));
     const begin = (tx: WriteTransaction): HostRecord => {
-      const [account, suffix] = [ACCOUNTS.get(tx, ''), newId(random)];
+      const account = ACCOUNTS.get(tx, '');
+      const suffix = newId(random);
       if (account === undefined || dns === undefined) throw new Error(`the order of ${name} lacks its settings`);
       ACCOUNTS.put(tx, random, afterOrder(account, clock.nowMs()));
       LEGO_SCRIPTS.put(tx, random, suffix, legoScript({ name, dns, csrPem, accountKeyPem: account.keyPem }, settings));
@@ -112,10 +116,11 @@ export class DnsOrders implements Component {
       const order = { directory: settings.acmeDirectory, keyPem: keyPem(key), jobId, nodeId: node.id };
       return { ...record, order: create(AcmeOrderSchema, order) };
     };
-    await this.#change(record, begin, signal);
+    await this.#updateRecord(record, begin, signal);
   }
 
-  async #follow(record: HostRecord, order: AcmeOrder, settings: ProxySettings, signal: AbortSignal): Promise<void> {
+  /** Stores the certificate or the failure, if the order's job has ended. */
+  async #takeResult(record: HostRecord, order: AcmeOrder, settings: ProxySettings, signal: AbortSignal): Promise<void> {
     const { store, clock, crypto, log } = this.deps;
     try {
       const task = store.view((tx) => exitedTask(tx, order, clock.nowMs()));
@@ -124,7 +129,7 @@ export class DnsOrders implements Component {
       if (!isComplete(task)) throw legoFailure(output) ?? jobFailure(task);
       const key = await parsePrivateKey(crypto, order.keyPem, "the order's key");
       const issued = { directory: order.directory, ...issuedFor(record.name, output, key) };
-      await this.#change(record, () => afterIssue(record, issued, clock.nowMs()), signal);
+      await this.#updateRecord(record, () => afterIssue(record, issued, clock.nowMs()), signal);
       log.info({ name: record.name }, 'got a certificate');
     } catch (error) {
       if (!(error instanceof AcmeError)) throw error;
@@ -148,7 +153,7 @@ export class DnsOrders implements Component {
 
   async #fail(record: HostRecord, error: AcmeError, settings: ProxySettings, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
-    await this.#change(
+    await this.#updateRecord(
       record,
       () => ({ ...afterFailure(record, error, settings, clock.nowMs()), order: undefined }),
       signal,
@@ -156,8 +161,8 @@ export class DnsOrders implements Component {
     log.warn({ name: record.name, error: error.message }, 'cannot get a certificate, will retry');
   }
 
-  /** Does nothing if an admin has changed the record since it was read. */
-  #change(read: HostRecord, change: (tx: WriteTransaction) => HostRecord, signal: AbortSignal): Promise<void> {
+  /** Changes a record, unless an admin has changed it since it was read. */
+  #updateRecord(read: HostRecord, change: (tx: WriteTransaction) => HostRecord, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const written = this.deps.store.update((tx) => {
       if (DNS_RECORDS.get(tx, read.name) === read) DNS_RECORDS.put(tx, this.deps.random, change(tx));
@@ -173,7 +178,8 @@ function concernsOrders({ table, object }: ObjectEvent): boolean {
 
 /** The job's task once its container has exited. Throws an AcmeError if that will not happen. */
 function exitedTask(tx: ReadTransaction, { jobId, nodeId }: AcmeOrder, nowMs: number): Task | undefined {
-  const [job, task] = [tx.get('service', jobId), endedTask(tx, jobId, nodeId, nowMs)];
+  const job = tx.get('service', jobId);
+  const task = endedTask(tx, jobId, nodeId, nowMs);
   if (job === undefined || task === 'removed') throw new AcmeError("lego's job was removed", 'unusable');
   if (task === undefined && nowMs - createdMs(job) > JOB_MINUTES_MAX * MINUTE_MS)
     throw new AcmeError(`lego's job has not ended within ${JOB_MINUTES_MAX} minutes`, 'limited');
@@ -187,12 +193,12 @@ function jobFailure(task: Task): AcmeError {
 
 /** The jobs and scripts that belong to no open order. */
 function leftovers(tx: ReadTransaction): readonly (readonly ['service' | 'secret', string])[] {
-  const open = new Set(DNS_RECORDS.all(tx).map(({ order }) => order?.jobId));
+  const jobIds = new Set(DNS_RECORDS.all(tx).map(({ order }) => order?.jobId));
   return LEGO_SCRIPTS.all(tx).flatMap((id) => {
     const job = tx
       .find('service', by.namePrefix(JOB_NAME))
       .find(({ spec }) => containerOfSpec(spec?.task)?.secrets[0]?.secretId === id);
     if (job === undefined) return [['secret', id] as const];
-    return open.has(job.id) ? [] : [['service', job.id] as const, ['secret', id] as const];
+    return jobIds.has(job.id) ? [] : [['service', job.id] as const, ['secret', id] as const];
   });
 }

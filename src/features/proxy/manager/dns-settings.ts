@@ -1,3 +1,4 @@
+// What `swarmctl certificate order` checks and stores.
 import { isIP } from 'node:net';
 
 import { equals } from '@bufbuild/protobuf';
@@ -20,7 +21,7 @@ import { enabledProxy, hostName } from '../model/index.js';
 import { withoutBackOff } from './certificate-rules.js';
 import { isLegoProvider, LEGO_IMAGE, LEGO_VERSION } from './lego-providers.js';
 
-/** They are ordered one at a time. */
+/** The limit exists because the names are ordered one at a time. */
 const NAMES_MAX = 100;
 const VARIABLES_BYTES_MAX = 32 * 1024;
 

@@ -1,3 +1,4 @@
+// What `swarmctl proxy enable` and `proxy disable` check and write.
 import {
   create,
   hasRolledItselfBack,
@@ -74,10 +75,10 @@ export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, c
   if (old === undefined && tx.find('service', by.name(PROXY_NAME)).length > 0) {
     throw refusal(`another service has the name ${PROXY_NAME}, which the proxy needs: remove or rename it`);
   }
-  const unplaced = checkNodes(tx, wanted, old);
+  const placementWarnings = checkNodes(tx, wanted, old);
   const nodes = tx.find('node', by.all());
   const keepsPaths = managersWithOlderRoutes(nodes).length === 0;
-  const settings = { ...(request.isUpgrade && old ? wanted : withNetwork(tx, wanted, context)), keepsPaths };
+  const settings = { ...(request.isUpgrade && old ? wanted : ensureNetwork(tx, wanted, context)), keepsPaths };
   const hasOlderNodes = nodes.some((node) => hasAbility(node, SINCE_0_11) && !hasAbility(node, SINCE_0_13));
   const spec = proxyServiceSpec({ ...settings, image: image ?? settings.image }, hasOlderNodes);
   const { id: serviceId } = writeProxy(tx, old, withRollback(spec, old), context);
@@ -88,7 +89,7 @@ export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, c
   return {
     serviceId,
     warnings: [
-      ...unplaced,
+      ...placementWarnings,
       ...trustWarnings(settings),
       ...(removal ? [moved] : []),
       ...attachAll(tx, settings, context),
@@ -123,6 +124,7 @@ export function disableProxy(tx: WriteTransaction, force: boolean, context: Chan
   removeService(tx, context, service);
 }
 
+/** The stored or default settings, with the fields that the request names. Throws InvalidArgument for a wrong value. */
 export function requestedSettings(
   stored: ProxySettings | undefined,
   { settings, fields }: EnableProxyRequest,
@@ -150,14 +152,14 @@ function problemIn(settings: ProxySettings): string | undefined {
   if (acmeRoot !== '' && (!acmeRoot.includes('-----BEGIN CERTIFICATE-----') || acmeRoot.includes('PRIVATE KEY'))) {
     return '--acme-root: must be a file with certificates in PEM, and no key';
   }
-  const odd = trustedProxies.find((text) => (parseSubnet(text) ?? parseIp(text)) === undefined);
-  if (odd !== undefined)
-    return `--trusted-proxies ${JSON.stringify(odd)}: must be an address or a subnet, such as 192.0.2.0/24`;
-  const balancer = settings.proxyProtocol.find(
+  const wrongProxy = trustedProxies.find((text) => (parseSubnet(text) ?? parseIp(text)) === undefined);
+  if (wrongProxy !== undefined)
+    return `--trusted-proxies ${JSON.stringify(wrongProxy)}: must be an address or a subnet, such as 192.0.2.0/24`;
+  const wrongBalancer = settings.proxyProtocol.find(
     (text) => text.includes(':') || (parseSubnet(text) ?? parseIp(text)) === undefined,
   );
-  if (balancer !== undefined) {
-    return `--proxy-protocol ${JSON.stringify(balancer)}: must be the IPv4 address or subnet of a load balancer, such as 192.0.2.0/24`;
+  if (wrongBalancer !== undefined) {
+    return `--proxy-protocol ${JSON.stringify(wrongBalancer)}: must be the IPv4 address or subnet of a load balancer, such as 192.0.2.0/24`;
   }
   if (settings.subnet !== '' && !(/^[\d.]+\/(1[6-9]|2[0-4])$/.test(settings.subnet) && parseSubnet(settings.subnet))) {
     return '--subnet: must be an IPv4 subnet with a prefix length from 16 to 24, such as 10.200.0.0/20';
@@ -174,7 +176,10 @@ function trustWarnings({ proxyProtocol, trustedProxies }: ProxySettings): readon
   ];
 }
 
-/** A global service leaves the excluded nodes at once. Constraints that the proxy has already only get a warning. */
+/**
+ * Refuses new constraints that no available node meets, because a global service leaves the excluded nodes at once.
+ * Constraints that the proxy already has only get a warning.
+ */
 function checkNodes(tx: WriteTransaction, { constraints }: ProxySettings, old: Service | undefined): readonly string[] {
   const parsed = parseConstraints(constraints);
   const serving = new Set(
@@ -184,14 +189,13 @@ function checkNodes(tx: WriteTransaction, { constraints }: ProxySettings, old: S
         .filter(isRunnable)
         .map(({ nodeId }) => nodeId),
   );
-  const meeting = tx.find('node', by.all()).filter((node) => nodeMatches(parsed, node));
+  const matchingNodes = tx.find('node', by.all()).filter((node) => nodeMatches(parsed, node));
   const canServe = (node: Node): boolean =>
     serving.has(node.id) || (!isDown(node) && node.spec?.availability === NodeSpec_Availability.ACTIVE);
-  if (constraints.length === 0 || meeting.some(canServe)) return [];
-  const [lack, remedy] =
-    meeting.length === 0
-      ? ['no node meets it', 'label or add a node first']
-      : ['the nodes that meet it are down, drained or paused', 'bring one back first'];
+  if (constraints.length === 0 || matchingNodes.some(canServe)) return [];
+  const isUnmatched = matchingNodes.length === 0;
+  const lack = isUnmatched ? 'no node meets it' : 'the nodes that meet it are down, drained or paused';
+  const remedy = isUnmatched ? 'label or add a node first' : 'bring one back first';
   const problem =
     `--constraint ${constraints.join()}: ${lack}, so the proxy can serve no site: ` +
     `${remedy}, correct the constraint, or remove it with --constraint none`;
@@ -199,25 +203,32 @@ function checkNodes(tx: WriteTransaction, { constraints }: ProxySettings, old: S
   throw refusal(problem);
 }
 
-/** Networks cannot change, so the proxy gets a new one for another subnet, or once the swarm encrypts. */
-function withNetwork(tx: WriteTransaction, settings: ProxySettings, context: ChangeContext): ProxySettings {
-  const present = tx.get('network', settings.networkId);
+/**
+ * Creates the proxy's network if it needs one. Networks cannot change, so it gets a new one for another subnet, or once
+ * the swarm encrypts.
+ */
+function ensureNetwork(tx: WriteTransaction, settings: ProxySettings, context: ChangeContext): ProxySettings {
+  const current = tx.get('network', settings.networkId);
   const { subnet } = settings;
-  const isSafe = present && (isEncryptedNetwork(present) || !encryptsByDefault(tx.find('cluster', by.all())[0]));
-  if (isSafe && (subnet === '' || subnetsOf(present).includes(subnet))) return settings;
-  const rival = tx
+  const isEncryptedEnough =
+    current && (isEncryptedNetwork(current) || !encryptsByDefault(tx.find('cluster', by.all())[0]));
+  if (isEncryptedEnough && (subnet === '' || subnetsOf(current).includes(subnet))) return settings;
+  const overlapping = tx
     .find('network', by.all())
     .find((network) => subnetsOf(network).some((other) => overlap(subnet, other)));
-  if (rival !== undefined) {
+  if (overlapping !== undefined) {
     throw refusal(
-      `--subnet ${subnet}: the proxy's new network would overlap network ${nameOf(rival)}: choose another subnet`,
+      `--subnet ${subnet}: the proxy's new network would overlap network ${nameOf(overlapping)}: choose another subnet`,
     );
   }
   let name = PROXY_NAME;
   for (let number = 2; tx.find('network', by.name(name)).length > 0; number++) name = `${PROXY_NAME}-${number}`;
   const spec = create(NetworkSpecSchema, {
     annotations: { name },
-    driverConfig: { name: OVERLAY_DRIVER, options: isSafe ? { ...present.spec?.driverConfig?.options } : {} },
+    driverConfig: {
+      name: OVERLAY_DRIVER,
+      options: isEncryptedEnough ? { ...current.spec?.driverConfig?.options } : {},
+    },
     ...(subnet !== '' && { ipam: { configs: [{ subnet }] } }),
   });
   const formerNetworkIds = [...settings.formerNetworkIds, settings.networkId].filter(Boolean);
@@ -230,13 +241,17 @@ function subnetsOf({ ipam, spec }: Network): readonly string[] {
 
 function overlap(one: string, other: string): boolean {
   const holds = (outer: string, inner: string): boolean => {
-    const [subnet, address] = [parseSubnet(outer), parseIp(inner.split('/')[0] ?? '')];
+    const subnet = parseSubnet(outer);
+    const address = parseIp(inner.split('/')[0] ?? '');
     return subnet !== undefined && address !== undefined && subnetContains(subnet, address);
   };
   return holds(one, other) || holds(other, one);
 }
 
-/** A failed update goes back, unless the routes and the other services already rely on its new network or ports. */
+/**
+ * Makes a failed update roll back, unless the network or the ports change: the routes and the other services already
+ * rely on the new ones.
+ */
 function withRollback(spec: ServiceSpec, old: Service | undefined): ServiceSpec {
   const keepsNetwork = serviceNetworks(old?.spec)[0]?.target === serviceNetworks(spec)[0]?.target;
   if (!keepsNetwork || !sameEndpointSpec(old?.spec?.endpoint, spec.endpoint)) return spec;

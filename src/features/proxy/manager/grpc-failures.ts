@@ -1,11 +1,13 @@
-// Traefik counts a gRPC call by the header Grpc-Status, which neither a successful call nor its own 502 has. An error
-// page adds that header to failures.
+// Makes failed gRPC calls countable. Traefik counts a call by its header Grpc-Status, which neither a successful call
+// nor Traefik's own 502 has. So an error page adds that header to 502, 503 and 504.
 import { Code } from '../../../base/index.js';
 import { STATUS_ADDRESS } from '../model/traefik.js';
 
-/** It reaches the loopback device, and no other request to the status entry point has this host. */
+/**
+ * The host of the error page. It reaches the loopback device, and no other request to the status entry point has it.
+ */
 const HOST = '0.0.0.0';
-/** Above the routers of checks, because the request for an error page has the client's headers. */
+/** Above the routers of URL checks, because the request for an error page has the client's headers. */
 const PRIORITY = 2_000;
 const NAME = 'grpc-failure';
 
@@ -38,9 +40,12 @@ export interface Router {
   readonly tls?: object;
 }
 
-/** Takes the gRPC calls of a router. A nested path is at least two characters longer, and so still comes first. */
+/**
+ * A copy of a router that takes its gRPC calls, and has the error page. Its priority is higher by one. The router of a
+ * nested path still comes first, because its path is at least two characters longer.
+ */
 export function grpcRouter([name, router]: [string, Router]): [string, Router] {
   const { rule, priority, middlewares = [] } = router;
-  const own = { rule: `${rule} && HeaderRegexp(\`Content-Type\`, \`^application/grpc\`)`, priority: priority + 1 };
-  return [`${name}-grpc`, { ...router, ...own, middlewares: [...middlewares, NAME] }];
+  const forGrpc = { rule: `${rule} && HeaderRegexp(\`Content-Type\`, \`^application/grpc\`)`, priority: priority + 1 };
+  return [`${name}-grpc`, { ...router, ...forGrpc, middlewares: [...middlewares, NAME] }];
 }

@@ -1,3 +1,4 @@
+// The probe, which the manual calls the DNS check: whether a name's addresses lead to this swarm's proxies.
 import {
   Code,
   isSwarmError,
@@ -16,13 +17,19 @@ export const PROBE_PREFIX = 'swarmkit-probe-';
 const TIMEOUT_MS = 5_000;
 const ADDRESSES_MAX = 32;
 
-/** Users choose the names, so these are never asked: the leader itself, and links with a cloud's metadata. */
-const UNASKED =
+/**
+ * The addresses that are never probed, because users choose the names: the leader itself, and a cloud's metadata
+ * service.
+ */
+const SKIPPED_SUBNETS =
   '0.0.0.0/8 127.0.0.0/8 169.254.0.0/16 100.100.100.200/32 224.0.0.0/3 ::/127 fe80::/10 fd00:ec2::/32 ff00::/8'
     .split(' ')
     .flatMap((text) => parseSubnet(text) ?? []);
 
-/** `here`: no address that could be asked has failed. `unknown`: DNS has not answered. */
+/**
+ * `here`: no address that could be asked has failed. `unknown`: DNS has not answered. `elsewhere`: these addresses do
+ * not answer as the proxy does, or the name has none; `partly` means that others do.
+ */
 export type ProbeResult =
   | { readonly kind: 'here' | 'unknown' }
   | { readonly kind: 'elsewhere'; readonly addresses: string[]; readonly partly: boolean };
@@ -58,10 +65,13 @@ export async function probeHost(
 
 function mayBeAsked(text: string): boolean {
   const address = parseIp(text);
-  return address !== undefined && !UNASKED.some((subnet) => subnetContains(subnet, address));
+  return address !== undefined && !SKIPPED_SUBNETS.some((subnet) => subnetContains(subnet, address));
 }
 
-/** Undefined if the leader cannot ask, as without IPv6. */
+/**
+ * Whether the address answers a challenge as our proxy does. Undefined if the leader has no route to it, as without
+ * IPv6.
+ */
 async function answersAt(
   address: string,
   name: string,

@@ -8,7 +8,10 @@ import { LEGO_IMAGE } from './lego-providers.js';
 
 /** What lego calls an account without an address. */
 const NO_EMAIL = 'noemail@example.com';
-/** Shorter values, such as `true` or `120`, are no keys, and occur in other text. */
+/**
+ * The shortest value that is hidden in the log. Shorter ones, such as `true` or `120`, are no keys, and occur in other
+ * text.
+ */
 const HIDDEN_LENGTH_MIN = 6;
 const LOG_TIME = /^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d /m;
 /** The entry that lego logs before it sleeps and repeats a request. The duration is the CA's Retry-After. */
@@ -32,7 +35,7 @@ interface LegoOrder {
   readonly accountKeyPem: string;
 }
 
-/** The secret holds the script, so the spec shows nothing about the order. */
+/** The task of lego's job. It runs the script in the secret, so its spec shows nothing about the order. */
 export function legoTask({ image }: DnsChallenge, secretId: string, secretName: string): TaskSpec {
   const target = { case: 'file', value: { name: 'lego', uid: '0', gid: '0', mode: 0o444 } } as const;
   const value = {
@@ -43,13 +46,14 @@ export function legoTask({ image }: DnsChallenge, secretId: string, secretName: 
   return create(TaskSpecSchema, { runtime: { case: 'container', value } });
 }
 
-/** Prints lego's log and then the chain, or fails. It keeps its files in memory. */
+/** The shell script of one order. It prints lego's log and then the chain, or fails. It keeps its files in memory. */
 export function legoScript(
   { name, dns, csrPem, accountKeyPem }: LegoOrder,
   { acmeDirectory, acmeRoot, email }: ProxySettings,
 ): string {
   const variables = providerVariables(dns.variables);
-  const [server, user] = [new URL(acmeDirectory), email || NO_EMAIL];
+  const server = new URL(acmeDirectory);
+  const user = email || NO_EMAIL;
   const keys = `accounts/${server.host.replaceAll(':', '_')}/${user}/keys`;
   const files = {
     // With this key, lego gets the swarm's account from the CA. Older releases read only SEC 1.
@@ -78,7 +82,10 @@ export function legoScript(
   ].join('\n');
 }
 
-/** The last entry of the log has the reason, unless lego was killed. Only the CA's refusals count against its limits. */
+/**
+ * The error in the last entry of lego's log. Undefined if there is none, as when lego was killed. Only the CA's own
+ * errors count as `refused`.
+ */
 export function legoFailure(log: string): AcmeError | undefined {
   const entries = log.split(LOG_TIME);
   const last = entries.at(-1) ?? '';
@@ -98,7 +105,10 @@ export function legoFailure(log: string): AcmeError | undefined {
   return new AcmeError(`lego says: ${reason}`, reason.includes('urn:ietf:params:acme:error') ? 'refused' : 'limited');
 }
 
-/** Some providers quote their key in errors, for example in a URL. sed puts the variable's name in its place. */
+/**
+ * The sed commands that replace each value by its variable's name. Some providers quote their key in errors, for
+ * example in a URL.
+ */
 function hidingCommands(variables: ReturnType<typeof providerVariables>): string {
   return variables
     .flatMap(([name, value]) => {

@@ -13,7 +13,7 @@ import { within, type Clock } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import type { ReadTransaction, Store } from '../../../store/index.js';
 import type { WatchedSite } from './watched-site.js';
-import { runningTasks } from './table.js';
+import { runningTasks } from './routed-tasks.js';
 
 const LOG_LINES = 3n;
 const LOG_TIMEOUT_MS = 3_000;
@@ -39,7 +39,10 @@ export interface DownSite {
   readonly sinceMs: number;
 }
 
-/** One outage for each service. It keeps its start and its cause, and quotes the log again when the status changes. */
+/**
+ * One outage for each service with sites that are down. A stored outage keeps its start and its cause. It quotes the
+ * log again when the status changes, or the quoted task has ended.
+ */
 export function outagesOf(
   down: readonly DownSite[],
   stored: readonly Outage[],
@@ -53,8 +56,8 @@ export function outagesOf(
     const known = stored.find((outage) => outage.serviceId === serviceId);
     const tasks = store.view((tx) => runningTasks(tx, serviceId));
     const [task] = tasks;
-    if (known?.status === status && (task === undefined || tasks.some(({ id }) => id === known.taskId)))
-      return { ...known, routeIds };
+    const isQuoteCurrent = task === undefined || tasks.some(({ id }) => id === known?.taskId);
+    if (known?.status === status && isQuoteCurrent) return { ...known, routeIds };
     const since = known?.since ?? timestampFromMs(Math.round(sinceMs));
     const change = known?.change ?? store.view((tx) => changes.before(tx, site.service, sinceMs));
     const log = task === undefined ? '' : await endOfLog(task, deps, signal);
@@ -63,7 +66,7 @@ export function outagesOf(
   return Promise.all(outages);
 }
 
-/** Empty if it cannot be read, as with some log drivers. */
+/** The last lines of a task's log, with its variables masked. Empty if the log cannot be read, as with some drivers. */
 async function endOfLog(task: Task, { clock, connectLogs }: OutageDeps, signal: AbortSignal): Promise<string> {
   const request = { selector: { taskIds: [task.id] }, options: { follow: false, tail: -LOG_LINES - 1n } };
   const lines = new Set<string>();

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { ACCOUNTS, HOST_RECORDS } from '../model/certificates.js';
-import { siteProblem } from './certificate-findings.js';
+import { hostProblem } from './certificate-findings.js';
 import { DAY_MS, MINUTE_MS } from './certificate-rules.js';
 import { NODES, SHOP, STRANGER, withShop, type CertificateWorld } from './certificate-world.test-helper.js';
 import { routedHostsOf } from './served-certificates.js';
@@ -38,10 +38,11 @@ it('gives previews 25 certificates in seven days, also after they and their lead
   world.changeLeader();
   world.clock.jump(7 * DAY_MS - 10 * MINUTE_MS);
   await preview(world, [PR]);
-  const [command, nowMs] = ["swarmctl certificate order '*.preview.example.org'", world.clock.nowMs()];
+  const command = "swarmctl certificate order '*.preview.example.org'";
+  const nowMs = world.clock.nowMs();
   expect(world.findings()).toMatchObject([{ subject: PR, why: expect.stringContaining('their 25 certificates') }]);
   expect(JSON.stringify(world.findings())).toContain(command);
-  const problems = world.store.view((tx) => routedHostsOf(tx, nowMs).map((site) => siteProblem(tx, site, nowMs)));
+  const problems = world.store.view((tx) => routedHostsOf(tx, nowMs).map((host) => hostProblem(tx, host, nowMs)));
   expect(problems).toEqual([expect.stringContaining(command), '']);
 
   world.dns.set('blog.example.org', NODES);

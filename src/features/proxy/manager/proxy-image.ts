@@ -48,13 +48,14 @@ export async function resolveImage(
     .map(({ id }) => id);
   const query = create(InventoryQuerySchema, { nodeIds, image, registryAuth: (await loginFor(image, signal)) ?? '' });
   const answers = nodeIds.length === 0 ? [] : await inventory.list(query, signal);
-  const [[first], failed] = [answers, answers.find(({ imageDigest }) => imageDigest === '')];
+  const [first] = answers;
+  const failed = answers.find(({ imageDigest }) => imageDigest === '');
   if (first !== undefined && failed === undefined) return { image: `${image}@${first.imageDigest}`, warnings: [] };
-  const present = store.view((tx) => imageOfSpec(tx.get('service', serviceId)?.spec?.task));
+  const currentImage = store.view((tx) => imageOfSpec(tx.get('service', serviceId)?.spec?.task));
   const isEarlierDefault =
-    !isGiven && image === wanted.defaultImage && referenceIn(present)?.path === referenceIn(image)?.path;
+    !isGiven && image === wanted.defaultImage && referenceIn(currentImage)?.path === referenceIn(image)?.path;
   return {
-    image: isEarlierDefault || isImageOf(present, plainName(image)) ? present : image,
+    image: isEarlierDefault || isImageOf(currentImage, plainName(image)) ? currentImage : image,
     warnings: failed?.unanswered
       ? [
           `Traefik may lack updates, because ${failed.hostname} cannot look up ${image} in its registry: ${failed.unanswered}`,

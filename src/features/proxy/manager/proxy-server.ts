@@ -46,41 +46,46 @@ import {
 import { SITES_KIND } from '../model/site-states.js';
 import { serviceKey } from '../model/traefik-balancers.js';
 import { refusedPortText } from '../model/url-checks.js';
-import { siteProblem } from './certificate-findings.js';
+import { hostProblem } from './certificate-findings.js';
 import { checkProxyPorts, disableProxy, enableProxy, requestedSettings } from './enable.js';
 import { resolveImage, type ImageDeps } from './proxy-image.js';
 import { nextChangeMs, routedHostsOf } from './served-certificates.js';
 import { countersNote, outageProblem } from './site-findings.js';
 import { SiteWatch, type SiteDeps } from './site-watch.js';
-import { runningTasks, tableOf, type Table } from './table.js';
-import { relabelled } from './task-ports.js';
+import { tableOf, type Table } from './table.js';
+import { relabelled, runningTasks } from './routed-tasks.js';
 
-/** How long a trouble lasts before it is stored. A refusal is then in two reports of each node. */
+/**
+ * How long a symptom lasts before it is stored, and so becomes a finding: a proxy that is behind the current table, or
+ * a backend that refuses connections. The latter is then in two reports of each node.
+ */
 const GRACE_MS = { behind: 60_000, refusing: 20_000 };
-const TROUBLE_POLL_MS = 5_000;
-/** Certificates expire by the wall clock, which may be set. */
+const SYMPTOM_POLL_MS = 5_000;
+/** The longest sleep. Certificates expire by the wall clock, which may be set in the meantime. */
 const EXPIRY_WAIT_MS_MAX = 60 * 60_000;
 
-/** Well below the limit of a message. */
+/** The characters of the routes file in one message, well below gRPC's limit. */
 const PART_LENGTH = 2 ** 20;
 
-/** Well below the limit of a transaction. Their events bring the next ones. */
+/** The tasks to relabel in one transaction, well below its limit. Their events start the next pass. */
 const RELABELLED_MAX = 20;
 
-type Trouble = keyof typeof GRACE_MS;
+type Symptom = keyof typeof GRACE_MS;
 
 /** Serves the proxy's calls. On the leader, it sends the table to the nodes and stores what they say about it. */
 export class ProxyServer implements Component {
   readonly sites: SiteWatch;
   #table: Table | undefined;
-  /** The proxy's own service and the routed ones. */
+  /** The ids of the proxy's own service and of the routed ones. */
   #serviceIds = new Set<string>();
-  /** The ordered names that all running proxies have confirmed. */
-  #challenged = new Set<string>();
+  /** The names whose ACME challenges all running proxies are known to answer. */
+  #answeredNames = new Set<string>();
+  /** Wakes each stream that sends the table to a node. */
   readonly #followers = new Set<WakeUp>();
   readonly #wakeUp = new WakeUp();
-  /** By node id. */
+  /** The last report of each node, by its id. */
   readonly #reports = new Map<string, ReportRoutesRequest>();
+  /** When each symptom began: by node id for `behind`, and by backend for `refusing`. */
   readonly #sinceMs = { behind: new Map<string, number>(), refusing: new Map<string, number>() };
 
   constructor(private readonly deps: ReconcilerDeps & ChangeContext & SiteDeps & ImageDeps) {
@@ -92,11 +97,11 @@ export class ProxyServer implements Component {
     const { deps } = this;
     return bindService(SwarmProxy, {
       enableProxy: async (request, { signal }) => {
-        const doubts = await checkProxyPorts(deps.store, request, (query) => deps.inventory.list(query, signal));
+        const portWarnings = await checkProxyPorts(deps.store, request, (query) => deps.inventory.list(query, signal));
         const wanted = requestedSettings(deps.store.view(storedSettings), request);
         const resolved = await resolveImage(wanted, request.fields.includes('image'), deps, signal);
         const { serviceId, warnings } = await deps.store.update((tx) => enableProxy(tx, request, deps, resolved.image));
-        return { serviceId, warnings: [...doubts, ...resolved.warnings, ...warnings] };
+        return { serviceId, warnings: [...portWarnings, ...resolved.warnings, ...warnings] };
       },
       disableProxy: ({ force }) => deps.store.update((tx) => disableProxy(tx, force, deps)).then(() => ({})),
       readProxy: async ({ historyOf }) => ({
@@ -120,7 +125,7 @@ export class ProxyServer implements Component {
   }
 
   answersChallenges(name: string): boolean {
-    return this.#challenged.has(name);
+    return this.#answeredNames.has(name);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -134,7 +139,7 @@ export class ProxyServer implements Component {
       await runReconciler(() => reconciler, { ...this.deps, wakeUp: this.#wakeUp }, signal);
     } finally {
       this.#table = undefined;
-      for (const kept of [this.#reports, this.#challenged, ...Object.values(this.#sinceMs)]) kept.clear();
+      for (const kept of [this.#reports, this.#answeredNames, ...Object.values(this.#sinceMs)]) kept.clear();
     }
   }
 
@@ -157,15 +162,15 @@ export class ProxyServer implements Component {
     const state = store.view((tx) => this.#stateOf(tx, table));
     if (!equals(ProxyStateSchema, state, store.view(proxyState)))
       await store.update((tx) => putState(tx, random, state));
-    const isTroubled = Object.values(this.#sinceMs).some(({ size }) => size > 0);
+    const hasSymptoms = Object.values(this.#sinceMs).some(({ size }) => size > 0);
     const waitMs = Math.min(
-      isTroubled ? TROUBLE_POLL_MS : EXPIRY_WAIT_MS_MAX,
-      nextChangeMs(table.sites) - clock.nowMs(),
+      hasSymptoms ? SYMPTOM_POLL_MS : EXPIRY_WAIT_MS_MAX,
+      nextChangeMs(table.hosts) - clock.nowMs(),
     );
     return clock.monotonicMs() + Math.ceil(waitMs);
   }
 
-  /** See `protected_service_id` in proxy.proto. */
+  /** Hides the proxy from older leaders while a site has basic auth; see {@link putSettings}. */
   async #protectFromOlderLeaders(): Promise<void> {
     const { store, random } = this.deps;
     const changed = (tx: ReadTransaction) => {
@@ -182,7 +187,7 @@ export class ProxyServer implements Component {
     });
   }
 
-  #stateOf(tx: ReadTransaction, { routes, sites, version, balancers }: Table): ProxyState {
+  #stateOf(tx: ReadTransaction, { routes, hosts, version, balancers }: Table): ProxyState {
     const stored = proxyState(tx);
     const nodeIds = proxyNodeIds(tx);
     const reports = nodeIds.flatMap((id) => this.#reports.get(id) ?? []);
@@ -196,9 +201,9 @@ export class ProxyServer implements Component {
       .filter((route) => !hasOtherPort(route))
       .map(({ backend }) => backend);
     const behind = nodeIds.filter((id) => this.#reports.get(id)?.version !== version);
-    const ordered = sites.flatMap(({ name, isOrdered }) => (isOrdered ? name : []));
+    const ordered = hosts.flatMap(({ name, isOrdered }) => (isOrdered ? name : []));
     const isConfirmed = nodeIds.length > 0 && behind.length === 0;
-    this.#challenged = new Set(ordered.filter((name) => isConfirmed || this.#challenged.has(name)));
+    this.#answeredNames = new Set(ordered.filter((name) => isConfirmed || this.#answeredNames.has(name)));
     const held = routes.filter(({ problem }) => problem === '');
     return create(ProxyStateSchema, {
       holders: Object.fromEntries(held.map((route) => [routeKey(route), route.service.id])),
@@ -207,34 +212,37 @@ export class ProxyServer implements Component {
     });
   }
 
-  /** Notes since when these have the trouble, and returns those that have had it for long enough. */
-  #lasting(trouble: Trouble, keys: readonly string[], stored: ProxyState): ProxyState[Trouble] {
-    const [nowMs, before] = [this.deps.clock.nowMs(), this.#sinceMs[trouble]];
-    const sinceMs = (key: string): number => before.get(key) ?? (msFromTimestamp(stored[trouble][key]) || nowMs);
-    this.#sinceMs[trouble] = new Map(keys.map((key) => [key, sinceMs(key)]));
-    const lasting = keys.filter((key) => nowMs - sinceMs(key) >= GRACE_MS[trouble]);
+  /**
+   * Notes since when these nodes or backends have had the symptom, and returns those that are past its grace period.
+   */
+  #lasting(symptom: Symptom, keys: readonly string[], stored: ProxyState): ProxyState[Symptom] {
+    const nowMs = this.deps.clock.nowMs();
+    const before = this.#sinceMs[symptom];
+    const sinceMs = (key: string): number => before.get(key) ?? (msFromTimestamp(stored[symptom][key]) || nowMs);
+    this.#sinceMs[symptom] = new Map(keys.map((key) => [key, sinceMs(key)]));
+    const lasting = keys.filter((key) => nowMs - sinceMs(key) >= GRACE_MS[symptom]);
     return Object.fromEntries(lasting.map((key) => [key, timestampFromMs(sinceMs(key))]));
   }
 
-  /** Findings wait until a trouble has lasted. This tells it at once. */
+  /** The answer to `proxy status`. Unlike the findings, it shows a symptom at once. */
   #status(tx: ReadTransaction) {
     const nowMs = this.deps.clock.nowMs();
-    const [settings, table] = [enabledProxy(tx), tableOf(tx, nowMs)];
+    const settings = enabledProxy(tx);
+    const table = tableOf(tx, nowMs);
     if (settings === undefined || table === undefined) return {};
-    const ofNames = new Map(
-      routedHostsOf(tx, nowMs, table.routes).map((site) => [site.name, siteProblem(tx, site, nowMs)]),
+    const hostProblems = new Map(
+      routedHostsOf(tx, nowMs, table.routes).map((host) => [host.name, hostProblem(tx, host, nowMs)]),
     );
-    const ofPort = ({ backend, port }: Route): string =>
+    const portProblem = ({ backend, port }: Route): string =>
       this.#sinceMs.refusing.has(backend) ? refusedPortText(port) : '';
+    const serviceProblem = (route: Route): string =>
+      route.redirectTo ? '' : authProblem(tx, route) || portProblem(route) || outageProblem(tx, route);
     const routes = table.routes.map((route) => ({
       url: urlOf(route, settings),
       service: nameOf(route.service),
       stack: stackOf(route.service.spec) ?? '',
       port: route.port,
-      problem:
-        route.problem ||
-        (!route.redirectTo && (authProblem(tx, route) || ofPort(route) || outageProblem(tx, route))) ||
-        (ofNames.get(route.name) ?? ''),
+      problem: route.problem || serviceProblem(route) || (hostProblems.get(route.name) ?? ''),
       redirectTo: route.redirectTo ? urlOf({ ...route, name: route.redirectTo }, settings) : '',
       hasAuth: !route.redirectTo && authSecretName(route.service.spec) !== '',
       recent: this.sites.recentRequests(route),
@@ -246,11 +254,13 @@ export class ProxyServer implements Component {
         traefikVersion: this.#reports.get(node.id)?.traefikVersion ?? '',
         isCurrent: this.#reports.get(node.id)?.version === table.version,
       }));
-    const own = tx.get('service', settings.serviceId);
-    const [image, isRolledBack] = [imageOfSpec(own?.spec?.task), own !== undefined && hasRolledItselfBack(own)];
+    const proxyService = tx.get('service', settings.serviceId);
+    const image = imageOfSpec(proxyService?.spec?.task);
+    const isRolledBack = proxyService !== undefined && hasRolledItselfBack(proxyService);
     return { settings, image, isRolledBack, routes, nodes: nodes.sort((a, b) => a.name.localeCompare(b.name)) };
   }
 
+  /** Sends the table to a node, and again after each change. */
   async *#follow(context: CallContext) {
     const wakeUp = new WakeUp();
     this.#followers.add(wakeUp);
@@ -261,10 +271,8 @@ export class ProxyServer implements Component {
         if (!table || (table.text === sent?.text && isDeepStrictEqual(table.balancers, sent.balancers))) continue;
         const { text, version, balancers } = table;
         for (let at = 0; at < text.length; at += PART_LENGTH) {
-          yield {
-            text: text.slice(at, at + PART_LENGTH),
-            ...(at + PART_LENGTH >= text.length && { version, balancers }),
-          };
+          const isLast = at + PART_LENGTH >= text.length;
+          yield { text: text.slice(at, at + PART_LENGTH), ...(isLast && { version, balancers }) };
         }
         sent = table;
       }
@@ -298,7 +306,10 @@ function authProblem(tx: ReadTransaction, { service }: Route): string {
     : (auth.warning ?? '');
 }
 
-/** Probes and orders write often, and only a new certificate changes the table. */
+/**
+ * Whether the event is a step of a probe or an order that brings no new certificate. These are frequent, and leave the
+ * table as it is.
+ */
 function isOrderProgress(event: ObjectEvent): boolean {
   if (event.table !== 'secret') return false;
   if (ACCOUNTS.holds(event.object)) return event.kind === 'update';

@@ -24,20 +24,24 @@ import {
   STATUS_ADDRESS,
 } from '../model/traefik.js';
 
-/** In the container. Above 1023, because Traefik does not run as root. */
+/** The ports in the container. They are above 1023, because Traefik does not run as root. */
 const PORTS = { http: 8080, https: 8443 };
 
 /** Traefik's own limit of 60 s for a whole request ends slow uploads. */
 const READ_TIMEOUT = '1h';
 
-/** After its stop signal, Traefik would drop a connection whose first request is still on its way. */
+/**
+ * How long Traefik keeps accepting after its stop signal. Otherwise it drops a connection whose first request is still
+ * on its way.
+ */
 const ACCEPT_GRACE = '2s';
 
-/** Traefik then lets requests finish for 10 s. */
+/** Covers ACCEPT_GRACE, and the 10 s for which Traefik then lets requests finish. */
 const STOP_GRACE_MS = 15_000;
 
 export function proxyServiceSpec(settings: ProxySettings, hasOlderNodes = false): ServiceSpec {
-  // A node writes its own plugin when it creates a task. So this changes with the plugin, and after the last upgrade.
+  // A node writes the plugin of its own release when it creates a task. This variable replaces the tasks when the
+  // plugin changes, and again once the last older node has been upgraded.
   const env = [`PLUGIN_VERSION=${hash('sha256', JSON.stringify([PLUGIN_FILES, hasOlderNodes])).slice(0, 12)}`];
   const update = { parallelism: 1n, order: UpdateConfig_UpdateOrder.START_FIRST, monitor: durationFromMs(1_000) };
   const port = (publishedPort: number, targetPort: number) => ({

@@ -13,44 +13,48 @@ import {
   routeKey,
   routesOf,
   storedSettings,
+  type Route,
 } from '../model/index.js';
 
 const ENABLE = argv`swarmctl proxy enable`;
 
+/** The findings about routes that are not served, locked or refused, and about proxies that lack the current table. */
 export function routeFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   if (storedSettings(tx) === undefined) return [];
   if (enabledProxy(tx) === undefined) return labelledServices(tx).flatMap((service) => withoutProxy(service, nowMs));
-  const { behind, refusing } = proxyState(tx);
-  const ofNodes = Object.entries(behind).flatMap(([nodeId, since]): Finding[] => {
+  const ofNodes = Object.entries(proxyState(tx).behind).flatMap(([nodeId, since]): Finding[] => {
     const node = tx.get('node', nodeId);
     return node === undefined ? [] : [proxyBehind(nodeName(node), nodeId, msFromTimestamp(since))];
   });
-  const ofRoutes = routesOf(tx).flatMap((route): Finding[] => {
-    const { service, port, backend, problem } = route;
-    if (problem !== '') {
-      const steps = remedy(`correct its label ${HOST_LABEL}`, 'or, if that is right, attach it:', ENABLE);
-      return [{ ...notRouted(service, routeKey(route), problem, nowMs), ...steps }];
-    }
-    if (route.redirectTo !== undefined) return [];
-    const authProblem = basicAuthOf(tx, service.spec)?.problem;
-    if (authProblem) return [locked(service, routeKey(route), authProblem)];
-    if (!(backend in refusing)) return [];
-    return [
-      {
-        ...about(service, `host-refused:${nameOf(service)}:${port}`),
-        code: 'host-refused',
-        what: `${nameOf(service)} refuses connections to port ${port}, so ${routeKey(route)} answers 502`,
-        why: 'its tasks run, but nothing listens on that port, or only on 127.0.0.1',
-        ...remedy(
-          `put the container's port into the label ${HOST_LABEL}, as in ${route.name}:8080, and let the program listen on 0.0.0.0`,
-          'its log may name the port:',
-          argv`docker service logs ${nameOf(service)}`,
-        ),
-        sinceMs: msFromTimestamp(refusing[backend]),
-      },
-    ];
-  });
-  return [...ofNodes, ...new Map(ofRoutes.toReversed().map((finding) => [finding.id, finding])).values()];
+  const ofRoutes = routesOf(tx).flatMap((route) => routeFinding(tx, route, nowMs) ?? []);
+  // Several routes of a service can have the same finding. The first one's is kept.
+  const byId = new Map(ofRoutes.toReversed().map((finding) => [finding.id, finding]));
+  return [...ofNodes, ...byId.values()];
+}
+
+function routeFinding(tx: ReadTransaction, route: Route, nowMs: number): Finding | undefined {
+  const { service, port, backend, problem } = route;
+  if (problem !== '') {
+    const steps = remedy(`correct its label ${HOST_LABEL}`, 'or, if that is right, attach it:', ENABLE);
+    return { ...notRouted(service, routeKey(route), problem, nowMs), ...steps };
+  }
+  if (route.redirectTo !== undefined) return undefined;
+  const authProblem = basicAuthOf(tx, service.spec)?.problem;
+  if (authProblem) return locked(service, routeKey(route), authProblem);
+  const { refusing } = proxyState(tx);
+  if (!(backend in refusing)) return undefined;
+  return {
+    ...serviceFields(service, `host-refused:${nameOf(service)}:${port}`),
+    code: 'host-refused',
+    what: `${nameOf(service)} refuses connections to port ${port}, so ${routeKey(route)} answers 502`,
+    why: 'its tasks run, but nothing listens on that port, or only on 127.0.0.1',
+    ...remedy(
+      `put the container's port into the label ${HOST_LABEL}, as in ${route.name}:8080, and let the program listen on 0.0.0.0`,
+      'its log may name the port:',
+      argv`docker service logs ${nameOf(service)}`,
+    ),
+    sinceMs: msFromTimestamp(refusing[backend]),
+  };
 }
 
 function withoutProxy(service: Service, nowMs: number): readonly Finding[] {
@@ -62,7 +66,7 @@ function withoutProxy(service: Service, nowMs: number): readonly Finding[] {
 
 function locked(service: Service, route: string, problem: string): Finding {
   return {
-    ...about(service, `host-locked:${nameOf(service)}`),
+    ...serviceFields(service, `host-locked:${nameOf(service)}`),
     code: 'host-locked',
     what: `nobody can log in to ${route}, which answers 401 to every request`,
     why: `label ${AUTH_LABEL}: ${problem}`,
@@ -73,10 +77,16 @@ function locked(service: Service, route: string, problem: string): Finding {
 
 function notRouted(service: Service, route: string, why: string, sinceMs: number) {
   const what = `${route} does not route to ${nameOf(service)}`;
-  return { ...about(service, `host-unrouted:${nameOf(service)}`), code: 'host-unrouted', what, why, sinceMs } as const;
+  return {
+    ...serviceFields(service, `host-unrouted:${nameOf(service)}`),
+    code: 'host-unrouted',
+    what,
+    why,
+    sinceMs,
+  } as const;
 }
 
-function about(service: Service, id: string) {
+function serviceFields(service: Service, id: string) {
   const stack = stackOf(service.spec);
   return {
     id,

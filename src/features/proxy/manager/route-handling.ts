@@ -3,13 +3,16 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { basicAuthOf } from '../model/basic-auth.js';
 import { Claims, urlOf, type Route } from '../model/index.js';
 
-/** No password has this hash. Without any user, Traefik would drop the router, and another could take its requests. */
+/**
+ * A user whose hash no password has. Without any user, Traefik would drop the router, and another could take its
+ * requests.
+ */
 const NOBODY = 'nobody:{SHA}!';
 const NO_DOT_SEGMENT = '!PathRegexp(`/[.][.]?(/|$)`)';
 
 /** Which requests a route takes, and what Traefik does with them before they reach the service. */
 export class RouteHandling {
-  /** The definitions of those that `middlewaresOf` has named. */
+  /** The definitions of all middlewares that {@link middlewaresOf} has returned. */
   readonly middlewares: Record<string, object> = {};
   readonly #withPaths = new Claims();
 
@@ -30,10 +33,11 @@ export class RouteHandling {
     return [host, ...prefix, NO_DOT_SEGMENT].join(' && ');
   }
 
+  /** The names of the route's middlewares. It also adds their definitions to {@link middlewares}. */
   middlewaresOf(route: Route): readonly string[] {
-    const own = this.#definitionsOf(route);
-    Object.assign(this.middlewares, own);
-    return Object.keys(own);
+    const definitions = this.#definitionsOf(route);
+    Object.assign(this.middlewares, definitions);
+    return Object.keys(definitions);
   }
 
   #definitionsOf(route: Route): Record<string, object> {
@@ -55,7 +59,10 @@ export class RouteHandling {
     };
   }
 
-  /** Where the path chooses the service, both must read it alike, or `/api/../admin` would get past `/api`. */
+  /**
+   * Whether any route of this name has a path. Traefik and the service must then read paths alike, or `/api/../admin`
+   * would get past `/api`.
+   */
   #isRoutedByPath(route: Route): boolean {
     return this.#withPaths.overlapping(route).length > 0;
   }

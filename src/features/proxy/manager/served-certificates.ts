@@ -1,3 +1,4 @@
+// Which certificate each routed name gets, and how the swarm obtains it.
 import type { HostRecord, Service, SiteCertificate } from '../../../api/index.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
@@ -5,23 +6,25 @@ import { bestFor, dnsRecordsFor, HOST_RECORDS, OWN_CERTIFICATES } from '../model
 import { coversName, enabledProxy, routesOf, wildcardOf, type Route } from '../model/index.js';
 import { DAY_MS, isStaging, lastTenthMs } from './certificate-rules.js';
 
-/** How long before its end a user's certificate needs a successor. */
+/** How long before it expires a user's certificate needs a replacement. */
 export const OWN_NOTICE_MS = 30 * DAY_MS;
 
-/** A routed name. */
+/** A routed name, with the state of its certificate. */
 export interface RoutedHost {
   readonly name: string;
   readonly service: Service;
   readonly isHttps: boolean;
-  /** The best one that it has. An expired one counts until there is another. */
+  /** The certificate to serve. An expired one counts until there is another. */
   readonly certificate: SiteCertificate | undefined;
-  /** The same, if it is the user's. */
+  /** The same certificate, if the user has added it. */
   readonly own: SiteCertificate | undefined;
+  /** Only previews have routes for it. */
   readonly isPreview: boolean;
   /** The name or wildcard that covers it, if the swarm orders that by the DNS challenge. */
   readonly dnsName: string | undefined;
-  /** By the HTTP challenge. */
+  /** The swarm orders its certificate by the HTTP challenge. */
   readonly isOrdered: boolean;
+  /** The leader checks that its DNS records point to the swarm. */
   readonly isProbed: boolean;
   /** When time alone changes any of this, or expires the certificate. May be infinite. */
   readonly changesAtMs: number;
@@ -32,7 +35,8 @@ export function routedHostsOf(
   nowMs: number,
   all: readonly Route[] = routesOf(tx),
 ): readonly RoutedHost[] {
-  const [settings, added] = [enabledProxy(tx), OWN_CERTIFICATES.all(tx)];
+  const settings = enabledProxy(tx);
+  const ownCertificates = OWN_CERTIFICATES.all(tx);
   const served = all.filter(({ problem }) => problem === '');
   return [...Map.groupBy(served, ({ name }) => name)].flatMap(([name, routes]) => {
     const route = routes.find(({ isHttps }) => isHttps) ?? routes[0];
@@ -41,11 +45,13 @@ export function routedHostsOf(
     const isPreview = routes.every((each) => isPreviewTask(each.service.spec?.task));
     const byDns = isHttps ? dnsRecordsFor(tx, name) : [];
     const dnsName = settings.acmeDirectory === '' ? undefined : byDns[0]?.name;
-    const [best, ordered] = isHttps
-      ? [bestFor(added, name), bestOrdered([...byDns, HOST_RECORDS.get(tx, name)], name, nowMs)]
-      : [];
-    const [orderMs, switchMs] = best ? [noticeMs(best), Math.max(lastTenthMs(best), best.notAfterMs - DAY_MS)] : [0, 0];
-    const own = best && ordered && nowMs >= switchMs && ordered.notAfterMs > best.notAfterMs ? undefined : best;
+    const bestOwn = isHttps ? bestFor(ownCertificates, name) : undefined;
+    const ordered = isHttps ? bestOrdered([...byDns, HOST_RECORDS.get(tx, name)], name, nowMs) : undefined;
+    // Before the user's certificate expires, the swarm orders a replacement, and later switches to it.
+    const orderMs = bestOwn ? noticeMs(bestOwn) : 0;
+    const switchMs = bestOwn ? Math.max(lastTenthMs(bestOwn), bestOwn.notAfterMs - DAY_MS) : 0;
+    const isOwnReplaced = bestOwn && ordered && nowMs >= switchMs && ordered.notAfterMs > bestOwn.notAfterMs;
+    const own = isOwnReplaced ? undefined : bestOwn;
     const certificate = own ?? ordered;
     const isByHttp = !name.startsWith('*') && dnsName === undefined;
     const isOrdered = isByHttp && isHttps && nowMs >= orderMs && settings.acmeDirectory !== '';
@@ -56,7 +62,9 @@ export function routedHostsOf(
   });
 }
 
-/** A wildcard from a staging CA must not replace certificates that browsers trust. */
+/**
+ * The best of the ordered certificates. One from a staging CA counts only if there is no valid one that browsers trust.
+ */
 function bestOrdered(
   records: readonly (HostRecord | undefined)[],
   name: string,
@@ -72,36 +80,36 @@ function bestOrdered(
   );
 }
 
-export function nextChangeMs(sites: readonly RoutedHost[]): number {
-  return sites.reduce((ms, { changesAtMs }) => Math.min(ms, changesAtMs), Infinity);
+export function nextChangeMs(hosts: readonly RoutedHost[]): number {
+  return hosts.reduce((ms, { changesAtMs }) => Math.min(ms, changesAtMs), Infinity);
 }
 
-/** From this time on, the swarm orders a successor for a user's certificate, or warns. */
+/** The time from which the swarm orders a replacement for a user's certificate, or warns. */
 export function noticeMs({ notBeforeMs, notAfterMs }: SiteCertificate): number {
   return notAfterMs - Math.min(OWN_NOTICE_MS, (notAfterMs - notBeforeMs) / 3);
 }
 
-/** What the proxies get. An expired certificate is left out if Traefik could prefer it to a valid one. */
-export function servedCertificates(sites: readonly RoutedHost[], nowMs: number): readonly SiteCertificate[] {
+/** The certificates that the proxies get. An expired one is left out if Traefik could prefer it to a valid one. */
+export function servedCertificates(hosts: readonly RoutedHost[], nowMs: number): readonly SiteCertificate[] {
   const byId = new Map(
-    sites.flatMap(({ certificate }) => (certificate ? [[certificate.id, certificate] as const] : [])),
+    hosts.flatMap(({ certificate }) => (certificate ? [[certificate.id, certificate] as const] : [])),
   );
-  const valid = sites.filter(({ certificate }) => certificate !== undefined && certificate.notAfterMs > nowMs);
+  const valid = hosts.filter(({ certificate }) => certificate !== undefined && certificate.notAfterMs > nowMs);
   return [...byId.values()].filter((one) => one.notAfterMs > nowMs || shadowedBy(one, valid).length === 0);
 }
 
 /**
- * The sites to which Traefik may serve this certificate, although they have one that lasts longer. Traefik sorts
+ * The hosts to which Traefik may serve this certificate, although they have one that lasts longer. Traefik sorts
  * certificates by their names, and ignores dates. Its releases agree only that a wildcard comes last.
  */
 export function shadowedBy(
   { names, notAfterMs }: SiteCertificate,
-  sites: readonly RoutedHost[],
+  hosts: readonly RoutedHost[],
 ): readonly RoutedHost[] {
   const isWildcard = (name: string): boolean => name.startsWith('*');
   // It is served only if it is the best one for its name.
   if (names.length === 1 && !names.some(isWildcard)) return [];
-  return sites.filter(({ name, certificate }) => {
+  return hosts.filter(({ name, certificate }) => {
     if (certificate === undefined || certificate.notAfterMs <= notAfterMs) return false;
     if (isWildcard(name)) return names.some((other) => coversName(name, other));
     return names.includes(name) || (names.includes(wildcardOf(name)) && certificate.names.some(isWildcard));

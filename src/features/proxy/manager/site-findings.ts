@@ -29,7 +29,7 @@ export function siteFindings(tx: ReadTransaction, nowMs: number): readonly Findi
   ];
 }
 
-/** For the route's row in `proxy status`. Empty unless it is down. */
+/** The problem for the route's row in `proxy status`. Empty unless its site is down. */
 export function outageProblem(tx: ReadTransaction, route: Route): string {
   const outage = siteStates(tx).outages.find(({ serviceId }) => serviceId === route.service.id);
   return outage?.routeIds.includes(routeId(route)) ? `it ${statusText(outage.status)}` : '';
@@ -54,7 +54,8 @@ export function countersNote(
 
 function siteDown(tx: ReadTransaction, outage: Outage): Finding | undefined {
   const { serviceId, routeIds, status, since, change, log, taskId } = outage;
-  const [service, settings] = [tx.get('service', serviceId), enabledProxy(tx)];
+  const service = tx.get('service', serviceId);
+  const settings = enabledProxy(tx);
   const host = hostsOf(service?.spec).find((one) => routeId(one) === routeIds[0]);
   if (service === undefined || settings === undefined || host === undefined) return undefined;
   // The finding host-refused says more.
@@ -62,7 +63,9 @@ function siteDown(tx: ReadTransaction, outage: Outage): Finding | undefined {
     ({ addr }) => `${addr.split('/')[0]}:${host.port}` in proxyState(tx).refusing,
   );
   if (isRefused === true && status === BAD_GATEWAY) return undefined;
-  const [name, stack, sinceMs] = [nameOf(service), stackOf(service.spec), msFromTimestamp(since)];
+  const name = nameOf(service);
+  const stack = stackOf(service.spec);
+  const sinceMs = msFromTimestamp(since);
   const others = routeIds.length > 1 ? `, like ${counted(routeIds.length - 1, 'other URL')} of ${name}` : '';
   const start = minuteText(sinceMs);
   return {
@@ -88,11 +91,14 @@ function replicaFailing(
   tx: ReadTransaction,
   { taskId, routeId: id, status, since }: FailingReplica,
 ): Finding | undefined {
-  const [task, settings] = [tx.get('task', taskId), enabledProxy(tx)];
-  const [service, node] = [tx.get('service', task?.serviceId ?? ''), tx.get('node', task?.nodeId ?? '')];
+  const task = tx.get('task', taskId);
+  const settings = enabledProxy(tx);
+  const service = tx.get('service', task?.serviceId ?? '');
+  const node = tx.get('node', task?.nodeId ?? '');
   const host = hostsOf(service?.spec).find((one) => routeId(one) === id);
   if (!task || !service || !node || !settings || !host) return undefined;
-  const [name, stack] = [nameOf(service), stackOf(service.spec)];
+  const name = nameOf(service);
+  const stack = stackOf(service.spec);
   return {
     id: `replica:${taskId}`,
     severity: 'warning',

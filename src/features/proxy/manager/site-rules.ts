@@ -1,15 +1,19 @@
+// What the URL checks and the request counters say about a site: a deployment's result, an outage, a failing replica.
 import {
+  create,
+  FailingReplicaSchema,
   timestampFromMs,
   UrlCheck_State,
+  type FailingReplica,
   type RequestCounts,
   type ServiceSpec,
   type SiteStates,
 } from '../../../api/index.js';
-import { checkTimeoutMsOf, START_TIMEOUT_MS } from '../model/check-labels.js';
+import { checkTimeoutMsOf, START_TIMEOUT_MS } from '../model/labels.js';
 import { isServerError, MAINTENANCE_STATUS, NO_ANSWER } from '../model/url-checks.js';
 import { MINUTE_MS, WINDOW_MS } from './traffic.js';
 
-/** What a proxy answers while the program behind it starts, and what many programs answer themselves in that time. */
+/** The statuses of a program that is still starting, from Traefik or from the program itself. */
 const STARTING_STATUSES = [502, 503, 504, NO_ANSWER, MAINTENANCE_STATUS];
 
 /** How long a URL may answer 5xx after a deployment or a restore, unless a label says otherwise. */
@@ -35,8 +39,9 @@ export interface Answer {
   readonly sinceMs: number;
 }
 
-interface Wait {
+interface DeploymentWait {
   readonly spec: ServiceSpec | undefined;
+  /** Any check of the URL has been answered below 500. */
   readonly hasWorked: boolean;
   /** It has failed without a break since before the change. */
   readonly wasFailing: boolean;
@@ -44,26 +49,32 @@ interface Wait {
   readonly nowMs: number;
 }
 
-/** @param answer to a request that was sent after the wait had started. */
-export function checkState(answer: Answer | undefined, wait: Wait): UrlCheck_State {
+/**
+ * The state of a URL for which a deployment or a restore waits.
+ * @param answer to a request that was sent after the wait had started.
+ */
+export function checkState(answer: Answer | undefined, wait: DeploymentWait): UrlCheck_State {
   const { spec, startedMs, nowMs } = wait;
   const { PENDING, ANSWERED, FAILED, SKIPPED } = UrlCheck_State;
   if (answer !== undefined && !isServerError(answer.status)) return ANSWERED;
-  const usualMs = STARTING_STATUSES.includes(answer?.status ?? 0) ? TIMEOUT_MS.starting : TIMEOUT_MS.error;
   const failure = failureState(answer, wait);
-  const endMs = startedMs + (checkTimeoutMsOf(spec) ?? (failure === FAILED ? usualMs : TIMEOUT_MS.warning));
-  if (answer !== undefined && answer.askedMs >= endMs) return failure;
-  return nowMs - (answer === undefined ? startedMs : endMs) < UNCHECKED_MS ? PENDING : SKIPPED;
+  const failureTimeoutMs = STARTING_STATUSES.includes(answer?.status ?? 0) ? TIMEOUT_MS.starting : TIMEOUT_MS.error;
+  const defaultTimeoutMs = failure === FAILED ? failureTimeoutMs : TIMEOUT_MS.warning;
+  const deadlineMs = startedMs + (checkTimeoutMsOf(spec) ?? defaultTimeoutMs);
+  if (answer !== undefined && answer.askedMs >= deadlineMs) return failure;
+  const answerDueMs = answer === undefined ? startedMs : deadlineMs;
+  return nowMs - answerDueMs < UNCHECKED_MS ? PENDING : SKIPPED;
 }
 
-function failureState(answer: Answer | undefined, { hasWorked, wasFailing }: Wait): UrlCheck_State {
+/** The state that the URL gets if it still fails at the deadline. */
+function failureState(answer: Answer | undefined, { hasWorked, wasFailing }: DeploymentWait): UrlCheck_State {
   if (answer?.status === MAINTENANCE_STATUS) return UrlCheck_State.MAINTENANCE;
   if (!hasWorked) return UrlCheck_State.NEVER_WORKED;
   return wasFailing ? UrlCheck_State.FAILED_BEFORE : UrlCheck_State.FAILED;
 }
 
 /** Sorts the failing routes into those in maintenance and the others. Without an answer, the stored result stays. */
-export function sortedFailures(stored: SiteStates, answers: ReadonlyMap<string, Answer | undefined>, nowMs: number) {
+export function classifyFailures(stored: SiteStates, answers: ReadonlyMap<string, Answer | undefined>, nowMs: number) {
   const inMaintenance = [...answers].flatMap(([id, answer]) =>
     (answer ? answer.status === MAINTENANCE_STATUS : stored.inMaintenance.includes(id)) ? id : [],
   );
@@ -75,17 +86,19 @@ export function sortedFailures(stored: SiteStates, answers: ReadonlyMap<string, 
 export interface SiteFacts {
   readonly spec: ServiceSpec | undefined;
   readonly answer: Answer | undefined;
+  /** The requests of the last WINDOW_MS. */
   readonly window: RequestCounts;
   /** The last minutes before the current one. */
   readonly minutes: readonly RequestCounts[];
-  /** Of the service's oldest running task. */
+  /** The uptime of the service's oldest running task. */
   readonly uptimeMs: number;
+  /** An outage is stored for the site. It then takes less evidence to count as down. */
   readonly wasDown: boolean;
 }
 
 /**
- * The status of a site that mostly answers 5xx. The counters alone cannot tell that from many requests for one broken
- * page. So either its check must fail too, or the successful requests that it usually has must have stopped.
+ * The status of a site that is down, or undefined if it is not. The counters alone cannot tell an outage from many
+ * requests for one broken page. So either its check must fail too, or its usual successful requests must have stopped.
  */
 export function outageStatus(facts: SiteFacts): number | undefined {
   const { spec, window, uptimeMs, wasDown } = facts;
@@ -106,8 +119,37 @@ function statusByCounters({ window, minutes, wasDown }: SiteFacts): number | und
   if (serverErrors <= successes) return undefined;
   if (wasDown) return errorStatus;
   const median = minutes.map((minute) => minute.successes).sort((a, b) => a - b)[Math.floor(minutes.length / 2)] ?? 0;
-  const usual = (median * WINDOW_MS) / MINUTE_MS;
-  return Math.min(serverErrors, usual) >= REQUESTS_MIN && successes <= usual * REMAINING_SHARE
-    ? errorStatus
-    : undefined;
+  const usualSuccesses = (median * WINDOW_MS) / MINUTE_MS;
+  const hasEnoughRequests = Math.min(serverErrors, usualSuccesses) >= REQUESTS_MIN;
+  return hasEnoughRequests && successes <= usualSuccesses * REMAINING_SHARE ? errorStatus : undefined;
+}
+
+/** One task behind a URL. */
+interface Replica {
+  readonly taskId: string;
+  readonly routeId: string;
+  readonly answer: Answer | undefined;
+  /** Set if it is already out of the rotation. */
+  readonly stored: FailingReplica | undefined;
+}
+
+/**
+ * The replicas that get no requests. One leaves the rotation after two failed checks, if another has passed in the same
+ * time. It returns after two good ones, or when no other works. Without answers, as under a new leader, nothing changes.
+ */
+export function failingAmong(replicas: readonly Replica[], nowMs: number): readonly FailingReplica[] {
+  const working = replicas.filter(({ answer, stored }) => !stored && !isServerError(answer?.status ?? 0));
+  if (working.length === 0) return [];
+  return replicas.flatMap(({ taskId, routeId, answer, stored }) => {
+    const isConfirmed = answer !== undefined && answer.askedMs !== answer.sinceMs;
+    if (!isConfirmed) return stored ?? [];
+    const { status, askedMs, sinceMs } = answer;
+    if (!isServerError(status)) return [];
+    if (stored !== undefined) return { ...stored, status };
+    const hasAnotherPassed = working.some(
+      ({ answer: other }) => other && other.sinceMs < askedMs && other.askedMs > sinceMs,
+    );
+    if (!hasAnotherPassed) return [];
+    return create(FailingReplicaSchema, { taskId, routeId, status, since: timestampFromMs(Math.round(nowMs)) });
+  });
 }

@@ -22,12 +22,11 @@ import { enabledProxy, labelledServices, type Route } from '../model/index.js';
 import { noRequests, RECENT_MINUTES, sumOf } from '../model/request-counts.js';
 import { isMonitored, putSiteStates, routeId, siteStates } from '../model/site-states.js';
 import { isServerError } from '../model/url-checks.js';
-import { isStaying, taskBackend } from './balancers.js';
+import { taskBackend } from './balancers.js';
 import { outagesOf, type DownSite, type OutageDeps } from './outages.js';
-import { failingAmong } from './replica-rules.js';
-import { outageStatus, sortedFailures } from './site-rules.js';
+import { isStaying, runningTasks } from './routed-tasks.js';
+import { classifyFailures, failingAmong, outageStatus } from './site-rules.js';
 import { watchedSites, type WatchedSite } from './watched-site.js';
-import { runningTasks } from './table.js';
 import { HISTORY_MINUTES, MINUTE_MS, minuteOf, Traffic, WINDOW_MS } from './traffic.js';
 import { UrlChecker, type CheckerDeps } from './url-checker.js';
 import { UrlWaits } from './url-waits.js';
@@ -44,11 +43,13 @@ export class SiteWatch implements Component {
   readonly checker: UrlChecker;
   readonly waits: UrlWaits;
   readonly #wakeUp = new WakeUp();
-  /** Undefined while the proxy is disabled. Both maps have the ids of routes as their keys. */
+  /** By route id. Undefined while the proxy is disabled. */
   #sites: ReadonlyMap<string, WatchedSite> | undefined;
+  /** By route id. */
   readonly #traffic = new Map<string, Traffic>();
-  /** By route: the checks of its single tasks, while one of them may be failing. */
-  #replicas = new Map<string, readonly WatchedSite[]>();
+  /** By route id: the checks of its single tasks, while one of them may be failing. */
+  #replicaChecks = new Map<string, readonly WatchedSite[]>();
+  /** When this leader got its first counters, on the monotonic clock. */
   #firstReportMs = Infinity;
 
   constructor(private readonly deps: SiteDeps & CheckerDeps) {
@@ -66,8 +67,9 @@ export class SiteWatch implements Component {
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
-      [this.#sites, this.#firstReportMs] = [undefined, Infinity];
-      for (const kept of [this.#traffic, this.#replicas, this.waits]) kept.clear();
+      this.#sites = undefined;
+      this.#firstReportMs = Infinity;
+      for (const kept of [this.#traffic, this.#replicaChecks, this.waits]) kept.clear();
     }
   }
 
@@ -78,6 +80,7 @@ export class SiteWatch implements Component {
     this.#sites = sites;
   }
 
+  /** Adds a node's counters. */
   count({ routers }: TrafficReport): void {
     const nowMs = this.deps.clock.monotonicMs();
     this.#firstReportMs = Math.min(this.#firstReportMs, nowMs);
@@ -90,12 +93,13 @@ export class SiteWatch implements Component {
     }
   }
 
-  /** Undefined until a proxy has reported counters. */
+  /** The route's requests of the last minutes. Undefined until a proxy has reported counters. */
   recentRequests(route: Route): RequestCounts | undefined {
     if (this.#firstReportMs === Infinity) return undefined;
     return sumOf(this.#traffic.get(routeId(route))?.minutes(RECENT_MINUTES, this.deps.clock.monotonicMs()) ?? []);
   }
 
+  /** The requests of a stack in each minute of the last hour. */
   historyOf(stack: string): TrafficHistory {
     const { clock } = this.deps;
     const nowMs = clock.monotonicMs();
@@ -109,10 +113,12 @@ export class SiteWatch implements Component {
     });
   }
 
+  /** The metrics for Prometheus. */
   readings(): readonly Reading[] {
     return [...(this.#sites?.values() ?? [])].flatMap((site) => this.#traffic.get(site.id)?.readings(site) ?? []);
   }
 
+  /** Starts or continues a client's wait for the URLs of these services, and of the others in their stacks. */
   checkUrls({ id, serviceIds }: CheckUrlsRequest): UrlCheck[] {
     return this.deps.store.view((tx) => {
       const stacks = new Set(serviceIds.flatMap((one) => stackOf(tx.get('service', one)?.spec) ?? []));
@@ -127,7 +133,7 @@ export class SiteWatch implements Component {
     const { store, clock, random, changes } = this.deps;
     const sites = this.#sites;
     if (sites === undefined) return undefined;
-    this.checker.keepOnly(new Set([...sites.keys(), ...[...this.#replicas.values()].flat().map(({ id }) => id)]));
+    this.checker.keepOnly(new Set([...sites.keys(), ...[...this.#replicaChecks.values()].flat().map(({ id }) => id)]));
     for (const id of this.#traffic.keys()) if (!sites.has(id)) this.#traffic.delete(id);
     if (store.view(isMonitored)) {
       store.view((tx) => changes.observe(tx));
@@ -145,53 +151,64 @@ export class SiteWatch implements Component {
     return sites.size === 0 ? undefined : clock.monotonicMs() + POLL_MS;
   }
 
+  /** Decides which sites have worked, fail their check, or are down. It also requests the checks that are due. */
   #examine(tx: ReadTransaction, sites: readonly WatchedSite[], stored: SiteStates) {
     const { clock } = this.deps;
-    const [nowMs, monotonicMs, none] = [clock.nowMs(), clock.monotonicMs(), noRequests()];
-    const [worked, failing] = [new Set(stored.worked), new Set(stored.failing)];
+    const nowMs = clock.nowMs();
+    const monotonicMs = clock.monotonicMs();
+    const none = noRequests();
+    const worked = new Set(stored.worked);
+    const failing = new Set(stored.failing);
     const outages = new Map(stored.outages.flatMap(({ routeIds, status }) => routeIds.map((id) => [id, status])));
     const found = { worked: [] as string[], failing: [] as string[], down: [] as DownSite[] };
     for (const site of sites) {
       const { id, service, target } = site;
-      const [answer, traffic] = [this.checker.answerOf(site), this.#traffic.get(id)];
+      const answer = this.checker.answerOf(site);
       const isFailing = answer === undefined ? target !== undefined && failing.has(id) : isServerError(answer.status);
       const hasWorked = worked.has(id) || (answer !== undefined && !isFailing);
       if (hasWorked) found.worked.push(id);
       if (isFailing) found.failing.push(id);
+
+      const traffic = this.#traffic.get(id);
       const window = traffic?.window(monotonicMs) ?? none;
-      if (hasWorked && !isFailing && !outages.has(id) && !isSuspect(window)) continue;
+      const isHealthy = hasWorked && !isFailing && !outages.has(id) && !mayHaveFailures(window);
+      if (isHealthy) continue;
       const tasks = runningTasks(tx, service.id);
-      // A new leader knows nothing against a stored outage until it has an answer or counters.
-      const isUnknown = failing.has(id) ? isFailing && !answer : monotonicMs - this.#firstReportMs < WINDOW_MS;
       if (tasks.length === 0) continue;
       this.checker.request(site);
-      const status =
-        outageStatus({
-          spec: service.spec,
-          answer,
-          // A gRPC server may never answer a check, and then only its calls speak for it.
-          window: hasWorked && isFailing ? { ...window, successes: window.successes - window.unverified } : window,
-          minutes: traffic?.minutes(RECENT_MINUTES + 1, monotonicMs).slice(0, -1) ?? [],
-          uptimeMs: tasks.reduce((ms, task) => Math.max(ms, uptimeMs(task, nowMs)), 0),
-          wasDown: outages.has(id) && (isFailing || !failing.has(id)),
-        }) ?? (isUnknown ? outages.get(id) : undefined);
+
+      const observedStatus = outageStatus({
+        spec: service.spec,
+        answer,
+        // gRPC calls of unknown status count as successes, unless a check that once worked now fails.
+        window: hasWorked && isFailing ? { ...window, successes: window.successes - window.unverified } : window,
+        minutes: traffic?.minutes(RECENT_MINUTES + 1, monotonicMs).slice(0, -1) ?? [],
+        uptimeMs: tasks.reduce((ms, task) => Math.max(ms, uptimeMs(task, nowMs)), 0),
+        wasDown: outages.has(id) && (isFailing || !failing.has(id)),
+      });
+      // A new leader keeps a stored outage until it has an answer or a full window of counters.
+      const lacksEvidence = failing.has(id) ? isFailing && !answer : monotonicMs - this.#firstReportMs < WINDOW_MS;
+      const status = observedStatus ?? (lacksEvidence ? outages.get(id) : undefined);
       const ageMs = isFailing && answer !== undefined ? monotonicMs - answer.sinceMs : WINDOW_MS;
       if (status !== undefined) found.down.push({ site, status, sinceMs: nowMs - ageMs });
     }
     const failed = sites.filter(({ id }) => found.failing.includes(id));
     const answers = new Map(failed.map((site) => [site.id, this.checker.answerOf(site)]));
-    return { ...found, ...sortedFailures(stored, answers, nowMs) };
+    return { ...found, ...classifyFailures(stored, answers, nowMs) };
   }
 
+  /** Checks each task of the sites that show errors, and returns the tasks that must leave the rotation. */
   #examineReplicas(tx: ReadTransaction, sites: readonly WatchedSite[], states: SiteStates): FailingReplica[] {
-    const [{ clock }, before] = [this.deps, this.#replicas];
-    this.#replicas = new Map();
+    const { clock } = this.deps;
+    const before = this.#replicaChecks;
+    this.#replicaChecks = new Map();
     return sites.flatMap((site) => {
       const { id, service, target } = site;
       const stored = states.failingReplicas.filter((one) => one.routeId === id);
       const window = this.#traffic.get(id)?.window(clock.monotonicMs());
       const hasFailed = before.get(id)?.some((check) => isServerError(this.checker.answerOf(check)?.status ?? 0));
-      if (target === undefined || !(stored.length > 0 || hasFailed || (window && isSuspect(window)))) return [];
+      const needsChecks = stored.length > 0 || hasFailed || (window && mayHaveFailures(window));
+      if (target === undefined || !needsChecks) return [];
       const tasks = runningTasks(tx, service.id).filter(isStaying);
       if (tasks.length < 2) return [];
       const replicas = tasks.map(({ id: taskId }) => {
@@ -204,7 +221,7 @@ export class SiteWatch implements Component {
         const known = stored.find((one) => one.taskId === taskId);
         return { taskId, routeId: id, check, answer: this.checker.answerOf(check), stored: known };
       });
-      this.#replicas.set(
+      this.#replicaChecks.set(
         id,
         replicas.map(({ check }) => check),
       );
@@ -213,6 +230,7 @@ export class SiteWatch implements Component {
   }
 }
 
-function isSuspect({ serverErrors, canceled, unverified }: RequestCounts): boolean {
+/** Whether clients have got 5xx, given up, or made gRPC calls whose status Traefik has not seen. */
+function mayHaveFailures({ serverErrors, canceled, unverified }: RequestCounts): boolean {
   return serverErrors + canceled + unverified > 0;
 }

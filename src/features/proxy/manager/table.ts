@@ -1,7 +1,8 @@
+// The routing table: Traefik's routes file, made from the labels, the certificates and the tasks in the store.
 import { createHash } from 'node:crypto';
 
-import { NodeStatus_State, TaskState, taskState, type Balancer, type Task } from '../../../api/index.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import type { Balancer } from '../../../api/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import { ACCOUNTS } from '../model/certificates.js';
 import { enabledProxy, routesOf, type Route } from '../model/index.js';
 import { routeId, siteStates } from '../model/site-states.js';
@@ -12,6 +13,7 @@ import { balancersOf } from './balancers.js';
 import { GRPC_FAILURES, grpcRouter, type Router } from './grpc-failures.js';
 import { PROBE_PREFIX } from './host-probe.js';
 import { RouteHandling } from './route-handling.js';
+import { runningTasks } from './routed-tasks.js';
 import { servedCertificates, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /** A challenge comes before every route, a name before a wildcard, and a longer path before a shorter one. */
@@ -21,22 +23,24 @@ const PRIORITY = { challenge: 10_000, name: 1_000, wildcard: 1 };
 export interface Table {
   readonly routes: readonly Route[];
   /** The names of the served routes. */
-  readonly sites: readonly RoutedHost[];
+  readonly hosts: readonly RoutedHost[];
   /** Changes with the routes and the certificates, and is the same on every manager. */
   readonly version: string;
-  /** Traefik's file. It has only virtual addresses, because older agents write it as it is. */
+  /** Traefik's routes file. It has only virtual addresses, because older agents write it as it is. */
   readonly text: string;
+  /** The tasks' own addresses, which current agents put into the file. */
   readonly balancers: Balancer[];
 }
 
-/** Undefined unless the proxy is enabled. */
+/** The current table, or undefined unless the proxy is enabled. */
 export function tableOf(tx: ReadTransaction, nowMs: number): Table | undefined {
   const settings = enabledProxy(tx);
   if (settings === undefined) return undefined;
   const routes = routesOf(tx);
   const served = routes.filter(({ backend }) => backend !== '');
-  const sites = routedHostsOf(tx, nowMs, served);
-  const [thumbprint, certificates] = [ACCOUNTS.get(tx, '')?.thumbprint ?? '', servedCertificates(sites, nowMs)];
+  const hosts = routedHostsOf(tx, nowMs, served);
+  const thumbprint = ACCOUNTS.get(tx, '')?.thumbprint ?? '';
+  const certificates = servedCertificates(hosts, nowMs);
   const handling = new RouteHandling(tx, served, settings);
   const balancers = balancersOf(served, {
     networkId: settings.networkId,
@@ -50,7 +54,7 @@ export function tableOf(tx: ReadTransaction, nowMs: number): Table | undefined {
     ),
     ...Object.entries(grpc?.routers ?? {}),
     ...served.filter(({ redirectTo }) => !redirectTo).map(({ backend }) => checkRouter(backend, serviceKey(backend))),
-    ...ownRouters(thumbprint, sites),
+    ...pluginRouters(thumbprint, hosts),
   ]);
   const middlewares = {
     ...handling.middlewares,
@@ -58,19 +62,23 @@ export function tableOf(tx: ReadTransaction, nowMs: number): Table | undefined {
     secure: { redirectScheme: { scheme: 'https', port: `${settings.httpsPort}`, permanent: true } },
     ...(thumbprint !== '' && { challenge: { plugin: { [PLUGIN_NAME]: { thumbprint } } } }),
   };
-  const pairs = certificates.map(({ chainPem, keyPem }) => ({ certFile: chainPem, keyFile: keyPem }));
+  const keyPairs = certificates.map(({ chainPem, keyPem }) => ({ certFile: chainPem, keyFile: keyPem }));
   const backends = [...new Set(served.map(({ backend }) => backend))].join(' ');
   const version = `v${createHash('sha256')
-    .update(JSON.stringify([routers, middlewares, pairs, backends, balancers.map(({ cookie }) => cookie)]))
+    .update(JSON.stringify([routers, middlewares, keyPairs, backends, balancers.map(({ cookie }) => cookie)]))
     .digest('hex')}`;
   const status = { plugin: { [PLUGIN_NAME]: { version, backends } } };
-  const own = { routers, middlewares: { ...middlewares, status }, ...(grpc && { services: grpc.services }) };
+  const withoutBalancers = {
+    routers,
+    middlewares: { ...middlewares, status },
+    ...(grpc && { services: grpc.services }),
+  };
   const http = withBalancers(
-    own,
+    withoutBalancers,
     balancers.map((balancer) => ({ ...balancer, tasks: [] })),
   );
-  const text = fileText({ http, ...(pairs.length > 0 && { tls: { certificates: pairs } }) });
-  return { routes, sites, version, text, balancers };
+  const text = fileText({ http, ...(keyPairs.length > 0 && { tls: { certificates: keyPairs } }) });
+  return { routes, hosts, version, text, balancers };
 }
 
 function routersOf(route: Route, id: string, handling: RouteHandling): readonly [string, Router][] {
@@ -91,13 +99,16 @@ function routersOf(route: Route, id: string, handling: RouteHandling): readonly 
   ];
 }
 
-/** A proxy in front may redirect the CA to HTTPS, so both ports answer challenges. */
-function ownRouters(thumbprint: string, sites: readonly RoutedHost[]): readonly [string, object][] {
+/**
+ * The routers to the plugin: for the agent's questions, and for ACME challenges. Both ports answer challenges, because
+ * a proxy in front may redirect the CA to HTTPS.
+ */
+function pluginRouters(thumbprint: string, hosts: readonly RoutedHost[]): readonly [string, object][] {
   const service = 'noop@internal';
   const status = { rule: 'PathPrefix(`/`)', entryPoints: ['status'], middlewares: ['status'], service };
   if (thumbprint === '') return [['status', status]];
   const tokens = (prefix: string): string => `PathRegexp(\`^/[.]well-known/acme-challenge/${prefix}[A-Za-z0-9_-]+$\`)`;
-  const ordered = sites.flatMap(({ name, isOrdered }) => (isOrdered ? name.replaceAll('.', '[.]') : [])).join('|');
+  const ordered = hosts.flatMap(({ name, isOrdered }) => (isOrdered ? name.replaceAll('.', '[.]') : [])).join('|');
   const rule =
     ordered === ''
       ? tokens(PROBE_PREFIX)
@@ -108,12 +119,4 @@ function ownRouters(thumbprint: string, sites: readonly RoutedHost[]): readonly 
     ['http-challenge', { ...challenge, entryPoints: ['http'] }],
     ['https-challenge', { ...challenge, entryPoints: ['https'], tls: {} }],
   ];
-}
-
-/** Without those on nodes that are down. */
-export function runningTasks(tx: ReadTransaction, serviceId: string): readonly Task[] {
-  return tx
-    .find('task', by.service(serviceId))
-    .filter((task) => taskState(task) === TaskState.RUNNING)
-    .filter(({ nodeId }) => (tx.get('node', nodeId)?.status?.state ?? NodeStatus_State.DOWN) !== NodeStatus_State.DOWN);
 }

@@ -6,7 +6,7 @@ import type { WatchedSite } from './watched-site.js';
 export const MINUTE_MS = 60_000;
 export const HISTORY_MINUTES = 60;
 
-/** Holds two reports of each node. */
+/** The period whose requests decide whether a site is down. It holds two reports of each node. */
 export const WINDOW_MS = 35_000;
 
 /** The requests of one route on all nodes, in the leader's memory. Times are monotonic. */
@@ -27,9 +27,10 @@ export class Traffic {
     return sumOf(this.#window.filter(({ atMs }) => nowMs - atMs < WINDOW_MS).map(({ counts }) => counts));
   }
 
-  /** Oldest first. The last one is the current minute. */
+  /** The requests of each of the last minutes, oldest first. The last one is the current minute. */
   minutes(length: number, nowMs: number): readonly RequestCounts[] {
-    const [first, none] = [minuteOf(nowMs) - length + 1, noRequests()];
+    const first = minuteOf(nowMs) - length + 1;
+    const none = noRequests();
     return Array.from({ length }, (_, at) => this.#minutes.get(first + at) ?? none);
   }
 

@@ -1,12 +1,14 @@
 import { create, UrlOrderSchema, type ReportUrlsRequest } from '../../../api/index.js';
 import { backOffMs, newId, runTogether, WakeUp, type Clock, type Random } from '../../../base/index.js';
 import { AwaitedReports, type AgentRequests } from '../../../manager/agent-requests/index.js';
-import { ANSWER_TIMEOUT_MS, isServerError, ORDERS_MAX } from '../model/url-checks.js';
+import { ANSWER_TIMEOUT_MS, isServerError, BATCHES_MAX } from '../model/url-checks.js';
 import type { Answer } from './site-rules.js';
 import type { WatchedSite } from './watched-site.js';
 
-/** Each order starts a process in a proxy's container, which sends its requests at the same time. */
-const TARGETS_PER_ORDER_MAX = 25;
+/**
+ * The URLs in one batch. Each batch starts a process in a proxy's container, which sends its requests at the same time.
+ */
+const BATCH_SIZE_MAX = 25;
 
 const REPORT_TIMEOUT_MS = ANSWER_TIMEOUT_MS + 5_000;
 
@@ -15,15 +17,17 @@ const BACK_OFF = {
   background: { factorMs: 5_000, maxMs: 15_000 },
 };
 
-type Lane = keyof typeof ORDERS_MAX;
+/** `awaited` holds the checks for which a deployment or a restore waits, and `background` all others. */
+type Queue = keyof typeof BATCHES_MAX;
 
 interface Entry {
   readonly target: NonNullable<WatchedSite['target']>;
   answer?: Answer;
-  /** Set while it waits for an order. */
-  lane?: Lane | undefined;
-  isUnderWay?: boolean;
+  /** Set while the check waits for a batch. */
+  queue?: Queue | undefined;
+  isInProgress?: boolean;
   askedMs: number;
+  /** The node that sent the last check. */
   nodeId?: string;
   /** Checks since the result last changed, or since the start of a wait. */
   attempts: number;
@@ -37,7 +41,10 @@ export interface CheckerDeps {
   readonly nodeIds: () => readonly string[];
 }
 
-/** Has the proxies request URLs, and remembers the last answers. Callers repeat their demand until they have an answer. */
+/**
+ * Has the proxies check URLs, in batches, and remembers the last answers. Callers repeat {@link request} until they
+ * have an answer.
+ */
 export class UrlChecker {
   readonly #entries = new Map<string, Entry>();
   readonly #reports = new AwaitedReports<readonly number[]>();
@@ -60,12 +67,12 @@ export class UrlChecker {
     if (site.target === undefined) return;
     const entry: Entry = this.#entryOf(site) ?? { target: site.target, askedMs: -Infinity, attempts: 0 };
     this.#entries.set(site.id, entry);
-    const lane = awaitedSinceMs === undefined ? 'background' : 'awaited';
-    const isFirst = entry.askedMs < (awaitedSinceMs ?? -Infinity);
-    const isDue = this.deps.clock.monotonicMs() - entry.askedMs >= backOffMs(entry.attempts, BACK_OFF[lane]);
-    if (isFirst) entry.attempts = 0;
-    else if (entry.isUnderWay === true || !isDue) return;
-    if (entry.lane !== 'awaited') entry.lane = lane;
+    const queue = awaitedSinceMs === undefined ? 'background' : 'awaited';
+    const isFirstOfWait = entry.askedMs < (awaitedSinceMs ?? -Infinity);
+    const isDue = this.deps.clock.monotonicMs() - entry.askedMs >= backOffMs(entry.attempts, BACK_OFF[queue]);
+    if (isFirstOfWait) entry.attempts = 0;
+    else if (entry.isInProgress === true || !isDue) return;
+    if (entry.queue !== 'awaited') entry.queue = queue;
     for (const wakeUp of this.#wakeUps) wakeUp.notify();
   }
 
@@ -73,13 +80,14 @@ export class UrlChecker {
     for (const id of this.#entries.keys()) if (!ids.has(id)) this.#entries.delete(id);
   }
 
+  /** Takes a node's report about a batch. */
   take(nodeId: string, { orderId, statuses }: ReportUrlsRequest): void {
     this.#reports.take(nodeId, orderId, statuses);
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const loops = (['awaited', 'background'] as const).flatMap((lane) =>
-      Array.from({ length: ORDERS_MAX[lane] }, () => (inner: AbortSignal) => this.#keepOrdering(lane, inner)),
+    const loops = (['awaited', 'background'] as const).flatMap((queue) =>
+      Array.from({ length: BATCHES_MAX[queue] }, () => (inner: AbortSignal) => this.#keepSending(queue, inner)),
     );
     try {
       await runTogether(signal, loops);
@@ -88,33 +96,37 @@ export class UrlChecker {
     }
   }
 
+  /** The site's entry, unless its URL or its backend has changed since. */
   #entryOf({ id, target }: WatchedSite): Entry | undefined {
     const entry = this.#entries.get(id);
     return entry?.target.url === target?.url && entry?.target.backend === target?.backend ? entry : undefined;
   }
 
-  async #keepOrdering(lane: Lane, signal: AbortSignal): Promise<void> {
+  async #keepSending(queue: Queue, signal: AbortSignal): Promise<void> {
     const wakeUp = new WakeUp();
     this.#wakeUps.add(wakeUp);
-    for (;;) if (!(await this.#order(lane, signal))) await wakeUp.wait(signal);
+    for (;;) if (!(await this.#sendBatch(queue, signal))) await wakeUp.wait(signal);
   }
 
-  /** Returns false if there is nothing to check, or no node to do it. */
-  async #order(lane: Lane, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Sends the queue's oldest checks to a node, and waits for the report. Returns false if there are none, or no node
+   * can send them.
+   */
+  async #sendBatch(queue: Queue, signal: AbortSignal): Promise<boolean> {
     const { clock, random, agents, nodeIds } = this.deps;
     const entries = [...this.#entries.values()]
-      .filter((entry) => entry.lane === lane)
+      .filter((entry) => entry.queue === queue)
       .sort((a, b) => a.askedMs - b.askedMs || 0)
-      .slice(0, TARGETS_PER_ORDER_MAX);
+      .slice(0, BATCH_SIZE_MAX);
     if (entries.length === 0) return false;
     const listeners = nodeIds().flatMap((id) => agents.listener(id, 'checksUrls') ?? []);
     // Nodes take turns, so that one with a broken network cannot fail a URL by itself.
-    const listener =
-      listeners[(listeners.findIndex(({ nodeId }) => nodeId === entries[0]?.nodeId) + 1) % listeners.length];
+    const previous = listeners.findIndex(({ nodeId }) => nodeId === entries[0]?.nodeId);
+    const listener = listeners[(previous + 1) % listeners.length];
     if (listener === undefined) return false;
     const askedMs = clock.monotonicMs();
     for (const entry of entries)
-      Object.assign(entry, { lane: undefined, isUnderWay: true, askedMs, nodeId: listener.nodeId });
+      Object.assign(entry, { queue: undefined, isInProgress: true, askedMs, nodeId: listener.nodeId });
     const value = create(UrlOrderSchema, { id: newId(random), targets: entries.map(({ target }) => target) });
     const question = {
       id: value.id,
@@ -123,13 +135,15 @@ export class UrlChecker {
       canStillCome: () => agents.listener(listener.nodeId, 'checksUrls') === listener,
     };
     const statuses = await this.#reports.ask(listener, question, clock, signal);
-    for (const [at, entry] of entries.entries()) if (entry.askedMs === askedMs) this.#note(entry, statuses?.[at] ?? 0);
+    for (const [at, entry] of entries.entries())
+      if (entry.askedMs === askedMs) this.#recordStatus(entry, statuses?.[at] ?? 0);
     return true;
   }
 
-  #note(entry: Entry, status: number): void {
+  /** @param status 0 if the proxy could not send the request. The last answer then stays. */
+  #recordStatus(entry: Entry, status: number): void {
     const { answer: before, askedMs } = entry;
-    entry.isUnderWay = false;
+    entry.isInProgress = false;
     entry.attempts++;
     if (status === 0) return;
     const isSame = before !== undefined && isServerError(before.status) === isServerError(status);

@@ -15,7 +15,7 @@ import { isMonitored, siteStates } from '../model/site-states.js';
 import { MAINTENANCE_STATUS } from '../model/url-checks.js';
 import { checkState } from './site-rules.js';
 import { watchedSites } from './watched-site.js';
-import { runningTasks } from './table.js';
+import { runningTasks } from './routed-tasks.js';
 import type { UrlChecker } from './url-checker.js';
 
 /** A wait that nobody has asked about for this long is forgotten. */
@@ -45,12 +45,13 @@ export class UrlWaits {
     const startedMs = this.#startOf(id, nowMs);
     const routes = routesOf(tx).filter(({ service }) => served.some((one) => one.id === service.id));
     const states = siteStates(tx);
-    const [worked, isAble] = [new Set(states.worked), isMonitored(tx)];
+    const worked = new Set(states.worked);
+    const canCheck = isMonitored(tx);
     return watchedSites(routes, settings).flatMap((site) => {
       const { url: route, target, service } = site;
       if (target === undefined) return [];
       const check = create(UrlCheckSchema, { route, url: target.url, service: nameOf(service) });
-      if (!isAble) return { ...check, state: UrlCheck_State.SKIPPED, reason: OUTDATED };
+      if (!canCheck) return { ...check, state: UrlCheck_State.SKIPPED, reason: OUTDATED };
       const last = checker.answerOf(site);
       const answer = last !== undefined && last.askedMs >= startedMs ? last : undefined;
       const sinceMs = msFromTimestamp(states.failingSince[site.id]) || Infinity;

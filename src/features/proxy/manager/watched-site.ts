@@ -1,10 +1,10 @@
 import type { ProxySettings, Service } from '../../../api/index.js';
-import { checkOf } from '../model/check-labels.js';
-import { urlOf, type Route } from '../model/index.js';
+import { checkOf, urlOf, type Route } from '../model/index.js';
 import { routeId } from '../model/site-states.js';
 
-/** A served route, as the counters and the checks know it. */
+/** A site: a served route, as the request counters and the URL checks know it. */
 export interface WatchedSite {
+  /** The route's id. */
   readonly id: string;
   readonly url: string;
   readonly service: Service;
@@ -18,7 +18,9 @@ export function watchedSites(routes: readonly Route[], settings: ProxySettings):
   return routes.flatMap((route) => {
     const { name, service, backend, isHttps, problem } = route;
     if (problem !== '') return [];
-    const [id, url, check] = [routeId(route), urlOf(route, settings), checkOf(service.spec)];
+    const id = routeId(route);
+    const url = urlOf(route, settings);
+    const check = checkOf(service.spec);
     const isChecked = check !== false && backend !== '' && route.redirectTo === undefined && !name.startsWith('*');
     const target = { url: typeof check === 'string' ? urlOf({ ...route, path: check }, settings) : url, backend };
     return { id, url, service, router: `${isHttps ? 'https' : 'http'}-${id}`, target: isChecked ? target : undefined };

@@ -21,23 +21,28 @@ export function withProxyNetwork(tx: ReadTransaction, spec: ServiceSpec): Servic
   const settings = storedSettings(tx);
   if (settings === undefined || spec.task === undefined || isProxyTask(spec.task)) return spec;
   const given = serviceNetworks(spec);
-  const own = given.filter(({ target }) => !isProxyNetwork(settings, target));
+  const otherNetworks = given.filter(({ target }) => !isProxyNetwork(settings, target));
   const joins = hasHostLabel(spec) && tx.get('network', settings.networkId) !== undefined;
-  if (!joins && own.length === given.length) return spec;
+  if (!joins && otherNetworks.length === given.length) return spec;
   const added = joins ? [create(NetworkAttachmentConfigSchema, { target: settings.networkId })] : [];
-  return { ...spec, networks: [], task: { ...spec.task, networks: [...own, ...added] } };
+  return { ...spec, networks: [], task: { ...spec.task, networks: [...otherNetworks, ...added] } };
 }
 
-/** Whether `withProxyNetwork` has added this network. Nodes lack the settings, and a user's network may have that name. */
+/**
+ * Whether {@link withProxyNetwork} has given the task this network. It judges by the task alone, because nodes lack the
+ * proxy's settings. The name is not enough, since a user's network may have it too.
+ */
 export function isAddedNetwork({ spec, serviceAnnotations: annotations }: Task, network: Network): boolean {
   const isLast = spec?.networks.at(-1)?.target === network.id;
   return isLast && hasHostLabel({ annotations }) && hasProxyName(network);
 }
 
+/** Whether the network is named `swarm-proxy`, or like one of its replacements, such as `swarm-proxy-2`. */
 export function hasProxyName(network: Network): boolean {
   return nameOf(network).replace(/-\d+$/, '') === PROXY_NAME;
 }
 
+/** Whether this is the proxy's current network or a former one. */
 export function isProxyNetwork(settings: ProxySettings | undefined, id: string): boolean {
   return settings !== undefined && (id === settings.networkId || settings.formerNetworkIds.includes(id));
 }

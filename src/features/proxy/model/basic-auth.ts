@@ -22,28 +22,32 @@ const USERS_MAX = 1_000;
 /** The hashes that Traefik reads. It computes one for every request, so the cost of bcrypt is limited to 12. */
 const HASH = /^(\$2[abxy]\$(0[4-9]|1[0-2])\$[\w./]{53}|\$(apr)?1\$[\w./]{1,8}\$[\w./]{22}|\{SHA\}[\w+/]{27}=)$/;
 const LIKE_A_HASH = /^(\$+\w+\$|\{\w+\})/;
-/** A random password can look the same, so such a line is not refused. */
+/** What a DES hash looks like. A random password can look the same, so such a line only gets a warning. */
 const LIKE_DES = /^(?=.*[a-z])(?=.+[A-Z])[./\dA-Za-z]{12}[.26AEIMQUYcgkosw]$/;
 
-const parsed = cached(usersIn);
+const cachedUsersIn = cached(usersIn);
 
-/** Who may pass. A problem never quotes the secret, and comes with no users. */
+/** The logins of a service's routes. */
 export interface BasicAuth {
   /** Each as `NAME:HASH`. */
   readonly users: readonly string[];
+  /** Why the secret cannot be used, or empty. With a problem there are no users. It never quotes the secret. */
   readonly problem: string;
   readonly warning?: string | undefined;
 }
 
-/** Empty if the service asks for no basic auth. A label that an older leader has stored on the container counts too. */
+/**
+ * The secret that the auth label names, or empty. A label on the container counts too: an older leader may have stored
+ * it there.
+ */
 export function authSecretName(spec: ServiceSpec | undefined): string {
   if (!hasHostLabel(spec)) return '';
   return (spec?.annotations?.labels[AUTH_LABEL] || containerLabelsOf(spec?.task)[AUTH_LABEL] || '').trim();
 }
 
 /**
- * Undefined if the service asks for none. The label can only name a secret that the service mounts, so the rules of
- * roles, versions, rollbacks and removal apply to it as to any other.
+ * The logins of a service, or undefined if it has no auth label. The label can only name a secret that the service
+ * mounts, so the rules for roles, versions, rollbacks and removal apply to it as to any other secret.
  */
 export function basicAuthOf(tx: ReadTransaction, spec: ServiceSpec | undefined): BasicAuth | undefined {
   const name = authSecretName(spec);
@@ -51,10 +55,13 @@ export function basicAuthOf(tx: ReadTransaction, spec: ServiceSpec | undefined):
   const secret = unlessInternal(tx.get('secret', referenceTo(name, spec)?.secretId ?? ''));
   if (secret === undefined)
     return locked('the service has no secret of that name: list it under its secrets, or add it with --secret');
-  return parsed(secret);
+  return cachedUsersIn(secret);
 }
 
-/** The managers that would send the routes of release 0.11.0 as leaders. Still older ones send none. */
+/**
+ * The names of the managers of release 0.11. As leaders, they would send routes without basic auth. Still older ones
+ * send no routes.
+ */
 export function managersWithOlderRoutes(nodes: readonly Node[]): readonly string[] {
   return managersWithout(nodes, SINCE_0_12)
     .filter((node) => hasAbility(node, SINCE_0_11))
@@ -68,7 +75,10 @@ export function authObstacle(nodes: readonly Node[]): string | undefined {
   return `a manager with an older swarmd would serve the site without a password: upgrade or demote ${listOf(older)}`;
 }
 
-/** After a rollback, a reference names a version, such as `shop_users.v1`. */
+/**
+ * The mounted secret that has this file name or secret name. After a rollback, the name has a version, as in
+ * `shop_users.v1`.
+ */
 function referenceTo(name: string, spec: ServiceSpec | undefined): SecretReference | undefined {
   const references = containerOfSpec(spec?.task)?.secrets ?? [];
   const names = [name, `${stackOf(spec) ?? ''}_${name}`];
@@ -104,9 +114,8 @@ function usersIn({ spec }: Secret): BasicAuth {
     }
     if (LIKE_DES.test(password))
       warning ??= `${place} looks like a DES hash, but counts as a plain password: use htpasswd -nB USER`;
-    users.push(
-      `${user}:${HASH.test(password) ? password : `{SHA}${createHash('sha1').update(password).digest('base64')}`}`,
-    );
+    const hash = HASH.test(password) ? password : `{SHA}${createHash('sha1').update(password).digest('base64')}`;
+    users.push(`${user}:${hash}`);
   }
   const isInRange = users.length > 0 && users.length <= USERS_MAX;
   return isInRange
@@ -114,6 +123,7 @@ function usersIn({ spec }: Secret): BasicAuth {
     : locked(`the secret must have 1 to ${USERS_MAX} lines of USER:PASSWORD`);
 }
 
+/** The result that lets nobody log in. */
 function locked(problem: string): BasicAuth {
   return { users: [], problem };
 }

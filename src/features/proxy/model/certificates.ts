@@ -1,3 +1,4 @@
+// The stored records about certificates. They hold keys, so they are internal secrets.
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 
 import {
@@ -17,17 +18,19 @@ import { wildcardOf } from './labels.js';
 /** The names of all internal secrets about certificates begin with this. */
 export const CERTIFICATE_RECORDS = 'com.swarmkit.certificates/';
 
-/** There is one account, with the empty id. */
+/** The swarm's ACME account. There is only one, and its id is empty. */
 export const ACCOUNTS = messageKind(
   'account',
   () => AcmeAccountSchema,
   () => '',
 );
+/** For each routed name: the result of its DNS check, and its order and certificate by the HTTP challenge. */
 export const HOST_RECORDS = messageKind(
   'host',
   () => HostRecordSchema,
   ({ name }) => name,
 );
+/** The certificates that users have added with `certificate add`. */
 export const OWN_CERTIFICATES = messageKind(
   'own',
   () => SiteCertificateSchema,
@@ -42,14 +45,15 @@ export const DNS_RECORDS = messageKind(
 );
 
 export const LEGO_SCRIPT_PREFIX = `${CERTIFICATE_RECORDS}lego/`;
-/** Each holds the keys for one job of lego. */
+/** The shell scripts of lego's jobs, with the keys that they need. Reading one gives the id of its secret. */
 export const LEGO_SCRIPTS = secretKind(LEGO_SCRIPT_PREFIX, ({ id }) => id);
 
-/** The records of the name itself and of its wildcard. */
+/** The DNS-challenge records that cover a name: its own, and then that of its wildcard. */
 export function dnsRecordsFor(tx: ReadTransaction, name: string): readonly HostRecord[] {
   return [...new Set([name, wildcardOf(name)])].flatMap((key) => DNS_RECORDS.get(tx, key) ?? []);
 }
 
+/** The command that orders a name by the DNS challenge, for messages. It repeats the given settings. */
 export function orderCommand(name: string, dns?: DnsChallenge) {
   const resolvers = dns?.resolvers.flatMap((resolver) => ['--resolver', resolver]) ?? [];
   const flags = [...resolvers, ...(dns?.image ? ['--image', dns.image] : [])];

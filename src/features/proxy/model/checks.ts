@@ -15,14 +15,16 @@ import { AUTH_LABEL, hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, labelOf, ro
 import { enabledProxy } from './records.js';
 import { Claims } from './routes.js';
 
+/** The remedy for a name that another stack has. */
 const FOR_STACKS = 'choose another name, or remove it there first';
-/** The other stack is usually production, whose wildcard covers the names that its previews get. */
+/** The same for a preview. The other stack is usually production, whose wildcard covers the preview's names. */
 const FOR_PREVIEWS =
   'give the preview another domain: write a variable such as ${DOMAIN} in the label, and set it for the preview';
 
+/** The spec that the same deployment gives to another service, if it changes that service. */
 type SuccessorOf = (service: Service) => ServiceSpec | undefined;
 
-/** Refuses routes that the service cannot get. Those that it has already are not judged again. */
+/** Refuses a spec with routes that the service cannot get. Routes that its old spec has are not checked again. */
 export function checkHosts(
   tx: ReadTransaction,
   { id, spec }: Pick<Service, 'id' | 'spec'>,
@@ -31,8 +33,8 @@ export function checkHosts(
 ): void {
   if (!hasHostLabel(spec)) return;
   const keyOf = (host: Host): string => `${routeKey(host)} ${host.isHttps}`;
-  const kept = stackOf(old) === stackOf(spec) ? hostsOf(old).map(keyOf) : [];
-  const added = hostsOf(spec).filter((host) => !kept.includes(keyOf(host)));
+  const existingKeys = stackOf(old) === stackOf(spec) ? hostsOf(old).map(keyOf) : [];
+  const added = hostsOf(spec).filter((host) => !existingKeys.includes(keyOf(host)));
   const refuse = (label: string, problem: string | undefined): void => {
     if (problem) throw wrongLabel(label, spec?.annotations?.labels[label] ?? '', problem, '');
   };
@@ -47,19 +49,22 @@ export function checkHosts(
     if (enabledProxy(tx) === undefined) {
       return `the swarm has no proxy: an admin can run: ${commandLine(argv`swarmctl proxy enable`)}`;
     }
-    const bare = hosts.find(
+    const uncovered = hosts.find(
       ({ name, isHttps }) =>
         isHttps && name.startsWith('*') && !ownCertificateFor(tx, name) && !DNS_RECORDS.get(tx, name),
     );
     const add = commandLine(argv`swarmctl certificate add --cert FILE --key FILE`);
     return (
-      bare &&
-      `a wildcard needs a certificate first: run ${commandLine(orderCommand(bare.name))} or ${add}, or add the label ${HTTPS_LABEL}=false`
+      uncovered &&
+      `a wildcard needs a certificate first: run ${commandLine(orderCommand(uncovered.name))} or ${add}, or add the label ${HTTPS_LABEL}=false`
     );
   }
 }
 
-/** A service whose secret has become invalid is locked, and can still be scaled or updated. */
+/**
+ * Why the auth label is refused. A secret that was already invalid is not, so that the service can still be scaled or
+ * updated.
+ */
 function authProblem(
   tx: ReadTransaction,
   spec: ServiceSpec | undefined,

@@ -1,3 +1,4 @@
+// The labels by which a service asks for routes, and their parsers.
 import {
   EndpointSpec_ResolutionMode,
   isJob,
@@ -6,7 +7,7 @@ import {
   wrongLabel,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { cachedIfFrozen } from '../../../base/index.js';
+import { cachedIfFrozen, readDurationMs } from '../../../base/index.js';
 import { networkModeOf } from '../../../specs/groups.js';
 
 export const HOST_LABEL = 'com.swarmkit.host';
@@ -26,13 +27,18 @@ const PORT_MAX = 65_535;
 const NAME_LENGTH_MAX = 253;
 const NAME_PART = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-const parsed = cachedIfFrozen((spec: ServiceSpec) => unlessWrong(() => checkedHosts(spec)) ?? []);
+const CHECK_TIMEOUT_MS = { min: 5_000, max: 3_600_000 };
+
+/** How long an application may take to start, unless the label check-timeout says otherwise. */
+export const START_TIMEOUT_MS = 180_000;
+
+const cachedHostsOf = cachedIfFrozen((spec: ServiceSpec) => unlessWrong(() => checkedHosts(spec)) ?? []);
 
 /** One entry of the host label, or of the redirect label. */
 export interface Host {
   /** In lower case and ASCII, without a final dot. It may begin with `*.`. */
   readonly name: string;
-  /** The container's. */
+  /** The port of the container. */
   readonly port: number;
   /** Empty, or such as `/api`. */
   readonly path: string;
@@ -43,63 +49,99 @@ export interface Host {
   readonly redirectTo?: string;
 }
 
-/** An empty value asks for nothing, so that a variable can turn the label off. */
+/** Whether the host label has an entry. An empty value counts as no label, so that a variable can turn it off. */
 export function hasHostLabel(spec: Pick<ServiceSpec, 'annotations'> | undefined): boolean {
   return /[^\s,]/.test(spec?.annotations?.labels[HOST_LABEL] ?? '');
 }
 
-/** None if a label is wrong, as a stock leader may have stored it. */
+/** The entries of a service's host and redirect labels. Empty if a label is invalid, which a stock leader allows. */
 export function hostsOf(spec: ServiceSpec | undefined): readonly Host[] {
   if (spec === undefined || !hasHostLabel(spec)) return [];
-  return parsed(spec);
+  return cachedHostsOf(spec);
 }
 
-/** @throws SwarmError InvalidArgument for a wrong label, or a service that cannot have it. */
+/**
+ * Parses the entries of a service's host and redirect labels.
+ * @throws SwarmError InvalidArgument for an invalid label, or a service that cannot be routed.
+ */
 export function checkedHosts(spec: ServiceSpec): readonly Host[] {
   if (!hasHostLabel(spec)) return [];
   const { [HOST_LABEL]: value = '', [HTTPS_LABEL]: https = 'true' } = spec.annotations?.labels ?? {};
-  const obstacle = obstacleIn(spec);
+  const obstacle = whyUnroutable(spec);
   if (obstacle !== undefined) throw wrongLabel(HOST_LABEL, value, obstacle, '');
   const wrong = (problem: string): Error => wrongLabel(HOST_LABEL, value, problem, EXAMPLE);
   const isHttps = parseSwitch(HTTPS_LABEL, https);
   const hosts = (value.match(/[^\s,]+/g) ?? []).map((entry) => ({ ...parseEntry(entry, wrong), isHttps }));
   if (hosts.length > ENTRIES_MAX) throw wrong(`at most ${ENTRIES_MAX} entries are allowed`);
-  const twice = hosts.map(routeKey).find((key, at, keys) => keys.indexOf(key) < at);
-  if (twice !== undefined) throw wrong(`${twice} is listed twice`);
+  const duplicate = hosts.map(routeKey).find((key, at, keys) => keys.indexOf(key) < at);
+  if (duplicate !== undefined) throw wrong(`${duplicate} is listed twice`);
   const http2 = http2Ports(spec, hosts);
   return [...hosts.map((host) => ({ ...host, isHttp2: http2.includes(host.port) })), ...redirectsOf(spec, hosts)];
 }
 
-/** The check of a label that adds to the host label. An empty value of either turns it off. */
-export function checkAddition(label: string, value: string, spec: ServiceSpec): boolean {
+/**
+ * Whether a label such as `com.swarmkit.host.auth` is in effect. An empty value of it or of the host label turns it
+ * off.
+ * @throws SwarmError InvalidArgument if the service has no host label at all.
+ */
+export function checkCompanionLabel(label: string, value: string, spec: ServiceSpec): boolean {
   if (value.trim() === '') return false;
   if (spec.annotations?.labels[HOST_LABEL] !== undefined) return hasHostLabel(spec);
   throw wrongLabel(label, value, `it applies only to the names in the label ${HOST_LABEL}: add that label`, '');
 }
 
-/** An empty value turns it off. */
+/** Parses the label `check`: the path that a URL check requests, true for the route's own path, or false for no check. */
+export function parseCheck(value = ''): string | boolean {
+  const text = value.trim();
+  if (/^(|true|yes|on|1)$/i.test(text)) return true;
+  if (/^(false|no|off|0|none)$/i.test(text)) return false;
+  if (/^\/[\w./~-]*$/.test(text) && text.length <= PATH_LENGTH_MAX) return text;
+  const problem = `must be false, or a path that begins with / and has up to ${PATH_LENGTH_MAX} letters, digits and / . _ ~ -`;
+  throw wrongLabel(CHECK_LABEL, value, problem, '/health');
+}
+
+export function parseCheckTimeoutMs(value = ''): number | undefined {
+  if (value.trim() === '') return undefined;
+  const ms = readDurationMs(value.trim()) ?? 0;
+  if (ms >= CHECK_TIMEOUT_MS.min && ms <= CHECK_TIMEOUT_MS.max) return ms;
+  throw wrongLabel(CHECK_TIMEOUT_LABEL, value, 'must be a duration from 5s to 1h', '10m');
+}
+
+/** The service's label `check`, as {@link parseCheck} reads it. An invalid value counts as none. */
+export function checkOf(spec: ServiceSpec | undefined): string | boolean {
+  return unlessWrong(() => parseCheck(spec?.annotations?.labels[CHECK_LABEL])) ?? true;
+}
+
+export function checkTimeoutMsOf(spec: ServiceSpec | undefined): number | undefined {
+  return unlessWrong(() => parseCheckTimeoutMs(spec?.annotations?.labels[CHECK_TIMEOUT_LABEL]));
+}
+
+/** Whether the label asks for sticky sessions. An empty value does not. */
 export function parseSticky(value = ''): boolean {
   return value.trim() !== '' && parseSwitch(STICKY_LABEL, value);
 }
 
+/** The label in which the entry is written. */
 export function labelOf({ redirectTo }: Host): string {
   return redirectTo === undefined ? HOST_LABEL : REDIRECT_LABEL;
 }
 
+/** The name and the path, such as `shop.example.org/api`. Only one service can have a key. */
 export function routeKey({ name, path }: Host): string {
   return name + path;
 }
 
 /** The standard spelling of a host name or a wildcard. Undefined if it is neither. */
 export function hostName(text: string): string | undefined {
-  const [star, rest] = text.startsWith('*.') ? ['*.', text.slice(2)] : ['', text];
+  const star = text.startsWith('*.') ? '*.' : '';
+  const rest = text.slice(star.length);
   if (!/^[\p{L}\p{M}\p{N}.-]+$/u.test(rest) || !URL.canParse(`http://${rest}`)) return undefined;
   const name = new URL(`http://${rest}`).hostname.replace(/\.$/, '');
   const isName = name.split('.').every((part) => NAME_PART.test(part)) && !/^[\d.]+$/.test(name);
   return isName && name.length <= NAME_LENGTH_MAX ? star + name : undefined;
 }
 
-/** A star stands for one part of a name, as in certificates. */
+/** Whether the pattern is the name or its wildcard. A star stands for one DNS label, as in certificates. */
 export function coversName(pattern: string, name: string): boolean {
   return pattern === name || pattern === wildcardOf(name);
 }
@@ -111,8 +153,10 @@ export function wildcardOf(name: string): string {
 
 /** The address of a route, given the ports that the proxy publishes. */
 export function urlOf({ name, path, isHttps }: Host, ports: { httpPort: number; httpsPort: number }): string {
-  const [scheme, port, standard] = isHttps ? ['https', ports.httpsPort, 443] : ['http', ports.httpPort, 80];
-  return `${scheme}://${name}${port === standard ? '' : `:${port}`}${path}`;
+  const scheme = isHttps ? 'https' : 'http';
+  const port = isHttps ? ports.httpsPort : ports.httpPort;
+  const isDefaultPort = port === (isHttps ? 443 : 80);
+  return `${scheme}://${name}${isDefaultPort ? '' : `:${port}`}${path}`;
 }
 
 function http2Ports(spec: ServiceSpec, hosts: readonly Host[]): readonly number[] {
@@ -165,7 +209,8 @@ function parseEntry(entry: string, wrong: (problem: string) => Error): Omit<Host
   return { name, port: Number(port), path: path.replace(/\/$/, '') };
 }
 
-function obstacleIn(spec: ServiceSpec): string | undefined {
+/** Why the proxy cannot connect to such a service, and the remedy. Undefined if it can. */
+function whyUnroutable(spec: ServiceSpec): string | undefined {
   if (isJob({ spec })) return 'a job has no virtual address for the proxy to connect to: remove the label';
   if (spec.endpoint?.mode === EndpointSpec_ResolutionMode.DNSRR) {
     return 'with the endpoint mode dnsrr, the service has no virtual address for the proxy to connect to: use vip';

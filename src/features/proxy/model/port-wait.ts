@@ -16,25 +16,29 @@ import { listOf } from '../../../base/index.js';
 import { networkModeOf } from '../../../specs/groups.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { checkOf, checkTimeoutMsOf, START_TIMEOUT_MS } from './check-labels.js';
-import { CHECK_TIMEOUT_LABEL, HOST_LABEL, hostsOf } from './labels.js';
+import { CHECK_TIMEOUT_LABEL, checkOf, checkTimeoutMsOf, HOST_LABEL, hostsOf, START_TIMEOUT_MS } from './labels.js';
 import { enabledProxy } from './records.js';
 import { routeId, siteStates } from './site-states.js';
 
 /**
- * Has a new task wait for its routed ports if other tasks serve meanwhile. Returns the same object if nothing changes,
- * as for a task of an earlier version, whose ports the label may no longer name.
+ * Sets the task's `portWait`: the routed ports on which it must listen before it counts as running. A task waits only
+ * while other tasks serve. Returns the same object if nothing changes. A task of an earlier version is never changed,
+ * because the label may no longer name its ports.
  */
 export function withPortWait(tx: ReadTransaction, task: Task): Task {
-  const [service, known] = [tx.get('service', task.serviceId), task.portWait];
-  if (service === undefined || (known === undefined && hostsOf(service.spec).length === 0)) return task;
+  const service = tx.get('service', task.serviceId);
+  const stored = task.portWait;
+  if (service === undefined || (stored === undefined && hostsOf(service.spec).length === 0)) return task;
   if (!sameProgram(service.spec?.task, task.spec)) return task;
   const portWait = doOthersServe(tx, task) ? portWaitOf(tx, service) : undefined;
-  const isSame = known && portWait ? equals(PortWaitSchema, known, portWait) : known === portWait;
+  const isSame = stored && portWait ? equals(PortWaitSchema, stored, portWait) : stored === portWait;
   return isSame ? task : { ...task, portWait };
 }
 
-/** @param open the addresses and ports on which the container does listen. */
+/**
+ * The error of a task that does not listen on its routed port.
+ * @param open the addresses and ports on which the container does listen.
+ */
 export function closedPortText(port: number, open: readonly string[]): string {
   return (
     `it does not listen on 0.0.0.0:${port}${open.length === 0 ? '' : `, only on ${listOf(open)}`}: ` +
@@ -42,7 +46,10 @@ export function closedPortText(port: number, open: readonly string[]): string {
   );
 }
 
-/** A route that has never worked has no requests to lose. That is unknown for a wildcard, which is not checked. */
+/**
+ * The ports to wait for: those of routes that have worked, since only they have requests to lose. A wildcard is never
+ * checked, so its port always counts.
+ */
 function portWaitOf(tx: ReadTransaction, service: Service): PortWait | undefined {
   const { spec } = service;
   if (checkOf(spec) === false || enabledProxy(tx) === undefined) return undefined;
@@ -55,6 +62,7 @@ function portWaitOf(tx: ReadTransaction, service: Service): PortWait | undefined
   return create(PortWaitSchema, { ports: [...new Set(ports)], timeoutMs });
 }
 
+/** Whether the service has a running task, other than one that must stop before this task can start. */
 function doOthersServe(tx: ReadTransaction, task: Task): boolean {
   const stoppedId = isStandingBy(task) ? task.standby?.taskId : undefined;
   return tx
@@ -62,7 +70,10 @@ function doOthersServe(tx: ReadTransaction, task: Task): boolean {
     .some((other) => other.id !== stoppedId && isRunnable(other) && taskState(other) === TaskState.RUNNING);
 }
 
-/** The port may be that of a sidecar, which joins the new task only when the old one has stopped. */
+/**
+ * Whether another service shares this one's network. The routed port may then be the sidecar's, which joins the new
+ * task only when the old one has stopped.
+ */
 function hasSidecar(tx: ReadTransaction, owner: Service): boolean {
   return tx.find('service', by.all()).some(({ spec }) => {
     const mode = networkModeOf(spec?.task);

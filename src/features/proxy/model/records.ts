@@ -8,10 +8,10 @@ import {
 import type { Random } from '../../../base/index.js';
 import { resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 
-/** Of its service and its network. */
+/** The name of the proxy's service and of its network. */
 export const PROXY_NAME = 'swarm-proxy';
 
-/** What users may set. */
+/** The settings that users may change, with their defaults. */
 export const DEFAULT_SETTINGS = {
   email: '',
   acmeDirectory: 'https://acme-v02.api.letsencrypt.org/directory',
@@ -39,7 +39,7 @@ export function enabledProxy(tx: ReadTransaction): ProxySettings | undefined {
   return settings && tx.get('service', settings.serviceId) && settings;
 }
 
-/** They outlast the proxy, so that it comes back as it was. */
+/** The settings, also of a disabled proxy. They are kept so that `proxy enable` brings it back as it was. */
 export function storedSettings(tx: ReadTransaction): ProxySettings | undefined {
   const stored = SETTINGS.get(tx, 'settings');
   if (stored === undefined || stored.protectedServiceId === '') return stored;
@@ -49,11 +49,17 @@ export function storedSettings(tx: ReadTransaction): ProxySettings | undefined {
     : { ...stored, protectedServiceId: '' };
 }
 
+/**
+ * Stores the settings. While a site has basic auth, the service's id is stored in `protectedServiceId` instead of
+ * `serviceId`. An older leader then sees no proxy, and so cannot send routes that lack the password.
+ */
 export function putSettings(tx: WriteTransaction, random: Random, settings: ProxySettings): void {
-  const hidden = settings.protectedServiceId !== '' && { serviceId: '', protectedServiceId: settings.serviceId };
-  SETTINGS.put(tx, random, { ...settings, ...hidden });
+  const isProtected = settings.protectedServiceId !== '';
+  const stored = isProtected ? { ...settings, serviceId: '', protectedServiceId: settings.serviceId } : settings;
+  SETTINGS.put(tx, random, stored);
 }
 
+/** Which service holds each route, which proxies are behind, and which backends refuse connections. */
 export function proxyState(tx: ReadTransaction): ProxyState {
   return STATE.get(tx, 'state') ?? create(ProxyStateSchema);
 }

@@ -1,10 +1,23 @@
 import { create, RequestCountsSchema, type RequestCounts } from '../../../api/index.js';
 
-/** In seconds. Each bound adds a line to Traefik's metrics for every route, status and method. */
+/**
+ * The buckets of the histogram of response times, in seconds. Each adds a line to Traefik's metrics for every route,
+ * status and method.
+ */
 export const DURATION_BOUNDS = [0.01, 0.025, 0.1, 0.25, 1, 2.5, 10];
 
 /** The period that `proxy status` and the dashboard's table sum up. */
 export const RECENT_MINUTES = 5;
+
+const SUMMED_FIELDS = [
+  'successes',
+  'redirects',
+  'clientErrors',
+  'serverErrors',
+  'canceled',
+  'unverified',
+  'seconds',
+] as const;
 
 export function noRequests(): RequestCounts {
   return create(RequestCountsSchema, { durations: [...DURATION_BOUNDS, Infinity].map(() => 0) });
@@ -13,16 +26,7 @@ export function noRequests(): RequestCounts {
 export function sumOf(parts: readonly RequestCounts[]): RequestCounts {
   const sum = noRequests();
   for (const part of parts) {
-    for (const field of [
-      'successes',
-      'redirects',
-      'clientErrors',
-      'serverErrors',
-      'canceled',
-      'unverified',
-      'seconds',
-    ] as const)
-      sum[field] += part[field];
+    for (const field of SUMMED_FIELDS) sum[field] += part[field];
     sum.durations = sum.durations.map((count, at) => count + (part.durations[at] ?? 0));
     sum.errorStatus = part.errorStatus || sum.errorStatus;
   }

@@ -10,7 +10,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { hasHostLabel, hostsOf, routeKey, wildcardOf, type Host } from './labels.js';
 import { enabledProxy, proxyState } from './records.js';
 
-/** An entry of a service's label. */
+/** An entry of a service's label, and where its requests go. */
 export interface Route extends Host {
   readonly service: Service;
   /** The service's virtual address and the port. Empty if the route is not served, or has no address yet. */
@@ -19,16 +19,22 @@ export interface Route extends Host {
   readonly problem: string;
 }
 
-/** The routes of all services, sorted. None unless the proxy is enabled. */
+/**
+ * The routes of all services, sorted by key. Empty unless the proxy is enabled. Of conflicting entries, the stored
+ * holder of the route wins, and otherwise the oldest service.
+ */
 export function routesOf(tx: ReadTransaction): readonly Route[] {
   const networkId = enabledProxy(tx)?.networkId;
   if (networkId === undefined) return [];
   const { holders } = proxyState(tx);
-  const isNew = (claim: Claim): number => (holders[routeKey(claim)] === claim.service.id ? 0 : 1);
-  const ageOf = ({ service }: Claim): number => msFromTimestamp(service.meta?.createdAt);
+  const holderRank = (claim: Claim): number => (holders[routeKey(claim)] === claim.service.id ? 0 : 1);
+  const createdMsOf = ({ service }: Claim): number => msFromTimestamp(service.meta?.createdAt);
   const claims = labelledServices(tx)
     .flatMap((service) => hostsOf(service.spec).map((host) => ({ ...host, service })))
-    .sort((a, b) => isNew(a) - isNew(b) || ageOf(a) - ageOf(b) || a.service.id.localeCompare(b.service.id));
+    .sort(
+      (a, b) =>
+        holderRank(a) - holderRank(b) || createdMsOf(a) - createdMsOf(b) || a.service.id.localeCompare(b.service.id),
+    );
   const granted = new Claims();
   const routes = claims.map((claim): Route => {
     const { spec, endpoint } = claim.service;
@@ -42,6 +48,7 @@ export function routesOf(tx: ReadTransaction): readonly Route[] {
   return routes.sort((a, b) => (routeKey(a) < routeKey(b) ? -1 : 1));
 }
 
+/** The services that have a host label. */
 export function labelledServices(tx: ReadTransaction): readonly Service[] {
   return tx.find('service', by.all()).filter(({ spec }) => hasHostLabel(spec));
 }
@@ -49,7 +56,10 @@ export function labelledServices(tx: ReadTransaction): readonly Service[] {
 type Claim = Host & { readonly service: Service };
 type Granted = { readonly host: Host; readonly spec: ServiceSpec | undefined };
 
-/** A name belongs to one stack, with all its paths, and a path to one service. Services without a stack count as one. */
+/**
+ * The routes that have been granted. A name belongs to one stack, with all its paths, and a path to one service.
+ * Services without a stack count as one stack.
+ */
 export class Claims {
   readonly #byName = new Map<string, Granted[]>();
   /** By the wildcard that is or covers the name. */
@@ -69,7 +79,8 @@ export class Claims {
   /** Why a service with this spec cannot have the route too. */
   conflict(wanted: Host, wanting: ServiceSpec | undefined): string | undefined {
     for (const { host, spec } of this.overlapping(wanted)) {
-      const [stack, service] = [stackOf(spec), `service ${nameOf({ spec })}`];
+      const stack = stackOf(spec);
+      const service = `service ${nameOf({ spec })}`;
       if (stack !== stackOf(wanting))
         return `${host.name} belongs to ${stack ? `stack ${stack} (${service})` : service}`;
       if (routeKey(host) === routeKey(wanted)) return `${routeKey(host)} already routes to ${service}`;

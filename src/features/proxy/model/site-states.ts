@@ -20,16 +20,20 @@ const STATES = resourceKind(SITES_KIND, SiteStatesSchema, () => 'states');
 
 export const putSiteStates = STATES.put;
 
+/** The stored results of the URL checks: which routes have worked, which fail, the outages and the failing replicas. */
 export function siteStates(tx: ReadTransaction): SiteStates {
   return STATES.get(tx, 'states') ?? create(SiteStatesSchema);
 }
 
-/** It stays the same while other routes come and go, so Traefik's counters keep their meaning. */
+/**
+ * The id of a route in `SiteStates` and in the names of Traefik's routers. It depends only on the name and the path, so
+ * Traefik's counters keep their meaning while other routes come and go.
+ */
 export function routeId(host: Host): string {
   return hash('sha256', routeKey(host)).slice(0, 12);
 }
 
-/** False if the proxy is disabled, or was last enabled by a release without counters and checks. */
+/** Whether the proxy counts requests and checks URLs. One that an older release has enabled does not. */
 export function isMonitored(tx: ReadTransaction): boolean {
   const args = containerOfSpec(tx.get('service', enabledProxy(tx)?.serviceId ?? '')?.spec?.task)?.args ?? [];
   return MONITORING_FLAGS.every((flag) => args.includes(flag));

@@ -1,14 +1,16 @@
-// Traefik's services. The leader writes them with virtual addresses, and an agent that can guard them adds the tasks.
+// The services in Traefik's routes file. The leader writes them with virtual addresses. An agent adds the tasks' own
+// addresses once its node guards them; see routes-file.ts.
 import { hash } from 'node:crypto';
 
 import type { Balancer, Balancer_Server } from '../../../api/index.js';
 import { checkRouter } from './traefik-monitoring.js';
 
 /**
- * Kept connections end after a second without a request. That is sooner than servers close them, and sooner than the
- * nodes notice a lost one, so none leads to a lost node afterwards.
+ * The transport settings that keep connections to tasks. Idle ones end after a second. That is before servers close
+ * them, and before the nodes notice a lost node, so no idle connection still leads to one then.
  */
 const POOLED = { maxIdleConnsPerHost: 200, forwardingTimeouts: { idleConnTimeout: '1s' } };
+/** The transport settings that give each HTTP/1.1 request a new connection. HTTP/2 connections are kept anyway. */
 const UNPOOLED = { maxIdleConnsPerHost: -1 };
 
 type Named = Readonly<Record<string, object>>;
@@ -22,13 +24,14 @@ export interface HttpSection {
 export function withBalancers(http: HttpSection, balancers: readonly Balancer[]): object {
   // Traefik refuses an empty section.
   if (balancers.length === 0) return http;
-  const [routers, services] = [{ ...http.routers }, { ...http.services }];
+  const routers = { ...http.routers };
+  const services = { ...http.services };
   const serversTransports: Record<string, object> = {};
   for (const balancer of balancers) {
     const { name, serviceId, tasks, fallback, keepsConnections } = balancer;
     const serving = tasks.filter(({ isExcluded }) => !isExcluded);
     const servers = (serving.length === 0 && fallback ? [fallback] : serving).map(serverOf);
-    // A kept connection may have been diverted, so it serves neither another service nor other tasks.
+    // Each set of servers gets its own connection pool, because the node may have diverted a connection of an older one.
     const serversTransport = hash('sha256', JSON.stringify([name, serviceId, servers])).slice(0, 16);
     serversTransports[serversTransport] = keepsConnections && serving.length > 0 ? POOLED : UNPOOLED;
     services[name] = {
@@ -47,11 +50,15 @@ export function withBalancers(http: HttpSection, balancers: readonly Balancer[])
   return { ...http, routers, services, serversTransports };
 }
 
+/** The name of Traefik's service for a backend. */
 export function serviceKey(backend: string): string {
   return `to-${backend.replaceAll(/\W/g, '-')}`;
 }
 
-/** JSON is YAML. Traefik reads the file as a template, and only a string can have two opening braces. */
+/**
+ * The text of the routes file, in JSON, which is valid YAML. Traefik reads the file as a Go template, so `{{` is
+ * escaped. It can occur only inside a string.
+ */
 export function fileText(file: object): string {
   return JSON.stringify(file).replaceAll('{{', String.raw`\u007b\u007b`);
 }
@@ -60,7 +67,10 @@ function serverOf({ address, port, isHttp2 }: Balancer_Server): object {
   return { url: `${isHttp2 ? 'h2c' : 'http'}://${address}:${port}` };
 }
 
-/** The cookie holds a hash of the task's URL, so every proxy understands it. It grants nothing, so any site may send it. */
+/**
+ * The settings for sticky sessions. The cookie holds a hash of the task's URL, so every proxy understands it. It grants
+ * no access, so `sameSite` can be `none`.
+ */
 function stickyOf({ cookie: name, isHttps }: Balancer): object {
   return name === ''
     ? {}

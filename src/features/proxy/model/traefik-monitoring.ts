@@ -18,21 +18,29 @@ export const MONITORING_FLAGS = [
 
 const CHECK_HEADER = 'X-Swarm-Check';
 
-/** Above the router of the plugin, whose priority is the length of its rule. */
+/** The priority of the checks' routers. It is above that of the plugin's router, which is the length of its rule. */
 const CHECK_PRIORITY = 1_000;
 
-/** Checks have routers of their own. So they are not counted, pass no login, and reach the service under any path. */
+/**
+ * The name and definition of the router for the URL checks of a backend. With a router of their own, checks are not
+ * counted, need no login, and reach the service under any path.
+ */
 export function checkRouter(backend: string, service: string): [string, object] {
   const rule = `Header(\`${CHECK_HEADER}\`, \`${backend}\`)`;
   return [`check-${service}`, { rule, priority: CHECK_PRIORITY, entryPoints: ['status'], service }];
 }
 
-/** The plugin answers with a line `INDEX STATUS` for each target. That of an older task prints no such line. */
+/**
+ * The path that makes the plugin check these targets. It answers with a line `INDEX STATUS` for each. The plugin of an
+ * older release prints no such lines.
+ */
 export function checkPath(targets: readonly UrlOrder_Target[]): string {
   return `/check?${targets.map(({ url, backend }) => new URLSearchParams({ url, backend }).toString()).join('&')}`;
 }
 
-/** wget cannot send these requests itself, because it would follow redirects to any host. */
+/**
+ * The part of the plugin that sends URL checks. wget cannot send them, because it would follow redirects to any host.
+ */
 export const CHECK_SOURCE = String.raw`package answers
 
 import (

@@ -7,12 +7,16 @@ import { CHECK_SOURCE } from './traefik-monitoring.js';
 export const PROXY_FOLDER = '/swarm-proxy';
 export const ROUTES_FILE = 'routes.yml';
 
-/** Only the container itself reaches this entry point. It answers 404 until Traefik has read its first routes. */
+/**
+ * The entry point of the plugin, which only the container itself reaches. It answers 404 until Traefik has read its
+ * first routes.
+ */
 export const STATUS_ADDRESS = '127.0.0.1:8082';
 export const HEALTH_COMMAND = statusCommand('/version');
 /** Prints the version of the served routes, and then each backend that refuses connections, one on a line. */
 export const STATUS_COMMAND = statusCommand('/status');
 
+/** The command that fetches a path from the plugin, inside the proxy's container. */
 export function statusCommand(path: string): string[] {
   return ['wget', '-q', '-Y', 'off', '-O', '-', `http://${STATUS_ADDRESS}${path}`];
 }
@@ -37,7 +41,10 @@ export const PLUGIN_NAME = 'answers';
 export const PLUGIN_MODULE = `swarmkit/${PLUGIN_NAME}`;
 export const PLUGIN_FOLDER = `plugins-local/src/${PLUGIN_MODULE}`;
 
-/** Traefik cannot write the body of an answer, so this plugin does. No request of an application passes through it. */
+/**
+ * The source of our Traefik plugin, which answers ACME challenges and the agent's questions. It exists because Traefik
+ * cannot write the body of a response. No request of an application passes through it.
+ */
 export const PLUGIN_FILES: Readonly<Record<string, string>> = {
   '.traefik.yml': JSON.stringify({
     displayName: PLUGIN_NAME,

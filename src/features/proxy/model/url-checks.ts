@@ -1,10 +1,14 @@
+// The statuses and limits of URL checks, and the texts about their results.
 import { UrlCheck_State, type ListedRoute, type UrlCheck } from '../../../api/index.js';
 import { CHECK_LABEL, CHECK_TIMEOUT_LABEL } from './labels.js';
 
 export const ANSWER_TIMEOUT_MS = 10_000;
 
-/** Orders in progress. Deployments have their own, so that sites which time out do not delay them. */
-export const ORDERS_MAX = { awaited: 4, background: 2 };
+/**
+ * How many batches of checks may be in progress. Checks that a deployment awaits have their own share, so that other
+ * sites' timeouts do not delay them.
+ */
+export const BATCHES_MAX = { awaited: 4, background: 2 };
 
 /** Stands for a request that timed out. */
 export const NO_ANSWER = 599;
@@ -60,7 +64,10 @@ export function refusedPortText(port: number): string {
   return `the service refuses connections to port ${port}`;
 }
 
-/** The check of a port may be 15 s old, so an answer of the service since then outdates its result. */
+/**
+ * The route's problem, or empty if that is a refused port and a URL check has been answered. The proxies try ports only
+ * every 15 s, so the check is newer.
+ */
 export function currentProblem({ url, port, problem }: ListedRoute, checks: readonly UrlCheck[]): string {
   const hasAnswered = checks.some(({ route, status }) => route === url && status > 0 && status < 500);
   return hasAnswered && problem === refusedPortText(port) ? '' : problem;

@@ -1,0 +1,65 @@
+// The tasks behind a route, and the port and protocol of each. These come from the labels of the task's own version of
+// the service. But a change of only the labels replaces no task, and so applies to the running ones.
+import {
+  NodeStatus_State,
+  TaskState,
+  taskState,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '../../../api/index.js';
+import { isOfPresentVersion, sameProgram } from '../../../specs/task-dirty.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { HOST_LABEL, hostsOf, HTTP2_LABEL, REDIRECT_LABEL, routeKey, type Route } from '../model/index.js';
+
+export interface TaskPort {
+  readonly port: number;
+  readonly isHttp2: boolean;
+}
+
+/** The service's running tasks, without those on nodes that are down. */
+export function runningTasks(tx: ReadTransaction, serviceId: string): readonly Task[] {
+  return tx
+    .find('task', by.service(serviceId))
+    .filter((task) => taskState(task) === TaskState.RUNNING)
+    .filter(({ nodeId }) => (tx.get('node', nodeId)?.status?.state ?? NodeStatus_State.DOWN) !== NodeStatus_State.DOWN);
+}
+
+/** False once the task has been told to stop. */
+export function isStaying({ desiredState }: Task): boolean {
+  return desiredState <= TaskState.RUNNING;
+}
+
+/**
+ * The port on which the task serves these routes, which share one port in the service's current version. Undefined if
+ * the task's version has none of the routes, or has them on different ports.
+ */
+export function portOf(task: Task, service: Service, routes: readonly Route[]): TaskPort | undefined {
+  const spec = lastSpecOf(task, service) ?? (service.spec && { ...service.spec, annotations: task.serviceAnnotations });
+  const keys = new Set(routes.map(routeKey));
+  const [first, ...others] = hostsOf(spec).filter((host) => !host.redirectTo && keys.has(routeKey(host)));
+  if (first === undefined || others.some(({ port }) => port !== first.port)) return undefined;
+  return { port: first.port, isHttp2: first.isHttp2 === true };
+}
+
+/**
+ * The task with the route labels that were changed while it ran, or undefined if none were. Stored in the task, they
+ * outlast later versions of the service.
+ */
+export function relabelled(task: Task, service: Service): Task | undefined {
+  const stored = task.serviceAnnotations;
+  const last = lastSpecOf(task, service)?.annotations;
+  if (stored === undefined || last === undefined) return undefined;
+  const changed = [HOST_LABEL, HTTP2_LABEL, REDIRECT_LABEL].filter(
+    (key) => (stored.labels[key] ?? '') !== (last.labels[key] ?? ''),
+  );
+  if (changed.length === 0) return undefined;
+  const labels = { ...stored.labels, ...Object.fromEntries(changed.map((key) => [key, last.labels[key] ?? ''])) };
+  return { ...task, serviceAnnotations: { ...stored, labels } };
+}
+
+/** The service's current or previous spec, whichever is the newest that describes the task's program. */
+function lastSpecOf(task: Task, service: Service): ServiceSpec | undefined {
+  if (isOfPresentVersion(service, task)) return service.spec;
+  return [service.spec, service.previousSpec].find((spec) => sameProgram(spec?.task, task.spec));
+}
