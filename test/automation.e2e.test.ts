@@ -104,7 +104,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('labels for auto
       async () => (await swarmctl(manager, ['stack', 'history', 'shop'])).includes('1 *'),
       HEAVY,
     );
-    const plan = await swarmctl(manager, words(`stack deploy --plan --compose-file ${directory}/stack.yml shop`));
+    const plan = await swarmctl(
+      manager,
+      words(`stack deploy --plan --verbose --compose-file ${directory}/stack.yml shop`),
+    );
     expect(plan).toContain('secret shop_db: stays as it is');
     expect(plan).toContain('service shop_web: stays as it is');
     await deploy('second', 'two');
@@ -136,7 +139,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('labels for auto
   it('tell an emptied file from a change of labels', async () => {
     await deploy('third', '');
     expect(await docker.ok(words('secret inspect shop_db'))).toContain('"com.swarmkit.ignored": "empty data"');
-    const plan = await swarmctl(manager, words(`stack deploy --plan --compose-file ${directory}/stack.yml shop`));
+    const plan = await swarmctl(
+      manager,
+      words(`stack deploy --plan --verbose --compose-file ${directory}/stack.yml shop`),
+    );
     expect(plan).toContain('secret shop_db: stays as it is: warning: the update had no data');
   });
 

@@ -84,7 +84,7 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     expect((await attempt('swarmctl stack rm prod --to-compose')).text).toContain('nothing was changed');
     await inStack(append('w1'));
 
-    const said = await run('swarmctl stack rm prod --to-compose --yes');
+    const said = await run('swarmctl stack rm prod --to-compose --yes --verbose');
     expect(said).toContain(`run on m1: cd ${cwd} && docker compose up -d`);
     expect(said).not.toContain('stopped for the whole copy');
     await run('docker compose up -d');
@@ -103,7 +103,7 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     const unusedCopies = ['erp_my-app-m-new-anonymous', 'prod_more'];
     const kept = [...unusedCopies, aside, 'prod_folder.uploads', 'prod_folder.var--more'];
     expect(new Set((await run('docker volume ls --quiet')).trim().split('\n'))).toEqual(new Set(kept));
-    expect(await run('swarmctl stack rm prod --to-compose --yes')).toContain(`leave ${cwd}/uploads as it is`);
+    expect(await run('swarmctl stack rm prod --to-compose --yes --verbose')).toContain(`leave ${cwd}/uploads as it is`);
     expect(await run('cat uploads/log')).toBe('compose\nw1\nagain\n');
   });
 

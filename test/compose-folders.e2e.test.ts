@@ -127,7 +127,7 @@ requires({ ...NEEDED, release: '0.11.0' })('the folders of a Compose project', (
     const onManager = await shop('2');
     await writeFile(`${onManager}/site/seed`, 'other');
     expect(await run(onManager, 'swarmctl stack deploy shop --yes')).toMatch(
-      /site\/seed: not sent[^]*is deployed[^]*warning: .\/app.ini was replaced/,
+      /site\/seed: not sent[^]*warning: .\/app.ini was replaced[^]*is deployed/,
     );
     expect(await inTask('shop_app', reading)).toBe('2sent+seed++2kept\npage\nseed\nuploads\n999\n');
     await run(home, 'swarmctl stack rollback shop --yes');
@@ -235,7 +235,7 @@ requires({ ...NEEDED, release: '0.11.0' })('the folders of a Compose project', (
     await run(await checkout({ ...file, ...request }), 'swarmctl --context prod stack deploy blog --yes');
     await sql('blog', 'INSERT INTO t VALUES (0)');
     expect(existsSync(`${onManager}/data/postmaster.pid`)).toBe(true);
-    expect(await run(onManager, 'swarmctl stack deploy blog --plan')).toContain('blog_db: stays as it is');
+    expect(await run(onManager, 'swarmctl stack deploy blog --plan --verbose')).toContain('blog_db: stays as it is');
 
     await run(home, 'swarmctl data move blog_folder.data --to w1');
     expect(await readFile(`${onManager}/data/PG_VERSION`, 'utf8')).not.toBe('');

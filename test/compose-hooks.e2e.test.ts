@@ -58,7 +58,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project with h
       expect(await deploy(project, '--context ci --yes')).toMatch(/^0: .*port 8001\/tcp -> shop_web:80 \(on m1\)/s);
       for (const port of [8001, 8002]) expect(await OUTSIDE.output(`page ${m1.address} ${port}`)).toBe('ok');
       expect(await (await inside(m1, 'shop_api')).output('cat /seen; head -c 4 /zone')).toBe('ok\nTZif');
-      expect((await deploy(project, '--context ci --plan')).match(/service .*: stays/g)).toHaveLength(2);
+      expect((await deploy(project, '--context ci --plan --verbose')).match(/service .*: stays/g)).toHaveLength(2);
       expect(await swarmctl(m1.swarmd, words('stack run -T shop web ls /'))).not.toContain('seen');
     });
 

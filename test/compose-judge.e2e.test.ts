@@ -112,7 +112,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
     });
 
     it('plans no change for the same files, and prunes no service whose profile is off', LONG, async () => {
-      const plan = outputOf(await ours.deploy('--plan --prune'), 0);
+      const plan = outputOf(await ours.deploy('--plan --prune --verbose'), 0);
       const steps = plan.match(/^service .*/gm) ?? [];
       expect(
         steps.filter((step) => !step.includes('stays')),
@@ -137,7 +137,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
           'could not select device driver',
         );
       }
-      expect(outputOf(await waiting.deploy('--plan'), 0).match(/no suitable node.*GPUs/g)).toHaveLength(2);
+      expect(outputOf(await waiting.deploy('--plan --verbose'), 0).match(/no suitable node.*GPUs/g)).toHaveLength(2);
     });
   }
 });

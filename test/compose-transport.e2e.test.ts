@@ -99,7 +99,9 @@ function check(): void {
     await write('one', {
       web: { ...IDLE, build: { dockerfile_inline: 'FROM busybox\nRUN sleep 999', network: 'none' } },
     });
-    const build = laptop.begin(`--context prod stack deploy slow --yes --file ${laptop.checkout}/compose.yaml`);
+    const build = laptop.begin(
+      `--context prod stack deploy slow --yes --verbose --file ${laptop.checkout}/compose.yaml`,
+    );
     await build.waitForOutput(/RUN sleep/, { timeoutMs: LONG.timeout });
     await build.stop('SIGINT');
     await logs.stop('SIGINT');
@@ -110,10 +112,12 @@ function check(): void {
 
   it('needs no registry with the role deploy, which gets no image of another stack', LONG, async () => {
     await write('two', { web: { ...ON_ALL, build: 'app', image: 'blog-web' } });
-    expect(await run('--context ci stack deploy shop --yes')).toMatch(/sending swarmkit.invalid\/blog-web:\w+-shop\n/);
+    expect(await run('--context ci stack deploy shop --yes --verbose')).toMatch(
+      /sending swarmkit.invalid\/blog-web:\w+-shop\n/,
+    );
     expect([await versions('shop_web'), await versions('blog_web')]).toEqual([words('two two'), words('one one')]);
     const before = await taskIds('shop_web');
-    expect(await run('--context ci stack deploy shop --yes')).not.toContain('received');
+    expect(await run('--context ci stack deploy shop --yes --verbose')).not.toContain('received');
     expect(await taskIds('shop_web')).toEqual(before);
 
     const format = '{{.Spec.TaskTemplate.ContainerSpec.Image}}';

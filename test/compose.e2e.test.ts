@@ -191,7 +191,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
 
   it('is deployed with one command, on the volume that is there, and takes rows', LONG, async () => {
     await writeVariables('t$1');
-    const printed = await deploy();
+    const printed = await deploy(0, '--verbose');
     expect(printed).toContain('this machine already has shop_pg');
     expect(printed).toContain('service shop_db: new\n  slot 1: start on m1');
     expect(printed).toMatch(/port 30\d+\/tcp -> shop_tools:80\n/);
@@ -205,7 +205,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
   it('runs only the migration again when nothing has changed', LONG, async () => {
     const before = await taskIds('db', 'web', 'tools', 'sign');
     await writeFile(`${project}/sign.txt`, 'closed');
-    const printed = await deploy();
+    const printed = await deploy(0, '--verbose');
     expect(printed).toContain('service shop_migrate: stays as it is: the job runs again');
     expect(printed).toMatch(/sign.txt has changed since the tasks started: .*swarmctl service restart shop_sign/);
     expect(await taskIds('db', 'web', 'tools', 'sign')).toEqual(before);
@@ -214,7 +214,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
   it('is deployed from a laptop by ssh, which sends its files and moves nothing else', LONG, async () => {
     const before = await taskIds('db', 'web', 'tools');
     await laptop.addUser('ci', '--role deploy --stack shop --ports 8080');
-    const printed = await deployAs('prod');
+    const printed = await deployAs('prod', 0, '--verbose');
     expect(printed).toMatch(/sign.txt.*: the files will live in the swarm/);
     expect(await taskIds('db', 'web', 'tools'), printed).toEqual(before);
     expect(await fromLaptop('--context prod task exec shop_sign.1 cat /seen')).toBe('closed');
@@ -250,9 +250,9 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await writeFile(`${project}/app/migrations/2-paid.sql`, 'ALTER TABLE odrers ADD paid bool;');
     const counts = await countRequests(async () => {
       const printed = await deployAs('ci', 1, WITH_REGISTRY);
-      expect(printed).toMatch(/last lines of shop_migrate:[^]*relation "odrers" does not exist/);
-      expect(printed).toContain('shop_web keeps its old version');
-      expect(printed).toMatch(/swarmctl: shop_migrate: .*exit \(3\)/);
+      expect(printed).toMatch(/last lines of migrate:[^]*relation "odrers" does not exist/);
+      expect(printed).toContain('web keeps its old version');
+      expect(printed).toMatch(/swarmctl: migrate: .*exit \(3\)/);
     });
     expect(Object.keys(counts)).toEqual([`shop 1\n${ROWS}`]);
   });
@@ -325,7 +325,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await swarmctl(hosts[1].swarmd, words('data move shop_pg --to m3'), { timeoutMs: LONG.timeout / 2 });
     for (const host of hosts) await answers(host, `shop 2\n${ROWS}`);
     expect(await runningTasks(hosts[0].docker, 'shop_db')).toMatchObject([{ Node: 'm3' }]);
-    const { stdout } = await inProject(SWARMCTL, 'stack deploy shop --plan --profile tools');
+    const { stdout } = await inProject(SWARMCTL, 'stack deploy shop --plan --verbose --profile tools');
     expect(stdout).toContain('service shop_db: stays as it is');
     expect(stdout).toContain('service shop_tools: stays as it is');
   });

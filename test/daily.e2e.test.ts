@@ -215,7 +215,7 @@ requires({ ...MACHINES, newestClients: true })('the daily commands', () => {
   });
 
   it('remove a stack and keep its volume, so that it can be deployed again at once', LONG, async () => {
-    const printed = await swarmctl.ok(words('stack rm shop'));
+    const printed = await swarmctl.ok(words('stack rm shop --verbose'));
     expect(printed).toContain('removed network shop_default');
     expect(printed).toContain('kept volume shop_pg on w1; to delete its data: docker volume rm shop_pg there');
     expect(await worker.engine.ok(words('ps -q --filter name=shop_'))).toBe('');

@@ -191,7 +191,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
       'shop_db',
     ]);
     const [own, before] = [await w1.docker.ok(words('info -f {{.Swarm.NodeID}}')), await tasksOf(docker, 'shop_db')];
-    expect(await swarmctl.ok(words('stack deploy --plan --compose-file - shop'), { stdin: STACK })).toContain(
+    expect(await swarmctl.ok(words('stack deploy --plan --verbose --compose-file - shop'), { stdin: STACK })).toContain(
       'service shop_db: stays as it is',
     );
     await deploy();

@@ -120,8 +120,8 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
   it('says that the site is down, and its command goes back', LONG, async () => {
     const web = { healthcheck: undefined, command: ['sh', '-c', 'echo no such table; exit 1'] };
     const printed = await deploy(await checkout('2', { web })).ends(1);
-    expect(printed).toMatch(/last lines of shop_web:\n {2}no such table\nshop_db runs unchanged\nshop_web is DOWN/);
-    await start(/to go back: swarmctl (.*)/.exec(printed)?.[1] ?? '').ends(0);
+    expect(printed).toMatch(/last lines of web:\n {2}no such table\ndb runs unchanged\nweb is DOWN/);
+    await start(/to go back:\n {2}swarmctl (.*)/.exec(printed)?.[1] ?? '').ends(0);
     expect(await runningVersion()).toBe('1');
   });
 
@@ -130,9 +130,9 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
     const git =
       'git init -q && git add . && git -c user.name=a -c user.email=a@example.org commit -qm 4 && git rev-parse HEAD';
     const { stdout: commit } = await runCommand('sh', ['-c', git], { cwd: fourth });
-    const one = deploy(third);
+    const one = deploy(third, '--verbose');
     await one.says('waits for job shop_migrate');
-    const other = deploy(fourth);
+    const other = deploy(fourth, '--verbose');
     await other.says('waiting for the deployment that root@');
     await writeFile(`${gate}/3`, '');
     await one.ends(0);
@@ -141,7 +141,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
 
     other.interrupt();
     expect(await other.ends(130)).toMatch(
-      /the swarm continues[^]*stack follow shop\nto undo it: swarmctl stack rollback/,
+      /the swarm continues[^]*to undo it: swarmctl stack rollback.*\n.*stack follow shop\n$/,
     );
     await writeFile(`${gate}/4`, '');
     await start('stack follow shop').ends(0);
@@ -177,7 +177,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
     await write({});
     await start('stack deploy --detach -c compose.yaml nets', folder, { program: `${home}/docker` }).ends(0);
     await write({ labels: { team: 'red' } });
-    expect(await start('stack deploy nets --yes', folder).ends(0)).toContain('network nets_back: changes: new labels');
+    expect(await start('stack deploy nets --yes', folder).ends(0)).toMatch(/network back +update +new labels/);
     expect(await inspect('nets_back', '{{.Labels.team}}')).toBe('red');
 
     await write({ internal: true });
@@ -199,7 +199,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
     await start('stack deploy safe --yes', folder).ends(0);
     const created = await network();
     expect(created).toContain('encrypted:');
-    expect(await start('stack deploy safe --plan', folder).ends(0)).toBe('service safe_idle: stays as it is\n');
+    expect(await start('stack deploy safe --plan', folder).ends(0)).toBe('Plan for safe: nothing changes.\n');
     await start('stack deploy safe --yes', folder).ends(0);
     expect(await network()).toBe(created);
   });
@@ -215,7 +215,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
     asking.printed = '';
     asking.type('y');
     await asking.says('Deploy team?');
-    expect(asking.printed).toMatch(/team has changed since[^]*service team_report: is removed/);
+    expect(asking.printed).toMatch(/team has changed since[^]*report +remove/);
     asking.type('n');
     await asking.ends(1);
     expect(await host.docker.ok(words('service ls --filter name=team_'))).toContain('team_report');

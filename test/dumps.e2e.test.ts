@@ -386,7 +386,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await writeProject('shop', SLEEPER, commands);
       await asUser('stack deploy shop --yes');
       await asUser('data backup shop_data');
-      expect(await asUser('stack deploy shop --yes')).not.toContain('BACKUP_AUTHOR');
+      expect(await asUser('stack deploy shop --yes --verbose')).not.toContain('BACKUP_AUTHOR');
 
       const mounted = lab.makeDirectory();
       await host.docker.ok(words(`service update -d --mount-add type=bind,src=${mounted},dst=/host shop_db`));

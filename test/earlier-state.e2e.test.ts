@@ -237,7 +237,7 @@ requires(STACKS)('the stacks of an earlier release', () => {
         await machine.swarmctl('cluster release');
         const before = await waitFor('the database', async () => (await database())[0], SLOW);
         await machine.forgetImages('shop');
-        expect(await machine.swarmctl('stack deploy shop --yes')).toMatch(
+        expect(await machine.swarmctl('stack deploy shop --yes --verbose')).toMatch(
           /service shop_web: changes\n.*label com.docker.stack.image.content.*\n {2}1 task stays as it is/,
         );
         await machine.swarmctl('stack rollback shop --to 2 --yes');

@@ -79,7 +79,7 @@ requires({ ...MACHINES, newestClients: true })('a port that is in use', () => {
 
   it('is refused to a project before its build, to a stack file and to the proxy', async () => {
     const holder = 'container app-web-1 of Compose project app holds port 80/tcp on node ';
-    const refused = await deploy({ build: '.', ports: ['80-82:80-82', '83:83/udp'] }, '--yes -f', 1);
+    const refused = await deploy({ build: '.', ports: ['80-82:80-82', '83:83/udp'] }, '--yes --verbose -f', 1);
     expect(refused).toContain(holder);
     expect(refused).toContain('container app-admin-1 of Compose project app holds port 81/tcp');
     expect(refused).toContain(`node (process ${program.pid}) holds ports 82/tcp of 127.0.0.1, 83/udp`);

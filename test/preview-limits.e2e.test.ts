@@ -154,7 +154,8 @@ requires(PROXY_LAB)('a preview beside production on a small node', () => {
   step('refuses a name that is too long, and an untracked env_file, before anything is built', async () => {
     const deploy = async (stack: string, services: object) => {
       await writeFile(`${files}/other.yaml`, JSON.stringify({ services }));
-      return (await swarm.trySwarmctl(`stack deploy ${stack} --preview 1h --yes --file ${files}/other.yaml`)).stderr;
+      return (await swarm.trySwarmctl(`stack deploy ${stack} --preview 1h --yes --verbose --file ${files}/other.yaml`))
+        .stderr;
     };
     const build = { dockerfile_inline: 'FROM busybox' };
     const tooLong = await deploy('p'.repeat(40), { ['s'.repeat(30)]: { build } });

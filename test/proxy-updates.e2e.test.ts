@@ -137,7 +137,7 @@ requires({ ...PROXY_LAB, registry: true })('updates behind the proxy, without a 
   });
 
   it('only warns of a maintenance page', async () => {
-    expect(await deploy('maintenance', { timeout: '5s' })).toEqual(ended(0, 'Warning: .* 503 with Retry-After'));
+    expect(await deploy('maintenance', { timeout: '5s' })).toEqual(ended(0, 'warning: .* 503 with Retry-After'));
     expect(await visit()).toBe('503 maintenance');
   });
 });

@@ -75,7 +75,7 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
   beforeAll(async () => {
     const output = await swarm.swarmctl(`stack deploy shop --yes ${await project('shop.test:8080')}`);
     expect(output).toContain(`${SHOP} -> shop_web:8080`);
-    expect(output).not.toContain('Warning');
+    expect(output).not.toMatch(/warning/i);
     // The deployment has waited for its routes, but not for the certificate.
     for (const one of doors()) expect(await ask(one, 'http://shop.test/a')).toMatchObject({ location: `${SHOP}/a` });
     await expectSite(SHOP, 'shop');
@@ -107,7 +107,9 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
       `stack deploy staging --yes ${await project('staging.test', 'container')}`,
     );
     expect((misplaced.stdout + misplaced.stderr).replaceAll(/\s+/g, ' ')).toContain('with deploy.labels');
-    expect(await swarm.swarmctl(`stack deploy shop --plan ${await project('shop.test:8080')}`)).not.toContain('update');
+    expect(await swarm.swarmctl(`stack deploy shop --plan --verbose ${await project('shop.test:8080')}`)).not.toContain(
+      'update',
+    );
   });
 
   it("refuses ci another stack's name by create, update, rollback and a longer path", async () => {

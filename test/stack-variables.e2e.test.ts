@@ -73,7 +73,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored
     shell(`swarmctl stack exec shop ${service} sh -c 'printf %s, ${names.replace(/\w+/g, '"$$$&"')}'`);
 
   async function expectNoChange(prefix = ''): Promise<void> {
-    const plan = await shell(`${prefix} swarmctl stack deploy shop --plan`);
+    const plan = await shell(`${prefix} swarmctl stack deploy shop --plan --verbose`);
     expect(plan.match(/^service \S+ stays as it is/gm)).toHaveLength(2);
   }
 

@@ -135,7 +135,9 @@ requires({ ...MACHINES, newestClients: true, postgres: true, browser: true })("C
     await ok('service update shop_web --env-add HOSTS=a.example,b.example --label team=a,b');
     const script = 'echo $HOSTS; psql -h db -Atc "SELECT 42"';
     expect(await swarmctl.ok([...words('stack exec shop web sh -c'), script], HEAVY)).toBe('a.example,b.example\n42');
-    expect(await ok(`stack deploy shop --dry-run --file ${directory}/compose.yaml`)).toContain('- variable HOSTS');
+    expect(await ok(`stack deploy shop --dry-run --file ${directory}/compose.yaml`)).toContain(
+      'removes variable HOSTS',
+    );
   });
 
   it('copy a file into every replica', async () => {

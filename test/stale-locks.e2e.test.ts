@@ -62,7 +62,7 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the locks of a rep
     await expect.poll(locks, POLLING).toEqual(foreign);
 
     const said = await control('stack deploy shop --backup --yes --timeout 75s', 1);
-    expect(said).toMatch(/no service was changed[^]*gave up waiting: .*waits for a lock of the repository/);
+    expect(said).toMatch(/gave up waiting: .*waits for a lock of the repository[^]*no service was changed/);
     expect(locks()).toEqual(expect.arrayContaining(foreign));
   });
 });

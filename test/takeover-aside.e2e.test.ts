@@ -152,7 +152,9 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
       disk.free();
       await machine.swarmd.start();
       await eventually(async () => expect(await shell(server, 'docker compose ps --all --quiet')).toBe(''), HEAVY);
-      expect(await shell(server, 'swarmctl stack follow app')).toContain(`  ${await oldCopyOf('app-web-1')}\n`);
+      expect(await shell(server, 'swarmctl stack follow app --verbose')).toContain(
+        `  ${await oldCopyOf('app-web-1')}\n`,
+      );
       expect(await inOldCopy('app-web-1', 'wc -l files/srv/ledger/db.sqlite3')).toMatch(/^101 /);
       expect(await inOldCopy('app-web-1', 'cat container.log')).toMatch(/^\d{4}-\S+ serving$/m);
       const script =

@@ -160,7 +160,7 @@ requires(MACHINES)('users', () => {
     page.start();
     await page.waitForOutput(/Open this link/);
     await page.stop();
-    expect(await as('boss', 'cluster hold')).toMatch(/^0: .*swarmctl --context default cluster release/);
+    expect(await as('boss', 'cluster hold')).toMatch(/^0: .*swarmctl cluster release/);
     expect(await through({ DOCKER_HOST: `unix://${m1.socketPath}` }, 'cluster release')).toMatch(/^0: /);
   });
 

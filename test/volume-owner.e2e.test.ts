@@ -94,10 +94,13 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a 
     expect([code, stderr]).toEqual([1, expect.stringContaining('would start a second server')]);
   });
 
-  it('is named in the last line when it is left, and until the user goes back or forgets it', async () => {
+  it('is named above the result when it is left, and until the user goes back or forgets it', async () => {
     await writeProject({ name: 'notes_pg3' });
     const renamed = await deploy('notes');
-    expect([renamed.code, lastLine(renamed)]).toEqual([0, expect.stringMatching(/^warning: .* in volume notes_pg2 /)]);
+    expect(renamed).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/^warning: .* in volume notes_pg2 .*\nnotes is deployed/m),
+    });
     expect(await control('cluster doctor')).toMatchObject({ code: 1, stdout: expect.stringContaining('notes_pg2') });
     await docker.ok(words('stack rm viewer'));
     await writeProject({ name: 'notes_pg2' });

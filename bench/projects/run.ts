@@ -60,7 +60,7 @@ try {
     const live = ADOPTS ? await startCompose(laptop, worker, `old-${stack}`, files) : undefined;
     const context = ROLE === 'admin' ? 'prod' : 'ci';
     const { code, stdout, stderr } = await laptop.run(
-      `--context ${context} stack deploy ${stack} ${files} --yes --timeout 5m${live ? ` --adopt=old-${stack}` : ''}`,
+      `--context ${context} stack deploy ${stack} ${files} --yes --verbose --timeout 5m${live ? ` --adopt=old-${stack}` : ''}`,
     );
     const printed = `${stdout}${stderr}`.trim().split('\n');
     const scene = { stack, nodes, outside: machine.view, checkout: live?.folder ?? laptop.checkout };

@@ -29,7 +29,7 @@ async function run(...commands: readonly string[]): Promise<void> {
 
 const declareDb = (volume: string, more = ''): string =>
   `declare db postgres:17 volume=${volume}:${PATH} ${STAY}${more}`;
-const lastLineOf = async (command: string) => (await dialogue.answer(command)).trimEnd().split('\n').at(-1);
+const lineAboveResult = async (command: string) => /^(.*)\nshop is deployed/m.exec(await dialogue.answer(command))?.[1];
 const findings = () =>
   dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs(), lastBackups(tx)));
 const codes = () => findings().map(({ code }) => code);
@@ -109,13 +109,13 @@ it('knows a database that has not restarted since the upgrade', async () => {
   await run(declareDb('pg'), 'deploy');
   await underEarlierLeader(() => undefined);
   await run(declareDb('pgdata'));
-  expect(await lastLineOf('deploy')).toContain('warning: shop_db has left its database in volume pg on w1');
+  expect(await lineAboveResult('deploy')).toContain('warning: shop_db has left its database in volume pg on w1');
 });
 
 it('says nothing of a volume that never had a task, or has no database', async () => {
   await run('data assign pg --node w1 --yes', declareDb('pg', ' replicas=0'), `declare web web:1 volume=up ${STAY}`);
   await run('deploy', declareDb('pgdata'), `declare web web:1 volume=up2 ${STAY}`);
-  expect(await lastLineOf('deploy')).toContain('shop is deployed');
+  expect(await lineAboveResult('deploy')).toMatch(/^(?!warning|note)/);
   expect(findings()).toEqual([]);
 });
 
@@ -155,7 +155,7 @@ it('only notes the volume whose restored backup has taken its place', async () =
   const assigning = createClient(Data, dialogue.world.channel()).assignData(restored, { signal: NEVER });
   await run('advance 5s');
   await assigning;
-  expect(await lastLineOf('deploy')).toMatch(/^note: volume pg on w1 keeps .* restored pg2.* data forget pg$/);
+  expect(await lineAboveResult('deploy')).toMatch(/^note: volume pg on w1 keeps .* restored pg2.* data forget pg$/);
   expect(findings()).toMatchObject([{ code: 'data-left', severity: 'note' }]);
 });
 

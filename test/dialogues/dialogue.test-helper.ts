@@ -22,6 +22,9 @@ import { volumeCommands } from './volume-commands.test-helper.js';
 /** Default behaviour of an image: slow enough that each state is visible. */
 const ORDINARY: SimScript = { startMs: 1_000, shutdownMs: 1_000 };
 
+/** Dialogues trace each step of these commands. Their brief output is in the transcripts. */
+const DETAILED = /^(deploy|stack (rollback|follow|rm|remove|stop|start|restart))\b/;
+
 /** Commands of `swarmctl service` that wait for the service by default. */
 const WAITING = /^service (create|update|scale|rollback|run) /;
 
@@ -176,7 +179,7 @@ export class ServiceDialogue {
         describeClient: async () => ({ account: 'ann@laptop', commit: '' }),
         socketProblem: async () => undefined,
       })
-      .run(args)
+      .run(DETAILED.test(text) ? ['--verbose', ...args] : args)
       .finally(() => (isOver = true));
     if (text.endsWith(' &')) return;
     await clock.runUntil(() => isOver, COMMAND_MS_MAX);

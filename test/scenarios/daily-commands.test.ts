@@ -112,7 +112,7 @@ describe('stack rm', () => {
 
   it('ends when the tasks have, and names the volume that stays', async () => {
     const { run, names, live } = await begin();
-    const { code, out } = await run('stack rm shop');
+    const { code, out } = await run('stack rm shop --verbose');
     expect([code, out]).toEqual([0, expect.stringMatching(KEPT)]);
     expect(live().map(({ serviceAnnotations }) => serviceAnnotations?.name)).toEqual(['shop_eu_db']);
     expect((['service', 'secret', 'config', 'network'] as const).flatMap(names)).toEqual(['shop_eu_db']);
@@ -126,7 +126,7 @@ describe('stack rm', () => {
     first.interrupt();
     expect(await cluster.wait(first.ended)).toMatchObject({ code: 130, err: expect.stringContaining('stack rm shop') });
     expect(await run('stack rm shop --timeout 1s')).toMatchObject({ code: 1, err: expect.stringContaining('shop_db') });
-    expect(await run('stack rm shop')).toMatchObject({ code: 0, out: expect.stringMatching(KEPT) });
+    expect(await run('stack rm shop --verbose')).toMatchObject({ code: 0, out: expect.stringMatching(KEPT) });
     expect([live().length, names('network')]).toEqual([1, []]);
   });
 

@@ -202,7 +202,7 @@ describe('a deployment', () => {
       expect(JSON.stringify((await plan(shop)).steps.map((step) => step.plan?.warnings))).toMatch(
         /shop.test has failed since .* UTC/,
       );
-    expect(await deploy(fix)).toMatchObject(ended(0, 'Warning: .* answers 500, and has failed since .* UTC, before'));
+    expect(await deploy(fix)).toMatchObject(ended(0, 'warning: .* answers 500, and has failed since .* UTC, before'));
     expect(await revisions()).toEqual(['good', 'new']);
   });
 
@@ -213,7 +213,7 @@ describe('a deployment', () => {
     await deploy({ labels: ROLLS_BACK });
     await revisions();
     expect(await deploy({ image: 'closed', labels: ROLLS_BACK })).toMatchObject(
-      ended(0, 'Warning: .* 503 with Retry-After'),
+      ended(0, 'warning: .* 503 with Retry-After'),
     );
     expect(await revisions()).toEqual(['good', 'good']);
     expect(await deploy({ image: 'broken', labels: ROLLS_BACK })).toMatchObject(ended(1, 'rolling it back'));
@@ -230,7 +230,7 @@ describe('a deployment', () => {
 
   it('warns of a URL that never worked, and becomes good when that answers', async () => {
     const { site, deploy, revisions, findings } = await begin();
-    expect(await deploy(WRONG)).toMatchObject(ended(0, 'Warning: .* answers 500, and has never worked'));
+    expect(await deploy(WRONG)).toMatchObject(ended(0, 'warning: .* answers 500, and has never worked'));
     expect(await revisions()).toEqual(['new']);
     site.status = () => 401;
     expect(await revisions()).toEqual(['good']);

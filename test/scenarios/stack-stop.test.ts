@@ -73,7 +73,7 @@ describe('a stopped stack', () => {
     const { cluster, ok, live, after, reboot } = await begin();
     const history = () =>
       cluster.view((tx) => [revisionsOf(tx, 'shop').map(({ state }) => state), deploymentsOf(tx, 'shop').length]);
-    expect(await ok('stack stop shop')).toContain('shop_db: stopped');
+    expect(await ok('stack stop shop')).toMatch(/db +stopped/);
     expect(await ok('stack logs shop web')).toContain('hello');
     await reboot();
     expect([await after(180), live()]).toEqual([[], []]);

@@ -106,7 +106,7 @@ it('hands no stack back to Compose while the node of its data is down', async ()
   await deploy('staging', 'staging_pg');
   cluster.crash(worker, 'machine');
   await cluster.step(60_000);
-  const back = () => run('stack rm --to-compose --yes staging');
+  const back = () => run('stack rm --to-compose --yes --verbose staging');
   expect(await back()).toMatchObject({ code: 1, err: expect.stringMatching(/nothing was removed: .* is down/) });
   cluster.start(worker);
   await cluster.step(30_000);

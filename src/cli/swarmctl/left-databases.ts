@@ -3,34 +3,26 @@ import { conflictNotes } from '../../client/text/conflicts.js';
 import { ManagerSilent } from '../../features/connection.js';
 import { leftDatabaseNotes, readLeftDatabaseNotes, type Subject } from '../../features/data/client/left-databases.js';
 import { recordedVolumes } from '../../features/data/client/node-volumes.js';
-import { errorLine, ReportedFailure } from './program.js';
+import { Failure } from './render/report.js';
 import type { Session } from './session.js';
 
-/** Ends a command with the notes about left databases. */
 export async function tellLeftDatabases(session: Session, subject: Subject): Promise<void> {
-  await session.notes(await readLeftDatabaseNotes(session, subject));
+  await session.report.tell((await readLeftDatabaseNotes(session, subject)).map(oneLine));
 }
 
-/**
- * The same after waiting for a change, and for a stack also the conflicts in its files. If the change has failed or taken
- * too long, the lines follow the error.
- */
+/** The same after waiting for a change, even one that has failed, and for a stack also the conflicts in its files. */
 export async function endingWithLeftDatabases(session: Session, subject: Subject, wait: Promise<void>): Promise<void> {
-  const conflicts = async () => ('stack' in subject ? conflictNotes(session, subject.stack) : []);
+  const conflicts = async () => ('stack' in subject ? (await conflictNotes(session, subject.stack)).map(oneLine) : []);
   try {
     await wait;
   } catch (error) {
-    if (error instanceof ManagerSilent) throw error;
-    const isVerdict = isSwarmError(error, Code.ABORTED) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
-    if (!isVerdict) throw error;
-    const lines = [
-      ...(await conflicts()),
-      ...leftDatabaseNotes(await recordedVolumes(session).catch(() => []), subject),
-    ];
-    if (lines.length === 0) throw error;
-    await session.note(errorLine(error) + lines.map(oneLine).join('\n'));
-    throw new ReportedFailure();
+    const isVerdict =
+      error instanceof Failure || isSwarmError(error, Code.ABORTED) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
+    if (!isVerdict || error instanceof ManagerSilent) throw error;
+    await session.report.tell(await conflicts());
+    await session.report.tell(leftDatabaseNotes(await recordedVolumes(session).catch(() => []), subject).map(oneLine));
+    throw error;
   }
-  await session.notes(await conflicts());
+  await session.report.tell(await conflicts());
   await tellLeftDatabases(session, subject);
 }

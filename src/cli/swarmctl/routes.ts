@@ -4,20 +4,23 @@ import { answerText, currentProblem, statusText, urlWarnings } from '../../featu
 import type { Session } from './session.js';
 
 /** Waits until the proxies serve the routes, and prints the URLs of the chosen ones. */
-export async function showRoutes(
+export async function showRoutes(session: Session, isChosen: (route: ListedRoute) => boolean): Promise<void> {
+  for (const line of await routeLines(session, isChosen)) await session.report.note(line);
+}
+
+/** The same as lines for a result. */
+export async function routeLines(
   session: Session,
   isChosen: (route: ListedRoute) => boolean,
   checks: readonly UrlCheck[] = [],
-): Promise<void> {
+): Promise<readonly string[]> {
   const { routes, warnings } = await awaitRoutes(session);
-  for (const route of routes.filter(isChosen)) {
+  for (const warning of [...warnings, ...urlWarnings(checks)]) session.report.warn(warning);
+  return routes.filter(isChosen).map((route) => {
     const { url, service, port } = route;
     const problem = currentProblem(route, checks);
-    await session.note(
-      `  ${url} -> ${targetOf(route, `${service}:${port}`)}${answerAt(url, checks)}${problem === '' ? '' : ` (${problem})`}`,
-    );
-  }
-  await session.notes([...warnings, ...urlWarnings(checks)], 'Warning: ');
+    return `  ${url} -> ${targetOf(route, `${service}:${port}`)}${answerAt(url, checks)}${problem === '' ? '' : ` (${problem})`}`;
+  });
 }
 
 function answerAt(url: string, checks: readonly UrlCheck[]): string {

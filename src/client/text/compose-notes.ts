@@ -5,13 +5,18 @@ import type { Report } from '../../features/connection.js';
 import type { PushEvent } from '../../features/images/client/push.js';
 import { pushProgress, type PushWriter } from './transfers.js';
 
+const ROUTINE: readonly string[] = ['building', 'build-unchanged', 'sending'];
+
 export function composeNotes(writer: PushWriter): Report<ComposeEvent> {
+  const { note, detail = note } = writer;
   let showPush: Report<PushEvent> | undefined;
   return async (event) => {
     if (event.kind === 'send-progress') return showPush?.(event.progress);
     if (event.kind === 'sending')
-      showPush = pushProgress(writer, event.image, (line) => writer.note(`  ${oneLine(line)}`));
-    for (const text of [textOf(event)].flat()) await writer.note(text);
+      showPush = pushProgress(writer, event.image, (line, isRoutine) =>
+        (isRoutine ? detail : note)(`  ${oneLine(line)}`),
+      );
+    for (const text of [textOf(event)].flat()) await (ROUTINE.includes(event.kind) ? detail : note)(text);
   };
 }
 
@@ -52,6 +57,8 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
       return `warning: not every node has ${event.image}: a node asks a manager for it when it gets a task`;
     case 'push-failed':
       return `warning: cannot push ${event.images.join(', ')}, so the nodes get copies from now on: to push again, see docker login, and set pull_policy: build`;
+    case 'build-output':
+      return [];
     case 'replanned':
     case 'stack-file':
       return event.messages;

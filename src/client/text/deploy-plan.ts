@@ -44,7 +44,12 @@ export function deployPlanText(
     .join('\n');
 }
 
-function carriesFiles({ kind, name, action }: ShownStep): boolean {
+/** Why a service that is not deployed stays. */
+export function keptText(name: string, spared: readonly string[]): string {
+  return spared.includes(name) ? SPARED : ACTIONS[KEEP];
+}
+
+export function carriesFiles({ kind, name, action }: ShownStep): boolean {
   return (kind === SECRET || kind === CONFIG) && action !== REFUSE && CARRIER.test(name);
 }
 
@@ -57,7 +62,7 @@ function warningLines({ plan, risks }: PlannedStep): readonly string[] {
 }
 
 function linesOf({ kind, name, action, detail, plan }: ShownStep, spared: readonly string[]): readonly string[] {
-  const fate = action === KEEP && spared.includes(name) ? SPARED : ACTIONS[action];
+  const fate = action === KEEP ? keptText(name, spared) : ACTIONS[action];
   const head = `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${fate}${detail === '' ? '' : `: ${detail}`}`;
   if (plan === undefined || action === NONE) return [head];
   // A new service needs no list of its fields.

@@ -9,22 +9,18 @@ const LOG_PERIOD_MS = 10_000;
 
 export interface PushWriter {
   readonly note: (text: string) => Promise<void>;
+  /** For what is routine. Default: `note`. */
+  readonly detail?: (text: string) => Promise<void>;
   nodeNames(ids: readonly string[]): Promise<ReadonlyMap<string, string>>;
   byteProgress(what: string): Report<TransferEvent>;
 }
 
-/** Shows at most one line per period. `clear` is called at the end if there was one. */
-export function transferLines(
-  clock: Clock,
-  what: string,
-  show: Report<string>,
-  { periodMs = LOG_PERIOD_MS, clear = async (): Promise<void> => undefined } = {},
-): Report<TransferEvent> {
+/** Shows at most one line per period. */
+export function transferLines(clock: Clock, what: string, show: Report<string>): Report<TransferEvent> {
   let [startMs, shownMs] = [0, 0];
   return async ({ bytes, isOver }) => {
     if (bytes === 0) startMs = shownMs = clock.monotonicMs();
-    if (isOver && shownMs !== startMs) await clear();
-    if (isOver || clock.monotonicMs() - shownMs < periodMs) return;
+    if (isOver || clock.monotonicMs() - shownMs < LOG_PERIOD_MS) return;
     shownMs = clock.monotonicMs();
     const rate = humanSize(BigInt(Math.round((bytes * 1_000) / (shownMs - startMs))));
     await show(`${what}: ${humanSize(BigInt(bytes))}, ${rate}/s`);
@@ -32,7 +28,11 @@ export function transferLines(
 }
 
 /** @param say gets a line for each node. */
-export function pushProgress(writer: PushWriter, name: string, say: PushWriter['note']): Report<PushEvent> {
+export function pushProgress(
+  writer: PushWriter,
+  name: string,
+  say: (line: string, isRoutine?: boolean) => Promise<void>,
+): Report<PushEvent> {
   let showBytes = writer.byteProgress(name);
   return async (event) => {
     if (event.kind === 'transfer') return showBytes(event);
@@ -44,14 +44,15 @@ export function pushProgress(writer: PushWriter, name: string, say: PushWriter['
         : say(oneLine(`${nodeName(node)}: skipped: ${mismatch}; if it emulates that, name it with --to`));
     }
     const names = await writer.nodeNames(event.nodes.map(({ nodeId }) => nodeId));
-    const tell = (nodeId: string, text: string): Promise<void> => say(`${names.get(nodeId) ?? nodeId}: ${text}`);
+    const tell = (nodeId: string, text: string, isRoutine: boolean) =>
+      say(`${names.get(nodeId) ?? nodeId}: ${text}`, isRoutine);
     if (event.kind === 'sent') {
-      for (const { nodeId, error } of event.nodes) await tell(nodeId, error || 'received');
+      for (const { nodeId, error } of event.nodes) await tell(nodeId, error || 'received', error === '');
       return;
     }
     if (event.nodes.length === 0) await writer.note('no node can receive images: that needs swarmd --executor docker');
     const others = event.nodes.filter(({ answer }) => answer !== OfferedNode_Answer.READY);
-    for (const node of others) await tell(node.nodeId, answerText(node));
+    for (const node of others) await tell(node.nodeId, answerText(node), node.answer === OfferedNode_Answer.HAS_IMAGE);
     showBytes = writer.byteProgress(`${name} to ${event.nodes.length - others.length} nodes`);
   };
 }

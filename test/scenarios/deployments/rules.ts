@@ -42,7 +42,7 @@ export function judgeHistory(facts: Facts): void {
 
 /** The command that the output names for going back, without the program's name. */
 export function wayBackOf({ terminal }: Command): string | undefined {
-  return /^to (?:go back|undo it): swarmctl (.*)$/m.exec(terminal.err)?.[1];
+  return /\bto (?:go back|undo it): swarmctl (.*)$/m.exec(terminal.err)?.[1];
 }
 
 export function targetOf({ witness }: Facts, line: string): readonly Wanted[] | undefined {

@@ -55,7 +55,9 @@ export class Shell {
   }
 
   run(user: UserName, line: string): Command {
-    return this.#start({ user, line, deploy: undefined }, (world) => runSwarmctl(line.split(' '), world));
+    return this.#start({ user, line, deploy: undefined }, (world) =>
+      runSwarmctl([...line.split(' '), '--verbose'], world),
+    );
   }
 
   /** `stack deploy` from the point where the docker command has translated the file. */
@@ -63,7 +65,7 @@ export class Shell {
     return this.#start({ user, line: `stack deploy ${JSON.stringify(deploy)}`, deploy }, (world) => {
       const program = new Program(world);
       program.command({ usage: 'deploy', description: '' }, (session) => this.#deploy(session, world, deploy));
-      return program.run(['deploy']);
+      return program.run(['deploy', '--verbose']);
     });
   }
 
@@ -71,7 +73,7 @@ export class Shell {
     const request = { stack: STACK, declared: declare(file, this.style, prune), claims: {} };
     const agree = async () => {
       const planned = await planDeployment(session, request, world.files.random);
-      await showPlan(session, planned.plan, []);
+      await showPlan(session, STACK, planned.plan);
       return { planned };
     };
     const flags = { yes: true, takeOver, ...(timeout !== undefined && { timeout }) };

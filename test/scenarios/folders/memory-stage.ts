@@ -174,7 +174,7 @@ export class MemoryStage implements Stage, Disposable {
   }
 
   async #change([verb = '', ...flags]: readonly string[]): Promise<string> {
-    const printed = await this.swarmctl(['stack', verb, this.stack, '--yes', '--detach', ...flags]);
+    const printed = await this.swarmctl(['stack', verb, this.stack, '--yes', '--detach', '--verbose', ...flags]);
     const { terminal, clock } = this.#world;
     const session = new Session(
       { socket: '', resolve: true, json: false },

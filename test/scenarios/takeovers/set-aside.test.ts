@@ -29,9 +29,9 @@ async function begin(files = ['/srv/ledger/db.sqlite3']) {
 
 it('says in the plan and in the result where the files and the log are', async () => {
   const { swarm, adopt, states, oldCopies } = await begin();
-  const told = await swarm.succeed(adopt());
+  const told = await swarm.succeed(`${adopt()} --verbose`);
   expect(told).toMatch(/are set aside on w2.*\n {2}app0-web-1: the stack starts without its files in \/srv\/ledger\n/);
-  for (const result of [told, await swarm.succeed('stack follow app0')])
+  for (const result of [told, await swarm.succeed('stack follow app0 --verbose')])
     expect(result).toMatch(/in these volumes on w2:\n {2}app0-web-1\.swarmkit-old-[\d-]+\n/);
   expect([states(), oldCopies()]).toEqual([[], [KEPT]]);
 });

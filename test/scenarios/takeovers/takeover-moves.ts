@@ -143,7 +143,7 @@ async function withLargeFiles(user: ComposeUser): Promise<Outcome> {
 async function createWhileStuck(user: ComposeUser): Promise<Outcome> {
   const { stage, stack } = user;
   const command = begin(user, { tag: HANGING_TAG });
-  await stage.until('the stack to start', () => command.isOver || command.text.includes('_db: 1/1'));
+  await stage.until('the stack to start', () => command.isOver || command.text.includes('✔ db'));
   await user.powerOff(stage.home, false);
   const outcome = await user.end(command);
   const name = `${stack}_hand`;

@@ -39,7 +39,7 @@ it('sets a copy aside that Compose has written to after the move', async () => {
   pg()?.files.push('newer row');
   const said = await swarm.succeed(BACK);
   expect(said).toContain('move volume app0_pg to w2, and set the copy there aside');
-  expect(said).toContain('Warning: app0_pg on w2 was written to after its data had moved');
+  expect(said).toContain('warning: app0_pg on w2 was written to after its data had moved');
   expect(said).toMatch(/the replaced files are kept in volume app0_pg.swarmkit-old-\S+ on w2/);
   expect(asides()).toEqual([expect.arrayContaining(['newer row'])]);
   expect(pg()?.files).not.toContain('newer row');
@@ -94,7 +94,7 @@ it("compares the server's .env with the stored variables before it asks", async 
     return (await swarm.run('stack rm shop --to-compose')).text;
   };
   const said = await plan('SAME=1\nPASSWORD=first\n');
-  expect(said).toMatch(/Warning: .env on w2 lacks the stored value of PASSWORD: .*nothing was changed/s);
+  expect(said).toMatch(/warning: .env on w2 lacks the stored value of PASSWORD: .*nothing was changed/s);
   expect(said).not.toMatch(/first|second/);
   expect(await plan('SAME=1\nPASSWORD=second\n')).not.toContain('.env');
 });

@@ -5,7 +5,6 @@ import { argv, commandLine, oneLine } from '../../../base/index.js';
 import { pushProgress, type PushWriter } from '../../../client/text/transfers.js';
 import { pushImage } from '../../../features/images/client/push.js';
 import { resolveNode } from '../../../features/resolve.js';
-import { byteProgress } from '../byte-progress.js';
 import { nodeNames } from '../names.js';
 import { listOption, ReportedFailure, type Program, type World } from '../program.js';
 import type { Session } from '../session.js';
@@ -38,9 +37,9 @@ export function addImageCommands(program: Program, openEngine: World['openEngine
 
 export function pushWriter(session: Session): PushWriter {
   return {
-    note: (text) => session.note(text),
+    note: (text) => session.report.tell([text]),
     nodeNames: (ids) => nodeNames(session, ids),
-    byteProgress: (what) => byteProgress(session, what),
+    byteProgress: (what) => session.report.bytes(what),
   };
 }
 

@@ -19,9 +19,9 @@ import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { composeDeps } from '../stack/compose-deps.js';
 import { removePreview } from '../stack/previews.js';
-import { mentionWayBack, removeToCompose } from '../stack/remove-to-compose.js';
+import { removeToCompose } from '../stack/remove-to-compose.js';
 import { removeWithVolumes } from '../stack/remove-volumes.js';
-import { removeAndTell } from '../stack/remove.js';
+import { removeKeepingData } from '../stack/remove.js';
 import { UsageError } from '../usage-error.js';
 import { addLogsCommand } from './logs.js';
 import { checkedSettings, exitWith, wordsOf, type ExecFlags } from './task-access.js';
@@ -93,8 +93,7 @@ export function addDailyCommands(noun: Noun, world: World): void {
         }
         if (flags.volumes === true) return removeWithVolumes(session, stack, flags.yes === true);
         if (flags.toCompose === true) return removeToCompose(session, stack, flags.yes === true);
-        await removeAndTell(session, stack);
-        await mentionWayBack(session, stack);
+        await removeKeepingData(session, stack);
       });
     },
   );

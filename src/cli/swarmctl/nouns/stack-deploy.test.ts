@@ -74,7 +74,7 @@ const secretJson = (name: string, data: string, labels: object = {}): object => 
 });
 
 /** Runs the command, while `docker` does what the docker command would. */
-async function plan(docker: (engine: Engine) => Promise<void>, flags = '') {
+async function plan(docker: (engine: Engine) => Promise<void>, flags = '', detail = '--verbose') {
   const given: (readonly string[])[] = [];
   world.docker = async (engine, args) => {
     given.push(args);
@@ -86,7 +86,7 @@ async function plan(docker: (engine: Engine) => Promise<void>, flags = '') {
     }
   };
   const before = world.store.version;
-  const outcome = await world.run(`stack deploy --plan --compose-file shop.yml ${flags} shop`);
+  const outcome = await world.run(`stack deploy --plan --compose-file shop.yml ${detail} ${flags} shop`);
   expect(world.store.version).toBe(before);
   return { ...outcome, given };
 }
@@ -192,7 +192,7 @@ it('manages with docker commands that lack the flag --detach', async () => {
     given.push(args);
     return args.includes('--detach') ? { code: 125, err: 'unknown flag: --detach\n' } : { code: 0, err: 'a warning\n' };
   };
-  expect(await world.run('stack deploy --plan -c shop.yml --prune shop')).toEqual({
+  expect(await world.run('stack deploy --plan --verbose -c shop.yml --prune shop')).toEqual({
     code: 0,
     out: '',
     err: 'a warning\n',
@@ -324,8 +324,10 @@ describe.each([false, true])('a password in a stack file (older leader: %s)', (i
   it('is in neither the text nor the JSON of the plan, and nor are the escapes in a name', async () => {
     const [text, json] = [await plan(deploy('new456')), await plan(deploy('new456'), '--json')];
     expect(text.out).toContain('  + label url: (hidden)\n  ~ variable PW: (hidden)\n  + command: (hidden)\n');
-    for (const { out, err } of [text, json]) {
-      expect(out).toContain('beta');
+    const brief = await plan(deploy('new456'), '', '');
+    expect(brief.out).toContain('adds label url; adds command; PW changes');
+    for (const { out } of [text, json]) expect(out).toContain('beta');
+    for (const { out, err } of [text, json, brief]) {
       expect(out + err).not.toMatch(/old123|new456|(?!\n)\p{Cc}/u);
     }
   });

@@ -1,19 +1,23 @@
-import { isDown, isOnNode, shownNodeName } from '../../../api/index.js';
-import { Code, oneLine, SwarmError } from '../../../base/index.js';
+import { createdMs, hasFailed, isDown, isOnNode, nameOf, shownNodeName, type Service } from '../../../api/index.js';
+import { argv, Code, commandLine, errorText, listOf, oneLine, SwarmError } from '../../../base/index.js';
+import { backedUpBy } from '../../../features/backups/model/index.js';
 import { readService } from '../../../features/connection.js';
 import { awaitService } from '../../../features/deployments/client/follow-service.js';
+import { HiddenValues } from '../../../features/deployments/client/hidden-values.js';
+import { endOfLog } from '../../../features/logs/model/end-of-log.js';
 import { sendVerb } from '../../../features/stops/client/send-verb.js';
 import type { Verb } from '../../../features/stops/model/verbs.js';
 import { memberOf } from '../../../specs/members.js';
 import { isStopped } from '../../../specs/stops.js';
 import type { Progress } from '../../../specs/service-progress.js';
-import { forEach } from '../each.js';
 import type { Noun } from '../program.js';
 import { renderJson } from '../render/json.js';
+import type { Step } from '../render/steps.js';
 import { WAIT_OPTIONS } from '../service/options.js';
 import { ProgressView } from '../service/progress-view.js';
 import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
+import { shortName } from '../stack/plan-summary.js';
 import { readServices, serviceIn } from './stack-daily.js';
 
 const DESCRIPTIONS: readonly (readonly [Verb, string])[] = [
@@ -21,6 +25,8 @@ const DESCRIPTIONS: readonly (readonly [Verb, string])[] = [
   ['start', 'Start the stopped services of a stack, or some, after those that they depend on'],
   ['restart', 'Stop the services of a stack, or some, and start them again; service restart replaces tasks one by one'],
 ];
+
+const RESULTS = { stop: 'stopped', start: 'started', restart: 'restarted' } as const;
 
 /** Adds `stack stop`, `start` and `restart`. */
 export function addStopCommands(noun: Noun): void {
@@ -31,32 +37,73 @@ export function addStopCommands(noun: Noun): void {
         const { services } = await readServices(session, stack);
         const named = names.map((name) => serviceIn(services, stack, name).id);
         const { serviceIds, notes } = await sendVerb(session, verb, { stack, serviceIds: named });
-        for (const note of notes) await session.note(`note: ${oneLine(note)}`);
-        if (serviceIds.length === 0) await session.note(`stack ${stack} has only jobs, so there is nothing to ${verb}`);
-        else if (flags.detach !== true) await follow(session, verb, serviceIds);
+        for (const note of notes) await session.report.note(`note: ${oneLine(note)}`);
+        const chosen = services.filter(({ id }) => serviceIds.includes(id));
+        if (serviceIds.length === 0)
+          await session.report.result(`stack ${stack} has only jobs, so there is nothing to ${verb}`);
+        else if (flags.detach !== true) {
+          await follow(session, verb, stack, chosen);
+          const what = names.length === 0 ? stack : `${listOf(names)} of ${stack}`;
+          const start = { text: 'to start again', command: commandLine(argv`swarmctl stack start ${stack} ${names}`) };
+          await session.report.result(`${RESULTS[verb]} ${what}`, { next: verb === 'stop' ? [start] : [] });
+        }
         if (session.flags.json) await session.print(renderJson({ stack, serviceIds, notes }));
       },
     );
   }
 }
 
-async function follow(session: Session, verb: Verb, ids: string[]): Promise<void> {
-  const [view, shown] = [new ProgressView(session.terminal), new Map<string, Progress>()];
-  const wait = async (id: string): Promise<void> => {
-    const isUpdated = verb === 'restart' && memberOf(await readService(session, id)) !== undefined;
-    await awaitService(session, id, { aim: isUpdated ? 'rollback' : 'restart' }, (now) =>
-      view.show(...shown.set(id, now).values()),
-    );
-    if (isStopped(await readService(session, id)) === (verb === 'stop')) return;
-    const text = `service ${shown.get(id)?.name ?? id} was ${verb === 'stop' ? 'started' : 'stopped'} again meanwhile`;
+async function follow(session: Session, verb: Verb, stack: string, services: readonly Service[]): Promise<void> {
+  const { report } = session;
+  const view = new ProgressView(session.terminal);
+  const shown = new Map<string, Progress>();
+  const labelOf = (service: Service): string => shortName(stack, nameOf(service));
+  const wait = async (service: Service): Promise<void> => {
+    const { id } = service;
+    const show = async (state: Step['state'], detail = '', problem = ''): Promise<void> => {
+      const isMinor = backedUpBy(service) !== undefined;
+      if (!report.isVerbose) await report.step({ label: labelOf(service), state, detail, problem, isMinor });
+    };
+    await show('waiting');
+    const isUpdated = verb === 'restart' && memberOf(service) !== undefined;
+    await awaitService(session, id, { aim: isUpdated ? 'rollback' : 'restart' }, (now) => {
+      shown.set(id, now);
+      return report.isVerbose ? view.show(...shown.values()) : show('running', now.headline, now.reasons.join('; '));
+    });
+    if (isStopped(await readService(session, id)) === (verb === 'stop')) return show('done', shown.get(id)?.headline);
+    const text = `service ${nameOf(service)} was ${verb === 'stop' ? 'started' : 'stopped'} again meanwhile`;
     throw new SwarmError(Code.ABORTED, text);
   };
-  const waits = new Map(ids.map((id) => [id, wait(id)]));
-  await Promise.allSettled(waits.values());
-  if (session.signal.aborted) await session.note(`swarmctl: stopped waiting; the swarm continues the ${verb}`);
+  const ends = await Promise.allSettled(services.map(wait));
+  if (session.signal.aborted) report.explain({ interruption: `stopped waiting; the swarm continues the ${verb}` });
   session.signal.throwIfAborted();
-  await forEach(session, ids, async (id) => waits.get(id), { haveBegun: true });
-  if (verb === 'stop') await warnOfLostNodes(session, ids);
+  const errors = ends.flatMap((end) => (end.status === 'rejected' ? [end.reason as unknown] : []));
+  if (errors.length === 0) return verb === 'stop' ? warnOfLostNodes(session, [...shown.keys()]) : undefined;
+  const failed = services.filter((_, at) => ends[at]?.status === 'rejected');
+  const others = services.filter((one) => !failed.includes(one) && backedUpBy(one) === undefined).map(labelOf);
+  report.explain({
+    logs: await Promise.all(
+      failed.map(async (one) => ({ of: labelOf(one), lines: await lastLines(session, stack, one) })),
+    ),
+    standing: others.length === 0 ? [] : [`${RESULTS[verb]} ${listOf(others)}`],
+    next: { text: 'to see what runs now', command: commandLine(argv`swarmctl stack ps ${stack}`) },
+  });
+  throw errors.length === 1 ? errors[0] : new SwarmError(Code.ABORTED, errors.map(errorText).join('; '));
+}
+
+/** Of the task that has failed last. None if they cannot be read, so that the cause is told all the same. */
+async function lastLines(session: Session, stack: string, { id }: Service): Promise<readonly string[]> {
+  try {
+    const { tasks } = await session.control.listTasks({ filters: { serviceIds: [id] } }, session.call);
+    const last = tasks.filter(hasFailed).sort((a, b) => createdMs(b) - createdMs(a))[0];
+    if (last === undefined) return [];
+    return await new HiddenValues(stack).lines(
+      session,
+      (await endOfLog(session.logs, last.id, session.signal)).lastLines,
+    );
+  } catch {
+    return [];
+  }
 }
 
 async function warnOfLostNodes(session: Session, serviceIds: string[]): Promise<void> {
@@ -64,6 +111,6 @@ async function warnOfLostNodes(session: Session, serviceIds: string[]): Promise<
   const { tasks } = await control.listTasks({ filters: { serviceIds } }, call);
   for (const node of (await control.listNodes({}, call)).nodes) {
     if (!isDown(node) || !tasks.some((task) => task.nodeId === node.id && isOnNode(task))) continue;
-    await session.note(`warning: node ${oneLine(shownNodeName(node))} is down: its tasks may run until it is back`);
+    session.report.warn(`node ${shownNodeName(node)} is down: its tasks may run until it is back`);
   }
 }

@@ -203,9 +203,12 @@ async function follow(session: Session, name: string): Promise<void> {
   }
   const since = `began ${ago(last.startedAt, session.clock.nowMs())}`;
   const by = deployedBy(last) === '' ? '' : ` by ${oneLine(deployedBy(last))}`;
-  await session.note(`the last deployment${by} ${since}${isFinished(last) ? ', and has ended as follows' : ''}`);
-  await followStack(session, followingRecord(session, last), session.flags.json);
-  if (takeover !== undefined && takeover.orderId === last.order?.id) await tellOldCopies(session, takeover);
+  await session.report.note(`the last deployment${by} ${since}${isFinished(last) ? ', and has ended as follows' : ''}`);
+  const closing = async () => {
+    if (takeover !== undefined && takeover.orderId === last.order?.id) await tellOldCopies(session, takeover);
+    return [];
+  };
+  await followStack(session, followingRecord(session, last), { printsRecord: session.flags.json, closing });
 }
 
 async function rollback(session: Session, name: string, flags: RollbackFlags, world: World): Promise<void> {

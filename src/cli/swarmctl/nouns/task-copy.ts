@@ -8,7 +8,6 @@ import {
   type Copy,
 } from '../../../features/tunnels/client/copy.js';
 import { localFiles } from '../../../platform/local-files/index.js';
-import { byteProgress } from '../byte-progress.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 
@@ -39,7 +38,7 @@ export async function copy(
     const example = `as in ${naming.example}:/etc/app.conf; write a local name with a colon as ./a:b`;
     throw new UsageError(`exactly one of source and target must be in a ${naming.noun}, ${example}`);
   }
-  const showBytes = flags.quiet === true ? undefined : byteProgress(session, 'copied');
+  const showBytes = flags.quiet === true ? undefined : session.report.bytes('copy');
   const tasks = await naming.find(given, from.task !== undefined);
   const job: Copy = {
     connection: session,

@@ -2,6 +2,7 @@ import { imageOfSpec, nameOf } from '../../../api/index.js';
 import { servicePairs, type ServicePair } from '../../../features/deployments/manager/index.js';
 import { servicesIn, type StackRevision } from '../../../features/stacks/model/index.js';
 import { diffSpecs, specChanges } from '../../../features/explain/manager/index.js';
+import { shortName } from '../stack/plan-summary.js';
 
 /** Items that each list in a summary names. It only counts the rest. */
 const NAMED_MAX = 3;
@@ -15,7 +16,7 @@ export function historyText(before: StackRevision | undefined, revision: StackRe
 
 /** The same in a few words, for a table: `migrate, web: image shop:2, variables; cache: new`. */
 export function historySummary(stack: string, before: StackRevision | undefined, revision: StackRevision): string {
-  const short = (name: string): string => (name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name);
+  const short = (name: string): string => shortName(stack, name);
   if (before === undefined) return withOrigin(revision, [few(servicesIn(revision).map(nameOf).map(short))]);
   const alike = [...Map.groupBy(changesOf(before, revision, topicsOf), ({ words }) => words)];
   const parts = alike.map(([words, changes]) => `${few(changes.map(({ name }) => short(name)))}: ${words}`);

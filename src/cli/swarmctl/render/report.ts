@@ -1,4 +1,4 @@
-import { errorText, humanSize, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
+import { errorText, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import type { TransferEvent } from '../../../features/transfer.js';
 import type { Terminal } from '../terminal.js';
@@ -98,9 +98,10 @@ export class Reporter {
       const key = step.key ?? step.label;
       const before = this.#steps.get(key);
       const startMs = before?.startMs ?? (step.state === 'running' ? nowMs : undefined);
-      const timed = { ...step, startMs, endMs: hasEnded(step) ? (before?.endMs ?? nowMs) : undefined };
+      const endMs = hasEnded(step) ? (before?.endMs ?? nowMs) : undefined;
+      const timed = { ...step, startMs, endMs, lastProblem: step.problem || before?.lastProblem };
       this.#steps.set(key, timed);
-      const hasNewProblem = Boolean(step.problem) && step.problem !== before?.problem;
+      const hasNewProblem = timed.lastProblem !== before?.lastProblem;
       const hasJustEnded = step.state !== before?.state && isWorthLine(timed, SILENCE_MS);
       if (hasEnded(step) ? hasJustEnded : hasNewProblem) news.push(timed);
     }
@@ -109,13 +110,14 @@ export class Reporter {
     await this.#write(news.flatMap((step) => this.#wrapped(stepLine(step, [...this.#steps.values()], nowMs))));
   }
 
-  /** A step that shows how much of a transfer has passed. The caller ends it, since only it knows the outcome. */
+  /** A step that shows how much of a transfer has passed. It goes away at the end, whatever the outcome. */
   bytes(label: string, totalBytes = 0n): Report<TransferEvent> {
     let startMs = 0;
     return ({ bytes, isOver }) => {
       const nowMs = this.clock.monotonicMs();
       if (bytes === 0) startMs = nowMs;
-      const detail = isOver ? humanSize(BigInt(bytes)) : copyProgress(BigInt(bytes), totalBytes, nowMs - startMs);
+      if (isOver) return this.#steps.delete(label) ? this.step() : undefined;
+      const detail = copyProgress(BigInt(bytes), totalBytes, nowMs - startMs);
       const step = this.#steps.get(label);
       if (step === undefined || bytes === 0) return this.step({ label, state: 'running', detail });
       // The timer shows it: chunks are too many to draw each.
@@ -153,8 +155,9 @@ export class Reporter {
   async tell(texts: readonly string[]): Promise<void> {
     for (const text of texts) {
       const warning = /^warning: (.*)/is.exec(text)?.[1];
-      if (warning === undefined) await this.note(oneLine(text));
-      else this.warn(warning);
+      const [first = '', ...rest] = warning?.split('\n') ?? [];
+      if (warning === undefined) await this.note(text);
+      else this.warn(first, ...rest.map((line) => ({ text: line.trim() })));
     }
   }
 
@@ -166,7 +169,7 @@ export class Reporter {
   /** Shows the warnings, the result, and what the user can do next. `isOutput` puts the result on standard output. */
   async result(text: string, { next = [], isOutput = false }: ResultOptions = {}): Promise<void> {
     await this.settle();
-    await (isOutput ? this.print(text) : this.note(text));
+    if (text !== '') await (isOutput ? this.print(text) : this.note(text));
     await this.#write(next.flatMap((advice) => this.#advice(advice)));
   }
 
@@ -181,9 +184,9 @@ export class Reporter {
     await this.#write([
       ...this.#prose(`swarmctl: ${oneLine(message)}`),
       ...written.flatMap(({ of, lines }) =>
-        [`last lines of ${of}:`, ...lines.map((line) => `  ${line}`)].map(printable),
+        [`last lines of ${of}:`, ...lines.map((line) => `  ${line.trimEnd()}`)].map(printable),
       ),
-      ...standing.flatMap((line) => this.#prose(oneLine(line))),
+      ...standing.flatMap((line) => this.#wrapped(line)),
       ...(next === undefined ? [] : this.#advice(next)),
     ]);
   }

@@ -20,6 +20,7 @@ export interface TimedStep extends Step {
   /** Undefined unless it was seen running. */
   readonly startMs: number | undefined;
   readonly endMs: number | undefined;
+  readonly lastProblem: string | undefined;
 }
 
 const MARKS = { failed: '✘', running: '>', waiting: '·', done: '✔' } as const;

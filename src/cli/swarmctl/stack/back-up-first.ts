@@ -1,22 +1,30 @@
 import { NAMESPACE_LABEL, type DeploymentOrder } from '../../../api/index.js';
+import { Code, errorText, isSwarmError } from '../../../base/index.js';
 import { lastSnapshotIds } from '../../../features/backups/client/last-snapshot.js';
 import { backupsOfStack } from '../../../features/backups/client/stack-volumes.js';
+import { BACKUP_LABEL } from '../../../features/backups/model/index.js';
 import { backUp } from '../nouns/data-backups.js';
+import { Failure } from '../render/report.js';
 import type { Session } from '../session.js';
 
 /** Backs up the stack as it runs now, for `stack deploy --backup`. */
 export async function backUpFirst(session: Session, stack: string): Promise<DeploymentOrder['snapshots']> {
   const filters = { labels: { [NAMESPACE_LABEL]: stack } };
   if ((await session.control.listServices({ filters }, session.call)).services.length === 0) {
-    await session.note(`note: ${stack} has no services yet, so nothing is backed up`);
+    await session.report.note(`note: ${stack} has no services yet, so nothing is backed up`);
     return {};
   }
-  await backUp(session, [], { stack }).catch(async (error: unknown) => {
-    await session.note(
-      `no service was changed, because ${stack} is not backed up; to deploy anyway, leave out --backup`,
-    );
+  const standing = [`no service was changed, because ${stack} is not backed up`];
+  const { covered } = await backupsOfStack(session, stack).catch((error: unknown) => {
+    if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
+    const text = `deploy once without --backup: that makes a job for each volume with the label ${BACKUP_LABEL}`;
+    throw new Failure(`no volume of stack ${stack} has a backup job yet`, { standing, next: { text } });
+  });
+  await backUp(session, [], { stack }).catch((error: unknown) => {
+    const parts = { standing, next: { text: 'to deploy anyway, leave out --backup' } };
+    if (error instanceof Failure) throw new Failure(errorText(error), { ...error.parts, ...parts });
+    session.report.explain({ ...parts, interruption: 'stopped' });
     throw error;
   });
-  const { covered } = await backupsOfStack(session, stack);
   return lastSnapshotIds(session, covered);
 }

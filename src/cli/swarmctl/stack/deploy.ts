@@ -17,7 +17,7 @@ import { UsageError } from '../usage-error.js';
 import { backUpFirst } from './back-up-first.js';
 import { composeDeps } from './compose-deps.js';
 import { followStack } from './follow-stack.js';
-import { awaitEarlierTakeover, continuesText, followAdoption } from './follow-takeover.js';
+import { awaitEarlierTakeover, CONTINUES, explainContinuation, followAdoption, toFollow } from './follow-takeover.js';
 import { showPlan } from './show-plan.js';
 import { submitAgreed, type SubmitFlags } from './submit.js';
 
@@ -41,19 +41,25 @@ export async function deployProject(
       'stack deploy: there is no terminal for a prompt: add --yes, or --plan to see what would change',
     );
   }
+  const lastingNotes: string[] = [];
   const review: Review = async (plan, messages, view, isFirst) => {
-    await showPlan(session, plan, messages, view);
+    await showPlan(session, stack, plan, { ...view, messages, lastingNotes: lastingNotes.splice(0) });
     if (asks) await confirm(session, `Deploy ${stack}?`, isFirst ? undefined : 'no service was changed');
   };
-  const stopped = async (error: unknown): Promise<never> => {
-    if (session.signal.aborted && !isOnlyShown(flags)) await session.note('swarmctl: stopped; no service was changed');
+  const stopped = (error: unknown): never => {
+    if (!isOnlyShown(flags)) session.report.explain({ interruption: 'stopped; no service was changed' });
     throw error;
   };
   const offer = (found: FoundProject) =>
     agrees(session, oneLine(`Plan to take over ${describeProject(found)}, with its data?`));
   const request = { stack, flags: { ...flags, timeoutMs }, review, offerTakeover: asks ? offer : undefined };
   const send = async () => {
-    using toolchain = await timeLimit.waitingFor('docker', openToolchain(composeDeps(session, world))).catch(stopped);
+    const deps = composeDeps(
+      session,
+      world,
+      flags.print === true || session.report.isVerbose ? undefined : lastingNotes,
+    );
+    using toolchain = await timeLimit.waitingFor('docker', openToolchain(deps)).catch(stopped);
     const ready = await timeLimit
       .waitingFor('Compose to read and build the project', readyProject(toolchain, request))
       .catch(stopped);
@@ -71,14 +77,16 @@ export async function deployProject(
   const sent = await send();
   if (sent === 'takeover') timeLimit.extend(WAY_BACK_MS);
   if (sent === 'takeover')
-    await (flags.detach === true ? session.note(continuesText(session, stack)) : followAdoption(session, stack));
+    await (flags.detach === true
+      ? session.report.result(CONTINUES, { next: [toFollow(stack)] })
+      : followAdoption(session, stack));
   else if (sent !== undefined)
     await (flags.detach === true ? tellLeftDatabases(session, { stack }) : followStack(session, sent));
 }
 
 /** A call that has failed may have stopped Compose, and the user must learn what has come of that. */
 async function unlessBegun(session: Session, stack: string, orderId: string, error: unknown): Promise<'takeover'> {
-  const takeover = await readTakeover(session, stack).catch(() => session.note(continuesText(session, stack)));
+  const takeover = await readTakeover(session, stack).catch(() => explainContinuation(session, stack));
   if (takeover?.orderId !== orderId) throw error;
   return 'takeover';
 }

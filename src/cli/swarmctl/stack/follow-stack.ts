@@ -5,117 +5,135 @@ import {
   DeploymentSchema,
   NAMESPACE_LABEL,
   type Deployment,
+  type Service,
 } from '../../../api/index.js';
-import { Code, commandLine, oneLine, shellWord, SwarmError } from '../../../base/index.js';
+import { argv, commandLine, listOf, oneLine } from '../../../base/index.js';
 import { earlierDataLines } from '../../../client/text/earlier-data.js';
 import { withRetries } from '../../../features/connection.js';
 import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
-import { standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { CHECK_ADVICE, failedUrls } from '../../../features/proxy/model/url-checks.js';
+import { lacksNode, standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
-import { showRoutes } from '../routes.js';
-import { ProgressView } from '../service/progress-view.js';
+import { Failure, type Advice } from '../render/report.js';
+import { routeLines } from '../routes.js';
 import type { Session } from '../session.js';
+import { DeploymentView } from './deployment-view.js';
 import { portLines } from './port-lines.js';
-import { tellExpiry } from './previews.js';
+import { expiryLines } from './previews.js';
 
-/** Shows the progress of a deployment until it has ended. Unless it has succeeded, tells what runs now, and throws. */
-export function followStack(
-  session: Session,
-  following: Following,
-  printsRecord = false,
-  view = new ProgressView(session.terminal),
-): Promise<void> {
-  const { stack } = following.deployment;
-  return endingWithLeftDatabases(session, { stack }, untilVerdict(session, following, printsRecord, view));
+interface FollowOptions {
+  readonly printsRecord?: boolean;
+  readonly view?: DeploymentView;
+  /** Runs before the result of a success, and returns the next steps. */
+  readonly closing?: () => Promise<readonly Advice[]>;
 }
 
-async function untilVerdict(
-  session: Session,
-  following: Following,
-  printsRecord: boolean,
-  view: ProgressView,
-): Promise<void> {
+/** Shows the progress of a deployment until it has ended. Unless it has succeeded, tells what runs now, and throws. */
+export async function followStack(session: Session, following: Following, options: FollowOptions = {}): Promise<void> {
+  const { printsRecord = false, view = new DeploymentView(session), closing } = options;
   let { deployment } = following;
-  try {
-    await followDeployment(session, following, (event) => {
-      deployment = event.deployment;
-      return view.show(...progressOf(deployment));
-    });
-  } catch (error) {
-    const stopped = session.signal.aborted
-      ? ['swarmctl: stopped waiting; the swarm continues with the deployment']
-      : [];
-    await session.note([...stopped, ...waysOn(session, deployment)].join('\n'));
-    throw error;
-  }
-  if (printsRecord)
-    await session.print(renderJson(messageJson(DeploymentSchema, { ...deployment, stackStatus: undefined })));
-  await conclude(session, deployment);
+  const untilVerdict = async (): Promise<void> => {
+    await followDeployment(session, following, (event) => view.show((deployment = event.deployment))).catch(
+      (error: unknown) => explainWaysOn(session, deployment, view, error),
+    );
+    if (printsRecord)
+      await session.print(renderJson(messageJson(DeploymentSchema, { ...deployment, stackStatus: undefined })));
+    if (deployment.state !== Deployment_State.SUCCEEDED) throw await failureOf(session, deployment, view);
+  };
+  await endingWithLeftDatabases(session, { stack: deployment.stack }, untilVerdict());
+  const { stack, origin, revision, urls } = deployment;
+  const services = await servicesOf(session, deployment);
+  const asRevision = revision === 0 ? '' : `, as revision ${revision}`;
+  // The records of deployments outlast their stack.
+  if (services.length === 0) return session.report.result(`${stack} has been removed`);
+  for (const { name, reason } of deployment.services.filter(lacksNode))
+    session.report.warn(`${view.nameOf(deployment, name)} ${reason}`);
+  const isBack = origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
+  const hasRoutes = services.some(({ spec }) => hasHostLabel(spec));
+  const lines = [
+    `${stack} is ${isBack ? 'rolled back' : 'deployed'}${asRevision}`,
+    ...(await portLines(session, services)),
+    ...(hasRoutes ? await routeLines(session, (route) => route.stack === stack, urls) : []),
+    ...(services.some(({ spec }) => isPreviewTask(spec?.task)) ? await expiryLines(session, stack) : []),
+  ];
+  await session.report.result(lines.join('\n'), { next: (await closing?.()) ?? [] });
 }
 
 /** What the user can do about a deployment that continues. One under a stock or older leader has no record. */
-function waysOn(session: Session, deployment: Deployment): readonly string[] {
+function explainWaysOn({ report }: Session, deployment: Deployment, view: DeploymentView, error: unknown): never {
   const { stack, number } = deployment;
   const back = wayBackCommand(deployment);
-  return [
-    `to follow it: ${session.command} stack ${number === 0 ? 'ps' : 'follow'} ${stack}`,
-    ...(back === undefined ? [] : [`to undo it: ${commandLine(back, session.command)}`]),
-  ];
+  report.explain({
+    interruption: 'stopped waiting; the swarm continues with the deployment',
+    standing: [
+      ...(view.isVerbose ? [] : standingLines(deployment, view)),
+      ...(back ? [`to undo it: ${commandLine(back)}`] : []),
+    ],
+    next: {
+      text: 'to follow it',
+      command: commandLine(argv`swarmctl stack ${number === 0 ? 'ps' : 'follow'} ${stack}`),
+    },
+  });
+  throw error;
 }
 
-export function progressOf({ services }: Deployment) {
-  return services.flatMap(({ name, summary, reason }) =>
-    summary === '' ? [] : { name, headline: summary, reasons: reason === '' ? [] : [reason] },
-  );
-}
-
-async function conclude(session: Session, deployment: Deployment): Promise<void> {
-  const { stack, state, reason, origin, revision } = deployment;
-  if (state === Deployment_State.OVERTAKEN) {
-    throw new SwarmError(
-      Code.ABORTED,
-      `the deployment was overtaken: ${reason}; see ${session.command} stack follow ${shellWord(stack)}`,
-    );
-  }
-  if (state === Deployment_State.FAILED) {
-    await tellFailure(session, deployment);
-    throw new SwarmError(Code.ABORTED, `${reason}; correct it and deploy again`);
-  }
+async function servicesOf(session: Session, { stack }: Deployment): Promise<readonly Service[]> {
   const request = { filters: { labels: { [NAMESPACE_LABEL]: stack } } };
-  const { services } = await withRetries(session, () => session.control.listServices(request, session.call));
-  const isBack = origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
-  const result = `${stack} is ${isBack ? 'rolled back' : 'deployed'}${revision === 0 ? '' : `, as revision ${revision}`}`;
-  await session.note([result, ...(await portLines(session, services))].join('\n'));
-  if (services.some(({ spec }) => hasHostLabel(spec)))
-    await showRoutes(session, (route) => route.stack === stack, deployment.urls);
-  if (services.some(({ spec }) => isPreviewTask(spec?.task))) await tellExpiry(session, stack);
+  return (await withRetries(session, () => session.control.listServices(request, session.call))).services;
+}
+
+async function failureOf(session: Session, deployment: Deployment, view: DeploymentView): Promise<Failure> {
+  const { stack, state, urls } = deployment;
+  const reason = view.inUsersWords(deployment, deployment.reason);
+  const follow = commandLine(argv`swarmctl stack follow ${stack}`);
+  const cause = state === Deployment_State.OVERTAKEN ? `the deployment was overtaken: ${reason}` : reason;
+  if ((await servicesOf(session, deployment)).length === 0)
+    return new Failure(cause, { standing: [`${stack} has been removed since`] });
+  if (state === Deployment_State.OVERTAKEN)
+    return new Failure(cause, { next: { text: 'to see what follows', command: follow } });
+  const isByUrl = failedUrls(urls).length > 0;
+  const { failedTasks, goesBack } = await examineFailure(session, deployment);
+  const logs = failedTasks.map(({ service, lastLines, logError }) => ({
+    of: view.nameOf(deployment, service),
+    lines: logError === undefined ? lastLines : [...lastLines, `(cannot read the log: ${logError})`],
+  }));
+  const standing = [
+    ...standingLines(deployment, view, isByUrl),
+    ...(isByUrl ? [CHECK_ADVICE] : []),
+    ...earlierDataLines([deployment], deployment.wayBack, session.command),
+  ];
+  const whys = isByUrl ? [] : failedTasks.map(({ task }) => commandLine(argv`swarmctl task why ${task}`));
+  await session.report.detail(...whys.map((command) => `more: ${command}`));
+  if (goesBack)
+    return new Failure(cause, { logs, standing, next: { text: 'the swarm is rolling it back', command: follow } });
+  const back = wayBackCommand(deployment);
+  const command = back === undefined ? whys[0] : commandLine(back);
+  const text = 'correct it and deploy again';
+  const next = command === undefined ? { text } : { text: `${text}; ${back ? 'to go back' : 'to see more'}`, command };
+  return new Failure(cause, { logs, standing, next });
+}
+
+/** Services that stand alike share a line. Those that are down come last. */
+function standingLines(deployment: Deployment, view: DeploymentView, haveAllStarted = false): readonly string[] {
+  const standings = deployment.services.flatMap((member) => {
+    const text = standingOf(haveAllStarted ? { ...member, state: DeployedService_State.DONE } : member);
+    return text === undefined ? [] : { name: view.nameOf(deployment, member.name), text };
+  });
+  if (view.isVerbose) return standings.map(({ name, text }) => `${name} ${text}`);
+  return [...Map.groupBy(standings, ({ text }) => text)]
+    .map(([text, alike]) => {
+      const names = listOf(alike.map(({ name }) => name));
+      if (alike.length === 1) return `${names} ${text}`;
+      return /^runs (unchanged|the new version)$/.test(text)
+        ? `${names} ${text.replace('runs', 'run')}`
+        : `each of ${names} ${text}`;
+    })
+    .sort((a, b) => Number(a.includes('DOWN')) - Number(b.includes('DOWN')));
 }
 
 export async function tellLastLines(session: Session, service: string, lines: readonly string[]): Promise<void> {
   if (lines.length > 0) await session.note([`last lines of ${service}:`, ...lines.map(oneLine)].join('\n  '));
-}
-
-async function tellFailure(session: Session, deployment: Deployment): Promise<void> {
-  const { stack, services, urls } = deployment;
-  const isByUrl = failedUrls(urls).length > 0;
-  const { failedTasks, goesBack } = await examineFailure(session, deployment);
-  for (const { service, lastLines, logError } of failedTasks) {
-    const lines = logError === undefined ? lastLines : [...lastLines, `(cannot read the log: ${logError})`];
-    await tellLastLines(session, service, lines);
-  }
-  for (const member of services) {
-    const standing = standingOf(isByUrl ? { ...member, state: DeployedService_State.DONE } : member);
-    if (standing !== undefined) await session.note(`${member.name} ${standing}`);
-  }
-  if (isByUrl) await session.note(CHECK_ADVICE);
-  else for (const { task } of failedTasks) await session.note(`more: ${session.command} task why ${shellWord(task)}`);
-  const back = wayBackCommand(deployment);
-  if (goesBack) {
-    await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${shellWord(stack)}`);
-  } else if (back !== undefined) await session.note(`to go back: ${commandLine(back, session.command)}`);
-  for (const line of earlierDataLines([deployment], deployment.wayBack, session.command)) await session.note(line);
 }

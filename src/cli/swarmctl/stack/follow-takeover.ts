@@ -1,78 +1,102 @@
 import { Takeover_State, type Takeover } from '../../../api/index.js';
-import { Code, oneLine, shellWord, SwarmError } from '../../../base/index.js';
+import { argv, commandLine, counted, oneLine } from '../../../base/index.js';
 import { followTakeover, readTakeover } from '../../../features/adoption/client/takeovers.js';
 import { isUnderWay, projectOf } from '../../../features/adoption/model/takeovers.js';
 import { nodeNames } from '../names.js';
-import { ProgressView } from '../service/progress-view.js';
+import { Failure, type Advice, type FailureParts } from '../render/report.js';
 import type { Session } from '../session.js';
-import { followStack, progressOf, tellLastLines } from './follow-stack.js';
-import { composeLines, oldCopyLines } from './takeover-results.js';
+import { DeploymentView } from './deployment-view.js';
+import { followStack } from './follow-stack.js';
+import { shortName } from './plan-summary.js';
+import { composeLines } from './takeover-results.js';
 
 const { ADOPTED, FINISHING, REVERTING } = Takeover_State;
 
+export const CONTINUES = 'the swarm ends the takeover by itself, and starts Compose again if it fails';
+
 /** Shows a takeover until the stack or Compose runs. Throws unless it is the stack. */
 export async function followAdoption(session: Session, stack: string): Promise<void> {
-  const view = new ProgressView(session.terminal);
+  const { report } = session;
+  const view = new DeploymentView(session);
   let isTold = false;
   const show = async ({ state, deployment }: Takeover): Promise<void> => {
     if (isTold) return;
-    if (deployment !== undefined) await view.show(...progressOf(deployment));
+    if (deployment !== undefined) await view.show(deployment);
     isTold = state === REVERTING;
-    if (isTold) await session.note(`${stack} has not come up: removing it, and starting Compose's containers again`);
+    if (isTold) await report.result(`${stack} has not come up: removing it, and starting Compose's containers again`);
   };
-  const takeover = await followTakeover(session, stack, show).catch(async (error: unknown) => {
-    await session.note(continuesText(session, stack));
+  const takeover = await followTakeover(session, stack, show).catch((error: unknown) => {
+    explainContinuation(session, stack);
     throw error;
   });
-  const { state, deployment, trouble } = takeover;
+  const { state, deployment, trouble, reason } = takeover;
   if (deployment === undefined || (state !== ADOPTED && state !== FINISHING)) {
-    await tellFailure(session, takeover);
-    const remedy = deployment === undefined ? 'run the command again' : 'correct it and run the command again';
-    throw new SwarmError(Code.ABORTED, `${takeover.reason}; ${remedy}`);
+    const text = deployment === undefined ? 'run the command again' : 'correct it and run the command again';
+    const cause = deployment === undefined ? reason : view.inUsersWords(deployment, reason);
+    throw new Failure(cause, { ...(await aftermathOf(session, stack, takeover)), next: { text } });
   }
-  await followStack(session, { deployment, reread: async () => deployment, deadlineMs: Infinity }, false, view);
-  const { project } = projectOf(takeover);
-  const example = deployment.services.find(({ isJob }) => !isJob)?.name ?? `${stack}_SERVICE`;
-  const lines = [
-    state === ADOPTED
-      ? `the containers of the Compose project ${project} are removed`
-      : `warning: Compose's containers are stopped, and the swarm keeps trying to remove them: ${trouble}`,
-    `  change scripts and cron lines that call docker compose: docker exec takes a container_name, or on a manager ${example}.1`,
-    `  to go back to Compose: ${session.command} stack rm ${shellWord(stack)} --to-compose`,
-  ];
-  await session.note(lines.join('\n'));
-  await tellOldCopies(session, takeover);
+  const closing = async (): Promise<readonly Advice[]> => {
+    if (state === ADOPTED)
+      await report.note(`the containers of the Compose project ${projectOf(takeover).project} are removed`);
+    else report.warn(`Compose's containers are stopped, and the swarm keeps trying to remove them: ${trouble}`);
+    await tellOldCopies(session, takeover);
+    const example = deployment.services.find(({ isJob }) => !isJob)?.name ?? `${stack}_SERVICE`;
+    const text = `change scripts and cron lines that call docker compose: docker exec takes a container_name, or on a manager ${example}.1`;
+    return [
+      { text },
+      { text: 'to go back to Compose', command: commandLine(argv`swarmctl stack rm ${stack} --to-compose`) },
+    ];
+  };
+  await followStack(session, { deployment, reread: async () => deployment, deadlineMs: Infinity }, { view, closing });
 }
 
+/** After a success: where the logs and files of the removed containers are. */
 export async function tellOldCopies(session: Session, takeover: Takeover): Promise<void> {
-  if (takeover.oldCopies.length === 0) return;
-  await session.note(oldCopyLines(takeover, await hostnameOf(session, takeover), session.command).join('\n'));
+  const { oldCopies } = takeover;
+  if (oldCopies.length === 0) return;
+  const head = "Compose's logs (container.log) and files outside volumes (files/) are in";
+  const hostname = oneLine(await hostnameOf(session, takeover));
+  if (!session.report.isVerbose)
+    return session.report.note(`${head} ${counted(oldCopies.length, 'volume')} on ${hostname}: see swarmctl data ls`);
+  await session.report.detail(
+    `${head} these volumes on ${hostname}:`,
+    ...oldCopies.toSorted().map((volume) => `  ${oneLine(volume)}`),
+    'to delete one that you no longer need: swarmctl data prune VOLUME',
+  );
 }
 
 /** A command that is repeated after an interruption can make its plan only when the stack or Compose runs. */
 export async function awaitEarlierTakeover(session: Session, stack: string): Promise<void> {
   const earlier = await readTakeover(session, stack);
   if (earlier === undefined || !isUnderWay(earlier)) return;
-  await session.note(`waiting for the end of an earlier takeover by ${stack}`);
+  await session.report.note(`waiting for the end of an earlier takeover by ${stack}`);
   const ended = await followTakeover(session, stack, () => undefined);
   if (ended.reason === '') return;
-  await session.note(oneLine(`it has failed: ${ended.reason}`));
-  await tellFailure(session, ended);
+  await session.report.failure(new Failure(`it has failed: ${ended.reason}`, await aftermathOf(session, stack, ended)));
 }
 
-export function continuesText({ command }: Session, stack: string): string {
-  return `the swarm ends the takeover by itself, and starts Compose again if it fails: see ${command} stack follow ${shellWord(stack)}`;
+export function explainContinuation({ report }: Session, stack: string): undefined {
+  report.explain({ interruption: 'stopped waiting', standing: [CONTINUES], next: toFollow(stack) });
 }
 
-async function tellFailure(session: Session, takeover: Takeover): Promise<void> {
+export function toFollow(stack: string): Advice {
+  return { text: 'to follow it', command: commandLine(argv`swarmctl stack follow ${stack}`) };
+}
+
+async function aftermathOf(session: Session, stack: string, takeover: Takeover): Promise<FailureParts> {
   const { logs, completedJobs, begunJobs } = takeover;
-  for (const { service, lastLines } of logs) await tellLastLines(session, service, lastLines);
   const jobs = [
     ...completedJobs.map((name) => `the job ${name} has run, and its changes, such as a migration, are not undone`),
     ...begunJobs.map((name) => `the job ${name} has begun and not completed, so a migration may be partly applied`),
   ];
   const compose = composeLines(takeover, await hostnameOf(session, takeover));
-  await session.note([...(jobs.length > 0 ? jobs : ['no migration job has run']), ...compose].join('\n'));
+  return {
+    logs: logs.map(({ service, lastLines }) => ({
+      of: session.report.isVerbose ? service : shortName(stack, service),
+      lines: lastLines,
+    })),
+    standing: [...(jobs.length > 0 ? jobs : ['no migration job has run']), ...compose],
+  };
 }
 
 async function hostnameOf(session: Session, takeover: Takeover): Promise<string> {

@@ -40,7 +40,12 @@ export async function planFiles(
   const planned = await planDeployment(session, { stack, declared, claims: {} }, world.files.random);
   const { plan, warnings } = await withHeldPorts(session, planned.plan, sent);
   const steps = [...[...ignored.values()].map(asWarning), ...plan.steps];
-  await showPlan(session, { ...plan, steps }, [...messages, ...warnings], { showValues, adapt: withoutRetry });
+  await showPlan(
+    session,
+    stack,
+    { ...plan, steps },
+    { messages: [...messages, ...warnings], showValues, adapt: withoutRetry },
+  );
 }
 
 /** The docker command leaves a network as it is, whatever the file says. */

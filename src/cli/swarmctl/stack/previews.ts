@@ -3,7 +3,7 @@ import { oneLine } from '../../../base/index.js';
 import { awaitRemoval, readPreview, readPreviews } from '../../../features/previews/client/previews.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
 import type { Session } from '../session.js';
-import { removeAndTell } from './remove.js';
+import { removeAndShow } from './remove.js';
 
 export type ListedPreview = Preview & { readonly urls: readonly string[] };
 
@@ -22,20 +22,18 @@ export function expiryText({ expiresMs, isRemoving, problem }: Preview, nowMs: n
   return expiresMs > nowMs ? minuteText(expiresMs) : 'expired';
 }
 
-export async function tellExpiry(session: Session, stack: string): Promise<void> {
+export async function expiryLines(session: Session, stack: string): Promise<readonly string[]> {
   const preview = await readPreview(session, stack);
-  if (preview?.isRemoving !== false) return;
-  await session.note(
-    `this preview is deleted with its data at ${minuteText(preview.expiresMs)}, unless you deploy it again`,
-  );
+  if (preview?.isRemoving !== false) return [];
+  return [`this preview is deleted with its data at ${minuteText(preview.expiresMs)}, unless you deploy it again`];
 }
 
 /** The leader removes the rest of a preview that has no services. */
 export async function removePreview(session: Session, stack: string): Promise<void> {
-  await removeAndTell(session, stack, { flag: '--volumes', volumes: [] });
+  await removeAndShow(session, stack, { flag: '--volumes', volumes: [] });
   const problem = await awaitRemoval(session, stack);
-  if (problem === '') return session.print(`removed the preview ${stack}, with its volumes, logs and images`);
-  await session.note(
-    oneLine(`Warning: the swarm removes the rest of the preview ${stack} as soon as it can: ${problem}`),
-  );
+  if (problem !== '')
+    session.report.warn(`the swarm removes the rest of the preview ${stack} as soon as it can: ${problem}`);
+  else
+    await session.report.result(`removed the preview ${stack}, with its volumes, logs and images`, { isOutput: true });
 }

@@ -6,15 +6,12 @@ import {
   type FinishHandbackResponse,
   type HandbackPlan,
 } from '../../../api/index.js';
-import { argv, Code, commandLine, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
-import { readAdopted } from '../../../features/adoption/client/adopted-project.js';
+import { argv, Code, commandLine, counted, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
 import { startLine } from '../../../features/adoption/client/compose-start.js';
-import { recordedVolumes } from '../../../features/data/client/node-volumes.js';
-import { folderOfVolume } from '../../../features/folders/model/folder-names.js';
 import { confirm } from '../confirm.js';
 import { moveAndShow } from '../nouns/data-move.js';
 import type { Session } from '../session.js';
-import { removeAndTell } from './remove.js';
+import { removeAndShow, removeKeepingData, wayBack } from './remove.js';
 
 /** Shows the plan, asks, brings the data to the project's node while the stack serves, and then removes the stack. */
 export async function removeToCompose(session: Session, stack: string, isConfirmed: boolean): Promise<void> {
@@ -22,10 +19,16 @@ export async function removeToCompose(session: Session, stack: string, isConfirm
   const { nodeId, hostname, placeholders, deliveries, volumes } = plan;
   const { services } = await session.control.listServices({}, session.call);
   if (!plan.isAdopted && nodeId === '' && !services.some(({ spec }) => stackOf(spec) === stack))
-    return removeAndTell(session, stack);
-  await session.notes(stepsOf(stack, plan).map(oneLine), '');
-  await session.notes([...plan.unseen, ...plan.notes, ...plan.variableWarnings].map(oneLine), 'Warning: ');
+    return removeKeepingData(session, stack);
+  const { report } = session;
+  await report.note(
+    stepsOf(stack, plan, report.isVerbose)
+      .map(oneLine)
+      .join(report.isVerbose ? '\n' : '\n  '),
+  );
+  for (const warning of [...plan.unseen, ...plan.notes, ...plan.variableWarnings]) report.warn(warning);
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}? It is down until you start Compose.`);
+  const lines: string[] = [];
   let finished: FinishHandbackResponse;
   try {
     for (const move of plan.moves) {
@@ -35,47 +38,29 @@ export async function removeToCompose(session: Session, stack: string, isConfirm
     if (plan.moves.length > 0) await checkedPlan(session, stack);
     for (const job of services.filter((service) => plan.backupJobs.includes(nameOf(service)))) {
       await session.control.removeService({ serviceId: job.id }, session.call);
-      await session.print(`removed service ${nameOf(job)}`);
+      if (report.isVerbose) await session.print(`removed service ${nameOf(job)}`);
     }
-    await removeAndTell(session, stack, { flag: '--to-compose', volumes });
+    lines.push(...(await removeAndShow(session, stack, { flag: '--to-compose', volumes })).lines);
     const request = { stack, placeholders, delivered: deliveries.map(({ volume }) => volume) };
     finished = await session.handbacks.finishHandback(request, session.stream);
-    for (const line of finished.lines) await session.print(oneLine(line));
   } catch (error) {
-    await session.note(`swarmctl: do not start Compose yet: to continue, fix any errors, and run ${wayBack(stack)}`);
+    const next = { text: 'do not start Compose yet: to continue, fix any errors, and run', command: wayBack(stack) };
+    report.explain({ interruption: 'interrupted', next });
     throw error;
   }
+  for (const line of [...lines, ...finished.lines]) await report.print(oneLine(line));
   const question = recreationWarnings(finished);
-  await session.notes([...plan.unseen, ...plan.variableWarnings, ...question], 'Warning: ');
+  for (const warning of question) report.warn(warning);
+  await report.settle();
   // Without input, Compose takes the default answer, which keeps the volume.
-  await session.print(oneLine(startLine(plan)) + (question.length > 0 ? ' </dev/null' : ''));
+  const start = oneLine(startLine(plan)) + (question.length > 0 ? ' </dev/null' : '');
+  await session.print(start.length > report.width ? start.replace(/: (?=cd |docker )/, ':\n  ') : start);
 }
 
 function recreationWarnings({ removesHashes, hashedVolumes }: FinishHandbackResponse): string[] {
   if (removesHashes && hashedVolumes.length === 0) return [];
   const which = removesHashes ? hashedVolumes.join(', ') : 'a volume';
   return [`Compose may offer to recreate ${which}, which deletes the data: answer no, and never pass it --yes`];
-}
-
-/** After a plain removal. Only admins can ask for a plan, and only a current leader has one. */
-export async function mentionWayBack(session: Session, stack: string): Promise<void> {
-  try {
-    const adopted = await readAdopted(session, stack);
-    const hasFolders = (await recordedVolumes(session)).some(({ name }) => folderOfVolume(stack, name) !== undefined);
-    if (adopted !== undefined) await session.note(`to go back to Compose with the current data, run ${wayBack(stack)}`);
-    if (!hasFolders) return;
-    const { deliveries, hostname } = await session.handbacks.planHandback({ stack }, session.call);
-    for (const { volume, to } of deliveries.filter((one) => one.to.case === 'directory' && !one.isInPlace)) {
-      const remedy = `the current files are in volume ${volume}, and ${wayBack(stack)} brings them back`;
-      await session.note(oneLine(`Warning: ${to.value} on ${hostname} is outdated: ${remedy}`));
-    }
-  } catch (error) {
-    if (!isSwarmError(error) || session.signal.aborted) throw error;
-  }
-}
-
-function wayBack(stack: string): string {
-  return commandLine(argv`swarmctl stack rm --to-compose ${stack}`);
 }
 
 async function checkedPlan({ handbacks, stream }: Session, stack: string): Promise<HandbackPlan> {
@@ -90,21 +75,30 @@ async function checkedPlan({ handbacks, stream }: Session, stack: string): Promi
   throw needsNewerLeader(`keep the copies on ${plan.hostname} if they have changed`, `delete them with ${move}`);
 }
 
-function moveLines({ volumes, replaced, unchanged }: HandbackPlan['moves'][number], hostname: string): string[] {
-  return volumes.map((name) => {
-    const move = `move volume ${name} to ${hostname}`;
-    if (unchanged.includes(name)) return `${move}, and delete the outdated copy there`;
-    return replaced.includes(name) ? `${move}, and set the copy there aside` : move;
+/** Volumes that are moved alike share a line, unless `isVerbose`. */
+function moveLines({ moves, hostname }: HandbackPlan, isVerbose: boolean): string[] {
+  const all = moves.flatMap(({ volumes, replaced, unchanged }) =>
+    volumes.map((name) => {
+      if (unchanged.includes(name)) return { name, rest: ', and delete the outdated copy there' };
+      return { name, rest: replaced.includes(name) ? ', and set the copy there aside' : '' };
+    }),
+  );
+  return [...Map.groupBy(all, ({ name, rest }) => (isVerbose ? name : rest)).values()].map((alike) => {
+    const names = alike.map(({ name }) => name).join(', ');
+    return `move ${alike.length === 1 ? 'volume' : 'volumes'} ${names} to ${hostname}${alike[0]?.rest}`;
   });
 }
 
-function stepsOf(stack: string, { moves, deliveries, placeholders, backupJobs, hostname }: HandbackPlan): string[] {
+function stepsOf(stack: string, plan: HandbackPlan, isVerbose: boolean): string[] {
+  const { deliveries, placeholders, backupJobs } = plan;
+  const jobs = backupJobs.length === 0 ? [] : [`remove ${counted(backupJobs.length, 'backup job')}`];
   return [
-    ...moves.flatMap((move) => moveLines(move, hostname)),
-    ...backupJobs.map((job) => `remove backup job ${job}`),
+    ...(isVerbose ? [] : [`Plan for ${stack}:`]),
+    ...moveLines(plan, isVerbose),
+    ...(isVerbose ? backupJobs.map((job) => `remove backup job ${job}`) : jobs),
     `remove stack ${stack}, and keep its data`,
-    ...deliveries.map(({ volume, to, isInPlace }) => {
-      if (isInPlace) return `leave ${to.value} as it is: it has the current files`;
+    ...deliveries.flatMap(({ volume, to, isInPlace }) => {
+      if (isInPlace) return isVerbose ? `leave ${to.value} as it is: it has the current files` : [];
       if (to.case === 'otherVolume') return `copy volume ${volume} to ${to.value}, where Compose looks for it`;
       return `put the files of volume ${volume} into ${to.value}, and keep the outdated ones aside`;
     }),

@@ -1,17 +1,17 @@
 import { explainOlderLeader, type StackVolume } from '../../../api/index.js';
-import { argv, Code, commandLine, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, counted, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
 import { askForVariables } from '../../../features/variables/client/stored-variables.js';
 import { confirm } from '../confirm.js';
 import { nodeNames } from '../names.js';
-import { errorLine, ReportedFailure } from '../program.js';
 import { backupText } from '../render/last-backup.js';
+import { Failure } from '../render/report.js';
 import type { Session } from '../session.js';
-import { removeAndTell } from './remove.js';
+import { removeAndShow } from './remove.js';
 
 /** Lists the stack's volumes, asks, removes the stack, and then deletes only the volumes that it has listed. */
 export async function removeWithVolumes(session: Session, stack: string, isConfirmed: boolean): Promise<void> {
-  const { data, stream } = session;
+  const { data, stream, report } = session;
   const { volumes, warnings } = await data.listStackData({ stack }, stream).catch(explain);
   const names = await nodeNames(
     session,
@@ -29,7 +29,7 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   for (const one of volumes) {
     const backup = `last backup: ${one.volume && backupText(one.volume, session.clock.nowMs())}`;
     const leftovers = one.leftovers.map((name) => `, with ${name}`).join('');
-    await session.note(
+    await report.note(
       oneLine(
         one.keepReason === ''
           ? `delete ${titleOf(one)}${leftovers} (${backup})`
@@ -37,17 +37,18 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
       ),
     );
   }
-  await session.notes(warnings.map(oneLine), 'Warning: ');
+  for (const warning of warnings) report.warn(warning);
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
   // A volume that stays may need its password.
   const { variables = [] } = (await askForVariables(session, stack)) ?? {};
   let keepsData = chosen.length < volumes.length;
-  if (variables.length > 0) await session.note(`${keepsData ? 'keep' : 'delete'} the stored variables of ${stack}`);
-  const count = chosen.length === 1 ? '1 volume' : `${chosen.length} volumes`;
+  if (variables.length > 0) await report.note(`${keepsData ? 'keep' : 'delete'} the stored variables of ${stack}`);
+  const count = counted(chosen.length, 'volume');
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete its logs and ${count}?`);
-  await removeAndTell(session, stack, { flag: '--volumes', volumes: volumes.map(nameOf) });
+  const { lines } = await removeAndShow(session, stack, { flag: '--volumes', volumes: volumes.map(nameOf) });
   await removeLogs(session, stack);
-  let hasFailed = false;
+  await report.result(lines.join('\n'), { isOutput: true });
+  const failures: string[] = [];
   for (const one of chosen) {
     try {
       const { kept } = await data.removeStackData({ stack, volume: nameOf(one), nodeIds: one.nodeIds }, stream);
@@ -56,33 +57,26 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
         (copy) => nameOf(copy) === nameOf(one) && copy.nodeIds.every((id) => one.nodeIds.includes(id)),
       );
       const nodeIds = one.nodeIds.filter((id) => !spared.some((copy) => copy.nodeIds.includes(id)));
-      await session.print(`removed ${titleOf({ ...one, nodeIds })}`);
-      for (const copy of spared) await session.print(oneLine(`kept ${titleOf(copy)}: ${copy.keepReason}`));
+      await report.print(`removed ${titleOf({ ...one, nodeIds })}`);
+      for (const copy of spared) await report.print(oneLine(`kept ${titleOf(copy)}: ${copy.keepReason}`));
       keepsData ||= spared.length > 0;
     } catch (error) {
       if (!isSwarmError(error) || session.signal.aborted) throw error;
-      hasFailed = true;
-      await session.terminal.writeError(
-        errorLine(new SwarmError(error.code, `cannot remove ${titleOf(one)}: ${error.message}`)),
-      );
+      failures.push(`cannot remove ${titleOf(one)}: ${error.message}`);
     }
   }
-  if (!hasFailed && !keepsData && variables.length > 0)
+  const command = commandLine(argv`swarmctl stack rm --volumes ${stack}`);
+  if (failures.length > 0)
+    throw new Failure(failures.join('; '), { next: { text: 'to remove the rest, fix the cause, and run', command } });
+  if (!keepsData && variables.length > 0)
     await session.variables.updateVariables({ stack, remove: variables }, session.call);
-  if (!hasFailed) return;
-  await session.note(
-    `swarmctl: to remove the rest, fix the cause, and run ${commandLine(argv`swarmctl stack rm --volumes ${stack}`)}`,
-  );
-  throw new ReportedFailure();
 }
 
 /** Only warns, because a node that does not answer may never have had a task of the stack. */
 async function removeLogs(session: Session, stack: string): Promise<void> {
   const reply = await session.storedLogs.removeLogs({ stack }, session.call).catch(unlessUnknown);
-  const warnings = (reply?.failures ?? []).map((failure) =>
-    oneLine(`${failure}, and keeps any logs of ${stack} until they expire or you repeat this command`),
-  );
-  await session.notes(warnings, 'Warning: ');
+  for (const failure of reply?.failures ?? [])
+    session.report.warn(`${failure}, and keeps any logs of ${stack} until they expire or you repeat this command`);
 }
 
 function nameOf({ volume }: StackVolume): string {

@@ -1,6 +1,6 @@
 import { stoppedExcept } from '../../../specs/stops.js';
-import { nameOf } from '../../../api/index.js';
-import { oneLine, printable, refusal } from '../../../base/index.js';
+import { nameOf, type Service } from '../../../api/index.js';
+import { printable, refusal } from '../../../base/index.js';
 import { earlierDataLines } from '../../../client/text/earlier-data.js';
 import { rollbackChangesText } from '../../../client/text/rollback-plan.js';
 import { submitNotes } from '../../../client/text/submit-notes.js';
@@ -12,7 +12,7 @@ import {
 } from '../../../features/deployments/client/index.js';
 import { rolledBackIds } from '../../../features/deployments/client/roll-back.js';
 import { newOrder, type OrderDeps } from '../../../features/deployments/client/submit.js';
-import type { RollbackChanges } from '../../../features/deployments/manager/index.js';
+import { serviceChanges, type RollbackChanges } from '../../../features/deployments/manager/index.js';
 import { rollbackChanges } from '../../../features/folders/client/sent-files.js';
 import { fileChangeLines } from '../../../features/folders/model/changes.js';
 import { confirm } from '../confirm.js';
@@ -21,6 +21,8 @@ import { followService } from '../service/follow.js';
 import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { followStack } from './follow-stack.js';
+import { changesText, rowLines, shortName } from './plan-summary.js';
+import { noteWriter } from './submit.js';
 
 export interface RollbackFlags extends WaitFlags {
   readonly to?: string;
@@ -46,7 +48,7 @@ export async function rollBack(
     if (asks) await confirm(session, `Roll ${stack} back?`);
   };
   const submission = { ...request, order: await newOrder(session, world), agree };
-  const { deployment, changes } = await submitRollback(session, submission, submitNotes(session, stack));
+  const { deployment, changes } = await submitRollback(session, submission, submitNotes(noteWriter(session), stack));
   if (flags.detach === true) return tellLeftDatabases(session, { stack });
   if (deployment !== undefined) return followStack(session, followingRecord(session, deployment));
   return endingWithLeftDatabases(session, { stack }, followServices(session, changes));
@@ -54,15 +56,36 @@ export async function rollBack(
 
 /** Throws if the leader would refuse it. */
 async function show(session: Session, plan: PlannedRollback, flags: RollbackFlags): Promise<void> {
+  const { report } = session;
   const { stack, target, changes, obstacle, risks } = plan;
-  await session.print(rollbackChangesText(stack.names, target, changes, flags));
+  const isBrief = !report.isVerbose && flags.showValues !== true;
+  await (isBrief
+    ? report.print(summaryOf(plan, flags))
+    : session.print(rollbackChangesText(stack.names, target, changes, flags)));
   if (obstacle !== '') throw refusal(`nothing was changed: ${obstacle}`);
   for (const service of stoppedExcept(stack.services, changes.kept))
-    await session.print(`${nameOf(service)}: is stopped, and starts again`);
+    await report.print(`${nameOf(service)}: is stopped, and starts again`);
   for (const line of fileChangeLines(await rollbackChanges(session, stack, target.number)))
-    await session.print(printable(line));
-  for (const text of risks) await session.note(oneLine(`warning: ${text}`));
-  for (const line of earlierDataLines(stack.deployments, target.number, session.command)) await session.note(line);
+    await report.print(printable(line));
+  for (const line of earlierDataLines(stack.deployments, target.number, session.command)) await report.note(line);
+  for (const text of risks) report.warn(text);
+}
+
+function summaryOf({ stack, target, changes }: PlannedRollback, { prune }: RollbackFlags): string {
+  const row = (service: Service, action: string, why: string) => ({
+    name: shortName(stack.name, nameOf(service)),
+    action,
+    why,
+  });
+  const rows = [
+    ...changes.changed.map(({ earlier, now }) =>
+      row(now, 'roll back', changesText(serviceChanges(stack.names, now, earlier, false), 'earlier')),
+    ),
+    ...changes.created.map((service) => row(service, 'recreate', '')),
+    ...changes.kept.map((service) => row(service, prune === true ? 'remove' : 'keep', 'the revision lacks it')),
+  ];
+  const head = `Plan for ${stack.name}, back to revision ${target.number}:`;
+  return [rows.length === 0 ? `${head} nothing to change` : head, ...rowLines(rows)].join('\n');
 }
 
 async function followServices(session: Session, changes: RollbackChanges): Promise<void> {

@@ -1,28 +1,63 @@
-import type { StackPlan } from '../../../api/index.js';
-import { printable } from '../../../base/index.js';
+import { PlannedStep_Action, type StackPlan } from '../../../api/index.js';
+import { counted, oneLine, printable } from '../../../base/index.js';
 import { deployPlanText } from '../../../client/text/deploy-plan.js';
-import { shownSteps, type PlanView } from '../../../features/deployments/client/plan-view.js';
+import { shownSteps, type PlanView, type ShownStep } from '../../../features/deployments/client/plan-view.js';
 import { refusalOf } from '../../../features/deployments/manager/index.js';
+import { refusalLines } from '../../../features/explain/manager/plan-text.js';
 import { deployPlanJson } from '../pages/plan-json.js';
 import type { Session } from '../session.js';
+import { planSummary } from './plan-summary.js';
 
-/**
- * Prints the plan. Throws if the leader would refuse it.
- * @param messages those of the docker command, which repeats some warnings of the plan.
- */
+/** What changes from one deployment to the next while the project keeps its shape. */
+const DAILY_TOPICS = ['image', 'variables', 'files'];
+
+interface PlanRemarks {
+  /** Warnings and notes. Those of the docker command repeat some warnings of the plan. */
+  readonly messages?: readonly string[];
+  /** Notes that hold for every deployment of the project. They are shown if they may be news. */
+  readonly lastingNotes?: readonly string[];
+}
+
+/** Prints the plan. Throws if the leader would refuse it. */
 export async function showPlan(
   session: Session,
+  stack: string,
   plan: StackPlan,
-  messages: readonly string[],
-  view: PlanView = {},
+  { messages = [], lastingNotes = [], ...view }: PlanView & PlanRemarks = {},
 ): Promise<void> {
+  const { report, flags } = session;
   const steps = shownSteps(plan, view);
-  if (steps.length > 0)
-    await session.print(
-      session.flags.json ? deployPlanJson(steps, view.files) : deployPlanText(steps, view.spared, view.files),
+  const isBrief = !flags.json && !report.isVerbose && view.showValues !== true;
+  const notes = isBrief && !steps.some(reshapes) ? [] : lastingNotes;
+  const repeated = new Set(steps.flatMap((step) => step.plan?.warnings ?? []));
+  await report.tell([...notes, ...messages.filter((line) => !repeated.has(line))].map(printable));
+  if (isBrief) {
+    const left = lastingNotes.length - notes.length;
+    await report.print(
+      planSummary(stack, steps, view) + (left === 0 ? '' : ` --verbose shows ${counted(left, 'note')}.`),
     );
-  const warnings = new Set(steps.flatMap((step) => step.plan?.warnings ?? []));
-  for (const line of messages) if (!warnings.has(line)) await session.note(printable(line));
+    for (const warning of steps.flatMap(warningsOf)) report.printWarning(warning);
+  } else if (steps.length > 0) {
+    await session.print(
+      flags.json ? deployPlanJson(steps, view.files) : deployPlanText(steps, view.spared, view.files),
+    );
+  }
   const refusal = refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
+}
+
+function reshapes({ action, plan }: ShownStep): boolean {
+  if (plan === undefined) return false;
+  return action === PlannedStep_Action.CREATE || plan.differences.some(({ topic }) => !DAILY_TOPICS.includes(topic));
+}
+
+function warningsOf({ name, action, detail, plan, risks, volumeSwitches }: ShownStep): readonly string[] {
+  const ofDetail = action === PlannedStep_Action.REFUSE ? undefined : /warning: (.*)/s.exec(detail)?.[1];
+  const own = [...(plan?.warnings ?? []).filter((text) => !risks.includes(text)), ...(ofDetail ? [ofDetail] : [])];
+  const named = own.map((text) => (text.includes(name) ? text : `${name}: ${text}`));
+  const warnings = [...named, ...risks, ...volumeSwitches].map(oneLine);
+  const errors = (plan?.slots ?? []).flatMap(({ start }) => start?.error || []);
+  if (plan === undefined || errors.length === 0) return warnings;
+  const unplaced = `${counted(errors.length, 'task')} of ${name} cannot be scheduled: ${errors[0]}`;
+  return [...warnings, [unplaced, ...refusalLines(plan)].map(printable).join('\n')];
 }

@@ -18,7 +18,7 @@ function sendClaiming(isOutdated: PlannedDeployment['isOutdated']): Promise<unkn
     clock: new SimClock(),
     signal: NEVER,
     timeLimit: new TimeLimit(new SimClock()),
-    note: async (text: string) => void events.push(text),
+    report: { note: async (text: string) => void events.push(text) },
     data: { assignData: async () => void events.push('assigns') },
   } as unknown as Session;
   const planned: PlannedDeployment = {

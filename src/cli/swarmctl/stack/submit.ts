@@ -1,5 +1,5 @@
 import { SwarmError } from '../../../base/index.js';
-import { describeDeployment, submitNotes } from '../../../client/text/submit-notes.js';
+import { describeDeployment, submitNotes, type NoteWriter } from '../../../client/text/submit-notes.js';
 import {
   StackBusy,
   submitDeployment,
@@ -14,13 +14,17 @@ export interface SubmitFlags extends WaitFlags {
   readonly takeOver?: boolean;
 }
 
+export function noteWriter({ clock, command, report }: Session): NoteWriter {
+  return { clock, command, note: (text) => report.note(text) };
+}
+
 export async function submitAgreed(
   session: Session,
   { flags, ...rest }: Pick<Submission, 'stack' | 'order' | 'agree' | 'backUp'> & { readonly flags: SubmitFlags },
 ): Promise<Following> {
   const how = { takeOver: flags.takeOver === true, asks: flags.yes !== true };
   try {
-    return await submitDeployment(session, { ...rest, ...how }, submitNotes(session, rest.stack));
+    return await submitDeployment(session, { ...rest, ...how }, submitNotes(noteWriter(session), rest.stack));
   } catch (error) {
     if (!(error instanceof StackBusy)) throw error;
     const text = `gave up waiting for ${describeDeployment(session, error.other)}, and changed no service`;

@@ -3,15 +3,6 @@ import { commandLine, listOf, oneLine, shellWord } from '../../../base/index.js'
 import { fileFlags } from '../../../features/adoption/client/compose-start.js';
 import { projectOf } from '../../../features/adoption/model/takeovers.js';
 
-/** After a success: where the logs and files of the removed containers are. */
-export function oldCopyLines({ oldCopies }: Takeover, hostname: string, command: string): readonly string[] {
-  return [
-    `Compose's logs (container.log) and files outside volumes (files/) are in these volumes on ${oneLine(hostname)}:`,
-    ...oldCopies.toSorted().map((volume) => `  ${oneLine(volume)}`),
-    `to delete one that you no longer need: ${command} data prune VOLUME`,
-  ];
-}
-
 /** After a failure: whether Compose runs, and what the user has to do if it does not. */
 export function composeLines(takeover: Takeover, hostname: string): readonly string[] {
   const { writtenPaths = [], folderErrors = [] } = takeover.resumption ?? {};

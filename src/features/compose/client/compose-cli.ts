@@ -291,7 +291,14 @@ export class ComposeCli {
     const last = this.deps.docker.lend(JSON.stringify({ ...override, services: withKeys(override.services, written) }));
     const flags = [...(pull === true ? ['--pull'] : []), ...(cache === false ? ['--no-cache'] : [])];
     const words = ['build', ...flags, '--', ...services.map(written)];
-    return (await this.#runWith([...(await this.#standIns()), last], words, { isShown: true })).code === 0;
+    const { report, hidesBuild = false } = this.deps;
+    const event = { kind: 'build-output', services: services.map(written) } as const;
+    if (hidesBuild) await report({ ...event, state: 'running', output: '' });
+    const { code, out, err } = await this.#runWith([...(await this.#standIns()), last], words, {
+      isShown: !hidesBuild,
+    });
+    if (hidesBuild) await report({ ...event, state: code === 0 ? 'done' : 'failed', output: `${out}\n${err}` });
+    return code === 0;
   }
 
   /** The project with its references to variables. Empty if Compose cannot print that. */

@@ -102,8 +102,11 @@ it.each([
 });
 
 it('says where it builds, and how a base image gets to the manager behind a context', async () => {
-  answers['build'] = { code: 1 };
+  answers['build'] = { code: 1, err: 'no such package\n' };
   expect((await world.run('stack deploy shop --yes')).err).toMatch(
+    /no service was changed\nlast lines of the build:\n {2}no such package\ncorrect it .*\n$/,
+  );
+  expect((await world.run('stack deploy shop --yes --verbose')).err).toMatch(
     /^building on this machine\n.*no service was changed\n$/,
   );
   const docker = await world.openDocker();
@@ -112,7 +115,7 @@ it('says where it builds, and how a base image gets to the manager behind a cont
     request.path === USER_PATH ? JSON.parse('{"Role":"admin"}') : engine.json(request, signal);
   const reach = () => ({ docker, engine: { ...engine, json }, [Symbol.dispose]: () => undefined });
   world.openDocker = async () => ({ ...docker, reach });
-  expect((await world.run('--context prod stack deploy shop --yes')).err).toBe(
+  expect((await world.run('--context prod stack deploy shop --yes --verbose')).err).toBe(
     'building on alpha, the manager of context prod\n' +
       'swarmctl: docker compose build failed on alpha, and no service was changed. Base images must be on alpha or in ' +
       'a registry: to send one from this machine, run swarmctl --context prod image push IMAGE\n',
@@ -124,7 +127,7 @@ it.each(['--prune', ''])('tells a service whose profile is off from one that has
     await world.run(`service create --name shop_${name} --image x --label com.docker.stack.namespace=shop --detach`);
   }
   answers['--profile=*'] = { out: 'web\ndump\n' };
-  const { out } = await world.run(`stack deploy shop --plan ${flag}`);
+  const { out } = await world.run(`stack deploy shop --plan --verbose ${flag}`);
   expect(out.match(/^service shop_(dump|old).*/gm)).toEqual([
     'service shop_dump: stays as it is, because its profile is not selected with --profile',
     `service shop_old: ${flag === '' ? 'is not in the file, and stays without --prune' : 'is removed'}`,
@@ -189,7 +192,7 @@ it.each([false, true])('refuses a changed network, and keeps an unchanged one (o
       { back: { name: 'shop_back', internal } },
     ];
     answers['config'] = { out: JSON.stringify({ name: 'shop', services, networks }) };
-    return world.run('stack deploy shop --yes --detach --take-over');
+    return world.run('stack deploy shop --yes --detach --take-over --verbose');
   };
   expect(await deploy(false)).toMatchObject({ code: 0, out: expect.stringContaining('network shop_back: new\n') });
   expect(await deploy(false)).toMatchObject({ code: 0, out: expect.not.stringContaining('network') });
@@ -232,7 +235,7 @@ describe('a stack that changes after the plan', () => {
     Object.assign(world.terminal, { isInputTyped: true, readLine });
     world.isOlder = isOlder;
     const { code, out, err } = await world.run('stack deploy shop --prune --detach');
-    expect(out).toContain('service shop_theirs: is removed\n');
+    expect(out).toContain('  theirs  remove\n');
     expect(err).toContain('shop has changed since the plan was made; this is the new plan');
     expect([code, typed, names()]).toEqual([second === 'y' ? 0 : 1, [], left]);
   });
@@ -240,7 +243,7 @@ describe('a stack that changes after the plan', () => {
   it('is planned again and deployed with --yes, and not built again', async () => {
     await interfere(1);
     const { code, out } = await world.run('stack deploy shop --prune --yes --detach');
-    expect([code, out, names()]).toEqual([0, expect.stringContaining('service shop_s0: is removed\n'), ['shop_web']]);
+    expect([code, out, names()]).toEqual([0, expect.stringMatching(/s0 +remove\n/), ['shop_web']]);
     expect(changes().filter((change) => change === 'build')).toHaveLength(1);
   });
 
@@ -364,7 +367,7 @@ describe('the files of a project', () => {
 /** Deploys a project with the service `db`. Returns the notes, and its volumes and the label that ties it to them. */
 async function deployDb(service: object, volumes = {}) {
   answers['config'] = config({ db: { image: 'store', ...service } }, volumes);
-  const { code, err } = await world.run('stack deploy shop --yes --detach');
+  const { code, err } = await world.run('stack deploy shop --yes --detach --verbose');
   expect(code, err).toBe(0);
   const { annotations, task } = world.service().spec ?? {};
   const mounts = containerOfSpec(task)?.mounts.filter(({ type }) => type === Mount_Type.VOLUME);

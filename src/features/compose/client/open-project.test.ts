@@ -270,7 +270,7 @@ describe('--adopt', () => {
     const record = create(DataRecordSchema, { volume: 'app_pg', nodeId: 'beta' });
     await world.store.update((tx) => putDataRecord(tx, random, record));
     earlier = [Takeover_State.REVERTING, Takeover_State.REVERTED];
-    expect((await deploy('--adopt=app')).err).toMatch(/^waiting for .*\nit has failed: no such table\n/);
+    expect((await deploy('--adopt=app')).err).toMatch(/^waiting for .*\nswarmctl: it has failed: no such table\n/);
     expect(assigned).toEqual(['app_pg on beta']);
   });
 

@@ -1,7 +1,9 @@
 import { HIDDEN, type FieldChange } from '../../../api/index.js';
 import { AUTO_LABEL } from '../../automation/model/index.js';
+import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import type { ShownStep } from '../../deployments/client/plan-view.js';
 import type { Change } from '../../explain/manager/index.js';
+import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
 import { isJob, membersOf, type Project } from '../model/project.js';
 
 const ENVIRONMENT = 'task.container.env';
@@ -17,8 +19,18 @@ export function projectSteps(project: Project): (step: ShownStep) => ShownStep {
     // The earlier runs of a job are of no interest.
     const slots = plan.slots.filter(({ start }) => start !== undefined || !jobs.includes(step.name));
     const changes = plan.changes.flatMap((change) => inJson(change, plan.differences));
-    return { ...step, plan: { ...plan, slots, changes } };
+    const kind = { isJob: jobs.includes(step.name), backupOf: backedUpVolume(project, step.name) };
+    return { ...step, ...kind, plan: { ...plan, slots, changes } };
   };
+}
+
+/** The key of the volume that a service backs up, or the path of its folder. */
+function backedUpVolume({ name: stack, services, volumes = {} }: Project, service: string): string | undefined {
+  const volume = services[service.slice(stack.length + 1)]?.deploy?.labels?.[BACKUP_OF_LABEL];
+  if (volume === undefined) return undefined;
+  const key = Object.keys(volumes).find((one) => volumes[one]?.name === volume) ?? volume;
+  const folder = folderOfVolume(stack, `${stack}_${key}`);
+  return folder === undefined ? key : writtenPath(folder.path);
 }
 
 /** The JSON of a project's plan has a field for each variable, secret and config. */

@@ -68,6 +68,35 @@ export interface Note {
   readonly remedy?: string;
 }
 
+/** These only describe how the swarm runs the project as it is written. */
+const LASTING_KINDS: readonly NoteKind[] = [
+  'architecture',
+  'client-ip',
+  'dependency-restart',
+  'engine-socket',
+  'health-check',
+  'home',
+  'host-dependency',
+  'host-port',
+  'image-files',
+  'late-name',
+  'memory-reservation',
+  'network-setting',
+  'one-address',
+  'optional-dependency',
+  'preview',
+  'preview-host',
+  'project-files',
+  'restarted-seed',
+  'selinux',
+  'template',
+];
+
+/** Whether the note holds for every deployment of a project, so that it is news only once. */
+export function isLasting({ kind }: Note): boolean {
+  return LASTING_KINDS.includes(kind);
+}
+
 /** What the user has to know about the keys of a project. */
 export class Remarks {
   /** `key: reason: remedy` for each key that prevents the deployment. */

@@ -5,6 +5,10 @@ import type { FileChange } from '../../folders/model/changes.js';
 
 export interface ShownStep extends PlannedStep {
   readonly plan?: ShownPlan | undefined;
+  /** These two are known for a Compose project. */
+  readonly isJob?: boolean;
+  /** For the job of a backup: its volume, as the project names it. */
+  readonly backupOf?: string | undefined;
 }
 
 export interface PlanView {

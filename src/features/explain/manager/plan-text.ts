@@ -58,7 +58,8 @@ function countLines({ slots, kept, order }: PlanServiceResponse): readonly strin
   ];
 }
 
-function refusalLines({ refusals }: PlanServiceResponse): readonly string[] {
+/** Why each node cannot take the tasks that find none. */
+export function refusalLines({ refusals }: PlanServiceResponse): readonly string[] {
   const lines = refusals
     .slice(0, SHOWN_MAX)
     .map(({ hostname, nodeId, reason }) => `  ${hostname || nodeId}: ${reason}`);

@@ -1,0 +1,148 @@
+import { HIDDEN, isSwarmImage, PlannedStep_Action, PlannedStep_Kind } from '../../../api/index.js';
+import { counted, listOf, oneLine } from '../../../base/index.js';
+import { carriesFiles, inOrder, keptText } from '../../../client/text/deploy-plan.js';
+import type { PlanView, ShownStep } from '../../../features/deployments/client/plan-view.js';
+import type { Change } from '../../../features/explain/manager/index.js';
+import { fileChangeLines } from '../../../features/folders/model/changes.js';
+import { padded } from '../render/text.js';
+
+const { CREATE, UPDATE, REMOVE, KEEP, NONE, REFUSE } = PlannedStep_Action;
+
+/** With more rows, services that change alike share one. */
+const ROWS_MAX = 12;
+const NAMED_MAX = 4;
+const COLUMN_WIDTH_MAX = 30;
+
+interface PlanRow {
+  readonly name: string;
+  readonly action: string;
+  readonly why: string;
+}
+
+/** What a deployment would change, in the user's names. The rest is counted. */
+export function planSummary(stack: string, steps: readonly ShownStep[], view: PlanView): string {
+  const { services = [], backups = [] } = Object.groupBy(inOrder(steps), (step) => {
+    if (step.kind !== PlannedStep_Kind.SERVICE) return 'others';
+    return step.backupOf === undefined || step.action === REFUSE ? 'services' : 'backups';
+  });
+  const changing = services.filter(({ action }) => action !== NONE && action !== KEEP);
+  const others = inOrder(steps).filter((step) => isOtherNews(step, view, changing.length > 0));
+  const rows = [
+    ...services.flatMap((step) => serviceRow(step, view) ?? []),
+    ...[...Map.groupBy(backups, ({ action }) => action)].flatMap(([action, jobs]) => backupRow(action, jobs) ?? []),
+    ...others.map(({ kind, name, action, detail }) => ({
+      name: `${PlannedStep_Kind[kind].toLowerCase()} ${shortName(stack, name)}`,
+      action: action === REFUSE ? 'refused' : PlannedStep_Action[action].toLowerCase(),
+      why: action === REFUSE ? '' : withoutWarning(detail),
+    })),
+  ].map((row) => ({ ...row, name: shortName(stack, row.name) }));
+  const files = fileChangeLines(view.files ?? []);
+  if (files.length === 0 && rows.every(({ action }) => action === 'run again')) {
+    const jobs = rows.length === 0 ? '' : `, and only ${listOf(rows.map(({ name }) => name))} will run again`;
+    return `Plan for ${stack}: nothing changes${jobs}.`;
+  }
+  const totals = totalsOf(changing.length, services.length - changing.length);
+  return [`Plan for ${stack}:`, ...rowLines(rows), ...files, totals].join('\n');
+}
+
+/** A service as its Compose file names it. */
+export function shortName(stack: string, name: string): string {
+  return name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
+}
+
+export function rowLines(all: readonly PlanRow[]): readonly string[] {
+  const alike = Map.groupBy(all, ({ name, action, why }) => [all.length > ROWS_MAX ? '' : name, action, why].join());
+  const rows = [...alike.values()].flatMap((group) => {
+    const names = group.map(({ name }) => name);
+    return group.slice(0, 1).map((row) => ({ ...row, name: listOf(names, NAMED_MAX) }));
+  });
+  const widthOf = (cells: readonly string[]) => Math.min(COLUMN_WIDTH_MAX, Math.max(...cells.map((one) => one.length)));
+  const nameWidth = widthOf(rows.map(({ name }) => name));
+  const actionWidth = widthOf(rows.map(({ action }) => action));
+  return rows.map(
+    ({ name, action, why }) => `  ${oneLine(`${padded(name, nameWidth)}  ${padded(action, actionWidth)}  ${why}`)}`,
+  );
+}
+
+function totalsOf(changing: number, unchanged: number): string {
+  const first =
+    changing === 0 ? 'No service changes' : `${counted(changing, 'service')} ${changing === 1 ? 'changes' : 'change'}`;
+  return changing === 0 || unchanged === 0
+    ? `${first}.`
+    : `${first}, and ${unchanged} ${unchanged === 1 ? 'is' : 'are'} unchanged.`;
+}
+
+/** Such as `new image; MODE and TOKEN change; replicas 1 -> 3`. */
+export function changesText(changes: readonly Change[], age: 'new' | 'earlier' = 'new'): string {
+  const isNewValue = ({ kind, title }: Change): boolean => kind === 'changed' && title.startsWith('variable ');
+  const variables = changes.filter(isNewValue).map(({ title }) => title.replace('variable ', ''));
+  const imageFirst = changes.toSorted((a, b) => Number(b.topic === 'image') - Number(a.topic === 'image'));
+  const others = [
+    ...new Set(imageFirst.filter((change) => !isNewValue(change)).map((change) => changeText(change, age))),
+  ];
+  const more = others.length > NAMED_MAX ? [`${others.length - NAMED_MAX} more`] : [];
+  const values = `${listOf(variables, NAMED_MAX)} ${variables.length === 1 ? 'changes' : 'change'}`;
+  return [...others.slice(0, NAMED_MAX), ...(variables.length > 0 ? [values] : []), ...more].join('; ');
+}
+
+function changeText({ kind, title, topic, before, after }: Change, age: string): string {
+  if (topic === 'files') return `${age} files`;
+  if (title === 'image' && isSwarmImage(after))
+    return after.endsWith(':unbuilt') ? 'an image to be built' : `${age} image`;
+  const hasValues = [before, after].every((value) => value !== '' && value !== HIDDEN);
+  if (hasValues) return `${title} ${before} -> ${after}`;
+  return { added: `adds ${title}`, removed: `removes ${title}`, changed: `${title} changes` }[kind];
+}
+
+function serviceRow(step: ShownStep, { spared = [] }: PlanView): PlanRow | undefined {
+  const { name, action, plan, isJob } = step;
+  const detail = withoutWarning(step.detail);
+  switch (action) {
+    case CREATE:
+      return { name, action: isJob ? 'run' : 'create', why: detail };
+    case UPDATE:
+      return {
+        name,
+        action: updateText(step),
+        why: [changesText(plan?.differences ?? []), detail].filter(Boolean).join('; '),
+      };
+    case REMOVE:
+      return { name, action: 'remove', why: detail };
+    case KEEP:
+      if (spared.includes(name) && detail === '') return undefined;
+      return { name, action: 'keep', why: [`it ${keptText(name, spared)}`, detail].filter(Boolean).join(': ') };
+    case REFUSE:
+      return { name, action: 'refused', why: '' };
+    case NONE:
+      if (detail === '' || detail === 'it has completed, and does not run again') return undefined;
+      return detail === 'the job runs again'
+        ? { name, action: 'run again', why: '' }
+        : { name, action: 'unchanged', why: detail };
+  }
+}
+
+function updateText({ plan, isJob }: ShownStep): string {
+  const { slots = [], kept = 0n } = plan ?? {};
+  const replaced = slots.filter(({ stops, start }) => stops.length > 0 && start !== undefined);
+  if (slots.length === 0) return 'update';
+  if (isJob) return 'run';
+  if (replaced.length === 0) return slots.some(({ start }) => start !== undefined) ? 'start tasks' : 'stop tasks';
+  const isAtOnce = kept === 0n && replaced.every(({ wave, start }) => wave === replaced[0]?.wave && !start?.first);
+  return isAtOnce ? 'restart, with a short outage' : 'restart';
+}
+
+function backupRow(action: PlannedStep_Action, jobs: readonly ShownStep[]): PlanRow | undefined {
+  const why = `of ${listOf(jobs.flatMap(({ backupOf }) => backupOf ?? []))}`;
+  return action === NONE ? undefined : { name: 'backups', action: action === CREATE ? 'schedule' : 'update', why };
+}
+
+/** A network, secret or config that is new needs no row beside the services that get it. */
+function isOtherNews(step: ShownStep, { files }: PlanView, haveServicesRows: boolean): boolean {
+  if (step.kind === PlannedStep_Kind.SERVICE || step.action === NONE) return false;
+  return !(files !== undefined && carriesFiles(step)) && !(step.action === CREATE && haveServicesRows);
+}
+
+/** The leader ends the detail of a step with its warning. */
+function withoutWarning(detail: string): string {
+  return detail.replace(/(^|[;:,] )warning: .*/s, '');
+}

@@ -1,0 +1,158 @@
+import { isAnonymousName } from '../../../src/specs/kept-mounts.js';
+import { checkoutOf, CRASHING_TAG, HANGING_TAG, PROJECT, type Checkout } from '../takeovers/project.js';
+import { transcript, type Scene } from './transcript.js';
+
+interface Version {
+  readonly tag?: string;
+  readonly migration?: string;
+  readonly password?: string;
+  readonly greeting?: string;
+}
+
+/** Five services, of which `migrate` is a job. */
+function shop({ tag = '1', migration = '1', password = 'first', greeting = 'hello' }: Version = {}): Checkout {
+  const { file, tracked } = checkoutOf({ tag });
+  const { db, web } = file.services;
+  const after = (name: string, condition: string) => ({ depends_on: { [name]: { condition } } });
+  const services = {
+    db: { ...db, environment: { POSTGRES_PASSWORD: password } },
+    cache: { image: 'cache:1', restart: 'always' },
+    migrate: { image: `migrate:${migration}`, restart: 'no', ...after('db', 'service_started') },
+    web: {
+      ...web,
+      environment: { GREETING: greeting },
+      ports: [{ target: 80, published: '8080' }],
+      ...after('migrate', 'service_completed_successfully'),
+    },
+    worker: { image: 'worker:1', restart: 'always', environment: { GREETING: greeting }, deploy: { replicas: 3 } },
+  };
+  return { file: { ...file, services } as Checkout['file'], tracked };
+}
+
+function setUp(scene: Scene): void {
+  scene.swarm.hasRegistry = true;
+  scene.script = ({ serviceAnnotations, spec }) => {
+    if (serviceAnnotations?.name !== 'shop_migrate') return {};
+    const isBroken = spec?.runtime.case === 'container' && spec.runtime.value.image.startsWith('migrate:broken');
+    const logs = ['applying 2-paid.sql', 'ERROR: relation "odrers" does not exist'];
+    return { runMs: 2_000, ...(isBroken && { exitCode: 3, logs }) };
+  };
+}
+
+async function deployed(scene: Scene, checkout = shop()): Promise<void> {
+  setUp(scene);
+  scene.checkOut(checkout);
+  await scene.prepare('stack deploy shop --yes');
+}
+
+transcript('deploy-first', async (scene) => {
+  setUp(scene);
+  scene.checkOut(shop());
+  await scene.run('stack deploy shop', { typed: ['y'] });
+  scene.say('Nothing has changed since.');
+  await scene.run('stack deploy shop --yes');
+});
+
+transcript('deploy-change', async (scene) => {
+  await deployed(scene);
+  scene.checkOut(shop({ tag: '2', password: 'second', greeting: 'hi' }));
+  scene.say('The image of web, a greeting and the password of the database change.');
+  await scene.run('stack deploy shop', { typed: ['y'] });
+  await scene.run('stack rollback shop --yes');
+});
+
+transcript('deploy-verbose', async (scene) => {
+  await deployed(scene, checkoutOf());
+  scene.checkOut(checkoutOf({ tag: '2' }));
+  await scene.run('stack deploy shop --yes --verbose');
+});
+
+transcript('deploy-failed-migration', async (scene) => {
+  await deployed(scene);
+  scene.checkOut(shop({ tag: '2', migration: 'broken' }));
+  await scene.run('stack deploy shop --yes');
+});
+
+transcript('deploy-crash', async (scene) => {
+  await deployed(scene);
+  scene.checkOut(shop({ tag: CRASHING_TAG }));
+  await scene.run('stack deploy shop --yes');
+  await scene.run('stack rollback shop --to 1');
+});
+
+transcript('deploy-slow', async (scene) => {
+  await deployed(scene);
+  scene.checkOut(shop({ tag: HANGING_TAG }));
+  scene.say('The new web never becomes healthy.');
+  await scene.run('stack deploy shop --yes --timeout 50s');
+  scene.say('The user presses Ctrl-C.');
+  await scene.run('stack follow shop', { meanwhile: { after: /> web/, act: (pressCtrlC) => pressCtrlC() } });
+});
+
+transcript('deploy-refused', async (scene) => {
+  await deployed(scene);
+  const { file, tracked } = shop();
+  const cache = { image: 'cache:2', deploy: { placement: { constraints: ['node.labels.disk==ssd'] } } };
+  scene.checkOut({ file: { ...file, services: { ...file.services, cache } }, tracked });
+  scene.say('No node has the label that cache asks for.');
+  await scene.run('stack deploy shop --yes');
+  scene.swarm.shell.files.set('/restic.env', 'RESTIC_PASSWORD=a');
+  await scene.prepare('secret create shop-restic --file /restic.env');
+  const pg = { name: 'shop_pg', labels: { 'com.swarmkit.backup': '0 3 * * *' } };
+  scene.checkOut({ file: { ...file, volumes: { ...file.volumes, pg } }, tracked });
+  scene.say('The volume pg gets the label for backups.');
+  await scene.run('stack deploy shop --yes --backup');
+});
+
+transcript('deploy-many', async (scene) => {
+  const many = (tag: string): Checkout => {
+    const services = Array.from({ length: 15 }, (_, at) => [`worker${at + 10}`, { image: `worker:${tag}` }] as const);
+    return { file: { services: Object.fromEntries(services), volumes: {} }, tracked: [] };
+  };
+  await deployed(scene, many('1'));
+  scene.checkOut(many('2'));
+  await scene.run('stack deploy shop --plan');
+});
+
+transcript('deploy-preview', async (scene) => {
+  setUp(scene);
+  scene.checkOut(checkoutOf());
+  await scene.run('stack deploy pr7 --preview 3d --yes');
+  await scene.run('stack rm pr7');
+});
+
+transcript('takeover', async (scene) => {
+  setUp(scene);
+  await scene.swarm.composeUp('w2');
+  scene.checkOut(checkoutOf());
+  await scene.run(`stack deploy ${PROJECT} --adopt --yes`);
+  const anonymous = [...scene.swarm.machine('w2').executor.localVolumes.volumes.keys()].find(isAnonymousName);
+  scene.say('The volumes move away, and then the user goes back to Compose.');
+  await scene.prepare(`data move ${PROJECT}_pg --to w3`);
+  await scene.prepare(`data move ${PROJECT}_uploads ${PROJECT}_folder.conf ${anonymous} --to w3`);
+  await scene.run(`stack rm ${PROJECT} --to-compose --yes`);
+});
+
+transcript('takeover-failed', async (scene) => {
+  setUp(scene);
+  await scene.swarm.composeUp('w2');
+  scene.checkOut(checkoutOf({ tag: CRASHING_TAG }));
+  await scene.run(`stack deploy ${PROJECT} --adopt --yes`);
+});
+
+transcript('stack-stop', async (scene) => {
+  await deployed(scene);
+  await scene.run('stack stop shop');
+  await scene.run('stack start shop');
+  await scene.run('stack restart shop web');
+  await scene.prepare('stack stop shop cache');
+  scene.script = () => ({ runMs: 300, exitCode: 1, logs: ['cannot open /data/dump.rdb'] });
+  await scene.run('stack start shop cache --timeout 15s');
+});
+
+transcript('stack-rm', async (scene) => {
+  await deployed(scene);
+  await scene.run('stack rm shop');
+  await scene.run('stack follow shop');
+  await scene.run('stack rm shop --volumes', { typed: ['y'] });
+});
