@@ -123,7 +123,9 @@ function check(store: 'classic' | 'containerd', compose: string, otherCompose: s
     const folder = await checkout('one', { web: { ...IDLE, build: 'base' } });
     await deploy('same', folder);
     const before = await taskIds('same_web');
-    expect(await deploy('same', folder, { home: await homeWith(lab, otherCompose) })).toContain('same_web: stays');
+    expect(
+      await deploy('same', folder, { home: await homeWith(lab, otherCompose), flags: '--yes --verbose' }),
+    ).toContain('same_web: stays');
 
     await writeFile(`${folder}/base/Dockerfile`, 'FROM scratch\nCOPY version /\n');
     const env = { DOCKER_DEFAULT_PLATFORM: 'linux/s390x' };
@@ -147,7 +149,9 @@ function check(store: 'classic' | 'containerd', compose: string, otherCompose: s
     expect(await versions('one_web', 'one_worker')).toEqual(['old', 'old']);
 
     await host.docker.ok(words(`service update --detach --image ${HUB}/m:fix one_web`));
-    expect(await deployWith({ web: service, worker: service })).toMatch(/one_web: changes\n.*m:fix.* -> .*m:latest/);
+    expect(await deployWith({ web: service, worker: service }, { flags: '--yes --verbose' })).toMatch(
+      /one_web: changes\n.*m:fix.* -> .*m:latest/,
+    );
     expect(await versions('one_web', 'one_worker')).toEqual(['old', 'old']);
 
     await deployWith({ web: service, worker: { ...service, pull_policy: 'always' } });
@@ -166,6 +170,6 @@ function check(store: 'classic' | 'containerd', compose: string, otherCompose: s
       await deploy('mine', folder);
       expect(await versions('mine_web')).toEqual([version]);
     }
-    expect(await deploy('mine', folder, { flags: '--plan' })).toContain('mine_web: stays');
+    expect(await deploy('mine', folder, { flags: '--plan --verbose' })).toContain('mine_web: stays');
   });
 }

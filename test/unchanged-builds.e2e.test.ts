@@ -79,7 +79,7 @@ requires({ ...MACHINES, newestClients: true, ssh: true, registry: true })('build
 
   async function expectReplaced(wanted: readonly string[], flags = '--context ci'): Promise<string> {
     const before = await taskIds();
-    const output = await onRunner(`stack deploy shop --yes ${flags}`);
+    const output = await onRunner(`stack deploy shop --yes --verbose ${flags}`);
     const after = await taskIds();
     const replaced = SERVICES.filter((_, at) => before[at] !== after[at]);
     expect(replaced, output).toEqual(wanted);

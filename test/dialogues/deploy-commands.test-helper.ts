@@ -55,7 +55,7 @@ export class DialogueStack {
     program.command<DeployFlags>({ usage: 'deploy', description: '', options }, async (session, _args, flags) => {
       const declared = create(DeclaredStackSchema, { items: [...this.#items.values()], prune: flags.prune === true });
       const plan = () => planDeployment(session, { stack: this.name, declared, claims: {} }, world.files.random);
-      if (flags.plan === true) return showPlan(session, (await plan()).plan, []);
+      if (flags.plan === true) return showPlan(session, this.name, (await plan()).plan);
       const agree = async () => ({ planned: await plan() });
       const sent = await submitAgreed(session, {
         stack: this.name,

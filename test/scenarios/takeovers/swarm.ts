@@ -39,6 +39,8 @@ export class ComposeSwarm {
   readonly cluster: SimCluster;
   /** Adds to the behaviour of each task. */
   script: (task: Task) => SimScript = () => ({});
+  /** Whether a registry has every image. Otherwise plans warn of each. */
+  hasRegistry = false;
   /** The user's folders on the manager, by directory. */
   readonly #checkouts = new Map<string, Checkout>();
   #shell: Shell | undefined;
@@ -64,7 +66,12 @@ export class ComposeSwarm {
     const channel = () => cluster.network.host(manager.host).dialSocket(CONTROL_SOCKET);
     const world = { clock, channel, pass: (ms: number) => cluster.step(ms) };
     const files = new Map<string, string | Uint8Array>();
-    this.#shell = new Shell(world, cluster.random.fork(), managerTools(this.#checkouts, manager, files), files);
+    this.#shell = new Shell(
+      world,
+      cluster.random.fork(),
+      managerTools(this.#checkouts, manager, files, () => this.hasRegistry),
+      files,
+    );
     return this;
   }
 
@@ -140,7 +147,7 @@ export class ComposeSwarm {
   }
 
   #script(task: Task): SimScript {
-    const tag = containerOfSpec(task.spec)?.image.split(':')[1];
+    const tag = containerOfSpec(task.spec)?.image.split(/[:@]/)[1];
     const own = this.script(task);
     const onStart = (): void => {
       own.onStart?.();

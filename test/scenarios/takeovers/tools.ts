@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 
 import type { DockerCommand, DockerResult } from '../../../src/features/compose/client/docker-command.js';
@@ -22,6 +23,7 @@ export function managerTools(
   checkouts: ReadonlyMap<string, Checkout>,
   manager: SimMachine,
   lent: Map<string, string | Uint8Array>,
+  hasRegistry = (): boolean => false,
 ): DockerCommand & ImageSource {
   const usual = simulatedTools(new Map(), manager.nodeId);
   const paths = (): readonly string[] =>
@@ -33,6 +35,8 @@ export function managerTools(
     return files.length === 0 || files[0]?.path === '' ? files : [emptyEntry('', 'folder'), ...files];
   };
   const answerTo = (path: string): unknown => {
+    if (path.startsWith('/distribution/') && hasRegistry())
+      return { Descriptor: { digest: `sha256:${createHash('sha256').update(path).digest('hex')}` }, Platforms: [] };
     if (path === '/volumes') return { Volumes: manager.executor.localVolumes.entries() };
     const entries = manager.executor.compose?.entries() ?? [];
     if (path === '/containers/json') return entries.filter(({ State }) => State === 'running');

@@ -26,6 +26,8 @@ export interface ComposeDeps {
     readFile(path: string, bytesMax: number): Promise<Uint8Array>;
     readInput(bytesMax: number): Promise<Uint8Array>;
   };
+  /** Reports `build-output` instead of passing Compose's output on to standard error. */
+  readonly hidesBuild?: boolean;
   readonly report: Report<ComposeEvent>;
 }
 
@@ -59,6 +61,12 @@ export type ComposeEvent =
   | { readonly kind: 'pulling' | 'sending' | 'partly-sent'; readonly image: string }
   /** About the image of the last `sending`. */
   | { readonly kind: 'send-progress'; readonly progress: PushEvent }
+  | {
+      readonly kind: 'build-output';
+      readonly services: readonly string[];
+      readonly state: 'running' | 'done' | 'failed';
+      readonly output: string;
+    }
   | { readonly kind: 'push-failed'; readonly images: readonly string[] }
   /** The warnings that are new since the images were pushed. */
   | { readonly kind: 'replanned'; readonly messages: readonly string[] }

@@ -45,7 +45,7 @@ function imageOf(layer: string, compose = '2.40.3', Architecture = 'amd64'): Ima
   return { Id: `${layer}-${compose}-${Architecture}`, Architecture, Config, RootFS: { Layers: [layer] } };
 }
 
-const deploy = (flags = '--yes --detach') => world.run(`stack deploy shop ${flags}`);
+const deploy = (flags = '--yes --detach') => world.run(`stack deploy shop --verbose ${flags}`);
 const deployedImage = () => imageOfSpec(world.service().spec?.task);
 const count = (word: string) => calls.filter(({ line }) => line.split(' ').includes(word)).length;
 
