@@ -45,6 +45,7 @@ it.each([
   'FROM a AS b\nONBUILD COPY . /\nFROM b',
   'FROM a:$TARGETARCH',
   'FROM a\nCOPY --from=$STAGE /x /',
+  'FROM a\nCOPY --from= x /',
   '# syntax=other/frontend\nFROM a',
   '# escape=`\nFROM a',
   'FROM a\nRUN echo "x <<END y"\nCOPY x /\nEND',

@@ -78,7 +78,7 @@ export function dockerfileInputs(
         sources.push(NEEDS_EXPANSION.test(read.source) ? WHOLE_CONTEXT : read.source);
         continue;
       }
-      if (NEEDS_EXPANSION.test(read.from)) return undefined;
+      if (read.from === '' || NEEDS_EXPANSION.test(read.from)) return undefined;
       const other = /^\d+$/.test(read.from) ? stages[Number(read.from)] : stageNamed(read.from, stages);
       if (other !== undefined) needed.add(other);
       else images.push({ name: read.from });
