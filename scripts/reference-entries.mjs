@@ -327,6 +327,8 @@ export const VARIABLES = {
     'the builder; default: the one that `docker buildx use` chose for the context',
   ],
   BUILDX_CONFIG: ['`swarmctl stack deploy`', 'the folder in which Buildx remembers that choice'],
+  DOCKER_BUILDKIT: ['`swarmctl stack deploy`', 'with `0`, a build counts as unchanged only if its image is identical'],
+  DOCKER_DEFAULT_PLATFORM: ['`swarmctl stack deploy`', 'the platform of builds that name none'],
   DOCKER_AUTH_CONFIG: [
     '`swarmctl stack deploy`',
     'logins for `--with-registry-auth`, as the docker command takes them',
