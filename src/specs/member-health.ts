@@ -23,13 +23,13 @@ import { fellowMembers, memberCount, memberOf } from './members.js';
 import { replicasOf, THRESHOLDS, uptimeMs, type Replica } from './replicas.js';
 import { isOverdue } from './waits.js';
 
-/** For this long, an update of a group that is down counts as its repair. A later outage has another cause. */
+/** For this long, an update of a broken group counts as its repair. A later outage has another cause. */
 const REPAIR_MS = 10 * 60_000;
 
 const STATE_WORDS = {
   healthy: 'which has just started',
   unknown: 'whose node is not connected',
-  starting: 'which is being updated',
+  starting: 'which is starting',
   unhealthy: 'which is not healthy',
 } as const;
 
@@ -46,7 +46,7 @@ export type Member = {
   readonly service: Service;
 } /** `unknown`: it ran, and its node has not reported since an election. */ & (
   | { readonly kind: 'healthy' | 'unknown'; readonly task: Task }
-  /** `starting`: an update has replaced it, and it may still get healthy in time. */
+  /** `starting`: it is being replaced, and it may still get healthy in time. */
   | { readonly kind: 'starting' | 'unhealthy' }
   | { readonly kind: 'without node'; readonly awaited: string }
 );
@@ -98,11 +98,10 @@ export function awaitedMember(service: Service, task: Task, swarm: SwarmObjects,
     (member) => member.kind === 'starting' || member.kind === 'unknown' || isFresh(member, nowMs),
   );
   if (coming !== undefined) return coming;
-  const healthy = members.filter(isRunning).length;
-  // An update never takes so many down, so the group was broken before, and the cause may be in this member.
-  const isRepair = healthy < members.length / 2 && isRecentUpdate(service, nowMs);
-  if (isRepair) return undefined;
-  const keepsMajority = healthy - 1 > members.length / 2;
+  // An update never breaks so many, so the group was broken before, and the cause may be in this member.
+  const isBroken = others.filter(({ kind }) => kind === 'unhealthy').length > members.length / 2;
+  if (isBroken && isRecentUpdate(service, nowMs)) return undefined;
+  const keepsMajority = members.filter(isRunning).length - 1 > members.length / 2;
   return others.find(({ kind }) => kind === 'unhealthy' || (kind === 'without node' && !keepsMajority));
 }
 
@@ -150,7 +149,10 @@ function membersIn(service: Service, swarm: SwarmObjects): readonly Member[] {
     }
     const awaited = waiting.find(({ key }) => key === replica.key)?.awaited;
     if (awaited !== undefined) return { name, service, kind: 'without node', awaited };
-    return { name, service, kind: isUpdating(service) && isStarting(replica) ? 'starting' : 'unhealthy' };
+    // Its node was just lost, or the scheduler has yet to look at its next task.
+    const isUndecided = task !== undefined || replica.live.some(({ nodeId, status }) => nodeId === '' && !status?.err);
+    const isComing = isUndecided || (isUpdating(service) && isStarting(replica));
+    return { name, service, kind: isComing ? 'starting' : 'unhealthy' };
   });
   const absent: Member = { name: nameOf(service), service, kind: 'unhealthy' };
   return [...present, ...Array.from({ length: wanted - present.length }, () => absent)];
@@ -159,7 +161,7 @@ function membersIn(service: Service, swarm: SwarmObjects): readonly Member[] {
 /** A task with a volume gets its node only when the one before it has stopped. */
 function isStarting({ tasks, live }: Replica): boolean {
   const isStopping = tasks.some((task) => !isRunnable(task) && taskState(task) === TaskState.RUNNING);
-  return live.some((task) => !isOverdue(task) && (isStopping || task.nodeId !== '' || !task.status?.err));
+  return live.some((task) => !isOverdue(task) && (isStopping || task.nodeId !== ''));
 }
 
 /** Whether the pause after its update still lasts. Without a health check, a task must first run for a moment. */

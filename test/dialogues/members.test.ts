@@ -1,10 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { imageOfSpec, isDrained, serviceNameOf, type Task } from '../../src/api/index.js';
-import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
+import { imageOfSpec, isDown, isDrained, serviceNameOf, TaskState, type Task } from '../../src/api/index.js';
+import { NEVER, randomInt, SILENT_LOGGER } from '../../src/base/index.js';
 import { FindingsWatch } from '../../src/features/findings/manager/index.js';
 import { revisionsOf } from '../../src/features/stacks/model/index.js';
 import { isUp } from '../../src/manager/orchestrator/task.js';
+import { SeededRandom } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
@@ -178,6 +179,62 @@ describe.each([
   });
 });
 
+describe('under random faults', () => {
+  const SEEDS = Array.from({ length: Number(process.env['SIM_SEEDS'] ?? 4) }, (_, at) => at + 1);
+
+  /** Notes each time that the swarm stops a member, and leaves only one of the three. */
+  function lostMajorities(): readonly string[] {
+    const { clock, store } = dialogue.world;
+    const losses: string[] = [];
+    let before = running();
+    const isStopped = ({ id }: Task): boolean =>
+      store.view((tx) => {
+        const task = tx.get('task', id);
+        const isAlive = task?.status?.state === TaskState.RUNNING && !isDown(tx.get('node', task.nodeId));
+        return isAlive && !isUp(task);
+      });
+    const look = (): void => {
+      const stopped = before.filter(isStopped);
+      if (before.length >= 2 && stopped.length > 0 && running().length < 2) losses.push(`at ${clock.monotonicMs()} ms`);
+      before = running();
+      clock.setTimer(100, look);
+    };
+    look();
+    return losses;
+  }
+
+  it.each(SEEDS)('a group keeps its majority, and ends up on the last version (seed %i)', async (seed) => {
+    const random = new SeededRandom(seed);
+    const pick = (choices: readonly string[]): string => choices[randomInt(random, choices.length)] ?? '';
+    const declare = (image: string) => (seed % 2 === 0 ? members(image) : [replicas(image)]);
+    await run(...declare('db:1'), DEPLOY);
+    const losses = lostMajorities();
+    const lost = new Set<string>();
+    for (let step = 0; step < 25; step++) {
+      const node = pick(['w1', 'w2', 'w3']);
+      const action = pick(['deploy', 'deploy', 'restart', 'power', 'election', 'drain', 'activate', 'activate']);
+      if (action === 'deploy') await run(...declare(pick(['db:1', 'db:2', 'bad'])));
+      const command = {
+        deploy: 'deploy --detach --take-over',
+        restart: 'stack restart shop --detach',
+        power: `${lost.has(node) ? 'return' : 'lose'} ${node}`,
+        election: 'change-leader',
+        drain: `node drain ${node} --wait --timeout 2s`,
+        activate: `node activate ${node}`,
+      }[action];
+      if (action === 'power' && !lost.delete(node)) lost.add(node);
+      await dialogue.answer(command ?? '');
+      await run(`advance ${randomInt(random, 15_000)}ms`);
+    }
+    await run(
+      ...[...lost].map((node) => `return ${node}`),
+      ...['w1', 'w2', 'w3'].map((node) => `node activate ${node}`),
+    );
+    await run('advance 30s', ...declare('db:3'), `${DEPLOY} --take-over`);
+    expect([losses, images(), nodes()]).toEqual([[], ['db:3', 'db:3', 'db:3'], ['w1', 'w2', 'w3']]);
+  });
+});
+
 describe('an update of a group that is not healthy', () => {
   it('replaces the broken member first', async () => {
     await run(...members('db:1'), `declare db3 bad volume=v3 ${MEMBER}`);
@@ -194,9 +251,15 @@ describe('an update of a group that is not healthy', () => {
     expect(images()).toEqual(['db:2']);
   });
 
-  it('leaves the last healthy member alone if the others are lost long after a bad update', async () => {
+  it('leaves the last healthy member alone if a node is lost during a bad update', async () => {
+    await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 1m');
+    await run(`lose ${nodes()[0]}`, 'advance 2m');
+    expect(images()).toEqual(['db:1']);
+  });
+
+  it('leaves the last healthy member alone if another crashes long after a bad update', async () => {
     await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 11m');
-    await run(`lose ${nodes()[0]}`, 'advance 5m');
+    await run(`fail ${serviceNameOf(running()[0]!)}.1#1`, 'advance 1m');
     expect(images()).toEqual(['db:1']);
   });
 

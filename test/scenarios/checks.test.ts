@@ -187,6 +187,13 @@ const TABLE: Readonly<Record<CheckName, Mistake>> = {
     words: /mail_relay, which is stopped: first run swarmctl stack start mail/,
     answers: { ...ALL_WARN, ...deployments('refuses'), restore: 'cannot: it starts no service that was stopped' },
   },
+  'weak group': {
+    service: 'web',
+    settings: { labels: { 'com.swarmkit.member-of': 'web' } },
+    flags: '--label-add com.swarmkit.member-of=web',
+    words: /shop_web is the only member of web/,
+    answers: { ...ALL_WARN, ...scalings('passes: without the label, there is no group'), ...NOT_BY_RESTORE },
+  },
   loss: {
     service: 'web',
     settings: { env: [] },

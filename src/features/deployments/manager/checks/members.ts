@@ -4,8 +4,6 @@ import { writtenServices, type Change, type Objection } from './change.js';
 
 /** Warns of a replicated group that cannot give what its label promises, when the group is made or changes its size. */
 export function weakGroups(change: Change): readonly Objection[] {
-  // A single update sees a group that is only partly there.
-  if (change.way !== 'deployment') return [];
   return writtenServices(change).flatMap(({ name, old, next }) => {
     const group = memberOf(next);
     const size = sizeOf(next, change.after);
