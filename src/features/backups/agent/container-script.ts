@@ -1,3 +1,4 @@
+// Runs shell scripts in the containers of tasks, and connects the output of one with the input of another.
 import type { Controller } from '../../../agent/exec/index.js';
 import { create, TaskExecSchema } from '../../../api/index.js';
 import { Code, errorText, Handoff, SwarmError, UsedBuffers } from '../../../base/index.js';
@@ -6,6 +7,7 @@ import type { TunnelPart } from '../../../rpc/index.js';
 /** The end of a script's error output that holds its notes, or explains its failure. */
 const ERROR_CHARACTERS_MAX = 20_000;
 
+/** The length of the exit code that follows the end mark. */
 const CODE_DIGITS = 3;
 
 const END_OF_INPUT: TunnelPart = { case: 'endOfInput', value: true };
@@ -42,10 +44,13 @@ export async function pipeScripts(
   mark: string,
   signal: AbortSignal,
 ): Promise<{ readonly source: ScriptResult; readonly sink: ScriptResult; readonly bytes: number }> {
-  const [toSource, toSink] = [new Handoff<TunnelPart>(), new Handoff<TunnelPart>()];
+  const toSource = new Handoff<TunnelPart>();
+  const toSink = new Handoff<TunnelPart>();
   const script = `(${source.script}\n) </dev/null; printf '${mark}%0${CODE_DIGITS}d' $?; read -r _`;
   const used = new UsedBuffers();
-  let [held, bytes] = [Buffer.alloc(0), 0];
+  // The last bytes that have arrived, which may be the mark.
+  let held = Buffer.alloc(0);
+  let bytes = 0;
   let writing: Promise<ScriptResult> | undefined;
   const codeInMark = (): number | undefined =>
     held.toString('latin1', 0, mark.length) === mark ? Number(held.toString('latin1', mark.length)) : undefined;
@@ -72,8 +77,9 @@ export async function pipeScripts(
 }
 
 /**
- * The script travels in a variable, because the engine's events quote commands, and it may hold a password.
- * @param take gets the output, and ends the exchange with false.
+ * Runs a script by exec. It travels in a variable, because the engine's events quote commands, and it may hold a
+ * password.
+ * @param take gets the output, and ends the exec by returning false.
  */
 async function exchange(
   { container, script, env = [] }: ContainerScript,
@@ -82,9 +88,11 @@ async function exchange(
   signal: AbortSignal,
 ): Promise<ScriptResult> {
   const command = ['sh', '-c', 'eval "$SWARMKIT_SCRIPT"'];
-  const [input, takesInput] = [given ?? new Handoff<TunnelPart>(), given !== undefined];
+  const input = given ?? new Handoff<TunnelPart>();
+  const takesInput = given !== undefined;
   const value = create(TaskExecSchema, { command, env: [...env, `SWARMKIT_SCRIPT=${script}`], takesInput });
-  let [code, errors]: [number | undefined, string] = [undefined, ''];
+  let code: number | undefined;
+  let errors = '';
   try {
     if (container.access === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'the task cannot run commands');
     for await (const part of container.access({ case: 'exec', value }, input, signal)) {

@@ -1,17 +1,21 @@
 import type { CopiedChanges, WatchedVolume } from '../../../agent/exec/index.js';
 import { refusal, sleep, type Clock } from '../../../base/index.js';
 
-/** Copies before a pause. Each has less to do than the one before, and shows how long the pause would be. */
+/** The most copies before a pause. Each has less to do than the one before, and shows how long the pause would be. */
 const PREPARATIONS_MAX = 3;
 
+/** A pause that is short enough to need no further preparation. */
 const SHORT_PAUSE_MS = 100;
 
 const PAUSES_MAX = 2;
 
-/** Lets the application catch up. */
+/** The time after a failed pause, in which the application can catch up. */
 const BETWEEN_PAUSES_MS = 5_000;
 
-/** Does as much as it can before the pause, and begins no pause that would be too short for the rest. */
+/**
+ * Copies a volume's changed files as they are at one instant. It copies as much as it can before it pauses the
+ * containers, and begins no pause that would be too short for the rest.
+ */
 export async function copyAtOneInstant(
   volume: Pick<WatchedVolume, 'copy' | 'copyPaused'>,
   limitMs: number,

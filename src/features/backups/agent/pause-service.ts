@@ -1,3 +1,6 @@
+// The node's side of a backup's pause. The script asks by creating a file in its container, and the node answers with
+// another. The requests are `watch` (note changes from now on), `meet` (wait for the partners), `copy` (copy the changed
+// files in a pause), `keep` (the same, but only if a partner has changed), and `end`.
 import type { Controller, VolumeChanges, WatchedVolume, WatchRequest } from '../../../agent/exec/index.js';
 import {
   Code,
@@ -14,11 +17,12 @@ import { PARTIAL_SUFFIX } from '../model/backup-failures.js';
 import { PIPE_DIRECTORY } from '../model/pipe.js';
 import { runScript } from './container-script.js';
 import { copyAtOneInstant, seconds } from './one-instant.js';
-import type { Meeting, SharedInstant, SharedPauses } from './shared-pauses.js';
+import type { PauseParticipation, SharedInstant, SharedPauses } from './shared-pauses.js';
 
 /** The exit codes of `AWAIT`, for the requests of scripts/parts/changes.sh. */
 const REQUESTS = { watch: 70, copy: 71, end: 72, meet: 73, keep: 74 };
 
+/** Waits for the next request, and exits with its code. */
 const AWAIT = `until cd ${PIPE_DIRECTORY} 2>/dev/null; do sleep 0.2; done
 until [ -e end ]; do
   [ ! -e watch ] || [ -e watch.answer ] || exit ${REQUESTS.watch}
@@ -48,7 +52,7 @@ export async function servePause(deps: PauseDeps, signal: AbortSignal): Promise<
   const { job: container, changes, request, clock, taskId, partners, pauses } = deps;
   using stack = new DisposableStack();
   let volume: WatchedVolume | undefined;
-  let meeting: Meeting | undefined;
+  let participation: PauseParticipation | undefined;
   let shared: SharedInstant | undefined;
   const watching = (): WatchedVolume => {
     if (volume === undefined) throw refusal("the node's swarmd or engine has restarted meanwhile");
@@ -56,7 +60,7 @@ export async function servePause(deps: PauseDeps, signal: AbortSignal): Promise<
   };
   const capture = async (hasChanged: boolean): Promise<string> => {
     using watched = watching();
-    shared = await meeting?.capture(hasChanged, signal);
+    shared = await participation?.capture(hasChanged, signal);
     if (shared?.copied === undefined && !hasChanged) return 'unchanged';
     const { files, bytes, durationMs } =
       shared?.copied ?? (await copyAtOneInstant(watched, request.limitMs, clock, signal));
@@ -66,8 +70,8 @@ export async function servePause(deps: PauseDeps, signal: AbortSignal): Promise<
   const handlers = {
     watch: async () => (volume = stack.use(await changes.watch(request, signal))).rootInode,
     meet: async () => {
-      meeting = stack.use(await pauses.meet({ ...request, taskId, partners, watched: watching() }, signal));
-      return meeting === undefined ? 'alone' : 'together';
+      participation = stack.use(await pauses.meet({ ...request, taskId, partners, watched: watching() }, signal));
+      return participation === undefined ? 'alone' : 'together';
     },
     copy: () => capture(true),
     keep: () => capture(false),
@@ -75,7 +79,7 @@ export async function servePause(deps: PauseDeps, signal: AbortSignal): Promise<
   for (;;) {
     const { code, errors } = await runScript({ container, script: AWAIT }, signal);
     if (code === REQUESTS.end) return pauses.leave(taskId);
-    const name = (['watch', 'meet', 'copy', 'keep'] as const).find((one) => REQUESTS[one] === code);
+    const name = (['watch', 'meet', 'copy', 'keep'] as const).find((candidate) => REQUESTS[candidate] === code);
     if (name === undefined) throw new SwarmError(Code.ABORTED, `cannot wait for the job's request: ${errors}`);
     const answer = await handlers[name]().then((text) => `ok ${text}`, errorText);
     signal.throwIfAborted();
@@ -86,18 +90,17 @@ export async function servePause(deps: PauseDeps, signal: AbortSignal): Promise<
       `TOGETHER=${shared?.id ?? ''}`,
       `PARTNERS=${partnerLines(partners, shared)}`,
     ];
-    const told = await runScript({ container, script: ANSWER, env }, signal);
-    if (told.code !== 0) throw new SwarmError(Code.ABORTED, `cannot answer the job: ${told.errors}`);
+    const answered = await runScript({ container, script: ANSWER, env }, signal);
+    if (answered.code !== 0) throw new SwarmError(Code.ABORTED, `cannot answer the job: ${answered.errors}`);
   }
 }
 
-/** For the end of the job's log. */
+/** The lines for the end of the job's log that say which partners were captured at the same instant. */
 function partnerLines(partners: readonly string[], shared: SharedInstant | undefined): string {
-  const joined = partners.filter((one) => shared?.volumes.includes(one));
-  const apart = partners.filter((one) => !joined.includes(one));
-  const [level, why] = shared?.error
-    ? ['warning', shared.error]
-    : ['note', 'no such backup was ready for the same pause'];
+  const joined = partners.filter((partner) => shared?.volumes.includes(partner));
+  const apart = partners.filter((partner) => !joined.includes(partner));
+  const level = shared?.error ? 'warning' : 'note';
+  const why = shared?.error || 'no such backup was ready for the same pause';
   return [
     joined.length > 0 ? `note: its files show the same instant as those of ${listOf(joined, Infinity)}\n` : '',
     apart.length > 0 ? `${level}: it was not captured together with ${listOf(apart, Infinity)}: ${oneLine(why)}\n` : '',

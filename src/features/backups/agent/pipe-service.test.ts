@@ -22,9 +22,9 @@ it.each([
   [[3n], false],
 ])('dumps in a task of version 7 if the leader has allowed %s: %s', async (specVersions, isAllowed) => {
   const [inJob, inServer]: [string[], string[]] = [[], []];
-  const order = create(BackupPipeSchema, { server: { case: 'serviceId', value: 'db' }, specVersions });
+  const pipe = create(BackupPipeSchema, { server: { case: 'serviceId', value: 'db' }, specVersions });
   const task = create(TaskSchema, { specVersion: { index: 7n } });
   const serving = () => ({ task, controller: container(inServer, 0) });
-  await servePipe({ job: container(inJob, 70), taskId: 'a', order, scratch: undefined, serving }, NEVER);
+  await servePipe({ job: container(inJob, 70), taskId: 'a', pipe, scratch: undefined, serving }, NEVER);
   expect([inServer.length > 0, inJob.at(-1)?.includes('no permission')]).toEqual([isAllowed, !isAllowed]);
 });

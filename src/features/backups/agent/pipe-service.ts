@@ -1,3 +1,5 @@
+// The node's side of a dump, a load or a trial start. It passes the data between restic's container and the database's,
+// and then writes its verdict for the script.
 import type { Controller } from '../../../agent/exec/index.js';
 import type { BackupPipe, Task } from '../../../api/index.js';
 import { Code, errorText, SwarmError } from '../../../base/index.js';
@@ -5,7 +7,10 @@ import { NO_SERVER, notesIn, PIPE_DIRECTORY } from '../model/pipe.js';
 import { pipeScripts, runScript, type ScriptResult } from './container-script.js';
 import type { ScratchServer } from './scratch-server.js';
 
-/** How `AWAIT` ends. The state lies in the job's container, so it outlasts a restart of the agent. */
+/**
+ * The exit codes of `AWAIT`: nobody has opened the named pipe yet, an agent has, or the verdict is written. The state
+ * lies in the job's container, so it outlasts a restart of the agent.
+ */
 const STATES = { open: 70, taken: 71, judged: 72 };
 
 const AWAIT = `until [ -p ${PIPE_DIRECTORY}/data ]; do sleep 0.2; done; cd ${PIPE_DIRECTORY}
@@ -13,11 +18,12 @@ const AWAIT = `until [ -p ${PIPE_DIRECTORY}/data ]; do sleep 0.2; done; cd ${PIP
 
 const QUOTED_CHARACTERS_MAX = 1_500;
 
+/** Begins a script that opens the named pipe. Only one can ever succeed. */
 const TAKE = `cd ${PIPE_DIRECTORY} && mkdir taken &&`;
 
-const TELL = `cd ${PIPE_DIRECTORY} && printf %s "$NOTES" >notes && printf %s "$VERDICT" >new && mv new verdict`;
+const WRITE_VERDICT = `cd ${PIPE_DIRECTORY} && printf %s "$NOTES" >notes && printf %s "$VERDICT" >new && mv new verdict`;
 
-const NOT_JUDGED =
+const NOT_PERMITTED =
   "the database's task has a spec for which the job's author has no permission: back up again when its update has ended";
 
 export interface LocalTask {
@@ -29,7 +35,7 @@ export interface PipeEnds {
   /** Of the task with restic. */
   readonly job: Controller;
   readonly taskId: string;
-  readonly order: BackupPipe;
+  readonly pipe: BackupPipe;
   /** For a load. */
   readonly scratch: ScratchServer | undefined;
   /** For a dump: the service's task that runs on this node. */
@@ -42,12 +48,13 @@ export async function servePipe(ends: PipeEnds, signal: AbortSignal): Promise<vo
   const state = await runScript({ container: job, script: AWAIT }, signal);
   if (state.code === STATES.judged) return;
   if (state.code !== STATES.open && state.code !== STATES.taken) throw failure('the wait for restic', state);
-  let [verdict, notes] = ['ok', ''];
+  let verdict = 'ok';
+  let notes = '';
   try {
     if (state.code === STATES.taken)
       throw new SwarmError(Code.ABORTED, "the node's swarmd or engine has restarted meanwhile");
-    const said = await (scratch === undefined ? dump(ends, signal) : load(ends, scratch, signal));
-    notes = notesIn(said)
+    const errorOutput = await (scratch === undefined ? dump(ends, signal) : load(ends, scratch, signal));
+    notes = notesIn(errorOutput)
       .map((line) => `${line}\n`)
       .join('');
   } catch (error) {
@@ -56,22 +63,22 @@ export async function servePipe(ends: PipeEnds, signal: AbortSignal): Promise<vo
     await scratch?.remove(signal);
   }
   const env = [`VERDICT=${verdict}`, `NOTES=${notes}`].map((entry) => entry.replaceAll('\0', ''));
-  const told = await runScript({ container: job, script: TELL, env }, signal);
-  if (told.code !== 0) throw failure('the verdict', told);
+  const written = await runScript({ container: job, script: WRITE_VERDICT, env }, signal);
+  if (written.code !== 0) throw failure('the verdict', written);
 }
 
-/** Returns the error output of the database's script, as `load` does. */
-async function dump({ job, taskId, order, serving }: PipeEnds, signal: AbortSignal): Promise<string> {
-  const { server, specVersions } = order;
+/** Passes a dump from the database to restic. Returns the error output of the database's script. */
+async function dump({ job, taskId, pipe, serving }: PipeEnds, signal: AbortSignal): Promise<string> {
+  const { server, specVersions } = pipe;
   const { task, controller: container } = (server.case === 'serviceId' ? serving(server.value) : undefined) ?? {};
   const isAllowed = specVersions.length === 0 || specVersions.includes(task?.specVersion?.index ?? 0n);
   if (container === undefined || !isAllowed) {
     await runScript({ container: job, script: `${TAKE} : >data` }, signal);
-    throw new SwarmError(Code.ABORTED, container === undefined ? NO_SERVER : NOT_JUDGED);
+    throw new SwarmError(Code.ABORTED, container === undefined ? NO_SERVER : NOT_PERMITTED);
   }
   const toRestic = { container: job, script: `${TAKE} cat >data` };
   const { source, sink, bytes } = await pipeScripts(
-    { container, script: order.script },
+    { container, script: pipe.script },
     toRestic,
     markOf(taskId),
     signal,
@@ -82,27 +89,31 @@ async function dump({ job, taskId, order, serving }: PipeEnds, signal: AbortSign
   return source.errors;
 }
 
-async function load({ job, taskId, order }: PipeEnds, scratch: ScratchServer, signal: AbortSignal): Promise<string> {
-  if (order.script === '') {
+/**
+ * Passes a dump from restic to a scratch server. A trial start is a load without data. Returns the script's error
+ * output.
+ */
+async function load({ job, taskId, pipe }: PipeEnds, scratch: ScratchServer, signal: AbortSignal): Promise<string> {
+  if (pipe.script === '') {
     await runScript({ container: job, script: `${TAKE} :` }, signal);
     await scratch.staysUp(signal);
-    return `note: a copy of service ${order.serviceName} has started on these files, and stays up`;
+    return `note: a copy of service ${pipe.serviceName} has started on these files, and stays up`;
   }
-  let said = '';
+  let errorOutput = '';
   const fromRestic = { container: job, script: `${TAKE} cat data` };
   await scratch.use(async (container, running) => {
     const { source, sink, bytes } = await pipeScripts(
       fromRestic,
-      { container, script: order.script, env: ['SWARMKIT_NOTES=yes'] },
+      { container, script: pipe.script, env: ['SWARMKIT_NOTES=yes'] },
       markOf(taskId),
       running,
     );
     if (sink.code !== 0) throw failure(bytes === 0 ? 'its client' : 'the load', sink);
     if (source.code !== 0) throw failure('the way from restic', source);
-    said = sink.errors;
+    errorOutput = sink.errors;
   }, signal);
-  if (order.restarts) await scratch.use(async () => undefined, signal);
-  return said;
+  if (pipe.restarts) await scratch.use(async () => undefined, signal);
+  return errorOutput;
 }
 
 function markOf(taskId: string): string {

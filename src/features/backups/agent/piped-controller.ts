@@ -29,7 +29,7 @@ import {
   CAN_PAUSE_VARIABLE,
   CHANGES_ROOT,
   HAS_PARTNERS_VARIABLE,
-  ORDER_VARIABLE,
+  PIPE_VARIABLE,
   pipeIn,
   SCRATCH_FILES,
   SERVED_VARIABLE,
@@ -42,21 +42,22 @@ import type { SharedPauses } from './shared-pauses.js';
 const BACK_OFF = { baseMs: 0, factorMs: 500, maxMs: 10_000 };
 
 export interface PipeDeps extends ScratchDeps {
-  /** All of this node. */
+  /** All tasks of this node. */
   readonly tasks: () => readonly LocalTask[];
   readonly changes: VolumeChanges | undefined;
   readonly pauses: SharedPauses;
   readonly log: FeatureLog;
 }
 
-/** The controller of a task. If the task asks for it, it serves restic with a pause and a database while the task runs. */
+/** The controller of any task. If the task has a pipe, the controller also serves that while the task runs. */
 export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
-  const order = pipeIn(task.spec);
-  if (order === undefined) return deps.controllerOf(task);
-  const [{ changes, log }, partners] = [deps, order.pause?.partners ?? []];
-  const request = changes && order.pause && watchRequest(task, order.pause);
-  const job = deps.controllerOf(served(task, request, partners.length > 0));
-  const scratch = order.server.case === 'scratch' ? new ScratchServer(task, order, deps) : undefined;
+  const pipe = pipeIn(task.spec);
+  if (pipe === undefined) return deps.controllerOf(task);
+  const { changes, log } = deps;
+  const partners = pipe.pause?.partners ?? [];
+  const request = changes && pipe.pause && watchRequest(task, pipe.pause);
+  const job = deps.controllerOf(taskForRestic(task, request, partners.length > 0));
+  const scratch = pipe.server.case === 'scratch' ? new ScratchServer(task, pipe, deps) : undefined;
   // The task manager interrupts `wait` whenever the task changes, and a dump must outlast that.
   const life = new AbortController();
   let serving: Promise<void> | undefined;
@@ -67,8 +68,8 @@ export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
   };
   const serve = async (signal: AbortSignal): Promise<void> => {
     if (changes && request) await servePause({ ...deps, job, changes, request, taskId: task.id, partners }, signal);
-    if (order.server.case === undefined) return;
-    await servePipe({ job, taskId: task.id, order, scratch, serving: (id) => serverFor(task, id, deps) }, signal);
+    if (pipe.server.case === undefined) return;
+    await servePipe({ job, taskId: task.id, pipe, scratch, serving: (id) => serverFor(task, id, deps) }, signal);
   };
   // The container of a run outlasts it, and a script that was killed has not removed the copies.
   const clear = async (signal: AbortSignal): Promise<void> => {
@@ -82,7 +83,7 @@ export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
     prepare: (signal) => job.prepare(signal),
     start: (signal, report) => job.start(signal, report),
     wait: async (signal) => {
-      serving ??= repeat(serve, task.id, deps, life.signal);
+      serving ??= serveWithRetries(serve, task.id, deps, life.signal);
       try {
         await job.wait(signal);
       } catch (error) {
@@ -111,7 +112,8 @@ function watchRequest(task: Task, { volume, path, limitMs }: BackupPause): Watch
   return { volume, scratch, limitMs, skippedSuffix: PARTIAL_SUFFIX };
 }
 
-async function repeat(
+/** Calls `serve` until it succeeds, with growing delays. */
+async function serveWithRetries(
   serve: (signal: AbortSignal) => Promise<void>,
   taskId: string,
   { clock, log }: PipeDeps,
@@ -128,7 +130,7 @@ async function repeat(
   }
 }
 
-/** Each replica of a service may have a volume of its own. */
+/** The running task of the service that has the job's volume. Each replica may have a volume of its own. */
 function serverFor(job: Task, serviceId: string, { tasks }: PipeDeps): LocalTask | undefined {
   const local = localVolumesOf(job);
   const running = tasks().filter(({ task }) => task.serviceId === serviceId && taskState(task) === TaskState.RUNNING);
@@ -136,8 +138,8 @@ function serverFor(job: Task, serviceId: string, { tasks }: PipeDeps): LocalTask
   return running.find(({ task }) => local.length === 0 || hasVolume(task));
 }
 
-/** restic's container learns that it is served, and gets nothing of the database. */
-function served(task: Task, request: WatchRequest | undefined, hasPartners: boolean): Task {
+/** The task as its container is created. restic learns what the node will do, and gets nothing of the database. */
+function taskForRestic(task: Task, request: WatchRequest | undefined, hasPartners: boolean): Task {
   const container = containerOfSpec(task.spec);
   if (task.spec === undefined || container === undefined) return task;
   const isOwn = ({ target }: SecretReference | ConfigReference): boolean =>
@@ -148,7 +150,7 @@ function served(task: Task, request: WatchRequest | undefined, hasPartners: bool
   const value = {
     ...container,
     env: [
-      ...container.env.filter((entry) => !entry.startsWith(`${ORDER_VARIABLE}=`)),
+      ...container.env.filter((entry) => !entry.startsWith(`${PIPE_VARIABLE}=`)),
       `${SERVED_VARIABLE}=yes`,
       ...(request ? [`${CAN_PAUSE_VARIABLE}=yes`] : []),
       ...(request && hasPartners ? [`${HAS_PARTNERS_VARIABLE}=yes`] : []),
@@ -160,6 +162,7 @@ function served(task: Task, request: WatchRequest | undefined, hasPartners: bool
   return { ...task, spec: { ...task.spec, runtime: { case: 'container', value } } };
 }
 
+/** The optional methods of a controller, bound to it. */
 function optionalParts(controller: Controller): Partial<Controller> {
   const names = ['hasEndedByItself', 'keepStopped', 'containerStatus', 'portStatus', 'logs', 'access'] as const;
   return Object.fromEntries(names.map((name) => [name, controller[name]?.bind(controller)]));

@@ -24,10 +24,10 @@ const SUFFIX = '-scratch';
 
 const POLL_MS = 300;
 
-/** For the first start of a database on a slow disk, and for Redis to read a large dump. */
+/** How long a server may take to answer. It covers a first start on a slow disk, and Redis reading a large dump. */
 const READY_MS = 20 * 60_000;
 
-/** An engine cannot cancel a command, so a short limit would pile them up on a slow node. */
+/** The limit for one readiness command. An engine cannot cancel those, so a short limit would pile them up. */
 const PROBE_TIMEOUT_MS = 5 * 60_000;
 
 /** For a program that is not queried: the time to become healthy, and how long it must run after that. */
@@ -53,7 +53,7 @@ export class ScratchServer {
 
   constructor(
     job: Task,
-    private readonly order: BackupPipe,
+    private readonly pipe: BackupPipe,
     private readonly deps: ScratchDeps,
   ) {
     this.#task = create(TaskSchema, {
@@ -61,9 +61,9 @@ export class ScratchServer {
       nodeId: job.nodeId,
       serviceId: job.serviceId,
       slot: 1n,
-      serviceAnnotations: { name: order.serviceName },
+      serviceAnnotations: { name: pipe.serviceName },
       desiredState: TaskState.RUNNING,
-      ...(order.server.case === 'scratch' && { spec: order.server.value }),
+      ...(pipe.server.case === 'scratch' && { spec: pipe.server.value }),
     });
   }
 
@@ -73,23 +73,24 @@ export class ScratchServer {
     const server = this.deps.controllerOf(this.#task);
     try {
       await server.prepare(signal);
-      await server.start(signal).catch((error: unknown) => ended(server, error, signal));
+      await server.start(signal).catch((error: unknown) => throwNotUp(server, error, signal));
       await runTogether(signal, [
         (group) =>
           server.wait(group).then(
-            () => ended(server, 'it has ended', group),
-            (error: unknown) => ended(server, error, group),
+            () => throwNotUp(server, 'it has ended', group),
+            (error: unknown) => throwNotUp(server, error, group),
           ),
         (group) => this.#untilReady(server, group).then(() => work(server, group)),
       ]);
       // Only tests start other programs, and many of those ignore the signal to stop.
-      if (this.order.readyScript + this.order.script === '') await server.terminate(signal);
+      if (this.pipe.readyScript + this.pipe.script === '') await server.terminate(signal);
       await server.remove(signal);
     } finally {
       await server.close();
     }
   }
 
+  /** Throws unless the server becomes healthy, and then keeps running for a while. */
   async staysUp(signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
     try {
@@ -100,14 +101,14 @@ export class ScratchServer {
       if (!isSwarmError(error, Code.DEADLINE_EXCEEDED)) throw error;
       const server = this.deps.controllerOf(this.#task);
       try {
-        await ended(server, error, signal);
+        await throwNotUp(server, error, signal);
       } finally {
         await server.close();
       }
     }
   }
 
-  /** Also finds what an earlier agent has left. */
+  /** Removes the container, also one that an earlier agent has left. */
   async remove(signal: AbortSignal): Promise<void> {
     const server = this.deps.controllerOf(this.#task);
     await server.terminate(signal);
@@ -116,7 +117,8 @@ export class ScratchServer {
   }
 
   async #untilReady(container: Controller, signal: AbortSignal): Promise<void> {
-    const [{ clock }, script] = [this.deps, this.order.readyScript];
+    const { clock } = this.deps;
+    const script = this.pipe.readyScript;
     const endMs = clock.monotonicMs() + READY_MS;
     if (script === '') return;
     for (;;) {
@@ -139,7 +141,8 @@ function timeoutAsResult(error: unknown): ScriptResult {
   return { code: undefined, errors: errorText(error) };
 }
 
-async function ended(server: Controller, cause: unknown, signal: AbortSignal): Promise<never> {
+/** Throws the error for a server that has not stayed up, with the end of its log. */
+async function throwNotUp(server: Controller, cause: unknown, signal: AbortSignal): Promise<never> {
   signal.throwIfAborted();
   const text = `its server did not stay up (${errorText(cause)})\n${await endOfLog(server, signal)}`;
   throw new SwarmError(Code.ABORTED, text, { cause });

@@ -6,7 +6,7 @@ import { copyAtOneInstant } from './one-instant.js';
 
 const POLL_MS = 250;
 
-/** The first upload of a large volume must not hold up the backups of the others for days. */
+/** How long a run waits for its partners. The first upload of a large volume must not hold up the others for days. */
 const WAIT_MS_MAX = 30 * 60_000;
 
 /** The run of a backup job that has read its files. */
@@ -18,8 +18,9 @@ export interface ReadyRun {
   readonly watched: WatchedVolume;
 }
 
+/** The result of a shared pause. */
 export interface SharedInstant {
-  /** Both are empty after an error. Each run then continues alone. */
+  /** The id of the instant and the volumes in it. Both are empty after an error, and each run then continues alone. */
   readonly id: string;
   readonly volumes: readonly string[];
   /** Absent if no volume has changed. */
@@ -28,19 +29,19 @@ export interface SharedInstant {
 }
 
 /** One run's part in a shared pause. Once it is disposed, the others continue without it. */
-export interface Meeting extends Disposable {
+export interface PauseParticipation extends Disposable {
   /** Waits until every run knows whether its files have changed. If any have, it copies those of all in one pause. */
   capture(hasChanged: boolean, signal: AbortSignal): Promise<SharedInstant>;
 }
 
-interface Member extends ReadyRun {
+interface Participant extends ReadyRun {
   readonly state: PromiseWithResolvers<'changed' | 'unchanged' | 'gone'>;
-  group?: { readonly members: readonly Member[]; instant?: Promise<SharedInstant> };
+  group?: { readonly members: readonly Participant[]; instant?: Promise<SharedInstant> };
 }
 
 /** Lets the backups of a service's volumes that run on this node at the same time capture one instant. */
 export class SharedPauses {
-  readonly #waiting = new Map<string, Member>();
+  readonly #waiting = new Map<string, Participant>();
   /** The tasks for which nobody has to wait any more. */
   #past = new Set<string>();
 
@@ -50,51 +51,55 @@ export class SharedPauses {
   ) {}
 
   /** Waits until the runs for the partners are ready too. Undefined if there are none. */
-  async meet(run: ReadyRun, signal: AbortSignal): Promise<Meeting | undefined> {
-    const member: Member = { ...run, state: Promise.withResolvers() };
-    const group = await this.#groupOf(member, signal).catch((error: unknown) => {
-      member.state.resolve('gone');
+  async meet(run: ReadyRun, signal: AbortSignal): Promise<PauseParticipation | undefined> {
+    const participant: Participant = { ...run, state: Promise.withResolvers() };
+    const group = await this.#groupOf(participant, signal).catch((error: unknown) => {
+      participant.state.resolve('gone');
       this.leave(run.taskId);
       throw error;
     });
     if (group.members.length === 1) return undefined;
     return {
       capture: (hasChanged, inner) => {
-        member.state.resolve(hasChanged ? 'changed' : 'unchanged');
-        group.instant ??= this.#capture(member, group.members, inner).catch((error: unknown) => ({
+        participant.state.resolve(hasChanged ? 'changed' : 'unchanged');
+        group.instant ??= this.#capture(participant, group.members, inner).catch((error: unknown) => ({
           id: '',
           volumes: [],
           error: errorText(error),
         }));
         return orAborted(group.instant, inner);
       },
-      [Symbol.dispose]: () => member.state.resolve('gone'),
+      [Symbol.dispose]: () => participant.state.resolve('gone'),
     };
   }
 
+  /** From now on, no other run waits for this one. */
   leave(taskId: string): void {
     this.#waiting.delete(taskId);
-    this.#past = new Set(this.tasks().flatMap(({ task: { id } }) => (id === taskId || this.#past.has(id) ? id : [])));
+    // Tasks that the node no longer has are forgotten.
+    const ids = this.tasks().map(({ task }) => task.id);
+    this.#past = new Set(ids.filter((id) => id === taskId || this.#past.has(id)));
   }
 
-  async #groupOf(member: Member, signal: AbortSignal): Promise<NonNullable<Member['group']>> {
+  async #groupOf(participant: Participant, signal: AbortSignal): Promise<NonNullable<Participant['group']>> {
     const endMs = this.clock.monotonicMs() + WAIT_MS_MAX;
-    this.#waiting.set(member.taskId, member);
-    while (member.group === undefined) {
-      const others = this.#expectedBy(member).map(({ id }) => this.#waiting.get(id));
+    this.#waiting.set(participant.taskId, participant);
+    while (participant.group === undefined) {
+      const others = this.#expectedBy(participant).map(({ id }) => this.#waiting.get(id));
       if (others.includes(undefined) && this.clock.monotonicMs() < endMs) {
         await sleep(this.clock, POLL_MS, signal);
         continue;
       }
-      const group = { members: [member, ...others.filter((one) => one !== undefined)] };
-      for (const one of group.members) {
-        one.group = group;
-        this.leave(one.taskId);
+      const group = { members: [participant, ...others.filter((other) => other !== undefined)] };
+      for (const other of group.members) {
+        other.group = group;
+        this.leave(other.taskId);
       }
     }
-    return member.group;
+    return participant.group;
   }
 
+  /** The runs on this node for the volume's partners that have yet to take part in a pause. */
   #expectedBy({ volume, partners }: ReadyRun): readonly Task[] {
     return this.tasks().flatMap(({ task }) => {
       const isOver = taskState(task) > TaskState.RUNNING || task.desiredState > TaskState.COMPLETE;
@@ -103,20 +108,20 @@ export class SharedPauses {
     });
   }
 
-  async #capture(first: Member, members: readonly Member[], signal: AbortSignal): Promise<SharedInstant> {
+  async #capture(first: Participant, members: readonly Participant[], signal: AbortSignal): Promise<SharedInstant> {
     const states = await orAborted(Promise.all(members.map(({ state }) => state.promise)), signal);
-    const present = members.filter((_, at) => states[at] !== 'gone');
-    const instant = { id: first.taskId, volumes: present.map(({ volume }) => volume) };
+    const remaining = members.filter((_, at) => states[at] !== 'gone');
+    const instant = { id: first.taskId, volumes: remaining.map(({ volume }) => volume) };
     if (!states.includes('changed')) return instant;
-    const others = present.flatMap((one) => (one === first ? [] : one.watched));
-    const all = {
-      copy: async (inner: AbortSignal) =>
-        (await Promise.all(present.map(({ watched }) => watched.copy(inner)))).reduce((a, b) =>
-          a.durationMs > b.durationMs ? a : b,
-        ),
+    const others = remaining.flatMap((other) => (other === first ? [] : other.watched));
+    const allVolumes = {
+      copy: async (inner: AbortSignal) => {
+        const copies = await Promise.all(remaining.map(({ watched }) => watched.copy(inner)));
+        return copies.reduce((slowest, copy) => (slowest.durationMs > copy.durationMs ? slowest : copy));
+      },
       copyPaused: (neededMs: number, inner: AbortSignal) => first.watched.copyPaused(neededMs, inner, others),
     };
-    const limitMs = Math.min(...present.map((one) => one.limitMs));
-    return { ...instant, copied: await copyAtOneInstant(all, limitMs, this.clock, signal) };
+    const limitMs = Math.min(...remaining.map((other) => other.limitMs));
+    return { ...instant, copied: await copyAtOneInstant(allVolumes, limitMs, this.clock, signal) };
   }
 }

@@ -1,3 +1,4 @@
+// Starts runs of backup jobs, and reads what their logs say.
 import { hasFailed, isComplete, LogStream, statusMs, type Service, type Task } from '../../../api/index.js';
 import { oneLine } from '../../../base/index.js';
 import { startRun } from '../../jobs/client/cron.js';
@@ -38,8 +39,8 @@ export class BackupRuns {
     if (started !== undefined) return started;
     const { services } = await this.connection.control.listServices({}, this.connection.call);
     const run = await this.#start(volume);
-    const partners = partnersOf(services, volume).filter((one) => !this.#runs.has(one));
-    await Promise.allSettled(partners.map((one) => this.#start(one)));
+    const partners = partnersOf(services, volume).filter((partner) => !this.#runs.has(partner));
+    await Promise.allSettled(partners.map((partner) => this.#start(partner)));
     return run;
   }
 

@@ -4,10 +4,14 @@ import { THRESHOLDS } from '../../../specs/replicas.js';
 
 /** Tells from repeated listings of a service's tasks whether it stays up on restored files. */
 export class CrashWatch {
-  /** The swarm keeps only the last few tasks of a replica. */
+  /** The failed tasks seen so far, by id. The swarm itself keeps only the last few of a replica. */
   readonly #failed = new Map<string, Task>();
-  /** These may only have waited for a database that was restored later. */
+  /**
+   * The ids of those that had failed before the first listing. They may only have waited for a database that was
+   * restored later.
+   */
   #earlier: ReadonlySet<string> | undefined;
+  /** The ids of the running tasks, and since when they have been the same. */
   #running = { ids: '', sinceMs: 0 };
 
   constructor(
@@ -19,7 +23,10 @@ export class CrashWatch {
     return [...this.#failed.values()].sort((a, b) => statusMs(a) - statusMs(b)).at(-1);
   }
 
-  /** @throws SwarmError Aborted once a replica has failed as often as would fail a deployment. */
+  /**
+   * Whether the same tasks have been running for long enough.
+   * @throws SwarmError Aborted once a replica has failed as often as would fail a deployment.
+   */
   isSteady(tasks: readonly Task[]): boolean {
     for (const task of tasks) if (hasFailed(task) && statusMs(task) > this.switchedMs) this.#failed.set(task.id, task);
     const earlier = (this.#earlier ??= new Set(this.#failed.keys()));
@@ -30,7 +37,8 @@ export class CrashWatch {
       throw new SwarmError(Code.ABORTED, `the data are restored, but ${service} keeps failing: ${taskReason(last)}`);
     }
     const running = tasks.filter((task) => taskState(task) === TaskState.RUNNING).map(({ id }) => id);
-    const [ids, nowMs] = [running.sort().join(), this.clock.monotonicMs()];
+    const ids = running.sort().join();
+    const nowMs = this.clock.monotonicMs();
     if (ids !== this.#running.ids) this.#running = { ids, sinceMs: nowMs };
     return nowMs - this.#running.sinceMs >= THRESHOLDS[last === undefined ? 'deployment' : 'finding'].steadyMs;
   }

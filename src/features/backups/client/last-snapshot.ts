@@ -4,7 +4,10 @@ import { readRuns } from '../../jobs/manager/index.js';
 import { logOf } from '../../jobs/model/single-run.js';
 import { backupJobOf } from './backup.js';
 
-/** By volume. Volumes that were captured together get the same id, by which one command restores them all. */
+/**
+ * The id of each volume's last snapshot. Volumes that were captured together get the same id, by which one command
+ * restores them all.
+ */
 export async function lastSnapshotIds(
   connection: Connection,
   volumes: readonly string[],

@@ -8,7 +8,7 @@ const WAIT_LINE = /^(waiting for a lock of the repository|the wait for the lock 
 
 const READ_PERIOD = { factorMs: 2_000, maxMs: 10_000 };
 
-/** A node that does not answer must not hold up the progress. */
+/** The limit for reading the log, so that a node that does not answer does not hold up the progress. */
 const READ_TIMEOUT_MS = 3_000;
 
 /** Returns a function that tells whether the run of a backup waits for a lock. Only the log of its task knows that. */
@@ -17,7 +17,7 @@ export function lockWaits({ logs, clock, signal }: Connection): (tasks: readonly
   let dueMs = clock.monotonicMs() + READ_PERIOD.factorMs;
   let isWaiting = false;
   return async (tasks) => {
-    const task = tasks.find((one) => taskState(one) === TaskState.RUNNING);
+    const task = tasks.find((candidate) => taskState(candidate) === TaskState.RUNNING);
     if (task === undefined) return [];
     if (clock.monotonicMs() >= dueMs) {
       const read = (limited: AbortSignal) => logOf(logs, task.id, LogStream.STDOUT, limited);

@@ -36,7 +36,7 @@ import { resticTask } from '../model/restic-task.js';
 import { explainFailure, type ScriptEvent } from './backup.js';
 import { backupJobs, usesOf } from './repository.js';
 
-/** Leaves space for the purpose in the 63 characters of a service's name. */
+/** How much of a volume's name goes into that of its job, which has at most 63 characters. */
 const NAME_PART_MAX = 48;
 
 export type CopyEvent =
@@ -96,7 +96,8 @@ export async function restoreCopy(
   await report({ kind: 'restoring', ...chosen });
   const mount = create(MountSchema, { type: Mount_Type.VOLUME, source: copy });
   const task = resticTask({ task: repository }, { kind: 'fill', snapshot: chosen.snapshot, mount });
-  const [name, warning] = [serviceNameFor(copy.slice(0, NAME_PART_MAX), 'restore'), halfFilled(copy, nodeName(node))];
+  const name = serviceNameFor(copy.slice(0, NAME_PART_MAX), 'restore');
+  const warning = halfFilled(copy, nodeName(node));
   let isFilled = false;
   try {
     await run(connection, { name, task, nodeId: node.id }, report, async (ended) => {
@@ -114,7 +115,7 @@ export async function restoreCopy(
   }
 }
 
-/** Removes the job after `use` has seen its task, which has ended or will never start. */
+/** Runs a job once, and removes it after `use` has seen its task, which has ended or will never start. */
 function run<T>(
   connection: Connection,
   { name, task, nodeId }: { readonly name: string; readonly task: TaskSpec; readonly nodeId: string },
@@ -125,7 +126,7 @@ function run<T>(
   return withJob(connection, spec, report, async (id) => use(await awaitTask(connection, id))).catch(forAdmins);
 }
 
-/** The manager's own remedy is about the job, and would lead a user to the role deploy or to a label. */
+/** Rewords a refused permission. The manager's own remedy is about the job, and would mislead the user. */
 function forAdmins(error: unknown): never {
   if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
   const text = 'reading or restoring backups needs the role admin: let an admin run this command';

@@ -1,3 +1,4 @@
+// Finds backup jobs and the users of a volume, and builds the task for a repository that flags name.
 import {
   create,
   nameOf,

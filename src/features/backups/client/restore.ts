@@ -1,3 +1,4 @@
+// Plans, starts and follows a restore, which the leader carries out.
 import { Restore_State, type PlanRestoreResponse, type Restore, type RestoreRequest } from '../../../api/index.js';
 import { Code, sleep, SwarmError } from '../../../base/index.js';
 import { withRetries, type Connection, type Report } from '../../connection.js';
@@ -11,7 +12,7 @@ export function planRestore(connection: Connection, request: RestoreRequest): Pr
   return connection.timeLimit.waitingFor('the list of snapshots', planning);
 }
 
-/** From here on, the leader completes the restore. */
+/** Starts a plan. From here on, the leader completes the restore without this client. */
 export async function startRestore(connection: Connection, plan: Restore): Promise<void> {
   const volumes = plan.volumes.flatMap(({ place }) => place?.volume ?? []);
   await withRetries(connection, () => connection.restores.startRestore({ plan, volumes }, connection.call));

@@ -1,3 +1,4 @@
+// `data backup --schedule`: a backup job for a volume outside a Compose project.
 import {
   create,
   Mount_Type,
@@ -118,7 +119,10 @@ async function specOf(connection: Connection, name: string, request: BackupSched
   });
 }
 
-/** Refuses a volume whose node is unknown: the job would choose one, and every other task would have to follow. */
+/**
+ * How a job mounts the volume, and its series. It refuses a volume whose node is unknown: the job would choose one, and
+ * every other task would have to follow.
+ */
 async function findVolume(connection: Connection, volume: string): Promise<VolumeSource> {
   const { control, call } = connection;
   if (!isVolumeName(volume))

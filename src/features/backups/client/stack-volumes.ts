@@ -1,3 +1,4 @@
+// The volumes that `--stack` and `--all` stand for.
 import { nameOf, stackOf, type DataVolume, type Service } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
@@ -16,7 +17,7 @@ export async function backupsOfStack(
   const own = services.filter((service) => isDeclared(service) && stackOf(service.spec) === stack);
   if (own.length === 0) throw new SwarmError(Code.NOT_FOUND, `there is no stack ${stack}: see swarmctl stack ls`);
   const isMounted = (volume: string): boolean =>
-    own.some((one) => mountsVolume(one, volume) || mountOf(one, volume) !== undefined);
+    own.some((service) => mountsVolume(service, volume) || mountOf(service, volume) !== undefined);
   const covered = sorted(services.flatMap((job) => backedUpBy(job) ?? []).filter(isMounted));
   if (covered.length === 0) {
     const remedy = `give its volumes the label ${BACKUP_LABEL}: "0 3 * * *", and deploy`;

@@ -1,3 +1,4 @@
+// The stored outcome of the leader's own periodic work: backups of the swarm, and checks and prunes of repositories.
 import {
   BackupAttemptsSchema,
   create,
@@ -12,7 +13,7 @@ export const ATTEMPTS_KIND = {
   description: 'How the backups of the swarm and the checks of repositories have gone',
 };
 
-/** The subject of the swarm's own backups. All others are repositories. */
+/** The subject of the attempts to back up the swarm's state. All other subjects name repositories. */
 export const STATE_SUBJECT = 'state';
 
 const ATTEMPTS = resourceKind(ATTEMPTS_KIND, BackupAttemptsSchema, ({ subject }) => subject);
@@ -29,7 +30,10 @@ export function removeAttempts(tx: WriteTransaction, isGone: (subject: string) =
   }
 }
 
-/** @param error empty for a success. */
+/**
+ * The record after one more attempt.
+ * @param error empty for a success.
+ */
 export function withAttempt(before: BackupAttempts, nowMs: number, error: string): BackupAttempts {
   const lastAttempt = timestampFromMs(nowMs);
   if (error !== '') return { ...before, lastAttempt, error, failures: before.failures + 1 };

@@ -1,3 +1,4 @@
+// The findings about backup jobs: failed, overdue, unable to start, or missing.
 import {
   createdMs,
   joinReasons,
@@ -65,20 +66,20 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
     const job = { service, name: nameOf(service), volume, succeeded };
     const problem =
       failed === undefined
-        ? (overdue(tx, job, nowMs) ?? pending(tx, job, nowMs))
-        : failure(job, stateOf(tx, failed.run));
+        ? (overdueFinding(tx, job, nowMs) ?? pendingFinding(tx, job, nowMs))
+        : failedFinding(job, stateOf(tx, failed.run));
     if (problem !== undefined) report(service, job.name, problem);
   }
   for (const service of services) {
     for (const { volume, schedule } of requestsOf(service)) {
-      if (!covered.has(volume)) report(service, volume, missing(service, volume, schedule));
+      if (!covered.has(volume)) report(service, volume, missingFinding(service, volume, schedule));
       covered.add(volume);
     }
   }
   return findings;
 }
 
-function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRun): BackupFinding {
+function failedFinding(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRun): BackupFinding {
   const known = stopped === undefined ? backupFailureOf(task) : undefined;
   const cause = stopped ?? known?.why ?? (task === undefined ? 'its task lost its node' : taskReason(task));
   const inspect = remedy('see', argv`swarmctl service logs ${name}`, 'then:', argv`swarmctl data backup ${job.volume}`);
@@ -92,8 +93,8 @@ function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRu
   };
 }
 
-/** Judges by the clock alone, so that it holds whatever kept the run from starting or ending. */
-function overdue(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | undefined {
+/** Reports a backup that is late. It judges by the clock alone, whatever kept the run from starting or ending. */
+function overdueFinding(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | undefined {
   const { service, succeeded } = job;
   // Wrong labels have a finding of their own.
   const settings = cronProblem(service.spec) === undefined ? cronSettings(service.spec) : undefined;
@@ -117,10 +118,10 @@ function overdue(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | 
   };
 }
 
-/** A run that was started by hand can wait for long before the schedule misses it. */
-function pending(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | undefined {
+/** Reports a run that finds no node. One that was started by hand could wait for long until the schedule misses it. */
+function pendingFinding(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | undefined {
   const run = runsOf(tx, job.name)
-    .map((one) => stateOf(tx, one))
+    .map((service) => stateOf(tx, service))
     .find(({ unplaced }) => unplaced !== undefined && nowMs >= createdMs(unplaced) + LATE_MS);
   if (run === undefined) return undefined;
   const { why, ...fix } = obstacle(tx, job, run);
@@ -133,6 +134,7 @@ function pending(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | 
   };
 }
 
+/** Why the job has no new backup, and what to do. */
 function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick<BackupFinding, 'why' | keyof Remedy> {
   const now = argv`swarmctl data backup ${job.volume}`;
   if (run?.unplaced !== undefined) {
@@ -152,7 +154,7 @@ function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick
   return { why: isCause ? skipped.text : 'no run has started', ...remedy(now) };
 }
 
-/** The volumes whose label reached the swarm: `docker stack deploy` passes it on, and makes no job of it. */
+/** The service's volumes that still have the backup label. `docker stack deploy` passes that on, and makes no job. */
 function requestsOf({ id, spec }: Service): readonly { readonly volume: string; readonly schedule: string }[] {
   return volumeMountsOf(spec?.task).flatMap(({ source, volumeOptions }) => {
     const schedule = volumeOptions?.labels[BACKUP_LABEL];
@@ -164,7 +166,7 @@ function requestsOf({ id, spec }: Service): readonly { readonly volume: string; 
   });
 }
 
-function missing({ meta }: Service, volume: string, schedule: string): BackupFinding {
+function missingFinding({ meta }: Service, volume: string, schedule: string): BackupFinding {
   const shown = /^[\w*/,@ -]+$/.test(schedule) ? schedule : 'SCHEDULE';
   return {
     code: 'backup-missing',

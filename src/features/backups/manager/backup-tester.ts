@@ -41,10 +41,10 @@ import {
   type Resources,
 } from './test-rules.js';
 
-/** Polling interval for a test that is due, and at one that runs. */
+/** How often the leader looks for a due test, and at the one that runs. */
 const POLL_MS = { idle: 30_000, testing: 1_000 };
 
-/** A test may take as long as a backup. `preparation` includes the pull of an image, or a check of every file. */
+/** A test may take as long as a backup. Its `preparation` includes the pull of an image, or a check of every file. */
 const TIMEOUT_MS = { test: 12 * 3_600_000, preparation: 15 * 60_000, report: 15_000, cleanUp: 60_000 };
 
 /** No test starts for this long after a user has begun a restore or a move, which is only stored after its checks. */
@@ -64,6 +64,7 @@ export interface TesterDeps extends RestoreDeps {
 /** Starts the automatic restore tests, one at a time, and stops one that gets in the way. The restorer runs them. */
 export class BackupTester implements Component {
   #pausedUntilMs = 0;
+  /** The test that runs, and since when this leader has seen it. */
   #watched = { id: '', sinceMs: 0 };
 
   constructor(
@@ -85,6 +86,7 @@ export class BackupTester implements Component {
     return runReconciler(() => reconciler, this.deps, signal);
   }
 
+  /** Makes the volume's test due now. */
   async request(volume: string): Promise<void> {
     if (this.deps.store.view((tx) => candidateFor(tx, volume)) === undefined) {
       throw refusal(
@@ -106,7 +108,9 @@ export class BackupTester implements Component {
     }
   }
 
-  /** A user's test that cannot be planned has failed too, unless the user's flags or the node can be the cause. */
+  /**
+   * Records a user's test that could not be planned as failed, unless the user's flags or the node can be the cause.
+   */
   async noteRefusal(request: RestoreRequest, error: unknown): Promise<void> {
     const { store, clock } = this.deps;
     const [volume = '', ...others] = request.volumes;
@@ -118,7 +122,8 @@ export class BackupTester implements Component {
 
   async #reconcile(leaderSinceMs: number, signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.deps;
-    const [jobs, current] = [store.view(testableJobs), store.view(currentTest)];
+    const jobs = store.view(testableJobs);
+    const current = store.view(currentTest);
     for (const { volume } of store.view(allTests)) {
       if (!jobs.has(volume)) await store.update((tx) => removeTests(tx, volume));
     }
@@ -159,9 +164,10 @@ export class BackupTester implements Component {
     await this.#change(volume, (tests) => afterAttempt(tests, clock.nowMs(), postponed));
   }
 
-  /** Returns why the test is postponed, if it is. */
+  /** Starts the test if its node has room. Returns why it is postponed instead. */
   async #planAndStart(volume: string, request: RestoreRequest, signal: AbortSignal): Promise<string | undefined> {
-    const [{ store, clock, usageOf }, { nodeId }] = [this.deps, request];
+    const { store, clock, usageOf } = this.deps;
+    const { nodeId } = request;
     const node = store.view((tx) => nodeName(tx, nodeId));
     const { restore } = await within(clock, TIMEOUT_MS.preparation, signal, (limited) =>
       new RestorePlanner(request, this.deps, limited).run(),
@@ -171,14 +177,15 @@ export class BackupTester implements Component {
     for (let ms = 0; ms < TIMEOUT_MS.report && usageOf(nodeId) === undefined; ms += POLL_MS.testing) {
       await sleep(clock, POLL_MS.testing, signal);
     }
-    const [usage, users] = [usageOf(nodeId), store.view((tx) => tasksOfVolume(tx, volume))];
+    const usage = usageOf(nodeId);
+    const users = store.view((tx) => tasksOfVolume(tx, volume));
     const servers = usage?.tasks.filter(({ taskId }) => users.some(({ id }) => id === taskId)) ?? [];
     const serverBytes = Math.max(0, ...servers.map(({ memoryBytes }) => Number(memoryBytes)));
     const lack = shortage(node, freeResources(live, usage), needsOf(restore, live, serverBytes));
     if (lack !== undefined) return lack;
     return store.update((tx) => {
       const work = otherWork(tx, nodeId) ?? (this.#isPaused ? 'a restore or a move' : undefined);
-      // As it counts as reported, no user's command follows it, also under an earlier leader.
+      // It is stored as reported, so that no user's command takes it for its own, also under an earlier leader.
       if (work === undefined) this.start(tx, { ...restore, isReported: true });
       return work && `it gave way to ${work}`;
     });
@@ -186,7 +193,8 @@ export class BackupTester implements Component {
 
   async #reasonToStop({ id, request }: Restore, signal: AbortSignal): Promise<string | undefined> {
     const { store, clock, usageOf } = this.deps;
-    const [volume = '', nodeId = ''] = [request?.volumes[0], request?.nodeId];
+    const volume = request?.volumes[0] ?? '';
+    const nodeId = request?.nodeId ?? '';
     if (this.#watched.id !== id) this.#watched = { id, sinceMs: clock.monotonicMs() };
     if (clock.monotonicMs() > this.#watched.sinceMs + TIMEOUT_MS.test) return 'it took more than 12 hours';
     const work = store.view((tx) => otherWork(tx, nodeId));
@@ -198,7 +206,7 @@ export class BackupTester implements Component {
     return disk && shortage(node, freeResources(disk, usageOf(nodeId)), RESERVE);
   }
 
-  /** Undefined if the node does not answer. */
+  /** The node's report on a volume and on its free space. Undefined if the node does not answer. */
   #measure(nodeId: string, volume: string, timeoutMs: number, signal: AbortSignal): Promise<VolumeReport | undefined> {
     const { clock, replacer } = this.deps;
     const ask = (limited: AbortSignal) => replacer.on(nodeId, volume, limited).ask({ case: 'measure', value: true });
@@ -229,7 +237,7 @@ export class BackupTester implements Component {
 function currentTest(tx: ReadTransaction): Restore | undefined {
   const tests = restores(tx).filter(({ request }) => request?.isAutomatic === true);
   const isCleaning = ({ volumes, obstacle }: Restore): boolean =>
-    obstacle === '' && volumes.some((one) => one.hasScratch && !isNodeLost(tx, placeOf(one).nodeId));
+    obstacle === '' && volumes.some((restored) => restored.hasScratch && !isNodeLost(tx, placeOf(restored).nodeId));
   return tests.find(isUnderWay) ?? tests.find(isCleaning);
 }
 

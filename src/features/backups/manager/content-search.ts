@@ -6,13 +6,14 @@ import { DATA_KIND, dataRecord, dataRecords, isMoving, putDataRecord } from '../
 import { backedUpBy } from '../model/index.js';
 import type { RestoreDeps } from './restore-jobs.js';
 
-/** Most applications create their database soon after their first start, so the first searches follow quickly. */
+/** The growing delay between the searches of a volume. Most applications create their database at their start. */
 const PERIOD = { factorMs: 5 * 60_000, maxMs: 24 * 3_600_000 };
 
 const ANSWER_MS = 60_000;
 
 /** Asks nodes whether the volumes without a backup job hold SQLite databases or uploads, and records that. */
 export class ContentSearch implements Component {
+  /** By volume: the number of the next search, and when it is due. */
   #planned = new Map<string, { count: number; atMs: number }>();
   #pollMs = 0;
 
@@ -42,7 +43,8 @@ export class ContentSearch implements Component {
       }
       this.#planned.set(record.volume, plan);
     }
-    return (this.#pollMs = clock.monotonicMs() + PERIOD.factorMs);
+    this.#pollMs = clock.monotonicMs() + PERIOD.factorMs;
+    return this.#pollMs;
   }
 
   #plan(count: number) {

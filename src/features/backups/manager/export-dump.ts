@@ -1,3 +1,4 @@
+// `data export`: streams a dump, a file or a folder from a snapshot to the client, through an idle task with restic.
 import { taskState, TaskState, type ExportDumpRequest, type Task } from '../../../api/index.js';
 import { Handoff, newId, oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
@@ -11,7 +12,7 @@ import { ERROR_CHARACTERS_MAX, idleTask } from './repository-session.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { sourceOf } from './restore-sources.js';
 
-/** As long as a backup may take by default. The task then ends by itself, also if its leader was lost. */
+/** The life of an export's task: as long as a backup may take. It then ends, also if its leader was lost. */
 const EXPORT_MS = 12 * 3_600_000;
 
 /** Yields the chosen snapshot, and then its dump or what it has at the path, no faster than the caller reads. */
@@ -33,9 +34,9 @@ export async function* exportDump(
     method: path === undefined ? 'dump' : 'files',
   });
   yield { snapshot };
-  const usual = repository.placement === undefined ? store.view((tx) => jobNode(tx, deps.nodeId)) : undefined;
+  const defaultNode = repository.placement === undefined ? store.view((tx) => jobNode(tx, deps.nodeId)) : undefined;
   const task = idleTask(repository, EXPORT_MS);
-  const job = { name: 'swarmctl-export', task, nodeId: nodeId || (usual?.id ?? ''), usesRunning: true };
+  const job = { name: 'swarmctl-export', task, nodeId: nodeId || (defaultNode?.id ?? ''), usesRunning: true };
   const parts = new Handoff<Uint8Array>();
   const send = async (started: Task): Promise<void> => {
     const mark = newId(random);
@@ -53,7 +54,10 @@ export async function* exportDump(
   }
 }
 
-/** Throws at the end of the command, because one that succeeds keeps running. */
+/**
+ * The output of a command of scripts/swarm.sh. It throws when the command ends, because one that succeeds prints a mark
+ * and keeps running.
+ */
 async function* outputOf(
   tunnels: TunnelOpener,
   task: Task,

@@ -1,3 +1,4 @@
+// Reads a file or a folder from a snapshot, for `data export`.
 import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
 import { shortId, type Snapshot } from '../model/index.js';
 
@@ -7,7 +8,7 @@ const ARCHIVE_END_BYTES = 1_024;
 /** Calls a function of scripts/swarm.sh, and yields its output without so many bytes at its end. */
 export type ReadOutput = (args: readonly string[], droppedBytes?: number) => AsyncIterable<Uint8Array>;
 
-/** Such as `/a/b`, and empty for the volume's root. */
+/** Normalises a user's path to the form `/a/b`. Empty for the volume's root. */
 export function pathInVolume(given: string): string {
   const names = given.split('/').filter((name) => name !== '' && name !== '.');
   if (!names.includes('..') && !/[\0\n]/.test(given)) return names.map((name) => `/${name}`).join('');
@@ -16,29 +17,31 @@ export function pathInVolume(given: string): string {
 
 /** The content of a file, or that of a folder as a tar archive. After a pause, a folder is in two of restic's snapshots. */
 export async function* readPath(snapshot: Snapshot, path: string, read: ReadOutput): AsyncGenerator<Uint8Array, void> {
-  const [{ id, changesId, volume }, full] = [snapshot, snapshot.path + path];
+  const { id, changesId, volume } = snapshot;
+  const fullPath = snapshot.path + path;
   const textOf = async (...args: string[]) => Buffer.concat(await Array.fromAsync(read(args))).toString();
   const found: { readonly id: string; readonly type: string }[] = [];
-  for (const one of changesId === '' ? [id] : [id, changesId]) {
-    const type = (await textOf('type_of', one, full)).trim();
-    if (type !== '') found.push({ id: one, type });
+  for (const snapshotId of changesId === '' ? [id] : [id, changesId]) {
+    const type = (await textOf('type_of', snapshotId, fullPath)).trim();
+    if (type !== '') found.push({ id: snapshotId, type });
   }
   const last = found.at(-1);
   if (last?.type !== 'file' && last?.type !== 'dir') {
     const remedy = "write its path from the volume's root, or choose another snapshot with --snapshot";
     throw new SwarmError(Code.NOT_FOUND, `snapshot ${shortId(snapshot)} has no file or folder ${path}: ${remedy}`);
   }
-  const cutUp = last.id === changesId ? await textOf('sparse_files', changesId, snapshot.path) : '';
-  const sparse = cutUp.match(/^\/.*/gm)?.find((one) => `${one}/`.startsWith(`${path}/`));
+  const sparseListing = last.id === changesId ? await textOf('sparse_files', changesId, snapshot.path) : '';
+  const sparse = sparseListing.match(/^\/.*/gm)?.find((file) => `${file}/`.startsWith(`${path}/`));
   if (sparse !== undefined) {
     const restore = commandLine(argv`swarmctl data restore ${volume} --snapshot ${shortId(snapshot)} --as NAME`);
     throw refusal(`${sparse} is a large sparse file, and an export has no holes: restore a copy with ${restore}`);
   }
-  if (last.type === 'file') return yield* read(['fetch', last.id, full]);
-  for (const one of found) yield* read(['fetch', `${one.id}:${full}`, '/'], one === last ? 0 : ARCHIVE_END_BYTES);
+  if (last.type === 'file') return yield* read(['fetch', last.id, fullPath]);
+  for (const part of found)
+    yield* read(['fetch', `${part.id}:${fullPath}`, '/'], part === last ? 0 : ARCHIVE_END_BYTES);
 }
 
-/** Ends at the mark, which it leaves out with `droppedBytes` before it. */
+/** Yields the output up to the mark, without the mark and the `droppedBytes` before it. */
 export async function* untilMark(
   output: AsyncIterable<Uint8Array>,
   mark: string,

@@ -11,10 +11,10 @@ import { withLeaderJob } from './leader-job.js';
 /** After this time, any backup that meets the lock removes it. Source: restic's `StaleLockTimeout`. */
 const STALE_MS = 30 * 60_000;
 
-/** Enough for a pull of restic's image, and for the program's own limits. */
+/** The limit for an unlock job. It covers a pull of restic's image, and the script's own limits. */
 const JOB_MS_MAX = 10 * 60_000;
 
-/** After a power cut, the repository may come back later than the node. */
+/** The delays after a failed unlock. After a power cut, the repository may come back later than the node. */
 const RETRY = { factorMs: 10_000, maxMs: 5 * 60_000 };
 
 /** A task whose lock may still be there. Its times are on the monotonic clock. */
@@ -86,7 +86,7 @@ export class LockRemover implements Component {
   }
 }
 
-/** They may have gone with their stack. */
+/** Whether the task's secrets, configs and networks still exist. They may have gone with their stack. */
 function hasReferences(tx: ReadTransaction, task: TaskSpec): boolean {
   const { secrets = [], configs = [] } = containerOfSpec(task) ?? {};
   return (
@@ -96,7 +96,7 @@ function hasReferences(tx: ReadTransaction, task: TaskSpec): boolean {
   );
 }
 
-/** The dead task's node has the image, and it may be the only one that has a mounted repository. */
+/** The node for an unlock job. The dead task's has the image, and may be the only one with a mounted repository. */
 function nodeFor(tx: ReadTransaction, task: TaskSpec, nodeId: string): string {
   const hasMounts = (containerOfSpec(task)?.mounts.length ?? 0) > 0;
   if (hasMounts || nodeTrouble(tx.get('node', nodeId)) === undefined) return nodeId;

@@ -45,21 +45,22 @@ import { withLeaderJob } from './leader-job.js';
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** Each week another share, so every byte is read four times a year. */
+/** The time between checks. Each reads another share of the data, so every byte is read four times a year. */
 const PERIOD_MS = 7 * DAY_MS;
 const SHARES = 13;
 
-/** The leader looks once an hour, so this gives one prune a day. */
+/** The time between prunes. The leader looks once an hour, so this gives one a day. */
 const PRUNE_PERIOD_MS = DAY_MS - HOUR_MS / 2;
 
 const JOB_MS_MAX = 12 * HOUR_MS;
 
 export interface CheckedRepository {
-  /** Of its attempts. */
+  /** The key of its record of attempts. */
   readonly subject: string;
   /** For people. */
   readonly name: string;
   readonly task: TaskSpec;
+  /** When it came into use. */
   readonly sinceMs: number;
   /** A node that has backed up into it, and so reaches it. Empty: any. */
   readonly nodeId: string;
@@ -68,24 +69,26 @@ export interface CheckedRepository {
 /** The swarm's repository, and one for each set of secrets with which a job has stored a backup. */
 export function checkedRepositories(
   tx: ReadTransaction,
-  counts: (job: Service) => boolean = () => true,
+  includes: (job: Service) => boolean = () => true,
 ): readonly CheckedRepository[] {
   const found = new Map<string, CheckedRepository>();
-  const [own, [settings]] = [swarmRepository(tx), tx.find('resource', by.name(SWARM_REPOSITORY_KIND.name))];
-  if (own !== undefined && settings !== undefined) {
+  const ofSwarm = swarmRepository(tx);
+  const [settings] = tx.find('resource', by.name(SWARM_REPOSITORY_KIND.name));
+  if (ofSwarm !== undefined && settings !== undefined) {
     found.set('', {
       subject: 'swarm',
       name: "the swarm's repository",
-      task: own,
+      task: ofSwarm,
       sinceMs: createdMs(settings),
       nodeId: '',
     });
   }
   const jobs = tx
     .find('service', by.all())
-    .filter((job) => settingsOf(job) !== undefined && hasOwnRepository(job.spec) && counts(job));
+    .filter((job) => settingsOf(job) !== undefined && hasOwnRepository(job.spec) && includes(job));
   for (const job of jobs.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))) {
-    const [task, stack] = [repositoryOfJob(tx, job), stackOf(job.spec)];
+    const task = repositoryOfJob(tx, job);
+    const stack = stackOf(job.spec);
     const secrets = String(containerOfSpec(task)?.secrets.map(({ secretId }) => secretId));
     if (task === undefined || found.has(secrets) || backupsBy(tx, job).succeeded === undefined) continue;
     const name = `the repository of ${stack === undefined ? '' : `stack ${stack}'s `}job ${nameOf(job)}`;
@@ -96,15 +99,19 @@ export function checkedRepositories(
   return [...found.values()];
 }
 
+/** The repositories that the leader prunes, each with a subject of its own for that. */
 export function prunedRepositories(tx: ReadTransaction): readonly CheckedRepository[] {
-  return checkedRepositories(tx, isPrunedByLeader).map((one) => ({ ...one, subject: `prune/${one.subject}` }));
+  return checkedRepositories(tx, isPrunedByLeader).map((repository) => ({
+    ...repository,
+    subject: `prune/${repository.subject}`,
+  }));
 }
 
 function pruneDueMs({ sinceMs }: CheckedRepository, attempts: BackupAttempts): number {
   return (lastAttemptMs(attempts) || sinceMs) + PRUNE_PERIOD_MS;
 }
 
-/** The first check comes after a day. A failed one is repeated daily, with the same share. */
+/** When the next check is due. The first comes after a day, and a failed one is repeated daily. */
 export function checkDueMs({ sinceMs }: CheckedRepository, attempts: BackupAttempts): number {
   if (attempts.lastAttempt === undefined) return sinceMs + DAY_MS;
   return lastAttemptMs(attempts) + (attempts.failures > 0 ? DAY_MS : PERIOD_MS);
@@ -118,7 +125,7 @@ export class RepositoryChecks implements Component {
 
   run(signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
-    // A new leader's agents have yet to reach it.
+    // The first round waits too, because the agents have yet to reach a new leader.
     let pollMs = clock.monotonicMs() + HOUR_MS;
     const reconciler: Reconciler = {
       tables: ['resource', 'service'],
@@ -132,7 +139,8 @@ export class RepositoryChecks implements Component {
         if (!this.deps.store.view(hasBackups)) return undefined;
         if (clock.monotonicMs() < pollMs) return pollMs;
         await this.#turns.run(() => this.#runDue(isolation, signal));
-        return (pollMs = clock.monotonicMs() + HOUR_MS);
+        pollMs = clock.monotonicMs() + HOUR_MS;
+        return pollMs;
       },
     };
     return runReconciler(() => reconciler, this.deps, signal);
@@ -141,34 +149,41 @@ export class RepositoryChecks implements Component {
   checkAll(signal: AbortSignal): Promise<RepositoryCheck[]> {
     return this.#turns.run(async () => {
       const checks: RepositoryCheck[] = [];
-      for (const one of this.deps.store.view(checkedRepositories)) checks.push(await this.#check(one, signal));
+      for (const repository of this.deps.store.view(checkedRepositories))
+        checks.push(await this.#check(repository, signal));
       return checks;
     }, signal);
   }
 
   async #runDue(isolation: Isolation, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.deps;
-    const [checked, pruned] = [store.view(checkedRepositories), store.view(prunedRepositories)];
+    const checked = store.view(checkedRepositories);
+    const pruned = store.view(prunedRepositories);
     const subjects = new Set([STATE_SUBJECT, ...[...checked, ...pruned].map(({ subject }) => subject)]);
     await store.update((tx) => removeAttempts(tx, (subject) => !subjects.has(subject)));
-    const isDue = (one: CheckedRepository, dueMs: typeof checkDueMs): boolean =>
+    const isDue = (repository: CheckedRepository, dueMs: typeof checkDueMs): boolean =>
       store.view(
-        (tx) => !isHeld(tx.find('cluster', by.all())[0]) && clock.nowMs() >= dueMs(one, attemptsOf(tx, one.subject)),
+        (tx) =>
+          !isHeld(tx.find('cluster', by.all())[0]) &&
+          clock.nowMs() >= dueMs(repository, attemptsOf(tx, repository.subject)),
       );
-    for (const one of checked)
-      await isolation.run(one.subject, async () => isDue(one, checkDueMs) && this.#check(one, signal));
-    for (const one of pruned)
+    for (const repository of checked)
       await isolation.run(
-        one.subject,
-        async () => isDue(one, pruneDueMs) && this.#attempt(one, { kind: 'prune' }, signal),
+        repository.subject,
+        async () => isDue(repository, checkDueMs) && this.#check(repository, signal),
+      );
+    for (const repository of pruned)
+      await isolation.run(
+        repository.subject,
+        async () => isDue(repository, pruneDueMs) && this.#attempt(repository, { kind: 'prune' }, signal),
       );
   }
 
-  async #check(one: CheckedRepository, signal: AbortSignal): Promise<RepositoryCheck> {
-    const { successes } = this.deps.store.view((tx) => attemptsOf(tx, one.subject));
+  async #check(repository: CheckedRepository, signal: AbortSignal): Promise<RepositoryCheck> {
+    const { successes } = this.deps.store.view((tx) => attemptsOf(tx, repository.subject));
     const share = `${(successes % SHARES) + 1}/${SHARES}`;
-    const error = await this.#attempt(one, { kind: 'check', share }, signal);
-    return create(RepositoryCheckSchema, { repository: one.name, share, error });
+    const error = await this.#attempt(repository, { kind: 'check', share }, signal);
+    return create(RepositoryCheckSchema, { repository: repository.name, share, error });
   }
 
   /** Records and returns the error, which is empty for a success. */

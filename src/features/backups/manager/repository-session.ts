@@ -1,3 +1,5 @@
+// A session is an idle task with the repository's keys, in which the leader runs scripts/swarm.sh by exec. So no log
+// holds what the commands print.
 import { taskState, TaskState, type TaskSpec } from '../../../api/index.js';
 import { oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
@@ -9,9 +11,10 @@ import { withContainer } from '../model/restic-task.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
 import { withLeaderJob } from './leader-job.js';
 
-/** After this time the task ends by itself, also under a leader that does not know it. */
+/** The life of a session's task. It then ends by itself, also under a leader that does not know it. */
 export const SESSION_MS = 3 * 3_600_000;
 
+/** How much of the end of a command's error output is kept. */
 export const ERROR_CHARACTERS_MAX = 4_096;
 
 /** Runs `swarmProgram` with these arguments, and returns its output. */
@@ -23,7 +26,7 @@ export interface SessionDeps extends LeaderJobDeps {
   readonly nodeId: string;
 }
 
-/** Keeps a task with the repository's keys, in which the leader runs commands. So no log holds what they print. */
+/** Starts a session, lets `use` run commands in it, and removes it. */
 export function withSession<T>(
   deps: SessionDeps,
   repository: TaskSpec,

@@ -1,15 +1,37 @@
-import { isComplete, LogStream, type Logs, type Task, type TaskSpec } from '../../../api/index.js';
+// The jobs that the leader starts for a restore: listing snapshots, filling a volume, the trial start, and the reset.
+import {
+  create,
+  isComplete,
+  LogStream,
+  RestoreRequestSchema,
+  type Logs,
+  type Restore,
+  type RestoredVolume,
+  type Task,
+  type TaskSpec,
+} from '../../../api/index.js';
 import { Code, errorText, oneLine, SwarmError, type FeatureLog } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
+import type { WriteTransaction } from '../../../store/index.js';
 import type { Replacer } from '../../data/manager/index.js';
+import { createJob } from '../../jobs/manager/leader-jobs.js';
 import { logOf } from '../../jobs/model/single-run.js';
-import { parseSnapshots, type Snapshot } from '../model/index.js';
+import { parseSnapshots, serviceNameFor, type Snapshot } from '../model/index.js';
 import type { JudgeEntry } from '../model/job-author.js';
 import { notesIn, scratchIn } from '../model/pipe.js';
 import { failureOf } from '../model/reading-jobs.js';
 import { resticTask } from '../model/restic-task.js';
 import { withLeaderJob } from './leader-job.js';
 import type { SessionDeps } from './repository-session.js';
+import { placeOf, settingsFor } from './restore-records.js';
+import { fillTask } from './restore-sources.js';
+import { isStarting, startTask } from './restore-starts.js';
+
+/** Stands for the id of a job that starts later. An earlier leader finds no such job, and so switches nothing. */
+export const PENDING_JOB = 'pending';
+
+/** How much of a volume's name goes into that of its job, which has at most 63 characters. */
+const NAME_PART_MAX = 44;
 
 export interface RestoreDeps extends SessionDeps {
   readonly log: FeatureLog;
@@ -23,7 +45,7 @@ export function explain(task: Task, { connectLogs }: RestoreDeps, signal: AbortS
   return failureOf(task, connectLogs(), signal);
 }
 
-/** What a completed load wants its user to know. The volume is whole, so a log that cannot be read stops nothing. */
+/** The notes in the log of a completed load or trial start. A log that cannot be read only gives a warning. */
 export async function notesOf(task: Task, { connectLogs }: RestoreDeps, signal: AbortSignal): Promise<string[]> {
   if (scratchIn(task.spec) === undefined) return [];
   try {
@@ -34,7 +56,7 @@ export async function notesOf(task: Task, { connectLogs }: RestoreDeps, signal: 
   }
 }
 
-/** All that backup jobs have stored in the repository. If the leader is lost meanwhile, the next removes the job. */
+/** Runs a job that lists all snapshots of volumes. If the leader is lost meanwhile, the next removes the job. */
 export function listSnapshots(
   repository: TaskSpec,
   nodeId: string,
@@ -45,8 +67,42 @@ export function listSnapshots(
   const read = async (ended: Task): Promise<readonly Snapshot[]> => {
     if (isComplete(ended)) return parseSnapshots(await logOf(deps.connectLogs(), ended.id, LogStream.STDOUT, signal));
     const { reason, lines } = await explain(ended, deps, signal);
-    const said = lines.length === 0 ? '' : ` (it said: ${lines.slice(-2).join('; ')})`;
-    throw new SwarmError(Code.ABORTED, `cannot read the snapshots: ${reason}${said}`);
+    const quoted = lines.length === 0 ? '' : ` (it said: ${lines.slice(-2).join('; ')})`;
+    throw new SwarmError(Code.ABORTED, `cannot read the snapshots: ${reason}${quoted}`);
   };
   return withLeaderJob(deps, job, read, signal);
+}
+
+/** Starts the jobs of a plan, except those whose servers need settings that are restored first. */
+export function withFirstJobs(tx: WriteTransaction, plan: Restore, deps: RestoreDeps): Restore {
+  const started = (restored: RestoredVolume): RestoredVolume => {
+    if (restored.snapshot === undefined || restored.loadedWith !== '') return restored;
+    const waits = settingsFor(plan, restored).some(({ snapshot }) => snapshot !== undefined);
+    return { ...restored, jobId: waits ? PENDING_JOB : startFill(tx, plan, restored, deps) };
+  };
+  return { ...plan, settings: plan.settings.map(started), volumes: plan.volumes.map(started) };
+}
+
+/** Returns the id of the job that fills the volume, or afterwards starts its service. */
+export function startFill(tx: WriteTransaction, restore: Restore, restored: RestoredVolume, deps: RestoreDeps): string {
+  const request = restore.request ?? create(RestoreRequestSchema);
+  const task = (isStarting(restored) ? startTask : fillTask)(tx, request, restored, deps.judgeEntry, restore);
+  return createJobFor(tx, restored, task, deps);
+}
+
+/** Returns the id of the job that takes back what a trial start has written to the volume's files. */
+export function startReset(
+  tx: WriteTransaction,
+  restore: Restore,
+  restored: RestoredVolume,
+  deps: RestoreDeps,
+): string {
+  const request = restore.request ?? create(RestoreRequestSchema);
+  return createJobFor(tx, restored, fillTask(tx, request, restored, deps.judgeEntry, restore, true), deps);
+}
+
+function createJobFor(tx: WriteTransaction, restored: RestoredVolume, task: TaskSpec, deps: RestoreDeps): string {
+  const { volume, nodeId } = placeOf(restored);
+  const name = serviceNameFor(volume.slice(0, NAME_PART_MAX), 'restore');
+  return createJob(tx, { name, task, nodeId }, deps);
 }

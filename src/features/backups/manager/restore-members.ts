@@ -38,8 +38,8 @@ export function choosePatroniFiles(
   const ownChoice = tryToChoose(all, own);
   // Files that need further volumes, as for the WAL, fit only those of their own member.
   const fellowChoices = fellows
-    .flatMap((one) => tryToChoose(all, one))
-    .filter((one) => one.snapshot.needs.length === 0);
+    .flatMap((selector) => tryToChoose(all, selector))
+    .filter((choice) => choice.snapshot.needs.length === 0);
   const generation = ({ snapshot }: ChosenSnapshot): number => own.lineage.indexOf(snapshot.swarm);
   const order = ({ snapshot }: ChosenSnapshot): number => all.indexOf(snapshot);
   const newest = [...ownChoice, ...fellowChoices]
@@ -74,15 +74,15 @@ export function isRefilledByGroup(tx: ReadTransaction, volume: string, lost: Rea
 
 /** Warns of groups of which some members keep their files. */
 export function partialGroupWarnings(tx: ReadTransaction, volumes: readonly RestoredVolume[]): readonly string[] {
-  const restored = volumes.map((one) => placeOf(one).volume);
+  const names = volumes.map((restored) => placeOf(restored).volume);
   const hasFiles = (volume: string): boolean => {
     const record = dataRecord(tx, volume);
     return record !== undefined && !isNodeLost(tx, record.nodeId);
   };
-  const warnings = volumes.flatMap((one) => {
-    const { volume } = placeOf(one);
-    const fellows = one.snapshot === undefined ? [] : fellowVolumes(tx, volume);
-    const keeping = fellows.filter((fellow) => !restored.includes(fellow) && hasFiles(fellow));
+  const warnings = volumes.flatMap((restored) => {
+    const { volume } = placeOf(restored);
+    const fellows = restored.snapshot === undefined ? [] : fellowVolumes(tx, volume);
+    const keeping = fellows.filter((fellow) => !names.includes(fellow) && hasFiles(fellow));
     if (keeping.length === 0) return [];
     const command = commandLine(argv`swarmctl data restore ${[volume, ...fellows].sort()}`);
     return `warning: other members of the replicated group keep their newer data in ${listOf(keeping, Infinity)}, which may replace the restored data: to set the whole group back, run ${command}`;
@@ -96,6 +96,10 @@ export function withPatroniSteps(
   request: RestoreRequest,
   volumes: readonly RestoredVolume[],
 ): readonly RestoredVolume[] {
-  const last = volumes.findLast((one) => one.snapshot && replacesPatroni(tx, request, placeOf(one).volume));
-  return volumes.map((one) => (one === last ? { ...one, notes: [...one.notes, PATRONI_STEPS] } : one));
+  const last = volumes.findLast(
+    (restored) => restored.snapshot && replacesPatroni(tx, request, placeOf(restored).volume),
+  );
+  return volumes.map((restored) =>
+    restored === last ? { ...restored, notes: [...restored.notes, PATRONI_STEPS] } : restored,
+  );
 }

@@ -1,3 +1,4 @@
+// Warns before a restore gives a database passwords that its clients may not have.
 import {
   createdMs,
   msFromTimestamp,
@@ -20,29 +21,31 @@ import { placeOf } from './restore-records.js';
 const LOCKOUT = 'so its clients may be locked out';
 
 /**
- * What must be said before a database gets other files: the passwords in them may not be those of the services.
- * @param one without a snapshot for an undo.
+ * The warnings for one volume of a restore.
+ * @param restored has no snapshot in an undo.
  * @param snapshots those of the volume, oldest first.
  */
 export function passwordWarnings(
   tx: ReadTransaction,
-  one: RestoredVolume,
+  restored: RestoredVolume,
   snapshots: readonly Snapshot[] = [],
 ): readonly string[] {
-  const { volume, nodeId } = placeOf(one);
-  const snapshot = snapshots.find(({ id }) => id === one.snapshot?.id);
+  const { volume, nodeId } = placeOf(restored);
+  const snapshot = snapshots.find(({ id }) => id === restored.snapshot?.id);
   const server = serverOf(tx, volume);
-  const keeps = `warning: the database in ${volume} gets the passwords of`;
+  const beginning = `warning: the database in ${volume} gets the passwords of`;
   if (server === undefined) {
-    const isDatabase = snapshot?.kind === 'files' && (snapshot.fingerprint !== '' || one.alternative !== undefined);
-    return isDatabase ? [`${keeps} the backup: deploy it with those`] : [];
+    const isDatabase =
+      snapshot?.kind === 'files' && (snapshot.fingerprint !== '' || restored.alternative !== undefined);
+    return isDatabase ? [`${beginning} the backup: deploy it with those`] : [];
   }
-  if (!hasAccounts(server) || one.lack !== '' || one.loadedWith !== '') return [];
+  if (!hasAccounts(server) || restored.lack !== '' || restored.loadedWith !== '') return [];
   if (snapshot === undefined)
-    return [`${keeps} its earlier files: if they have changed since, its clients are locked out`];
+    return [`${beginning} its earlier files: if they have changed since, its clients are locked out`];
   const fingerprint = fingerprintOf(server, server.service.spec?.task, tx.get('node', nodeId));
   const doubt = snapshot.kind === 'files' ? doubtAbout(snapshot, fingerprint) : undefined;
-  if (doubt !== undefined) return [`${keeps} the backup, and ${doubt}, ${LOCKOUT}: ${remedyFor(one, snapshots)}`];
+  if (doubt !== undefined)
+    return [`${beginning} the backup, and ${doubt}, ${LOCKOUT}: ${remedyFor(restored, snapshots)}`];
   const clients = clientsWithOtherPasswords(tx, server.service, Date.parse(snapshot.time));
   if (clients.length === 0) return [];
   return [
@@ -51,11 +54,12 @@ export function passwordWarnings(
   ];
 }
 
-/** Redis reads its password at every start. */
+/** Whether the database keeps passwords in its files. Redis reads its password at every start. */
 function hasAccounts({ program }: DatabaseServer): boolean {
   return program?.database?.firstStartVariables !== undefined;
 }
 
+/** Why the passwords in these files may differ from the service's. Undefined if they are known to be the same. */
 function doubtAbout(files: Snapshot, fingerprint: string): string | undefined {
   if (files.hasOtherPasswords) return "it rejected those of the service's variables then";
   if (files.fingerprint === '' || fingerprint === '')
@@ -94,11 +98,11 @@ function clientsWithOtherPasswords(tx: ReadTransaction, database: Service, backu
 /** The specs that the service has had from that time on, as far as the swarm remembers them. */
 function earlierSpecs(tx: ReadTransaction, service: Service, sinceMs: number): readonly (ServiceSpec | undefined)[] {
   const revisions = revisionsOf(tx, stackOf(service.spec) ?? '');
-  const then = revisions.findLastIndex(({ resource }) => createdMs(resource) <= sinceMs);
-  const remembered = revisions.slice(Math.max(then, 0)).flatMap(servicesIn);
+  const firstIndex = revisions.findLastIndex(({ resource }) => createdMs(resource) <= sinceMs);
+  const remembered = revisions.slice(Math.max(firstIndex, 0)).flatMap(servicesIn);
   const wasUpdated = msFromTimestamp(service.meta?.updatedAt) > sinceMs;
   return [
-    ...remembered.filter((one) => nameOf(one) === nameOf(service)).map(({ spec }) => spec),
+    ...remembered.filter((earlier) => nameOf(earlier) === nameOf(service)).map(({ spec }) => spec),
     ...(wasUpdated ? [service.previousSpec] : []),
   ];
 }

@@ -1,3 +1,4 @@
+// The first step of planning a restore: chooses the node of each volume, and names its scratch volume.
 import {
   constraintMatches,
   create,
@@ -52,16 +53,16 @@ export function volumesOfStack(tx: ReadTransaction, stack: string): readonly Dat
 export function placeReplacements(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const placed: RestoredVolume[] = [];
   for (const first of volumes) {
-    if (placed.some((one) => placeOf(one).volume === first)) continue;
+    if (placed.some((other) => placeOf(other).volume === first)) continue;
     const together = whatMovesWith(tx, [first]);
     const records = together.flatMap((volume) => dataRecord(tx, volume) ?? []);
     const nodeId = nodeFor(tx, together, placed, plan);
     const leaving = records.filter((record) => record.nodeId !== nodeId);
     const left = leaving.filter((record) => !volumes.includes(record.volume) && !isNodeLost(tx, record.nodeId));
-    if (left.length > 0) throw parted(tx, first, left, nodeId);
+    if (left.length > 0) throw separationRefusal(tx, first, left, nodeId);
     const obstacles = leaving.length === 0 ? [] : plan.obstaclesOn(tx, nodeId, together);
-    const isNeedless = leaving.some((record) => !isNodeLost(tx, record.nodeId));
-    if (isNeedless && obstacles.length > 0) throw refusal(`--node ${nodeName(tx, nodeId)}: ${obstacles[0]}`);
+    const leavesLiveNode = leaving.some((record) => !isNodeLost(tx, record.nodeId));
+    if (leavesLiveNode && obstacles.length > 0) throw refusal(`--node ${nodeName(tx, nodeId)}: ${obstacles[0]}`);
     const arrival = `${first} goes to ${nodeName(tx, nodeId)}`;
     for (const obstacle of obstacles) {
       plan.notes.push(`warning: ${arrival}, and ${obstacle}: ${placementRemedy(tx, nodeId, together)}`);
@@ -75,23 +76,23 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
     if (fellow !== undefined) plan.notes.push(`warning: ${arrival}, which has ${fellow} of the same replicated group`);
     for (const volume of together) {
       if (!volumes.includes(volume) && !leaving.some((record) => record.volume === volume)) continue;
-      if (placed.some((one) => placeOf(one).volume === volume)) continue;
-      const one = entry(tx, volume, nodeId, scratchName(volume, plan.id), plan);
-      const { homeId } = placeOf(one);
-      placed.push({ ...one, isHomeLost: homeId !== '' && isNodeLost(tx, homeId), hasScratch: true });
+      if (placed.some((other) => placeOf(other).volume === volume)) continue;
+      const restored = placedVolume(tx, volume, nodeId, scratchName(volume, plan.id), plan);
+      const { homeId } = placeOf(restored);
+      placed.push({ ...restored, isHomeLost: homeId !== '' && isNodeLost(tx, homeId), hasScratch: true });
     }
   }
   return placed;
 }
 
-/** For a copy or a test, which no service uses. */
+/** Gives each volume its node for a copy or a test, which no service uses. */
 export function placeApart(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const { mode, copy } = plan.request;
   if (mode === RestoreMode.COPY) checkUnknown(tx, copy);
   return volumes.map((volume) => {
     const incoming = mode === RestoreMode.COPY ? copy : scratchName(volume, plan.id);
-    const one = entry(tx, volume, nodeFor(tx, [volume], [], plan), incoming, plan);
-    return { ...one, hasScratch: mode === RestoreMode.TEST };
+    const restored = placedVolume(tx, volume, nodeFor(tx, [volume], [], plan), incoming, plan);
+    return { ...restored, hasScratch: mode === RestoreMode.TEST };
   });
 }
 
@@ -111,23 +112,33 @@ export function placeReturns(tx: ReadTransaction, volumes: readonly string[], pl
     for (const record of whatMovesWith(tx, [first]).flatMap((volume) => dataRecord(tx, volume) ?? [])) {
       const { volume, replaced: own } = record;
       if (volume !== first && record.nodeId === nodeId) continue;
-      if (own?.nodeId !== nodeId) throw parted(tx, first, [record], nodeId);
-      placed.set(volume, entry(tx, volume, nodeId, own.volume === volume ? '' : own.volume, plan));
+      if (own?.nodeId !== nodeId) throw separationRefusal(tx, first, [record], nodeId);
+      placed.set(volume, placedVolume(tx, volume, nodeId, own.volume === volume ? '' : own.volume, plan));
     }
   }
   return [...placed.values()];
 }
 
+/** Throws AlreadyExists if a service mounts a volume of this name, or the swarm has a record of one. */
 export function checkUnknown(tx: ReadTransaction, volume: string): void {
   const user = tx
     .find('service', by.all())
-    .find((one) => mountsVolume(one, volume) || volumeMountsOf(one.spec?.task).some(({ source }) => source === volume));
+    .find(
+      (service) =>
+        mountsVolume(service, volume) || volumeMountsOf(service.spec?.task).some(({ source }) => source === volume),
+    );
   if (user === undefined && dataRecord(tx, volume) === undefined) return;
   const fact = user ? `service ${user.spec?.annotations?.name} mounts ${volume}` : `the swarm has a volume ${volume}`;
   throw new SwarmError(Code.ALREADY_EXISTS, `${fact}, and --as never overwrites: choose another name, or leave it out`);
 }
 
-function entry(tx: ReadTransaction, volume: string, nodeId: string, incoming: string, plan: Planning): RestoredVolume {
+function placedVolume(
+  tx: ReadTransaction,
+  volume: string,
+  nodeId: string,
+  incoming: string,
+  plan: Planning,
+): RestoredVolume {
   const record = dataRecord(tx, volume);
   return create(RestoredVolumeSchema, {
     place: { volume, homeId: record?.nodeId ?? '', nodeId, incoming, aside: asideName(volume, plan.nowMs) },
@@ -197,7 +208,7 @@ function bestNode(
     .filter((node) => nodeTrouble(node) === undefined)
     .map((node) => ({
       id: node.id,
-      flaws: [
+      penalties: [
         [SINCE_0_11, CONTAINERS_ABILITY].filter((ability) => !hasAbility(node, ability)).length,
         Number(fellowOn(tx, node.id, volumes, placed) !== undefined),
         obstaclesOn(tx, node.id, volumes).length,
@@ -206,13 +217,23 @@ function bestNode(
         taken.filter(({ nodeId }) => nodeId === node.id).length,
       ],
     }))
-    .sort((a, b) => a.flaws.map((flaw, at) => flaw - (b.flaws[at] ?? 0)).find(Boolean) ?? compareTexts(a.id, b.id));
+    .sort(
+      (a, b) =>
+        a.penalties.map((penalty, at) => penalty - (b.penalties[at] ?? 0)).find(Boolean) ?? compareTexts(a.id, b.id),
+    );
   if (best === undefined) throw refusal('no node is ready and active: add one, or see swarmctl node ls');
   return best.id;
 }
 
-function parted(tx: ReadTransaction, volume: string, left: readonly DataRecord[], nodeId: string): SwarmError {
-  const [names, to] = [left.map((record) => record.volume), nodeName(tx, nodeId)];
+/** The refusal to put a volume on another node than the volumes that are used with it. */
+function separationRefusal(
+  tx: ReadTransaction,
+  volume: string,
+  left: readonly DataRecord[],
+  nodeId: string,
+): SwarmError {
+  const names = left.map((record) => record.volume);
+  const to = nodeName(tx, nodeId);
   const move = commandLine(argv`swarmctl data move ${volume} --to ${to}`);
   return refusal(
     `${volume} is used together with ${listOf(names, Infinity)}, which would not be on ${to}: first run ${move}`,

@@ -38,21 +38,27 @@ import {
 import { passwordWarnings } from './restore-passwords.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
-import { refillOf } from './restore-refill.js';
-import { planSettings } from './restore-settings.js';
+import { planSettings, refillOf } from './restore-settings.js';
 import { backedUpVolume, fillTask, sourceInStack, sourceOf, targetOf } from './restore-sources.js';
 import { planStarts } from './restore-starts.js';
 import { ServiceSnapshots, type VolumeBackups } from './service-snapshots.js';
 
-/** The jobs of all volumes are created in one transaction. */
+/** The most volumes in one restore, because their jobs are created in one transaction. */
 const VOLUMES_MAX = 32;
 
-/** After an election or a restore of the swarm, it takes some heartbeats until each node is known to be up or down. */
+/**
+ * How long a plan waits until each node is known to be up or down. That takes some heartbeats after an election or a
+ * restore of the swarm.
+ */
 const NODES_KNOWN = { pollMs: 500, waitMsMax: 120_000 };
 
-/** Decides what a restore would do. It changes no volume. */
+/**
+ * Decides what a restore would do, and changes no volume. In turn it chooses the volumes, their nodes, their snapshots,
+ * the trial starts, and the copies of settings that those need.
+ */
 export class RestorePlanner {
   readonly #plan: Planning;
+  /** The snapshots of each repository that was listed for this plan. */
   readonly #listings: { readonly key: unknown; readonly snapshots: readonly Snapshot[] }[] = [];
   /** The volumes of the stack whose files are out of reach. */
   readonly #lost = new Set<string>();
@@ -76,12 +82,12 @@ export class RestorePlanner {
       throw refusal(`${placed.length} volumes are too many at once: name ${VOLUMES_MAX} at most`);
     deps.store.view((tx) => checkAlone(tx, create(RestoreSchema, { request, volumes: placed })));
     const volumes: RestoredVolume[] = [];
-    for (const one of await this.#withSources(placed)) volumes.push(await this.#checked(one));
+    for (const restored of await this.#withSources(placed)) volumes.push(await this.#checked(restored));
     const [first] = volumes;
     if (request.from !== undefined && first !== undefined && volumes.every(({ lack }) => lack !== '')) {
       throw new SwarmError(Code.NOT_FOUND, `${placeOf(first).volume}: ${first.lack}`);
     }
-    const changing = volumes.filter((one) => this.#changes(one));
+    const changing = volumes.filter((restored) => this.#changes(restored));
     this.#plan.notes.push(...this.#passwordWarnings(changing));
     if (request.mode === RestoreMode.REPLACE) {
       this.#plan.notes.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
@@ -102,9 +108,11 @@ export class RestorePlanner {
     const { mode } = this.request;
     if (mode !== RestoreMode.REPLACE && mode !== RestoreMode.UNDO) return [];
     const listed = this.#listings.flatMap(({ snapshots }) => snapshots);
-    return volumes.flatMap((one) => {
-      const series = listed.filter(({ host, path }) => host === one.snapshot?.host && path === one.snapshot.path);
-      return this.deps.store.view((tx) => passwordWarnings(tx, one, series));
+    return volumes.flatMap((restored) => {
+      const series = listed.filter(
+        ({ host, path }) => host === restored.snapshot?.host && path === restored.snapshot.path,
+      );
+      return this.deps.store.view((tx) => passwordWarnings(tx, restored, series));
     });
   }
 
@@ -112,13 +120,14 @@ export class RestorePlanner {
     const isUndo = this.request.mode === RestoreMode.UNDO;
     return new ServiceSnapshots(this.#plan, {
       store: this.deps.store,
-      choose: (one, id) => (isUndo ? this.#withEarlierFiles(one) : this.#withSnapshot(one, id)),
+      choose: (restored, id) => (isUndo ? this.#withEarlierFiles(restored) : this.#withSnapshot(restored, id)),
       backupsOf: (volume, nodeId) => this.#backupsOf(volume, nodeId),
     }).choose(placed);
   }
 
   async #backupsOf(volume: string, nodeId: string): Promise<VolumeBackups> {
-    const [{ request }, { store }] = [this, this.deps];
+    const { request } = this;
+    const { store } = this.deps;
     let all: readonly Snapshot[] = [];
     try {
       const { repository, settings } = store.view((tx) => sourceOf(tx, volume, request.repository));
@@ -126,22 +135,23 @@ export class RestorePlanner {
       const selector = { volume, series, lineage: store.view(lineageOf), from: request.from };
       const listed = await this.#snapshotsIn(repository, nodeId);
       const related = snapshotsOf(listed, volume, series);
-      all = listed.filter((one) => isOfSameKey(one, related, selector));
+      all = listed.filter((snapshot) => isOfSameKey(snapshot, related, selector));
       return { all, newest: chooseSnapshot(listed, selector).snapshot };
     } catch (error) {
       // An undo must work without the repository.
-      const isSpare = request.mode === RestoreMode.UNDO && isSwarmError(error) && !this.signal.aborted;
-      if (isSpare || isSwarmError(error, Code.NOT_FOUND)) return { all };
+      const mayIgnore = request.mode === RestoreMode.UNDO && isSwarmError(error) && !this.signal.aborted;
+      if (mayIgnore || isSwarmError(error, Code.NOT_FOUND)) return { all };
       throw error;
     }
   }
 
-  /** Without a snapshot, only a volume that is lost gets other files. */
-  #changes(one: RestoredVolume): boolean {
-    const { volume, homeId, nodeId } = placeOf(one);
-    if (one.lack === '' || one.isHomeLost || this.#lost.has(volume)) return true;
-    if (homeId !== nodeId) throw refusal(`${volume} would lose its files by going to ${one.nodeName}: ${one.lack}`);
-    this.#plan.notes.push(`${volume} stays as it is: ${one.lack}`);
+  /** Whether the volume stays in the plan. One without a snapshot does only if it is lost. */
+  #changes(restored: RestoredVolume): boolean {
+    const { volume, homeId, nodeId } = placeOf(restored);
+    if (restored.lack === '' || restored.isHomeLost || this.#lost.has(volume)) return true;
+    if (homeId !== nodeId)
+      throw refusal(`${volume} would lose its files by going to ${restored.nodeName}: ${restored.lack}`);
+    this.#plan.notes.push(`${volume} stays as it is: ${restored.lack}`);
     return false;
   }
 
@@ -154,6 +164,7 @@ export class RestorePlanner {
     }
   }
 
+  /** The volumes that `--stack` stands for. */
   async #wantedOfStack(): Promise<readonly string[]> {
     const { request, deps, signal } = this;
     const records = deps.store.view((tx) => volumesOfStack(tx, request.stack));
@@ -171,14 +182,18 @@ export class RestorePlanner {
     return wanted;
   }
 
-  async #withSnapshot(one: RestoredVolume, id: string | undefined): Promise<RestoredVolume> {
+  /**
+   * Chooses the volume's snapshot. A volume that the user has not named may lack one, and then gets the reason in
+   * `lack`.
+   */
+  async #withSnapshot(restored: RestoredVolume, id: string | undefined): Promise<RestoredVolume> {
     const { request, deps } = this;
-    const { volume, nodeId } = placeOf(one);
+    const { volume, nodeId } = placeOf(restored);
     const isNamed = request.volumes.includes(volume);
     const mayLack = !isNamed && request.mode === RestoreMode.REPLACE;
     const lacking = (lack: string): RestoredVolume => ({
-      ...one,
-      place: { ...placeOf(one), incoming: '' },
+      ...restored,
+      place: { ...placeOf(restored), incoming: '' },
       lack,
       hasScratch: false,
     });
@@ -213,7 +228,7 @@ export class RestorePlanner {
           : chooseForRestore(all, selector, target, isNamed),
       );
       const chosen = {
-        ...one,
+        ...restored,
         ...rest,
         snapshot: create(BackupSnapshotSchema, snapshot),
         alternative: alternative && create(BackupSnapshotSchema, alternative),
@@ -231,7 +246,7 @@ export class RestorePlanner {
     }
   }
 
-  /** The jobs of a stack differ in their variables, and mostly share a repository. */
+  /** Lists a repository once for each plan. The jobs of a stack differ in their variables, and mostly share one. */
   async #snapshotsIn(repository: TaskSpec, nodeId: string): Promise<readonly Snapshot[]> {
     const { secrets, mounts, env = [] } = containerOfSpec(repository) ?? {};
     const key = {
@@ -246,34 +261,39 @@ export class RestorePlanner {
     return snapshots;
   }
 
-  async #withEarlierFiles(one: RestoredVolume): Promise<RestoredVolume> {
-    const { volume, nodeId, incoming } = placeOf(one);
+  /** For an undo: checks that the node still has the files that the last restore has replaced. */
+  async #withEarlierFiles(restored: RestoredVolume): Promise<RestoredVolume> {
+    const { volume, nodeId, incoming } = placeOf(restored);
     const { exists, stamp } = await this.deps.replacer.on(nodeId, incoming || volume, this.signal).stamp();
     const { stampId = '' } = this.deps.store.view((tx) => dataRecord(tx, volume))?.replaced ?? {};
-    if (exists && (stampId === '' || stamp?.id === stampId)) return one;
+    if (exists && (stampId === '' || stamp?.id === stampId)) return restored;
     // A volume that had no files before that restore has none to go back to, and comes along with the others.
-    if (!exists && stampId === '' && incoming === '' && !this.request.volumes.includes(volume)) return one;
-    throw new SwarmError(Code.NOT_FOUND, `the earlier files of ${volume} were removed from ${one.nodeName}`);
+    if (!exists && stampId === '' && incoming === '' && !this.request.volumes.includes(volume)) return restored;
+    throw new SwarmError(Code.NOT_FOUND, `the earlier files of ${volume} were removed from ${restored.nodeName}`);
   }
 
-  async #checked(one: RestoredVolume): Promise<RestoredVolume> {
+  /** Asks the node whether it could swap the volume's files, and what it has under that name. */
+  async #checked(restored: RestoredVolume): Promise<RestoredVolume> {
     const { mode } = this.request;
-    if (mode === RestoreMode.COPY || mode === RestoreMode.TEST) return one;
+    if (mode === RestoreMode.COPY || mode === RestoreMode.TEST) return restored;
     const { replacer } = this.deps;
-    const { volume, nodeId, incoming } = placeOf(one);
-    const { exists } = await replacer.check(placeOf(one), this.signal);
-    if (one.snapshot !== undefined) {
+    const { volume, nodeId, incoming } = placeOf(restored);
+    const { exists } = await replacer.check(placeOf(restored), this.signal);
+    if (restored.snapshot !== undefined) {
       const { freeBytes } = await replacer.on(nodeId, incoming, this.signal).ask({ case: 'measure', value: true });
       if (freeBytes === undefined) {
-        throw refusal(`swarmd on ${one.nodeName} cannot reach its engine's directory: restore a copy with --as NAME`);
+        throw refusal(
+          `swarmd on ${restored.nodeName} cannot reach its engine's directory: restore a copy with --as NAME`,
+        );
       }
     }
-    const mayGetSentFiles = one.lack !== '' && one.refill !== RestoredVolume_Refill.GROUP;
-    const refill = mayGetSentFiles ? this.deps.store.view((tx) => refillOf(tx, volume)) : one.refill;
-    return { ...one, hasFiles: exists, refill };
+    const mayGetSentFiles = restored.lack !== '' && restored.refill !== RestoredVolume_Refill.GROUP;
+    const refill = mayGetSentFiles ? this.deps.store.view((tx) => refillOf(tx, volume)) : restored.refill;
+    return { ...restored, hasFiles: exists, refill };
   }
 }
 
+/** The function that chooses the nodes in each mode. */
 const PLACERS = {
   [RestoreMode.REPLACE]: placeReplacements,
   [RestoreMode.COPY]: placeApart,

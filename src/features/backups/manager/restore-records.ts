@@ -1,3 +1,4 @@
+// The stored record of each restore, and small readers of it. proto/swarmkit/v1/restores.proto explains the fields.
 import {
   create,
   ReplacementSchema,
@@ -19,7 +20,7 @@ const RESTORES = resourceKind(RESTORE_KIND, RestoreSchema, ({ id }) => id);
 
 export const { get: restoreOf, all: restores, remove: removeRestore } = RESTORES;
 
-/** The transaction that ends a restore also records its result, so no change of leader can lose that. */
+/** Stores a restore. The transaction that ends one also records its result, so no change of leader can lose that. */
 export function putRestore(tx: WriteTransaction, random: Random, restore: Restore): void {
   const before = restoreOf(tx, restore.id);
   if (before !== undefined && isUnderWay(before) && !isUnderWay(restore)) recordResults(tx, random, restore);
@@ -34,17 +35,25 @@ export function modeOf({ request }: Restore): RestoreMode {
   return request?.mode ?? RestoreMode.REPLACE;
 }
 
+/**
+ * The volume's name, its old and new node, and the names of its scratch volume (`incoming`) and of the one for its old
+ * files (`aside`).
+ */
 export function placeOf({ place }: RestoredVolume): Replacement {
   return place ?? create(ReplacementSchema);
 }
 
-/** All that the restore fills, in the order in which it does. */
+/** All volumes that the restore fills: first the copies of settings, and then the restored ones. */
 export function filledBy({ settings, volumes }: Restore): readonly RestoredVolume[] {
   return [...settings, ...volumes];
 }
 
-export function settingsFor({ settings }: Pick<Restore, 'settings'>, one: RestoredVolume): readonly RestoredVolume[] {
-  return one.neededBy === '' ? settings.filter(({ neededBy }) => neededBy === placeOf(one).volume) : [];
+/** The copies of settings that the volume's scratch server gets. */
+export function settingsFor(
+  { settings }: Pick<Restore, 'settings'>,
+  restored: RestoredVolume,
+): readonly RestoredVolume[] {
+  return restored.neededBy === '' ? settings.filter(({ neededBy }) => neededBy === placeOf(restored).volume) : [];
 }
 
 /** The scratch volumes, by the names of the volumes that they stand for. */

@@ -23,8 +23,7 @@ import { allTests, lineageOf, noSnapshots, snapshotsOf } from '../model/index.js
 import { BackupTester, type TesterDeps } from './backup-tester.js';
 import { ContentSearch } from './content-search.js';
 import { exportDump } from './export-dump.js';
-import { withFirstJobs } from './restore-fills.js';
-import { listSnapshots } from './restore-jobs.js';
+import { listSnapshots, withFirstJobs } from './restore-jobs.js';
 import { checkUnknown } from './restore-places.js';
 import { RestorePlanner } from './restore-plan.js';
 import { checkAlone, isUnderWay, modeOf, placeOf, putRestore, restoreOf, restores } from './restore-records.js';
@@ -32,7 +31,7 @@ import { sourceOf } from './restore-sources.js';
 import { Restorer } from './restorer.js';
 import { recordFailingService } from './test-results.js';
 
-/** The Restores service, and the component that carries restores through. */
+/** The Restores service. It also runs the restorer, the tester and the content search. */
 export class RestoreServer implements Component {
   readonly tester: BackupTester;
   readonly #deps: TesterDeps;
@@ -92,8 +91,8 @@ export class RestoreServer implements Component {
     const all = await listSnapshots(source.repository, nodeId, this.#deps, signal);
     const snapshots = volume === '' ? all : snapshotsOf(all, volume, source.settings);
     const note = volume !== '' && snapshots.length === 0 ? noSnapshots(volume, all) : '';
-    const listed = new Set([volume, ...snapshots.map((one) => one.volume)]);
-    const tests = store.view(allTests).filter((one) => listed.has(one.volume));
+    const listed = new Set([volume, ...snapshots.map((snapshot) => snapshot.volume)]);
+    const tests = store.view(allTests).filter((record) => listed.has(record.volume));
     return { snapshots: [...snapshots], lineage: [...store.view(lineageOf)], note, tests };
   }
 
@@ -101,7 +100,8 @@ export class RestoreServer implements Component {
     const { store } = this.#deps;
     const earlier = store.view(restores).filter((restore) => !restore.isReported && isSameRequest(request, restore));
     const stillHolds = ({ state, volumes }: Restore): boolean =>
-      state === Restore_State.DONE && !volumes.some((one) => store.view((tx) => isNodeLost(tx, placeOf(one).nodeId)));
+      state === Restore_State.DONE &&
+      !volumes.some((restored) => store.view((tx) => isNodeLost(tx, placeOf(restored).nodeId)));
     const followed = earlier.find(isUnderWay) ?? earlier.find(stillHolds);
     if (followed !== undefined) return { restore: followed };
     await this.tester.giveWay('a restore', signal);
@@ -126,7 +126,7 @@ export class RestoreServer implements Component {
     if (restoreOf(tx, plan.id) !== undefined) return;
     checkAlone(tx, plan);
     if (request.mode === RestoreMode.COPY) checkUnknown(tx, request.copy);
-    // What they say about these volumes is outdated from now on.
+    // The results of earlier restores of these volumes are outdated from now on, so no command may report them.
     for (const other of request.isAutomatic ? [] : restores(tx)) {
       const isOutdated = !isUnderWay(other) && concerns({ volumes: volumesOf(plan), stack: '' }, other);
       if (isOutdated) putRestore(tx, this.#deps.random, { ...other, isReported: true });
@@ -135,7 +135,7 @@ export class RestoreServer implements Component {
   }
 }
 
-/** The very same request, or one that names only volumes of a restore that is in progress. */
+/** Whether a request asks for this restore: it is the same, or only names volumes of it while it is in progress. */
 function isSameRequest(request: RestoreRequest, restore: Restore): boolean {
   if (restore.request !== undefined && equals(RestoreRequestSchema, request, restore.request)) return true;
   const { volumes, mode, nodeId, snapshot, from } = request;
@@ -146,13 +146,14 @@ function isSameRequest(request: RestoreRequest, restore: Restore): boolean {
   );
 }
 
+/** Whether the restore has one of the volumes, or is of the stack. */
 function concerns({ volumes, stack }: Pick<CancelRestoreRequest, 'volumes' | 'stack'>, restore: Restore): boolean {
   const own = [...volumesOf(restore), restore.request?.copy];
   return (stack !== '' && stack === restore.request?.stack) || volumes.some((volume) => own.includes(volume));
 }
 
 function volumesOf({ volumes }: Restore): string[] {
-  return volumes.map((one) => placeOf(one).volume);
+  return volumes.map((restored) => placeOf(restored).volume);
 }
 
 /** The services that keep tasks running, and get new ones by the restore. */

@@ -1,9 +1,13 @@
+// A scratch server may need settings from other volumes of its service. This file plans copies of those, and tells what a
+// volume without a snapshot gets from the deployed files.
 import {
   BackupSnapshotSchema,
+  containerOfSpec,
   create,
   RestoredVolume_Refill,
   RestoredVolumeSchema,
   RestoreMode,
+  stackOf,
   type BackupSnapshot,
   type Restore,
   type RestoredVolume,
@@ -11,18 +15,24 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { errorText, listOf } from '../../../base/index.js';
-import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
-import type { ReadTransaction } from '../../../store/index.js';
+import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord, scratchName } from '../../data/model/index.js';
+import { indexOfPacked, partsOf } from '../../data/model/sent-files.js';
+import { folderOfVolume } from '../../folders/model/folder-names.js';
 import { chooseSnapshot, lineageOf, seriesInStack, type Snapshot } from '../model/index.js';
 import { boundSettings, settingsVolumes } from '../model/scratch-mounts.js';
 import type { RestoreDeps } from './restore-jobs.js';
 import { placeOf, settingsFor } from './restore-records.js';
-import { refillOf } from './restore-refill.js';
 import { sourceInStack, startedServer } from './restore-sources.js';
 
-/** A larger volume holds data, such as files to import, and each test would download it. */
+/** The largest volume that is copied as settings. A larger one holds data, and each test would download it. */
 const SETTINGS_MIB_MAX = 256;
+
+const { NOTHING, SENT_FILES, SETTING } = RestoredVolume_Refill;
+
+/** The largest file that counts as a setting. Unpacking a larger one would hold the leader up. */
+const SETTING_BYTES_MAX = 2 ** 20;
 
 interface SettingsPlanning extends Pick<Restore, 'id' | 'volumes'> {
   readonly request: RestoreRequest;
@@ -40,22 +50,22 @@ export async function planSettings(
 ): Promise<RestoredVolume[]> {
   const { store, judgeEntry } = deps;
   const copies: RestoredVolume[] = [];
-  for (const one of plan.volumes) {
-    const { nodeId, volume: neededBy } = placeOf(one);
-    const server = store.view((tx) => startedServer(tx, plan.request, one, judgeEntry));
+  for (const restored of plan.volumes) {
+    const { nodeId, volume: neededBy } = placeOf(restored);
+    const server = store.view((tx) => startedServer(tx, plan.request, restored, judgeEntry));
     const node = store.view((tx) => tx.get('node', nodeId));
     if (server === undefined || node === undefined || !hasAbility(node, SINCE_0_11)) continue;
     for (const { volume, isReadable } of settingsVolumes(server)) {
       // Another program may keep its data there, and only a test starts it on files.
       const isRestored = plan.volumes.some((other) => placeOf(other).volume === volume);
-      if (isRestored && server.program === undefined && one.snapshot?.kind === 'files') continue;
+      if (isRestored && server.program === undefined && restored.snapshot?.kind === 'files') continue;
       if (isReadable && (await staysOn(nodeId, volume, plan, deps, signal))) continue;
       const found = await filesOf(volume, nodeId, plan, deps).catch(errorText);
       signal.throwIfAborted();
       copies.push(
         create(RestoredVolumeSchema, {
           place: { volume, nodeId, incoming: scratchName(`${volume}.${copies.length + 1}`, plan.id) },
-          nodeName: one.nodeName,
+          nodeName: restored.nodeName,
           neededBy,
           hasScratch: true,
           refill: store.view((tx) => refillOf(tx, volume)),
@@ -68,29 +78,30 @@ export async function planSettings(
 }
 
 /** For the error of a job: the settings that its server did not get. Empty if it had all. */
-export function missingSettings(restore: Restore, one: RestoredVolume): string {
-  const missing = settingsFor(restore, one)
+export function missingSettings(restore: Restore, restored: RestoredVolume): string {
+  const missing = settingsFor(restore, restored)
     .filter(({ lack, refill }) => lack !== '' && refill === RestoredVolume_Refill.NOTHING)
     .map((copy) => `volume ${placeOf(copy).volume} (${copy.lack})`);
   if (missing.length === 0) return '';
   return `; as on a new node, the server lacked the files of ${listOf(missing)}: if it needs them, back them up too`;
 }
 
-/** A project that is deployed on its node has bind mounts, which no backup covers. Without them, no test could pass. */
+/**
+ * Warns that a test has read bind mounts, which no backup covers. A project that is deployed on its node has them, and
+ * no test could pass without them.
+ */
 export function bindWarnings(
   tx: ReadTransaction,
   { request }: Restore,
-  one: RestoredVolume,
+  restored: RestoredVolume,
   deps: RestoreDeps,
 ): string[] {
-  const server = request?.mode === RestoreMode.TEST ? startedServer(tx, request, one, deps.judgeEntry) : undefined;
-  const paths =
-    server === undefined || (server.program === undefined && one.snapshot?.kind === 'files')
-      ? []
-      : boundSettings(server);
+  const server = request?.mode === RestoreMode.TEST ? startedServer(tx, request, restored, deps.judgeEntry) : undefined;
+  const isUnknownProgram = server?.program === undefined && restored.snapshot?.kind === 'files';
+  const paths = server === undefined || isUnknownProgram ? [] : boundSettings(server);
   if (paths.length === 0) return [];
   return [
-    `warning: the test has used ${listOf(paths)} on ${one.nodeName}, which no backup has: keep a copy for a new node`,
+    `warning: the test has used ${listOf(paths)} on ${restored.nodeName}, which no backup has: keep a copy for a new node`,
   ];
 }
 
@@ -102,9 +113,9 @@ async function staysOn(
   { store, replacer }: RestoreDeps,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const restored = volumes.find((one) => placeOf(one).volume === volume);
-  const home = restored?.place?.nodeId ?? store.view((tx) => dataRecord(tx, volume))?.nodeId ?? nodeId;
-  if (request.mode === RestoreMode.TEST || restored?.snapshot !== undefined || home !== nodeId) return false;
+  const planned = volumes.find((restored) => placeOf(restored).volume === volume);
+  const home = planned?.place?.nodeId ?? store.view((tx) => dataRecord(tx, volume))?.nodeId ?? nodeId;
+  if (request.mode === RestoreMode.TEST || planned?.snapshot !== undefined || home !== nodeId) return false;
   return (await replacer.on(nodeId, volume, signal).ask({ case: 'inspect', value: true })).exists;
 }
 
@@ -115,9 +126,10 @@ async function filesOf(
   plan: SettingsPlanning,
   deps: RestoreDeps,
 ): Promise<BackupSnapshot | string> {
-  const { snapshot, alternative } = plan.volumes.find((one) => placeOf(one).volume === volume) ?? {};
+  const { snapshot, alternative } = plan.volumes.find((restored) => placeOf(restored).volume === volume) ?? {};
   const files =
-    [snapshot, alternative].find((one) => one?.kind === 'files') ?? (await newestFiles(volume, nodeId, plan, deps));
+    [snapshot, alternative].find((candidate) => candidate?.kind === 'files') ??
+    (await newestFiles(volume, nodeId, plan, deps));
   if (files === undefined) return 'it has no backup job';
   return files.roomBytes > SETTINGS_MIB_MAX * 2 ** 20 ? `it has more than ${SETTINGS_MIB_MAX} MiB` : files;
 }
@@ -134,4 +146,25 @@ async function newestFiles(
   const series = source.settings ?? seriesInStack(request.stack, volume);
   const { snapshot } = chooseSnapshot(all, { volume, series, lineage: store.view(lineageOf), from: request.from });
   return create(BackupSnapshotSchema, snapshot);
+}
+
+/** What the first task puts into a new volume of this name, from the files that a deployment has sent. */
+export function refillOf(tx: ReadTransaction, volume: string): RestoredVolume_Refill {
+  for (const { spec } of tx.find('service', by.mountSource(volume))) {
+    const container = containerOfSpec(spec?.task);
+    if (container === undefined) continue;
+    const data = partsOf(container, volume, 'once');
+    const settings = partsOf(container, volume, 'always');
+    if (data.length + settings.length === 0) continue;
+    const isFile = folderOfVolume(stackOf(spec) ?? '', volume)?.kind === 'file';
+    if (!isFile || settings.length !== 1) return SENT_FILES;
+    const archive = tx.get('secret', settings[0]?.secretId ?? '')?.spec?.data;
+    const [file] = (archive && indexOfPacked(archive, SETTING_BYTES_MAX)) ?? [];
+    if (!file) return SENT_FILES;
+    // An empty file, such as acme.json, is a placeholder for what its service writes.
+    if (file.size === 0) return NOTHING;
+    // So may be one that git does not track, such as db.json.
+    return file.isTracked === false && file.isForced !== true ? SENT_FILES : SETTING;
+  }
+  return NOTHING;
 }

@@ -1,3 +1,4 @@
+// Finds the repository and the server for a volume of a restore, and builds the task that fills it.
 import {
   create,
   Mount_Type,
@@ -13,7 +14,7 @@ import {
 import { isSwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { serverOf, type DatabaseServer } from '../model/database-server.js';
-import { entryOf, type JudgeEntry } from '../model/job-author.js';
+import { serverAccessOf, type JudgeEntry } from '../model/job-author.js';
 import {
   backedUpBy,
   jobFor,
@@ -26,7 +27,7 @@ import {
   type Snapshot,
 } from '../model/index.js';
 import { interchangeableVolumes } from '../model/member-volumes.js';
-import { resticTask, type Entry } from '../model/restic-task.js';
+import { resticTask, type ServerAccess } from '../model/restic-task.js';
 import { fingerprintOf, type RestoreTarget } from '../model/restore-method.js';
 import { incomingOf, placeOf, settingsFor } from './restore-records.js';
 
@@ -42,12 +43,16 @@ export interface Source {
 function ownSource(tx: ReadTransaction, volume: string, given: TaskSpec | undefined): Source | undefined {
   const job = jobFor(backupJobs(tx), volume);
   // In any repository but the job's own, a series that it has forged would lead to the data of another stack.
-  const settings = job && (given === undefined || ownSeries(job) !== undefined) ? settingsOf(job) : undefined;
+  const isTrusted = job !== undefined && (given === undefined || ownSeries(job) !== undefined);
+  const settings = isTrusted ? settingsOf(job) : undefined;
   const repository = given ?? (job && settings && repositoryOfJob(tx, job));
   return repository && { repository, settings, job };
 }
 
-/** For one of a stack's volumes. A copy that takes the snapshots of another stack needs no job of its own. */
+/**
+ * The source of a volume that `--stack` has chosen. Undefined without a job, unless the request takes the snapshots of
+ * another stack.
+ */
 export function sourceInStack(
   tx: ReadTransaction,
   volume: string,
@@ -58,7 +63,10 @@ export function sourceInStack(
   );
 }
 
-/** The snapshots of a volume whose stack is gone may be in the swarm's repository. */
+/**
+ * The source of a volume that the user has named. Without a job it is the swarm's repository, which may have the
+ * snapshots of a stack that is gone.
+ */
 export function sourceOf(tx: ReadTransaction, volume: string, given: TaskSpec | undefined): Source {
   const source = ownSource(tx, volume, given) ?? ownSource(tx, volume, swarmRepository(tx));
   if (source === undefined) throw noRepository(volume, backupJobs(tx));
@@ -74,34 +82,34 @@ export function backedUpVolume(tx: ReadTransaction, { mode }: RestoreRequest, vo
 }
 
 /** Where the snapshot of a volume in a restore is. */
-export function sourceInRestore(tx: ReadTransaction, request: RestoreRequest, one: RestoredVolume): Source {
-  return sourceOf(tx, backedUpVolume(tx, request, placeOf(one).volume), request.repository);
+export function sourceInRestore(tx: ReadTransaction, request: RestoreRequest, restored: RestoredVolume): Source {
+  return sourceOf(tx, backedUpVolume(tx, request, placeOf(restored).volume), request.repository);
 }
 
 /** The task that fills the incoming volume. It throws if the snapshot does not fit the volume's database. */
 export function fillTask(
   tx: ReadTransaction,
   request: RestoreRequest,
-  one: RestoredVolume,
+  restored: RestoredVolume,
   judge: JudgeEntry,
   others: Pick<Restore, 'settings' | 'volumes'> = { settings: [], volumes: [] },
   isReset = false,
 ): TaskSpec {
-  const { volume, incoming } = placeOf(one);
-  const { repository, settings } = sourceInRestore(tx, request, one);
-  const { server, ...entry } = entryFor(tx, request, one, judge);
-  const copies = incomingOf(settingsFor(others, one));
-  const restored = incomingOf(others.volumes.filter(({ loadedWith }) => loadedWith === volume));
+  const { volume, incoming } = placeOf(restored);
+  const { repository, settings } = sourceInRestore(tx, request, restored);
+  const { server, ...access } = serverAccessFor(tx, request, restored, judge);
+  const copies = incomingOf(settingsFor(others, restored));
+  const loadedToo = incomingOf(others.volumes.filter(({ loadedWith }) => loadedWith === volume));
   return resticTask(
     { task: repository },
     {
       kind: 'fill',
       isReset,
       isAutomatic: request.isAutomatic,
-      snapshot: one.snapshot as Snapshot,
+      snapshot: restored.snapshot as Snapshot,
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
-      ...entry,
-      server: server && { ...server, copies, restored },
+      ...access,
+      server: server && { ...server, copies, restored: loadedToo },
       load: settings?.load,
     },
   );
@@ -118,24 +126,32 @@ export function targetOf(tx: ReadTransaction, volume: string, job: Service | und
 export function startedServer(
   tx: ReadTransaction,
   request: RestoreRequest,
-  one: RestoredVolume,
+  restored: RestoredVolume,
   judge: JudgeEntry,
 ): DatabaseServer | undefined {
   try {
-    const loads = one.snapshot !== undefined && one.snapshot.kind !== 'files' && one.loadedWith === '';
-    return loads || one.startedWith === placeOf(one).volume ? entryFor(tx, request, one, judge).server : undefined;
+    const loads = restored.snapshot !== undefined && restored.snapshot.kind !== 'files' && restored.loadedWith === '';
+    return loads || restored.startedWith === placeOf(restored).volume
+      ? serverAccessFor(tx, request, restored, judge).server
+      : undefined;
   } catch (error) {
     if (isSwarmError(error)) return undefined;
     throw error;
   }
 }
 
-export function entryFor(tx: ReadTransaction, request: RestoreRequest, one: RestoredVolume, judge: JudgeEntry): Entry {
-  if (one.neededBy !== '') return {};
-  const { volume } = placeOf(one);
-  const { settings, job } = sourceInRestore(tx, request, one);
+/** The server of a volume in a restore, and whether its job may run commands there. A copy of settings has none. */
+export function serverAccessFor(
+  tx: ReadTransaction,
+  request: RestoreRequest,
+  restored: RestoredVolume,
+  judge: JudgeEntry,
+): ServerAccess {
+  if (restored.neededBy !== '') return {};
+  const { volume } = placeOf(restored);
+  const { settings, job } = sourceInRestore(tx, request, restored);
   // People still ask by the first name for a volume that a file has renamed.
-  return entryOf(tx, request.mode === RestoreMode.REPLACE ? volume : (settings?.volume ?? volume), job, judge);
+  return serverAccessOf(tx, request.mode === RestoreMode.REPLACE ? volume : (settings?.volume ?? volume), job, judge);
 }
 
 function backupJobs(tx: ReadTransaction): readonly Service[] {

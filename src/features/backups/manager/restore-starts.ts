@@ -1,3 +1,4 @@
+// The trial start: before a switch, or in a test, a scratch server runs on the filled volumes.
 import {
   containerOfSpec,
   create,
@@ -19,11 +20,11 @@ import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { isReplicaSetMember, runsPatroni, type DatabaseServer } from '../model/database-server.js';
 import type { JudgeEntry } from '../model/job-author.js';
 import { pipeIn, scratchIn } from '../model/pipe.js';
-import { resticTask, type Entry } from '../model/restic-task.js';
+import { resticTask, type ServerAccess } from '../model/restic-task.js';
 import { fingerprintOf } from '../model/restore-method.js';
 import { otherVolumes } from '../model/service-volumes.js';
 import { incomingOf, placeOf, settingsFor } from './restore-records.js';
-import { entryFor, sourceInRestore } from './restore-sources.js';
+import { serverAccessFor, sourceInRestore } from './restore-sources.js';
 
 /**
  * Plans one trial start for each service on its restored volumes. Before a switch, only databases are started: another
@@ -37,56 +38,60 @@ export function planStarts(
 ): RestoredVolume[] {
   const isTest = request.mode === RestoreMode.TEST;
   if (request.skipsStart || !(isTest || request.mode === RestoreMode.REPLACE)) return [...volumes];
-  const entries = volumes
+  const candidates = volumes
     .filter(({ snapshot, loadedWith }) => snapshot !== undefined && loadedWith === '')
-    .map((one) => ({ one, ...entryFor(tx, request, one, judge) }))
-    .sort((a, b) => Number(isQueried(b.one, b.server)) - Number(isQueried(a.one, a.server)));
+    .map((restored) => ({ restored, ...serverAccessFor(tx, request, restored, judge) }))
+    .sort((a, b) => Number(isQueried(b.restored, b.server)) - Number(isQueried(a.restored, a.server)));
+  // By volume: the one whose job starts their service, and what prevents that.
   const plans = new Map<string, { readonly first: string; readonly obstacle: string | undefined }>();
-  for (const { one, ...entry } of entries) {
-    const [{ volume }, { server }] = [placeOf(one), entry];
-    const isSafe = server !== undefined && isQueried(one, server) && !isReplicaSetMember(server);
-    if (plans.has(volume) || !(isTest || isSafe)) continue;
+  for (const { restored, ...access } of candidates) {
+    const { volume } = placeOf(restored);
+    const { server } = access;
+    const isDatabase = server !== undefined && isQueried(restored, server) && !isReplicaSetMember(server);
+    if (plans.has(volume) || !(isTest || isDatabase)) continue;
     // The members of Patroni get the same snapshot.
-    if (entries.find((other) => other.one.snapshot?.id === one.snapshot?.id)?.one !== one) continue;
-    const plan = { first: volume, obstacle: startObstacle(tx, one, entry) };
+    const firstWithSnapshot = candidates.find((other) => other.restored.snapshot?.id === restored.snapshot?.id);
+    if (firstWithSnapshot?.restored !== restored) continue;
+    const plan = { first: volume, obstacle: startObstacle(tx, restored, access) };
     plans.set(volume, plan);
     for (const other of server === undefined ? [] : otherVolumes(server)) if (!plans.has(other)) plans.set(other, plan);
   }
-  return volumes.map((one) => {
-    const { first = '', obstacle } = plans.get(placeOf(one).volume) ?? {};
-    if (obstacle === undefined) return { ...one, startedWith: first };
-    return isTest ? { ...one, notes: [...one.notes, onlyFiles(obstacle)] } : one;
+  return volumes.map((restored) => {
+    const { first = '', obstacle } = plans.get(placeOf(restored).volume) ?? {};
+    if (obstacle === undefined) return { ...restored, startedWith: first };
+    return isTest ? { ...restored, notes: [...restored.notes, onlyFiles(obstacle)] } : restored;
   });
 }
 
 /** Whether the volume's next job starts its service. */
-export function awaitsStart(one: RestoredVolume): boolean {
-  return one.startedWith === placeOf(one).volume && one.start === RestoredVolume_Start.NOT_BEGUN;
+export function awaitsStart(restored: RestoredVolume): boolean {
+  return restored.startedWith === placeOf(restored).volume && restored.start === RestoredVolume_Start.NOT_BEGUN;
 }
 
 export function isStarting({ start }: RestoredVolume): boolean {
   return start === RestoredVolume_Start.RUNNING;
 }
 
+/** The task of the job that makes the volume's trial start. */
 export function startTask(
   tx: ReadTransaction,
   request: RestoreRequest,
-  one: RestoredVolume,
+  restored: RestoredVolume,
   judge: JudgeEntry,
   restore: Restore,
 ): TaskSpec {
-  const { incoming, nodeId } = placeOf(one);
-  const { server, refusal: refused } = entryFor(tx, request, one, judge);
+  const { incoming, nodeId } = placeOf(restored);
+  const { server, refusal: refused } = serverAccessFor(tx, request, restored, judge);
   if (server === undefined || refused !== undefined) throw refusal(refused ?? 'its service was removed meanwhile');
   const filled = restore.volumes.filter((other) => other.snapshot !== undefined && placeOf(other).nodeId === nodeId);
   return resticTask(
-    { task: sourceInRestore(tx, request, one).repository },
+    { task: sourceInRestore(tx, request, restored).repository },
     {
       kind: 'start',
       isAutomatic: request.isAutomatic,
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
-      server: { ...server, copies: incomingOf(settingsFor(restore, one)), restored: incomingOf(filled) },
-      isQueried: isQueried(one, server),
+      server: { ...server, copies: incomingOf(settingsFor(restore, restored)), restored: incomingOf(filled) },
+      isQueried: isQueried(restored, server),
     },
   );
 }
@@ -95,24 +100,32 @@ export function startTask(
 export function writtenByStart({ volumes }: Restore, start: Task): readonly RestoredVolume[] {
   const mounts = containerOfSpec(scratchIn(start.spec))?.mounts ?? [];
   const written = mounts.filter(({ readonly }) => !readonly).map(({ source }) => source);
-  return volumes.filter((one) => one.snapshot?.kind === 'files' && written.includes(placeOf(one).incoming));
+  return volumes.filter(
+    (restored) => restored.snapshot?.kind === 'files' && written.includes(placeOf(restored).incoming),
+  );
 }
 
 /** The note for a failed job after which the restore continues. Undefined if it has to fail. */
-export function toleratedFailure(one: RestoredVolume, task: Task, lines: readonly string[]): string | undefined {
+export function toleratedFailure(restored: RestoredVolume, task: Task, lines: readonly string[]): string | undefined {
   const { notStarted } = BACKUP_FAILURES;
-  if (!isStarting(one) || backupFailureOf(task) !== notStarted) return undefined;
-  const [order, said] = [pipeIn(task.spec), lines.join('; ').replace(`${notStarted.why}: `, '')];
-  if (order?.script === '') return onlyFiles(`service ${order.serviceName} does not start alone on them: ${said}`);
+  if (!isStarting(restored) || backupFailureOf(task) !== notStarted) return undefined;
+  const pipe = pipeIn(task.spec);
+  const output = lines.join('; ').replace(`${notStarted.why}: `, '');
+  if (pipe?.script === '') return onlyFiles(`service ${pipe.serviceName} does not start alone on them: ${output}`);
   // There is no working database to protect, and this one may only have lacked its network.
-  return one.isHomeLost ? `warning: the database did not start on these files before the switch: ${said}` : undefined;
+  return restored.isHomeLost
+    ? `warning: the database did not start on these files before the switch: ${output}`
+    : undefined;
 }
 
 function onlyFiles(reason: string): string {
   return `note: only the files were verified, because ${reason}`;
 }
 
-/** A dump proves that the container has the database and its client. Redis lacks one if its client cannot reach it. */
+/**
+ * Whether the script of a database checks the started server. A dump proves that the container has the database and its
+ * client. Redis lacks one if its client cannot reach it.
+ */
 function isQueried({ snapshot, alternative }: RestoredVolume, server: DatabaseServer | undefined): boolean {
   if (server?.program === undefined) return false;
   const { kind, database } = server.program;
@@ -120,13 +133,17 @@ function isQueried({ snapshot, alternative }: RestoredVolume, server: DatabaseSe
   return kind !== 'redis' && serviceAsWriter(server.service).program.serves === database;
 }
 
-function startObstacle(tx: ReadTransaction, one: RestoredVolume, entry: Entry): string | undefined {
-  const [{ server }, node] = [entry, tx.get('node', placeOf(one).nodeId)];
+/** Why the service cannot be tried on these files. Undefined if it can. */
+function startObstacle(tx: ReadTransaction, restored: RestoredVolume, access: ServerAccess): string | undefined {
+  const { server } = access;
+  const node = tx.get('node', placeOf(restored).nodeId);
   if (server === undefined) return 'no service writes to the volume';
-  if (entry.refusal !== undefined) return BACKUP_FAILURES.notAllowed.why;
-  if (!isQueried(one, server)) {
-    return node && hasAbility(node, SINCE_0_13) ? undefined : `node ${one.nodeName} runs an older swarmd`;
+  if (access.refusal !== undefined) return BACKUP_FAILURES.notAllowed.why;
+  if (!isQueried(restored, server)) {
+    return node && hasAbility(node, SINCE_0_13) ? undefined : `node ${restored.nodeName} runs an older swarmd`;
   }
   const fitting = ['', fingerprintOf(server, server.service.spec?.task, node)];
-  return fitting.includes(one.snapshot?.fingerprint ?? '') ? undefined : 'the service has changed since the backup';
+  return fitting.includes(restored.snapshot?.fingerprint ?? '')
+    ? undefined
+    : 'the service has changed since the backup';
 }

@@ -31,8 +31,7 @@ import { isScratchName, nodeTrouble } from '../../data/model/index.js';
 import { endedTask, removeJob } from '../../jobs/manager/leader-jobs.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
-import { PENDING_JOB, startFill, startReset } from './restore-fills.js';
-import { explain, notesOf, type RestoreDeps } from './restore-jobs.js';
+import { explain, notesOf, PENDING_JOB, startFill, startReset, type RestoreDeps } from './restore-jobs.js';
 import {
   filledBy,
   incomingOf,
@@ -58,10 +57,11 @@ const KEPT_MS = { unreported: 60 * 60_000, reported: 30_000 };
 /** Time for a node to remove the container of a job. Until then, it is no obstacle that its volume cannot be removed. */
 const JOB_GONE_MS = 30_000;
 
-/** After a bug. A restore that has stopped services gives up after about half a minute. */
+/** The retries after a bug. A restore that has stopped services gives up after about half a minute. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 60_000, perLaneMax: 1 };
 const FAILURES_MAX = 5;
 
+/** The failures of a scratch server, which missing settings can explain. */
 const SERVER_FAILURES = [BACKUP_FAILURES.notLoaded, BACKUP_FAILURES.notStarted];
 
 /**
@@ -118,12 +118,15 @@ export class Restorer implements Component {
       }
       if (obstacle === '' && store.view((tx) => restoreOf(tx, id))?.state !== restore.state) continue;
       const hasWork = isUnderWay(restore) || filledBy(restore).some(({ hasScratch }) => hasScratch);
-      const pace = hasWork ? (obstacle === '' ? 'working' : 'hindered') : 'ended';
-      await sleep(clock, POLL_MS[pace], signal).catch(() => undefined);
+      const workingMs = obstacle === '' ? POLL_MS.working : POLL_MS.hindered;
+      await sleep(clock, hasWork ? workingMs : POLL_MS.ended, signal).catch(() => undefined);
     }
   }
 
-  /** What it throws is an obstacle, and the step is tried again. */
+  /**
+   * Does the next thing that the record calls for. An error that it throws becomes the restore's obstacle, and the step
+   * is tried again.
+   */
   async #step(restore: Restore, signal: AbortSignal): Promise<void> {
     if (!isUnderWay(restore)) return this.#cleanUp(restore, signal);
     if (restore.isCancelled) return this.#fail(restore, 'the restore was cancelled');
@@ -141,55 +144,63 @@ export class Restorer implements Component {
     }
   }
 
-  /** A node that is down keeps the volumes that it has filled. Its unfinished jobs start again when it is back. */
+  /**
+   * Throws while a node of the restore is down. That node keeps the volumes that it has filled, and its unfinished jobs
+   * start again when it is back.
+   */
   async #awaitNodes(restore: Restore): Promise<void> {
     if (modeOf(restore) !== RestoreMode.REPLACE) return;
-    const down = filledBy(restore).filter((one) => this.#troubleOf(one) === 'down');
-    for (const one of down.filter(({ jobId }) => jobId !== '' && jobId !== PENDING_JOB)) {
-      if (this.deps.store.view((tx) => tx.find('task', by.service(one.jobId))).some(isComplete)) continue;
-      await this.#change(restore.id, (present, tx) => {
-        removeJob(tx, one.jobId);
-        return changed(present, one, { jobId: PENDING_JOB });
+    const down = filledBy(restore).filter((restored) => this.#troubleOf(restored) === 'down');
+    for (const restored of down.filter(({ jobId }) => jobId !== '' && jobId !== PENDING_JOB)) {
+      if (this.deps.store.view((tx) => tx.find('task', by.service(restored.jobId))).some(isComplete)) continue;
+      await this.#change(restore.id, (stored, tx) => {
+        removeJob(tx, restored.jobId);
+        return withChange(stored, restored, { jobId: PENDING_JOB });
       });
     }
     if (down[0] !== undefined) throw refusal(`node ${down[0].nodeName} is down`);
   }
 
+  /** Looks at each job: starts a pending one, and records the end of one that has run. */
   async #fill(restore: Restore, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.deps;
-    for (const one of filledBy(restore).filter(({ jobId }) => jobId !== '')) {
-      if (one.jobId === PENDING_JOB) {
-        if (settingsFor(restore, one).every(({ jobId }) => jobId === '')) await this.#start(restore, one, signal);
+    for (const restored of filledBy(restore).filter(({ jobId }) => jobId !== '')) {
+      if (restored.jobId === PENDING_JOB) {
+        if (settingsFor(restore, restored).every(({ jobId }) => jobId === ''))
+          await this.#start(restore, restored, signal);
         continue;
       }
-      const { volume, nodeId, incoming } = placeOf(one);
-      const name = modeOf(restore) === RestoreMode.COPY && one.neededBy === '' ? incoming : volume;
-      const task = store.view((tx) => endedTask(tx, one.jobId, nodeId, clock.nowMs()));
+      const { volume, nodeId, incoming } = placeOf(restored);
+      const name = modeOf(restore) === RestoreMode.COPY && restored.neededBy === '' ? incoming : volume;
+      const task = store.view((tx) => endedTask(tx, restored.jobId, nodeId, clock.nowMs()));
       if (task === undefined) continue;
       if (task === 'removed') return this.#fail(restore, `cannot restore ${name}: its job was removed`);
       if (!isComplete(task)) {
         const { reason, lines } = await explain(task, this.deps, signal);
-        const note = toleratedFailure(one, task, lines);
-        if (note !== undefined) return this.#endJob(restore, one, task, [note]);
+        const note = toleratedFailure(restored, task, lines);
+        if (note !== undefined) return this.#endJob(restore, restored, task, [note]);
         const isOfServer = SERVER_FAILURES.some((failure) => failure === backupFailureOf(task));
-        const missing = isOfServer ? missingSettings(restore, one) : '';
+        const missing = isOfServer ? missingSettings(restore, restored) : '';
         return this.#fail(restore, `cannot restore ${name}: ${reason}${missing}`, { lines, task });
       }
-      await this.#endJob(restore, one, task, await notesOf(task, this.deps, signal));
+      await this.#endJob(restore, restored, task, await notesOf(task, this.deps, signal));
     }
   }
 
-  #endJob({ id }: Restore, one: RestoredVolume, task: Task, notes: readonly string[]): Promise<void> {
-    return this.#change(id, (present, tx) => {
-      removeJob(tx, one.jobId);
-      if (isStarting(one)) {
+  #endJob({ id }: Restore, restored: RestoredVolume, task: Task, notes: readonly string[]): Promise<void> {
+    return this.#change(id, (stored, tx) => {
+      removeJob(tx, restored.jobId);
+      if (isStarting(restored)) {
         const start = isComplete(task) ? RestoredVolume_Start.PASSED : RestoredVolume_Start.FAILED;
-        const ended = { ...present, ...changed(present, one, { jobId: '', start, notes: [...one.notes, ...notes] }) };
+        const ended = {
+          ...stored,
+          ...withChange(stored, restored, { jobId: '', start, notes: [...restored.notes, ...notes] }),
+        };
         return this.#withResets(tx, ended, task);
       }
-      return changed(present, one, {
+      return withChange(stored, restored, {
         jobId: '',
-        notes: [...notes, ...one.notes, ...bindWarnings(tx, present, one, this.deps)],
+        notes: [...notes, ...restored.notes, ...bindWarnings(tx, stored, restored, this.deps)],
       });
     });
   }
@@ -198,18 +209,19 @@ export class Restorer implements Component {
   #withResets(tx: WriteTransaction, restore: Restore, start: Task): Restore {
     if (modeOf(restore) !== RestoreMode.REPLACE) return restore;
     const written = writtenByStart(restore, start);
-    const volumes = restore.volumes.map((one) =>
-      written.includes(one) ? { ...one, jobId: startReset(tx, restore, one, this.deps) } : one,
+    const volumes = restore.volumes.map((restored) =>
+      written.includes(restored) ? { ...restored, jobId: startReset(tx, restore, restored, this.deps) } : restored,
     );
     return { ...restore, volumes };
   }
 
-  async #start(restore: Restore, one: RestoredVolume, signal: AbortSignal): Promise<void> {
-    const { volume, nodeId, incoming } = placeOf(one);
-    if (this.#troubleOf(one) === 'removed') throw finalRefusal(`node ${one.nodeName} is removed`);
-    if (isStarting(one)) {
-      if (modeOf(restore) === RestoreMode.TEST && this.#troubleOf(one) === 'down')
-        throw finalRefusal(`node ${one.nodeName} is down`);
+  /** Starts the volume's next job: its trial start, or else a fill from the beginning. */
+  async #start(restore: Restore, restored: RestoredVolume, signal: AbortSignal): Promise<void> {
+    const { volume, nodeId, incoming } = placeOf(restored);
+    if (this.#troubleOf(restored) === 'removed') throw finalRefusal(`node ${restored.nodeName} is removed`);
+    if (isStarting(restored)) {
+      if (modeOf(restore) === RestoreMode.TEST && this.#troubleOf(restored) === 'down')
+        throw finalRefusal(`node ${restored.nodeName} is down`);
       // The service would fill a new volume of that name.
       await this.#checkIncoming(restore, signal);
     } else if (modeOf(restore) === RestoreMode.REPLACE) {
@@ -219,9 +231,12 @@ export class Restorer implements Component {
         await this.deps.replacer.on(nodeId, name, signal).ask({ case: 'discard', value: true });
       }
     }
-    await this.#change(restore.id, (present, tx) => {
+    await this.#change(restore.id, (stored, tx) => {
       try {
-        return changed(present, one, { start: one.start, jobId: startFill(tx, present, one, this.deps) });
+        return withChange(stored, restored, {
+          start: restored.start,
+          jobId: startFill(tx, stored, restored, this.deps),
+        });
       } catch (error) {
         if (isBug(error)) throw error;
         throw finalRefusal(`cannot restore ${volume}: ${errorText(error)}`);
@@ -229,15 +244,17 @@ export class Restorer implements Component {
     });
   }
 
-  #troubleOf(one: RestoredVolume): ReturnType<typeof nodeTrouble> {
-    return this.deps.store.view((tx) => nodeTrouble(tx.get('node', placeOf(one).nodeId)));
+  #troubleOf(restored: RestoredVolume): ReturnType<typeof nodeTrouble> {
+    return this.deps.store.view((tx) => nodeTrouble(tx.get('node', placeOf(restored).nodeId)));
   }
 
+  /** With all volumes filled: ends a test or a copy, or holds the volumes for the switch. */
   async #useFilled(restore: Restore, signal: AbortSignal): Promise<void> {
     const { store, replacer } = this.deps;
-    const [mode, places] = [modeOf(restore), restore.volumes.map(placeOf)];
+    const mode = modeOf(restore);
+    const places = restore.volumes.map(placeOf);
     if (mode === RestoreMode.TEST) return this.#change(restore.id, () => this.#ended(Restore_State.DONE));
-    if (restore.volumes.some((one) => this.#troubleOf(one) === 'not connected')) return;
+    if (restore.volumes.some((restored) => this.#troubleOf(restored) === 'not connected')) return;
     store.view((tx) => checkNodes(tx, restore));
     if (mode === RestoreMode.COPY) {
       for (const { volume, incoming, nodeId } of places) await replacer.adopt(incoming, nodeId, volume, signal);
@@ -261,10 +278,11 @@ export class Restorer implements Component {
     }
   }
 
+  /** Stops the volumes' tasks, and once none runs, has the nodes swap the files. */
   async #switch(restore: Restore, signal: AbortSignal): Promise<void> {
     const { store, replacer, random } = this.deps;
     const places = restore.volumes.map(placeOf);
-    const gone = restore.volumes.find((one) => store.view((tx) => isNodeLost(tx, placeOf(one).nodeId)));
+    const gone = restore.volumes.find((restored) => store.view((tx) => isNodeLost(tx, placeOf(restored).nodeId)));
     if (gone !== undefined) {
       const trouble = this.#troubleOf(gone);
       const text = `node ${gone.nodeName} is ${trouble}`;
@@ -275,39 +293,40 @@ export class Restorer implements Component {
     }
     if ((await replacer.stop(places.map(({ volume }) => volume))).length > 0) return;
     const note = (tx: WriteTransaction, withAside: readonly string[]): void => {
-      const volumes = restore.volumes.map((one) => ({ ...one, hasFiles: isKept(one, withAside) }));
+      const volumes = restore.volumes.map((restored) => ({ ...restored, hasFiles: isKept(restored, withAside) }));
       putRestore(tx, random, { ...restore, ...this.#ended(Restore_State.DONE), volumes });
     };
-    const arrivals = restore.volumes.map((one) => ({ ...placeOf(one), origin: originOf(restore, one) }));
+    const arrivals = restore.volumes.map((restored) => ({ ...placeOf(restored), origin: originOf(restore, restored) }));
     this.#unswapped.delete(restore.id);
     await replacer.replace(restore.id, arrivals, note, signal);
     this.deps.log.info({ volumes: places.map(({ volume }) => volume) }, 'restored volumes');
   }
 
   async #fail(restore: Restore, error: string, job?: { lines: readonly string[]; task: Task }): Promise<void> {
-    await this.#change(restore.id, (present, tx) => {
-      for (const { jobId } of filledBy(present)) removeJob(tx, jobId);
-      this.deps.replacer.release(tx, present.id, present.volumes.map(placeOf));
-      const outcome = outcomeOf(present, job === undefined || mayHaveWritten(job.task));
+    await this.#change(restore.id, (stored, tx) => {
+      for (const { jobId } of filledBy(stored)) removeJob(tx, jobId);
+      this.deps.replacer.release(tx, stored.id, stored.volumes.map(placeOf));
+      const outcome = outcomeOf(stored, job === undefined || mayHaveWritten(job.task));
       return { ...this.#ended(Restore_State.FAILED), error: error + outcome, errorLines: [...(job?.lines ?? [])] };
     });
     this.deps.log.warn({ 'restore.id': restore.id, error }, 'a restore has failed');
   }
 
+  /** Removes the scratch volumes of an ended restore, and later its record. */
   async #cleanUp(restore: Restore, signal: AbortSignal): Promise<void> {
     const { store, clock, replacer } = this.deps;
     const ageMs = clock.nowMs() - msFromTimestamp(restore.endedAt);
-    for (const one of filledBy(restore).filter(({ hasScratch }) => hasScratch)) {
-      const { nodeId, incoming } = placeOf(one);
-      const trouble = this.#troubleOf(one);
-      if (trouble === 'down') throw refusal(`node ${one.nodeName} is down`);
+    for (const restored of filledBy(restore).filter(({ hasScratch }) => hasScratch)) {
+      const { nodeId, incoming } = placeOf(restored);
+      const trouble = this.#troubleOf(restored);
+      if (trouble === 'down') throw refusal(`node ${restored.nodeName} is down`);
       try {
         if (trouble !== 'removed') await replacer.on(nodeId, incoming, signal).ask({ case: 'discard', value: true });
       } catch (error) {
         if (ageMs < JOB_GONE_MS) return;
         throw error;
       }
-      await this.#change(restore.id, (present) => changed(present, one, { hasScratch: false }));
+      await this.#change(restore.id, (stored) => withChange(stored, restored, { hasScratch: false }));
     }
     if (ageMs >= KEPT_MS[restore.isReported ? 'reported' : 'unreported']) {
       await store.update((tx) => removeRestore(tx, restore.id));
@@ -318,17 +337,19 @@ export class Restorer implements Component {
     return { state, obstacle: '', endedAt: timestampFromMs(this.deps.clock.nowMs()) };
   }
 
-  #change(id: string, change: (present: Restore, tx: WriteTransaction) => Partial<Restore>): Promise<void> {
+  /** Changes the stored record, which may be newer than the one that the step has read. */
+  #change(id: string, change: (stored: Restore, tx: WriteTransaction) => Partial<Restore>): Promise<void> {
     return this.deps.store.update((tx) => {
-      const present = restoreOf(tx, id);
-      if (present !== undefined) putRestore(tx, this.deps.random, { ...present, ...change(present, tx) });
+      const stored = restoreOf(tx, id);
+      if (stored !== undefined) putRestore(tx, this.deps.random, { ...stored, ...change(stored, tx) });
     });
   }
 }
 
-function changed(restore: Restore, which: RestoredVolume, change: Partial<RestoredVolume>): Partial<Restore> {
-  const apply = (one: RestoredVolume) =>
-    placeOf(one).incoming === placeOf(which).incoming ? { ...one, ...change } : one;
+/** The lists of a restore, with a change to one of its volumes. */
+function withChange(restore: Restore, which: RestoredVolume, change: Partial<RestoredVolume>): Partial<Restore> {
+  const apply = (restored: RestoredVolume) =>
+    placeOf(restored).incoming === placeOf(which).incoming ? { ...restored, ...change } : restored;
   return { volumes: restore.volumes.map(apply), settings: restore.settings.map(apply) };
 }
 
@@ -337,25 +358,29 @@ function originOf(restore: Restore, { snapshot }: RestoredVolume): Arrival['orig
   return snapshot === undefined || snapshot.kind === 'files' ? 'files' : 'dump';
 }
 
-function isKept(one: RestoredVolume, withAside: readonly string[]): boolean {
-  const { volume, incoming } = placeOf(one);
-  return incoming === '' ? one.hasFiles : withAside.includes(volume);
+/** Whether the node has kept the volume's old files. */
+function isKept(restored: RestoredVolume, withAside: readonly string[]): boolean {
+  const { volume, incoming } = placeOf(restored);
+  return incoming === '' ? restored.hasFiles : withAside.includes(volume);
 }
 
-/** The user has agreed to give up files that were out of reach. Those of a node that is back are newer than any backup. */
+/**
+ * Throws if a new node is down or removed, or if a lost node is back. The user has agreed to give up files that were
+ * out of reach, but those are newer than any backup.
+ */
 function checkNodes(tx: ReadTransaction, { volumes }: Restore): void {
-  for (const one of volumes) {
-    const { volume, homeId, nodeId } = placeOf(one);
+  for (const restored of volumes) {
+    const { volume, homeId, nodeId } = placeOf(restored);
     const trouble = nodeTrouble(tx.get('node', nodeId));
-    if (trouble === 'down') throw refusal(`node ${one.nodeName} is down`);
-    if (trouble === 'removed') throw finalRefusal(`node ${one.nodeName} is removed`);
-    if (one.isHomeLost && !isNodeLost(tx, homeId)) {
-      throw finalRefusal(`${one.homeName} is back with volume ${volume}, which is newer than its backup`);
+    if (trouble === 'down') throw refusal(`node ${restored.nodeName} is down`);
+    if (trouble === 'removed') throw finalRefusal(`node ${restored.nodeName} is removed`);
+    if (restored.isHomeLost && !isNodeLost(tx, homeId)) {
+      throw finalRefusal(`${restored.homeName} is back with volume ${volume}, which is newer than its backup`);
     }
   }
 }
 
-/** What a failure at this point leaves behind. */
+/** The end of the error message, which says what a failure at this point leaves behind. */
 function outcomeOf(restore: Restore, mayHaveFiles: boolean): string {
   const [first] = restore.volumes;
   if (modeOf(restore) === RestoreMode.TEST || first === undefined) return '';
@@ -364,7 +389,9 @@ function outcomeOf(restore: Restore, mayHaveFiles: boolean): string {
       ? `; ${halfFilled(placeOf(first).incoming, first.nodeName)}`
       : '';
   }
-  const swapped = restore.volumes.map(placeOf).filter((one) => one.homeId === one.nodeId && one.incoming !== '');
+  const swapped = restore.volumes
+    .map(placeOf)
+    .filter((place) => place.homeId === place.nodeId && place.incoming !== '');
   if (restore.state === Restore_State.FILLING || swapped.length === 0) return '; no volume was changed';
   const others = swapped.flatMap(({ aside, incoming: from }) => (isScratchName(from) ? aside : [aside, from]));
   return `; if the files had begun to be swapped, no task starts on them, and the rest are in ${listOf(others, Infinity)}`;

@@ -18,8 +18,9 @@ import { placeApart, type Planning } from './restore-places.js';
 import { placeOf } from './restore-records.js';
 import { sourceInStack } from './restore-sources.js';
 
+/** The snapshots of one volume. */
 export interface VolumeBackups {
-  /** Also those of its counterparts in other stacks and swarms. */
+  /** Also those of the same volume in other stacks and swarms. */
   readonly all: readonly Snapshot[];
   readonly newest?: Snapshot;
 }
@@ -27,7 +28,7 @@ export interface VolumeBackups {
 interface ChoiceDeps {
   readonly store: Store;
   /** Chooses for one volume alone. Without an id, it takes the newest backup. */
-  readonly choose: (one: RestoredVolume, id: string | undefined) => Promise<RestoredVolume>;
+  readonly choose: (restored: RestoredVolume, id: string | undefined) => Promise<RestoredVolume>;
   readonly backupsOf: (volume: string, nodeId: string) => Promise<VolumeBackups>;
 }
 
@@ -46,34 +47,40 @@ export class ServiceSnapshots {
   ) {}
 
   async choose(placed: readonly RestoredVolume[]): Promise<readonly RestoredVolume[]> {
-    for (const one of placed) this.#put(one);
+    for (const restored of placed) this.#put(restored);
     this.#named = await this.#findNamed(placed);
-    if (this.plan.request.mode !== RestoreMode.COPY) for (const one of placed) await this.#includeOthers(one);
+    if (this.plan.request.mode !== RestoreMode.COPY) for (const restored of placed) await this.#includeOthers(restored);
     // A database decides for its parts, whose paths may look like those of a database too.
     const parts = [...this.#volumes.keys()].flatMap((volume) => databaseParts(this.#serverOf(volume)).volumes);
     const isDatabase = (volume: string): number =>
       Number(this.#serverOf(volume)?.program !== undefined && !parts.includes(volume));
     for (const volume of [...this.#volumes.keys()].sort((a, b) => isDatabase(b) - isDatabase(a))) {
-      const one = this.#volumes.get(volume);
-      if (one === undefined || one.snapshot !== undefined) continue;
-      this.#put(await this.#withParts(await this.deps.choose(one, await this.#idFor(one))));
+      const restored = this.#volumes.get(volume);
+      if (restored === undefined || restored.snapshot !== undefined) continue;
+      this.#put(await this.#withParts(await this.deps.choose(restored, await this.#idFor(restored))));
     }
-    this.plan.notes.push(...new Set([...this.#volumes.values()].flatMap((one) => this.#warningsFor(one))));
+    this.plan.notes.push(...new Set([...this.#volumes.values()].flatMap((restored) => this.#warningsFor(restored))));
     return [...this.#volumes.values()];
   }
 
+  /** Finds the volume to which `--snapshot` belongs. */
   async #findNamed(placed: readonly RestoredVolume[]) {
     const { snapshot: id = 'latest', volumes } = this.plan.request;
     if (id === 'latest') return undefined;
-    for (const { volume, nodeId } of placed.map(placeOf).filter((one) => volumes.includes(one.volume))) {
-      const found = (await this.deps.backupsOf(volume, nodeId)).all.find((one) => one.id.startsWith(id.toLowerCase()));
+    for (const { volume, nodeId } of placed.map(placeOf).filter((place) => volumes.includes(place.volume))) {
+      const found = (await this.deps.backupsOf(volume, nodeId)).all.find((snapshot) =>
+        snapshot.id.startsWith(id.toLowerCase()),
+      );
       if (found !== undefined) return { volume, together: found.together };
     }
     return { volume: volumes[0] ?? '', together: '' };
   }
 
-  async #idFor(one: RestoredVolume): Promise<string | undefined> {
-    const [{ volume, nodeId }, { snapshot: id, volumes }, named] = [placeOf(one), this.plan.request, this.#named];
+  /** The id of the volume's snapshot, if the request names one: that, or the one of the same instant. */
+  async #idFor(restored: RestoredVolume): Promise<string | undefined> {
+    const { volume, nodeId } = placeOf(restored);
+    const { snapshot: id, volumes } = this.plan.request;
+    const named = this.#named;
     if (named === undefined) return undefined;
     const sharing = [volume, ...this.deps.store.view((tx) => interchangeableVolumes(tx, volume))];
     if (sharing.includes(named.volume)) return id;
@@ -82,64 +89,76 @@ export class ServiceSnapshots {
     throw refusal(`--snapshot ${id}: volume ${volume} has no snapshot of the same instant: restore it on its own`);
   }
 
-  /** The database of which the volume is a part, and for a test the volumes that were captured with it. */
-  async #includeOthers(one: RestoredVolume): Promise<void> {
-    const [{ volume, nodeId }, { mode, method }] = [placeOf(one), this.plan.request];
-    const [server, isTest] = [this.#serverOf(volume), mode === RestoreMode.TEST];
+  /**
+   * Adds the main volume of the database of which this volume is a part. A test also adds the volumes that were
+   * captured with it.
+   */
+  async #includeOthers(restored: RestoredVolume): Promise<void> {
+    const { volume, nodeId } = placeOf(restored);
+    const { mode, method } = this.plan.request;
+    const server = this.#serverOf(volume);
+    const isTest = mode === RestoreMode.TEST;
     if (server === undefined) return;
     for (const other of mode === RestoreMode.UNDO ? this.#restoredWith(server) : otherVolumes(server)) {
       if (this.#volumes.has(other)) continue;
-      const [database, job] = [this.#serverOf(other), this.#jobOf(other)];
+      const database = this.#serverOf(other);
+      const job = this.#jobOf(other);
       const newest = database?.program && job && (await this.deps.backupsOf(other, nodeId)).newest;
       if (databaseParts(database, newest).volumes.includes(volume)) {
-        if (!isTest || newest !== undefined) this.#include(other, one, [other, volume]);
+        if (!isTest || newest !== undefined) this.#include(other, restored, [other, volume]);
       } else if (isTest && method !== RestoreMethod.DUMP && job && job.test === this.#jobOf(volume)?.test) {
         const { together = '' } = this.#named ?? (await this.deps.backupsOf(volume, nodeId)).newest ?? {};
-        if (await this.#filesAt(together, other, nodeId)) this.#include(other, one, []);
+        if (await this.#filesAt(together, other, nodeId)) this.#include(other, restored, []);
       }
     }
   }
 
   /** Gives the other volumes of a database their files of the same instant, or else lets its dump fill all. */
-  async #withParts(one: RestoredVolume): Promise<RestoredVolume> {
-    const [{ volume, nodeId }, { snapshot, alternative }, { request }] = [placeOf(one), one, this.plan];
+  async #withParts(restored: RestoredVolume): Promise<RestoredVolume> {
+    const { volume, nodeId } = placeOf(restored);
+    const { snapshot, alternative } = restored;
+    const { request } = this.plan;
     const server = this.#serverOf(volume);
     const isPartOfUndo =
       request.mode === RestoreMode.UNDO &&
       server?.program &&
       this.#restoredWith(server).some((name) => !this.#volumes.has(name));
-    if (snapshot === undefined && !isPartOfUndo) return one;
+    if (snapshot === undefined && !isPartOfUndo) return restored;
     const { volumes: names, outside } = databaseParts(
       server,
       snapshot ?? (await this.deps.backupsOf(volume, nodeId)).newest,
     );
-    if (names.length + outside.length === 0) return one;
+    if (names.length + outside.length === 0) return restored;
     if (request.mode === RestoreMode.COPY) {
       const warning = `warning: the copy lacks the database's files in ${listOf([...names, ...outside], Infinity)}`;
-      return { ...one, notes: [...one.notes, warning] };
+      return { ...restored, notes: [...restored.notes, warning] };
     }
     const files = new Map<string, Snapshot | undefined>();
     for (const name of names) files.set(name, await this.#filesAt(snapshot?.together ?? '', name, nodeId));
     const missing = [...names.filter((name) => files.get(name) === undefined), ...outside];
     if (snapshot?.kind === 'files' && missing.length > 0) {
       if (alternative !== undefined && request.method !== RestoreMethod.FILES && this.#named === undefined) {
-        return this.#withParts(await this.deps.choose(one, alternative.id));
+        return this.#withParts(await this.deps.choose(restored, alternative.id));
       }
       // Without either, the database was stopped during its backup.
-      if (snapshot.needs.length > 0 || alternative !== undefined) throw incomplete(one, missing);
-      return one;
+      if (snapshot.needs.length > 0 || alternative !== undefined) throw incomplete(restored, missing);
+      return restored;
     }
     for (const name of names) {
-      const part = this.#include(name, one, [volume, ...names]);
+      const part = this.#include(name, restored, [volume, ...names]);
       if (snapshot?.kind === 'files') this.#put({ ...part, snapshot: create(BackupSnapshotSchema, files.get(name)) });
       else if (snapshot !== undefined) this.#put({ ...part, snapshot, loadedWith: volume });
     }
-    return missing.length > 0 ? { ...one, alternative: undefined } : one;
+    return missing.length > 0 ? { ...restored, alternative: undefined } : restored;
   }
 
-  /** @param database its volumes, for the refusal. */
+  /**
+   * Adds a volume to a test, on the node of `beside`. Any other restore is refused instead.
+   * @param database the volumes of the database, for that refusal.
+   */
   #include(volume: string, beside: RestoredVolume, database: readonly string[]): RestoredVolume {
-    const [known, { request }] = [this.#volumes.get(volume), this.plan];
+    const known = this.#volumes.get(volume);
+    const { request } = this.plan;
     if (known !== undefined) return known;
     if (request.mode !== RestoreMode.TEST) {
       const command = this.#commandFor([...this.#volumes.keys(), ...database]);
@@ -153,10 +172,12 @@ export class ServiceSnapshots {
     return added;
   }
 
-  #warningsFor(one: RestoredVolume): readonly string[] {
-    const [{ volume }, { mode }] = [placeOf(one), this.plan.request];
+  #warningsFor(restored: RestoredVolume): readonly string[] {
+    const { volume } = placeOf(restored);
+    const { mode } = this.plan.request;
     const server = this.#serverOf(volume);
-    if (server === undefined || one.lack !== '' || mode === RestoreMode.COPY || mode === RestoreMode.TEST) return [];
+    if (server === undefined || restored.lack !== '' || mode === RestoreMode.COPY || mode === RestoreMode.TEST)
+      return [];
     const others =
       mode === RestoreMode.UNDO ? this.#restoredWith(server) : otherVolumes(server).filter((name) => this.#jobOf(name));
     const all = [volume, ...others].sort();
@@ -178,6 +199,7 @@ export class ServiceSnapshots {
     return otherVolumes(server).filter((name) => lastRestore(name) === lastRestore(server.volume));
   }
 
+  /** The volume's snapshot of files that shows this instant. */
   async #filesAt(instant: string, volume: string, nodeId: string): Promise<Snapshot | undefined> {
     if (instant === '') return undefined;
     const { all } = await this.deps.backupsOf(volume, nodeId);
@@ -194,8 +216,8 @@ export class ServiceSnapshots {
     ]);
   }
 
-  #put(one: RestoredVolume): void {
-    this.#volumes.set(placeOf(one).volume, one);
+  #put(restored: RestoredVolume): void {
+    this.#volumes.set(placeOf(restored).volume, restored);
   }
 
   #serverOf(volume: string): DatabaseServer | undefined {
@@ -207,9 +229,9 @@ export class ServiceSnapshots {
   }
 }
 
-function incomplete(one: RestoredVolume, missing: readonly string[]): SwarmError {
-  const remedy = one.alternative === undefined ? 'choose another snapshot' : 'restore its dump with --method dump';
+function incomplete(restored: RestoredVolume, missing: readonly string[]): SwarmError {
+  const remedy = restored.alternative === undefined ? 'choose another snapshot' : 'restore its dump with --method dump';
   return refusal(
-    `the database in snapshot ${shortId(one.snapshot as Snapshot)} of ${placeOf(one).volume} needs the files that ${listOf(missing, Infinity)} had at the same instant, and no snapshot has them: ${remedy}`,
+    `the database in snapshot ${shortId(restored.snapshot as Snapshot)} of ${placeOf(restored).volume} needs the files that ${listOf(missing, Infinity)} had at the same instant, and no snapshot has them: ${remedy}`,
   );
 }

@@ -1,3 +1,4 @@
+// When the swarm's state is backed up, and which images go with it.
 import { createHash } from 'node:crypto';
 
 import {
@@ -23,7 +24,7 @@ const CHANGE_PAUSE_MS = 60_000;
 
 const RETRY = { factorMs: 60_000, maxMs: 3_600_000 };
 
-/** The records of users and of the proxy. Those of other kinds change all the time, or follow from services. */
+/** The kinds of records whose changes call for a backup. Others change all the time, or follow from services. */
 const SETTINGS_KINDS = /^com\.swarmkit\.(user|proxy|backup\.repository)$/;
 
 /** When the swarm is to be backed up next. */
@@ -41,13 +42,16 @@ export function scheduledMs({ schedule }: SwarmRepository, { lastSuccess, lastAt
   );
 }
 
-/** Changes with all that people have declared and with each issued certificate, but not with what the leader observes. */
+/**
+ * A hash of the state. It changes with all that people have declared and with each issued certificate, but not with
+ * what the leader observes.
+ */
 export function stateFingerprint(tx: ReadTransaction): string {
   const settings = tx
     .find('resource', by.all())
     .filter(({ kind, annotations }) => SETTINGS_KINDS.test(kind) && annotations?.name !== PROXY_STATE_NAME);
-  const ofOrders = [ACCOUNTS, HOST_RECORDS, DNS_RECORDS, LEGO_SCRIPTS];
-  const secrets = tx.find('secret', by.all()).filter((one) => !ofOrders.some((kind) => kind.holds(one)));
+  const certificateKinds = [ACCOUNTS, HOST_RECORDS, DNS_RECORDS, LEGO_SCRIPTS];
+  const secrets = tx.find('secret', by.all()).filter((secret) => !certificateKinds.some((kind) => kind.holds(secret)));
   const versioned = [...tx.find('cluster', by.all()), ...secrets, ...settings];
   const parts = [
     ...declaredServices(tx).map(({ id, specVersion }) => `${id} ${specVersion?.index}`),
@@ -63,6 +67,7 @@ export function stateFingerprint(tx: ReadTransaction): string {
   return createHash('sha256').update(parts.sort().join('\n')).digest('hex');
 }
 
+/** All services but the runs of jobs. */
 export function declaredServices(tx: ReadTransaction): readonly Service[] {
   const isRun = (service: Service): boolean =>
     (runOf(service) ?? service.spec?.annotations?.labels[ONE_OFF_OF_LABEL]) !== undefined;

@@ -1,3 +1,4 @@
+// One backup of the swarm: its encrypted state, and the built images that the repository lacks.
 import { create, BackUpSwarmResponseSchema, type BackupPiece, type BackUpSwarmResponse } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
 import { outputData, type TunnelOpener } from '../../../rpc/index.js';
@@ -10,7 +11,7 @@ import { framed, STATE_HOST, STATE_KEEP, swarmFileName, swarmSnapshots } from '.
 import type { RepositorySession } from './repository-session.js';
 import { builtImages, declaredServices } from './state-plan.js';
 
-/** The key is random, so its derivation need not be slow, nor take a small manager's memory. */
+/** The cost of deriving the encryption key. The backup key is random, so this need not be slow or take much memory. */
 const KEY_COST = { log2N: 10, r: 8, p: 1 };
 
 export interface StoreStateDeps {
@@ -35,7 +36,7 @@ export async function storeState(
 ): Promise<BackUpSwarmResponse> {
   const { store, random, clusterId } = deps;
   const writer = store.view(lineageOf).at(-1) ?? clusterId;
-  const stored = swarmSnapshots(await session(['list']), clusterId).filter((one) => one.writer === writer);
+  const stored = swarmSnapshots(await session(['list']), clusterId).filter((snapshot) => snapshot.writer === writer);
   const sealing = { secret: backupSecret(backupKey, 'the key of the backup'), cost: KEY_COST };
   const file = swarmFileName(clusterId);
   await session(
@@ -46,7 +47,8 @@ export async function storeState(
   const wanted = builtImages(store.view(declaredServices));
   for (const image of wanted) {
     const isThere =
-      stored.some((one) => one.image === image) || (await storeImage(deps, session, { image, writer }, signal));
+      stored.some((snapshot) => snapshot.image === image) ||
+      (await storeImage(deps, session, { image, writer }, signal));
     (isThere ? result.images : result.missingImages).push(image);
   }
   const own = ['--host', STATE_HOST, '--tag', writer, '--path', `/${file}`];
@@ -57,7 +59,7 @@ export async function storeState(
   return result;
 }
 
-/** Returns false if no manager has the image. The doctor reports that by itself. */
+/** Stores a built image. Returns false if no manager has it, which the doctor reports by itself. */
 async function storeImage(
   deps: StoreStateDeps,
   session: RepositorySession,

@@ -92,13 +92,13 @@ export class SwarmBackupServer implements Component {
 
   service(): BoundService {
     const { store } = this.#deps;
-    const first = <T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> => {
+    const beforeScheduled = <T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> => {
       this.#scheduled?.abort(canceled('the backup'));
       return this.#turns.run(work, signal);
     };
     return bindService(SwarmBackups, {
-      setRepository: (request, { signal }) => first(() => this.#set(request, signal), signal),
-      removeRepository: (_request, { signal }) => first(() => store.update(removeRepository), signal),
+      setRepository: (request, { signal }) => beforeScheduled(() => this.#set(request, signal), signal),
+      removeRepository: (_request, { signal }) => beforeScheduled(() => store.update(removeRepository), signal),
       hasRepository: async () => ({ hasRepository: store.view(swarmRepositorySettings) !== undefined }),
       backUpSwarm: (_request, { signal }) => this.#turns.run(() => this.#backUp(signal), signal),
       checkRepositories: async (_request, { signal }) => ({ checks: await this.#checks.checkAll(signal) }),
@@ -106,7 +106,7 @@ export class SwarmBackupServer implements Component {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const keep = (inner: AbortSignal): Promise<void> => {
+    const backUpWhenDue = (inner: AbortSignal): Promise<void> => {
       const startMs = this.#deps.clock.monotonicMs() + POLL_MS;
       const reconciler: Reconciler = {
         tables: ['resource'],
@@ -117,7 +117,7 @@ export class SwarmBackupServer implements Component {
       return runReconciler(() => reconciler, this.#deps, inner);
     };
     const locks = new LockRemover(this.#deps);
-    return runTogether(signal, [keep, (inner) => this.#checks.run(inner), (inner) => locks.run(inner)]);
+    return runTogether(signal, [backUpWhenDue, (inner) => this.#checks.run(inner), (inner) => locks.run(inner)]);
   }
 
   async #reconcile(startMs: number, signal: AbortSignal): Promise<number | undefined> {
@@ -148,8 +148,9 @@ export class SwarmBackupServer implements Component {
     if (crypto === undefined) throw refusal('this manager cannot encrypt backups');
     await store.update(removeLeftovers);
     const backupKey = await store.update((tx) => this.#backupKey(tx));
-    const [before, fingerprint] = store.view((tx) => [attemptsOf(tx, STATE_SUBJECT), stateFingerprint(tx)] as const);
-    const note = (error: string): Promise<void> =>
+    const before = store.view((tx) => attemptsOf(tx, STATE_SUBJECT));
+    const fingerprint = store.view(stateFingerprint);
+    const record = (error: string): Promise<void> =>
       store.update((tx) => putAttempts(tx, random, { ...withAttempt(before, clock.nowMs(), error), fingerprint }));
     const result = await within(clock, SESSION_MS, signal, async (limited) =>
       withSession(
@@ -159,10 +160,10 @@ export class SwarmBackupServer implements Component {
         limited,
       ),
     ).catch(async (error: unknown) => {
-      if (!signal.aborted) await note(errorText(error));
+      if (!signal.aborted) await record(errorText(error));
       throw error;
     });
-    await note('');
+    await record('');
     return result;
   }
 
@@ -189,7 +190,10 @@ export class SwarmBackupServer implements Component {
     }
   }
 
-  /** It outlasts every repository, so that a recovery file stays valid. */
+  /**
+   * The key that encrypts the state, created at its first use. It outlasts every repository, so that a recovery file
+   * stays valid.
+   */
   #backupKey(tx: WriteTransaction): string {
     const stored = BACKUP_KEY.get(tx);
     if (stored !== undefined) return stored;
@@ -199,7 +203,10 @@ export class SwarmBackupServer implements Component {
   }
 }
 
-/** New keys get a secret of their own, because nodes keep a secret's data while a task uses it. */
+/**
+ * Checks a request, and returns the settings after it. New keys get a secret of their own, because nodes keep a
+ * secret's data while a task uses it.
+ */
 function wantedSettings(
   request: SetRepositoryRequest,
   old: SwarmRepository | undefined,
@@ -232,7 +239,7 @@ function removeRepository(tx: WriteTransaction): Record<string, never> {
   return {};
 }
 
-/** The task of an earlier leader, and keys that nothing uses. */
+/** Removes the session of an earlier leader, and keys that nothing uses. */
 function removeLeftovers(tx: WriteTransaction): void {
   for (const { id, spec } of tx.find('service', by.namePrefix(`${SESSION_NAME}-`))) {
     if (isSession(spec)) tx.remove('service', id);

@@ -1,3 +1,4 @@
+// Turns the end of a restore or a test into the stored result for each volume's backup.
 import {
   BackupTestResult_Kind,
   BackupTestResultSchema,
@@ -30,7 +31,7 @@ const { NONE, FILES, DUMP } = BackupTestResult_Kind;
 
 const ERROR_LENGTH_MAX = 1_000;
 
-/** These are about the node, and say nothing about the backup. */
+/** The failures that are about the node, and say nothing about the backup. */
 const INCONCLUSIVE: readonly unknown[] = [BACKUP_FAILURES.noRoom, BACKUP_FAILURES.oldNode];
 
 /** Whether the request takes the backup that a restore after a loss would take. */
@@ -42,19 +43,19 @@ export function takesOwnBackup({ snapshot, from, repository }: RestoreRequest): 
 export function recordResults(tx: WriteTransaction, random: Random, restore: Restore): void {
   const { request } = restore;
   if (request === undefined || !takesOwnBackup(request) || request.skipsStart) return;
-  for (const one of restore.volumes.filter(({ snapshot }) => snapshot !== undefined)) {
-    const volume = one.place?.volume ?? '';
+  for (const restored of restore.volumes.filter(({ snapshot }) => snapshot !== undefined)) {
+    const volume = restored.place?.volume ?? '';
     // The snapshot of another member says nothing about this one's backups.
-    if (fellowVolumes(tx, volume).includes(one.snapshot?.volume ?? '')) continue;
+    if (fellowVolumes(tx, volume).includes(restored.snapshot?.volume ?? '')) continue;
     const before = testsOf(tx, volume);
-    const outcome = outcomeOf(tx, restore, one);
-    let tests = typeof outcome === 'string' ? before : withResult(before, outcome, kindOf(one.alternative));
+    const outcome = outcomeOf(tx, restore, restored);
+    let tests = typeof outcome === 'string' ? before : withResult(before, outcome, kindOf(restored.alternative));
     // A volume that has come along needs no test of its own, unless its backup has a second snapshot.
-    const isCovered = typeof outcome !== 'string' && one.alternative === undefined;
+    const isCovered = typeof outcome !== 'string' && restored.alternative === undefined;
     if (request.isAutomatic && (isCovered || request.volumes.includes(tests.volume))) {
       const postponed = typeof outcome === 'string' ? outcome : '';
       const remaining =
-        postponed === '' && request.method === RestoreMethod.UNSPECIFIED ? kindOf(one.alternative) : NONE;
+        postponed === '' && request.method === RestoreMethod.UNSPECIFIED ? kindOf(restored.alternative) : NONE;
       tests =
         remaining === NONE ? afterAttempt(tests, msFromTimestamp(restore.endedAt), postponed) : { ...tests, remaining };
     }
@@ -74,7 +75,7 @@ export function recordFailingService(tx: WriteTransaction, random: Random, resto
   }
 }
 
-/** After a test for which no plan could be made. */
+/** The record after a test for which no plan could be made. */
 export function withRefusal(
   tests: BackupTests,
   kind: BackupTestResult_Kind,
@@ -85,13 +86,16 @@ export function withRefusal(
   return withResult(tests, create(BackupTestResultSchema, { kind, error, endedAt: timestampFromMs(nowMs) }), NONE);
 }
 
-/** Ends an automatic test. */
+/** The record after an automatic test has ended or was postponed. */
 export function afterAttempt(tests: BackupTests, nowMs: number, postponed = ''): BackupTests {
   const setbacks = postponed === '' && lastFailure(tests) === undefined ? 0 : tests.setbacks + 1;
   return { ...tests, attemptedAt: timestampFromMs(nowMs), postponed, setbacks, remaining: NONE, isRequested: false };
 }
 
-/** A success ends every failure but that of the backup's other snapshot, if it still has one. */
+/**
+ * The record with a new result. A success ends every failure but that of the backup's other snapshot.
+ * @param other the kind of that snapshot, or NONE.
+ */
 function withResult(tests: BackupTests, result: BackupTestResult, other: BackupTestResult_Kind): BackupTests {
   if (result.error !== '')
     return { ...tests, results: [...tests.results.filter(({ kind }) => kind !== result.kind), result] };
@@ -100,21 +104,21 @@ function withResult(tests: BackupTests, result: BackupTestResult, other: BackupT
 }
 
 /** The result for one volume, or why there is none. */
-function outcomeOf(tx: ReadTransaction, restore: Restore, one: RestoredVolume): BackupTestResult | string {
+function outcomeOf(tx: ReadTransaction, restore: Restore, restored: RestoredVolume): BackupTestResult | string {
   const { state, endedAt, errorLines, request } = restore;
   const result = create(BackupTestResultSchema, {
-    kind: kindOf(one.snapshot),
-    snapshotId: one.snapshot?.id ?? '',
+    kind: kindOf(restored.snapshot),
+    snapshotId: restored.snapshot?.id ?? '',
     endedAt,
   });
-  const starter = restore.volumes.find(({ place }) => place?.volume === one.startedWith);
+  const starter = restore.volumes.find(({ place }) => place?.volume === restored.startedWith);
   const isTest = request?.mode === RestoreMode.TEST;
   const isFilesOnly = isTest && result.kind === FILES && starter?.start !== RestoredVolume_Start.PASSED;
   if (state === Restore_State.DONE) return { ...result, isFilesOnly };
   if (restore.isCancelled) return restore.cancelReason || 'it was cancelled';
-  const trouble = nodeTrouble(tx.get('node', one.place?.nodeId ?? ''));
-  if (trouble !== undefined) return `node ${one.nodeName} was ${trouble}`;
-  const jobId = one.jobId || starter?.jobId;
+  const trouble = nodeTrouble(tx.get('node', restored.place?.nodeId ?? ''));
+  if (trouble !== undefined) return `node ${restored.nodeName} was ${trouble}`;
+  const jobId = restored.jobId || starter?.jobId;
   const task = jobId ? tx.find('task', by.service(jobId)).find(hasFailed) : undefined;
   const known = backupFailureOf(task);
   if (task === undefined || !(isTest || known === BACKUP_FAILURES.notStarted))

@@ -1,3 +1,4 @@
+// When an automatic restore test is due, what it waits for, and how much room it needs.
 import {
   BackupTestResult_Kind,
   createdMs,
@@ -28,10 +29,11 @@ const PERIOD_MS = 7 * 24 * HOUR_MS;
 /** The first test waits until the job and the leader are this old. Until then, people are still setting up or upgrading. */
 const SETTLING_MS = HOUR_MS / 2;
 
-/** Downloads can cost money, so the delay grows quickly. */
+/** The delay after a failed or postponed test. It grows quickly, because downloads can cost money. */
 const RETRY = { firstMs: HOUR_MS, factor: 4 };
 
-const [MIB, GIB] = [2 ** 20, 2 ** 30];
+const MIB = 2 ** 20;
+const GIB = 2 ** 30;
 
 /** What a test takes, or what a node has free. Infinity stands for an amount that the node does not report. */
 export interface Resources {
@@ -40,15 +42,16 @@ export interface Resources {
   readonly memoryBytes: number;
 }
 
-/** A test stops when less is free. A disk can count as full below 2 GiB, and its node then takes no new tasks. */
+/** What a test leaves free. A disk can count as full below 2 GiB, and its node then takes no new tasks. */
 export const RESERVE: Resources = { diskBytes: 3 * GIB, inodes: 10_000, memoryBytes: 128 * MIB };
 
-/** For restic and its cache, and for the logs that a database writes while it loads. */
+/** What a test needs beyond its data: for restic and its cache, and for the logs that a load writes. */
 const OVERHEAD = { factor: 1.25, diskBytes: GIB, memoryBytes: 128 * MIB };
 
-/** Beyond this, the memory of a database is taken to be a cache, unless it keeps all its data there. */
+/** The most memory that a scratch server is expected to need. Only Redis uses more for other things than a cache. */
 const SERVER_BYTES_MAX = GIB;
 
+/** A volume that has a backup to test. */
 export interface Candidate {
   readonly job: Service;
   readonly tests: BackupTests;
@@ -66,7 +69,7 @@ export function testableJobs(tx: ReadTransaction): ReadonlyMap<string, Service> 
   return jobs;
 }
 
-/** Undefined until a job has backed the volume up. */
+/** The volume as a candidate for a test. Undefined until a job has backed it up. */
 export function candidateFor(
   tx: ReadTransaction,
   volume: string,
@@ -92,6 +95,7 @@ export function nextTest(tx: ReadTransaction, nowMs: number, leaderSinceMs: numb
     .find(({ nodeId }) => otherWork(tx, nodeId) === undefined);
 }
 
+/** When the volume's next test is due. */
 function dueMs(job: Service, tests: BackupTests, leaderSinceMs: number): number {
   const schedule = settingsOf(job)?.test;
   if (tests.isRequested) return 0;
@@ -100,7 +104,8 @@ function dueMs(job: Service, tests: BackupTests, leaderSinceMs: number): number 
   const lastMs = msFromTimestamp(tests.attemptedAt);
   const scheduledMs = nextScheduled(job, schedule, lastMs || createdMs(job));
   if (lastMs === 0) return Math.min(scheduledMs ?? Infinity, Math.max(createdMs(job), leaderSinceMs) + SETTLING_MS);
-  const [regularMs, failure] = [scheduledMs ?? lastMs + PERIOD_MS, lastFailure(tests)];
+  const regularMs = scheduledMs ?? lastMs + PERIOD_MS;
+  const failure = lastFailure(tests);
   if (failure === undefined && tests.postponed === '') return regularMs;
   const delayMs = RETRY.firstMs * RETRY.factor ** Math.max(0, tests.setbacks - 1);
   return Math.min(regularMs, Math.max(lastMs, msFromTimestamp(failure?.endedAt)) + delayMs);
@@ -114,7 +119,7 @@ export function secondTestMs(job: Service, { restoredAt }: BackupTests): number 
   return after(after(Math.max(createdMs(job), msFromTimestamp(restoredAt))));
 }
 
-/** In the time zone of the job. Undefined without a valid schedule. */
+/** The next time of a test schedule, in the time zone of the job. Undefined without a valid schedule. */
 function nextScheduled({ spec }: Service, schedule: string | undefined, afterMs: number): number | undefined {
   if (schedule === undefined || (scheduleProblem(schedule) ?? cronProblem(spec)) !== undefined) return undefined;
   const zone = cronSettings(spec)?.zone;
@@ -123,7 +128,7 @@ function nextScheduled({ spec }: Service, schedule: string | undefined, afterMs:
 
 /** What a test on this node has to give way to, such as `a backup`. */
 export function otherWork(tx: ReadTransaction, nodeId: string): string | undefined {
-  if (restores(tx).some((one) => isUnderWay(one) && one.request?.isAutomatic !== true)) return 'a restore';
+  if (restores(tx).some((restore) => isUnderWay(restore) && restore.request?.isAutomatic !== true)) return 'a restore';
   if (dataRecords(tx).some((record) => moveTarget(record) !== '')) return 'a move';
   if (allDeployments(tx).some(isInTheWay)) return 'a deployment';
   const tasks = tx
@@ -135,6 +140,7 @@ export function otherWork(tx: ReadTransaction, nodeId: string): string | undefin
   return tasks.some(({ spec }) => taskPrunes(spec)) ? 'a prune' : undefined;
 }
 
+/** Why the node cannot run a test. Undefined if it can. */
 export function nodeObstacle(tx: ReadTransaction, nodeId: string): string | undefined {
   if (nodeId === '') return 'the node of its last backup is unknown';
   const node = tx.get('node', nodeId);
@@ -149,7 +155,7 @@ export function nodeObstacle(tx: ReadTransaction, nodeId: string): string | unde
  */
 export function needsOf({ volumes }: Restore, live: VolumeReport, serverBytes: number): Resources {
   const snapshots = volumes.flatMap(({ snapshot }) => snapshot ?? []);
-  const total = (field: 'roomBytes' | 'files'): number => snapshots.reduce((sum, one) => sum + one[field], 0);
+  const total = (field: 'roomBytes' | 'files'): number => snapshots.reduce((sum, snapshot) => sum + snapshot[field], 0);
   const startsServer = volumes.some(({ snapshot, startedWith }) => snapshot?.kind !== 'files' || startedWith !== '');
   const limit = snapshots.some(({ kind }) => kind === 'redis') ? Infinity : SERVER_BYTES_MAX;
   const bytes = Math.max(total('roomBytes'), Number(live.usedBytes ?? 0n));
@@ -161,6 +167,7 @@ export function needsOf({ volumes }: Restore, live: VolumeReport, serverBytes: n
   };
 }
 
+/** What the node lacks, for people. Undefined if it has enough. */
 export function shortage(node: string, free: Resources, needed: Resources): string | undefined {
   const size = (bytes: number): string => humanSize(BigInt(Math.ceil(bytes)));
   if (free.diskBytes === Infinity) return `swarmd on ${node} cannot measure the free space of its engine`;

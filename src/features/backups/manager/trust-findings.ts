@@ -1,3 +1,4 @@
+// The findings that say whether the swarm and its data could be restored.
 import {
   BackupTestResult_Kind,
   minuteText,
@@ -27,7 +28,7 @@ import { checkedRepositories, prunedRepositories } from './repository-checks.js'
 import { scheduledMs } from './state-plan.js';
 import { candidateFor, otherWork, secondTestMs, testableJobs } from './test-rules.js';
 
-/** Covers an election, the wait for a lock, and the images of a large deployment. */
+/** How long a backup or a test may be late. It covers an election, the wait for a lock, and large images. */
 const LATE_MS = 30 * 60_000;
 
 /** Whether the swarm could be restored: its own backup, its repositories, restore tests, and data without a backup. */
@@ -49,7 +50,8 @@ function stateFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const now = remedy('try it now:', argv`swarmctl cluster backup`);
   const common = { id: 'swarm-backup', severity: 'warning', subject: '', ...now } as const;
   if (attempts.failures > 0) {
-    const [why, sinceMs] = [`${attempts.error}; ${lastGood(attempts)}`, lastAttemptMs(attempts)];
+    const why = `${attempts.error}; ${lastGood(attempts)}`;
+    const sinceMs = lastAttemptMs(attempts);
     return [{ ...common, code: 'swarm-backup-failed', what: 'the last backup of the swarm failed', why, sinceMs }];
   }
   const sinceMs = scheduledMs(settings, attempts);
@@ -100,7 +102,8 @@ function pruneFindings(tx: ReadTransaction): readonly Finding[] {
 
 function testFindings(tx: ReadTransaction): readonly Finding[] {
   return allTests(tx).flatMap((tests): Finding | [] => {
-    const [{ volume }, failure] = [tests, lastFailure(tests)];
+    const { volume } = tests;
+    const failure = lastFailure(tests);
     if (failure === undefined) return [];
     const method = failure.kind === BackupTestResult_Kind.NONE ? '' : BackupTestResult_Kind[failure.kind].toLowerCase();
     const flags = method === '' ? [] : ['--method', method];
@@ -122,7 +125,7 @@ function testFindings(tx: ReadTransaction): readonly Finding[] {
   });
 }
 
-/** Judges by the clock alone, so that it holds whatever keeps the tests from running. */
+/** The backups that have missed two tests. It judges by the clock alone, whatever keeps the tests from running. */
 function missedTestFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   return [...testableJobs(tx)].flatMap(([volume, job]): Finding | [] => {
     const tests = testsOf(tx, volume);
@@ -157,13 +160,17 @@ function lastRestore({ restoredAt }: BackupTests): string {
     : `a backup of it was last restored at ${minuteText(msFromTimestamp(restoredAt))}`;
 }
 
-/** Only a note: the user may back it up in another way, and scripts rely on the doctor's exit code. */
+/**
+ * The databases and uploads without a backup job. These are only notes: the user may back them up in another way, and
+ * scripts rely on the doctor's exit code.
+ */
 function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const valuable = dataRecords(tx).filter(
     ({ database, content, isLeft }) => (database !== '' || content !== VolumeContent.OTHER) && !isLeft,
   );
   if (valuable.length === 0) return [];
-  const [covered, users] = [new Set(tx.find('service', by.all()).map(backedUpBy)), volumeUsers(tx)];
+  const covered = new Set(tx.find('service', by.all()).map(backedUpBy));
+  const users = volumeUsers(tx);
   const repository =
     swarmRepositorySettings(tx) === undefined &&
     remedy('give the swarm a repository:', argv`swarmctl cluster backup --to restic.env --recovery-file FILE`);

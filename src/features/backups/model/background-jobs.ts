@@ -1,3 +1,4 @@
+// Recognises the jobs that the leader starts on its own: automatic tests, listings, checks, prunes and unlocks.
 import { containerOfSpec, type Service, type TaskSpec } from '../../../api/index.js';
 import { CRON_OF_LABEL, ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
@@ -14,16 +15,21 @@ export function resticActionOf(task: TaskSpec | undefined): string | undefined {
 
 /** Whether it is a job of the leader that can be repeated later. Such a job must not make a user's command fail. */
 export function isBackgroundJob({ spec }: Service): boolean {
-  const action = spec?.annotations?.labels[ONE_OFF_OF_LABEL] === '' ? resticActionOf(spec.task) : undefined;
+  const isLeaderJob = spec?.annotations?.labels[ONE_OFF_OF_LABEL] === '';
+  const action = isLeaderJob ? resticActionOf(spec.task) : undefined;
   if (action === undefined) return false;
   const isTest = variableIn(containerOfSpec(spec?.task)?.env ?? [], AUTOMATIC_VARIABLE) !== undefined;
   return isTest || ['snapshots', 'check', 'prune', 'unlock'].includes(action);
 }
 
-/** Removes those that have secrets or configs of a service that is being removed, as with its whole stack. */
+/**
+ * Removes the background jobs that use the secrets or configs of a service that is being removed. They would block the
+ * removal of those, and so of the whole stack.
+ */
 export function removeBackgroundJobs(tx: WriteTransaction, { spec }: Service): void {
   const labels = spec?.annotations?.labels ?? {};
-  if ((labels[ONE_OFF_OF_LABEL] ?? labels[CRON_OF_LABEL]) !== undefined) return;
+  const isRun = labels[ONE_OFF_OF_LABEL] !== undefined || labels[CRON_OF_LABEL] !== undefined;
+  if (isRun) return;
   const { secrets = [], configs = [] } = containerOfSpec(spec?.task) ?? {};
   const references = [
     ...secrets.map(({ secretId }) => by.referencedSecret(secretId)),

@@ -1,3 +1,4 @@
+// The exit codes of the backup scripts, each with its reason and its remedy.
 import type { Task } from '../../../api/index.js';
 import { BACKUP_CHANGING_LABEL, BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL, BACKUP_PAUSE_LABEL } from './labels.js';
 

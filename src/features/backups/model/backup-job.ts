@@ -1,8 +1,10 @@
+// Recognises backup jobs among the services, and finds the job of a volume.
 import { containerOfSpec, Mount_Type, stackOf, type Mount, type Service, type TaskSpec } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
 import { CRON_LABEL, CRON_OF_LABEL, ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
-import { seriesIn } from './job-settings.js';
+import { authorOf, SECRET_FILE, seriesIn } from './job-settings.js';
 import { BACKUP_OF_LABEL } from './labels.js';
-import type { Series } from './series.js';
+import { usualName, type Series } from './series.js';
 
 /**
  * The volume that a cron job backs up; undefined for other services. The job has to mount it, so that no user can speak
@@ -17,7 +19,10 @@ export function backedUpBy({ spec }: Pick<Service, 'spec'>): string | undefined 
   return volumeMountsOf(spec?.task).some(({ source }) => source === volume) ? volume : undefined;
 }
 
-/** The series of a backup job, unless its variables name another stack. Only admins create jobs outside a stack. */
+/**
+ * The series into which a backup job writes. Undefined if its variables name another stack than the job's own. A job
+ * outside all stacks may name any, because only admins create those.
+ */
 export function ownSeries(job: Pick<Service, 'spec'>): Series | undefined {
   const series = backedUpBy(job) === undefined ? undefined : seriesIn(containerOfSpec(job.spec?.task)?.env ?? []);
   return [undefined, series?.host].includes(stackOf(job.spec)) ? series : undefined;
@@ -27,4 +32,48 @@ export function ownSeries(job: Pick<Service, 'spec'>): Series | undefined {
 export function volumeMountsOf(spec: TaskSpec | undefined): readonly Mount[] {
   if (spec?.runtime.case !== 'container') return [];
   return spec.runtime.value.mounts.filter(({ type }) => type === Mount_Type.VOLUME);
+}
+
+/**
+ * The backup job of a volume. Of several, the newest counts, because a renamed stack may have left one. That of a user who
+ * was only granted the volume comes last.
+ */
+export function jobOfVolume(jobs: readonly Service[], volume: string): Service | undefined {
+  const version = ({ meta }: Service): bigint => meta?.version?.index ?? 0n;
+  const isGuest = ({ spec }: Service): boolean =>
+    authorOf(spec) !== undefined && !volume.startsWith(`${stackOf(spec)}_`);
+  return jobs
+    .filter((job) => backedUpBy(job) === volume)
+    .sort((a, b) => Number(isGuest(a)) - Number(isGuest(b)) || Number(version(b) - version(a)))[0];
+}
+
+/**
+ * Like `jobOfVolume`, but also by the volume's usual name. A file may have given it the name of a restored copy, and
+ * people still ask by the first.
+ */
+export function jobFor(jobs: readonly Service[], volume: string): Service | undefined {
+  const hadName = (job: Service): boolean => {
+    const series = ownSeries(job);
+    return series !== undefined && usualName(series) === volume;
+  };
+  return jobOfVolume(jobs, volume) ?? jobs.find(hadName);
+}
+
+/** The error for a volume without a backup job. */
+export function noJob(volume: string, jobs: readonly Service[], remedy: string): SwarmError {
+  const others = jobs.map(backedUpBy).sort((a = '', b = '') => a.localeCompare(b));
+  const known = others.length === 0 ? '' : ` (these have one: ${others.join(', ')})`;
+  const isStack = jobs.some(({ spec }) => stackOf(spec) === volume);
+  const advice = isStack ? `${volume} is a stack, so name its volumes` : remedy;
+  return new SwarmError(Code.NOT_FOUND, `volume ${volume} has no backup job of swarmctl${known}: ${advice}`);
+}
+
+/**
+ * The error for a request that leads to no repository.
+ * @param volume empty if the user has named none.
+ */
+export function noRepository(volume: string, jobs: readonly Service[]): SwarmError {
+  if (volume === '') return new SwarmError(Code.NOT_FOUND, 'name a volume, or list a whole repository with --secret');
+  const remedy = `if its stack is gone, run docker secret create NAME ${SECRET_FILE}, and add --secret NAME`;
+  return noJob(volume, jobFor(jobs, volume) === undefined ? jobs : [], remedy);
 }

@@ -1,3 +1,4 @@
+// How the runs of a backup job have ended. The last success is stored, so that it outlasts its run.
 import {
   create,
   createdMs,
@@ -56,8 +57,9 @@ export function backupsBy(
   const runs = runsOf(tx, nameOf(job))
     .filter(({ spec }) => volumeMountsOf(spec?.task).some(({ source }) => source === volume))
     .flatMap((run) => endOf(tx, run) ?? []);
-  const succeeded = newest([...runs.filter(({ isGood }) => isGood), ...recorded(tx, job)]);
-  return { succeeded, failed: newest(runs.filter((run) => !run.isGood && run.endedMs > (succeeded?.endedMs ?? 0))) };
+  const succeeded = newest([...runs.filter(({ hasSucceeded }) => hasSucceeded), ...recorded(tx, job)]);
+  const laterFailures = runs.filter((run) => !run.hasSucceeded && run.endedMs > (succeeded?.endedMs ?? 0));
+  return { succeeded, failed: newest(laterFailures) };
 }
 
 /** Keeps the last success of a backup job, because its run and that run's tasks will be removed. */
@@ -77,19 +79,24 @@ function recordName(jobId: string): string {
   return `${KIND.name}/${jobId}`;
 }
 
-/** Users can overwrite resources, so the labels may be anything. */
+/**
+ * The stored last success of the job, as a list of at most one. Users can overwrite resources, so its labels are
+ * checked.
+ */
 function recorded(tx: ReadTransaction, job: Service): readonly EndedBackup[] {
   const labels = tx.find('resource', by.name(recordName(job.id)))[0]?.annotations?.labels ?? {};
-  const [startedMs, endedMs] = [Number(labels['startedMs']), Number(labels['endedMs'])];
+  const startedMs = Number(labels['startedMs']);
+  const endedMs = Number(labels['endedMs']);
   const areTimes = [startedMs, endedMs].every((ms) => !Number.isNaN(new Date(ms).getTime()));
   return areTimes && labels['volume'] === backedUpBy(job) ? [{ startedMs, endedMs }] : [];
 }
 
-function endOf(tx: ReadTransaction, run: Service): (EndedBackup & { run: Service; isGood: boolean }) | undefined {
+/** When and how a run has ended. Undefined while it may still succeed. */
+function endOf(tx: ReadTransaction, run: Service): (EndedBackup & { run: Service; hasSucceeded: boolean }) | undefined {
   const tasks = tx.find('task', by.service(run.id));
-  const good = tasks.find(isComplete);
-  const start = { run, startedMs: createdMs(run), isGood: good !== undefined };
-  if (good !== undefined) return { ...start, endedMs: statusMs(good) };
+  const completed = tasks.find(isComplete);
+  const start = { run, startedMs: createdMs(run), hasSucceeded: completed !== undefined };
+  if (completed !== undefined) return { ...start, endedMs: statusMs(completed) };
   if (run.spec?.annotations?.labels[CRON_STOPPED_LABEL] !== undefined) {
     return { ...start, endedMs: updatedMs(run) };
   }

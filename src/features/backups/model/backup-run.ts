@@ -1,3 +1,4 @@
+// Builds the task of one run from a stored backup job. The leader does so for every run.
 import {
   containerOfSpec,
   create,
@@ -11,7 +12,7 @@ import {
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { localVolumesOf, localVolumeSources } from '../../data/model/index.js';
 import { backedUpBy, volumeMountsOf } from './backup-job.js';
-import { entryOf, type JudgeEntry } from './job-author.js';
+import { serverAccessOf, type JudgeEntry } from './job-author.js';
 import { runsBackup, settingsOf } from './job-settings.js';
 import { BACKUP_PIPE_LABEL } from './labels.js';
 import { resticTask, withContainer } from './restic-task.js';
@@ -24,8 +25,9 @@ import { hasOwnRepository, repositoryOfJob, usesSwarmKeys } from './swarm-reposi
 const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR|NO_PAUSE|NO_PRUNE|FINGERPRINT|LEFT_OUT)=/;
 
 /**
- * The task for the next run of a cron job. That of a backup job gets the program of this release, whichever release has
- * written the job. Other jobs keep their own.
+ * The task for the next run of a cron job. A backup job gets the script of this release, whichever release has written
+ * the job. Any other job keeps its own task.
+ * @param prunes whether the run also frees the space of expired snapshots.
  */
 export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry, prunes = true): TaskSpec | undefined {
   const declared = job.spec?.task;
@@ -36,25 +38,27 @@ export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry,
   const repository = mount && repositoryOfJob(tx, job);
   if (declared === undefined || settings === undefined || mount === undefined || repository === undefined)
     return declared;
-  const entry = entryOf(tx, settings.volume, job, judge);
+  const access = serverAccessOf(tx, settings.volume, job, judge);
   const swarm = lineageOf(tx).at(-1);
   const { restart, resources, placement = create(PlacementSchema) } = declared;
   const isLocal = localVolumeSources(declared).includes(settings.volume);
-  const { server } = entry;
+  const { server } = access;
   const tasks = server === undefined ? [] : tx.find('task', by.service(server.service.id));
-  const serving = tasks.find(
-    (one) => taskState(one) === TaskState.RUNNING && (!isLocal || localVolumesOf(one).includes(settings.volume)),
+  const serverTask = tasks.find(
+    (candidate) =>
+      taskState(candidate) === TaskState.RUNNING && (!isLocal || localVolumesOf(candidate).includes(settings.volume)),
   );
   // The service may have a newer spec than the task that has written the files.
-  const fingerprint = server && serving && fingerprintOf(server, serving.spec, tx.get('node', serving.nodeId));
+  const fingerprint = server && serverTask && fingerprintOf(server, serverTask.spec, tx.get('node', serverTask.nodeId));
   const services = tx.find('service', by.all());
   const others = { partners: partnersOf(services, settings.volume), leftOut: leftOutWith(services, settings.volume) };
   const task = resticTask(
     { task: { ...repository, restart, resources } },
-    { kind: 'backup', settings, mount, swarm, isLocal, fingerprint, prunes, ...others, ...entry },
+    { kind: 'backup', settings, mount, swarm, isLocal, fingerprint, prunes, ...others, ...access },
   );
   // A local volume brings the run to the database's node by itself.
-  const nodeId = containerOfSpec(task)?.labels[BACKUP_PIPE_LABEL] && !isLocal ? serving?.nodeId : undefined;
+  const needsServerNode = Boolean(containerOfSpec(task)?.labels[BACKUP_PIPE_LABEL]) && !isLocal;
+  const nodeId = needsServerNode ? serverTask?.nodeId : undefined;
   if (nodeId === undefined) return { ...task, placement: declared.placement };
   return { ...task, placement: { ...placement, constraints: [...placement.constraints, `node.id==${nodeId}`] } };
 }
@@ -65,7 +69,7 @@ export function declaredPart({ spec }: Service): TaskSpec | undefined {
   const container = containerOfSpec(task);
   if (task === undefined || container === undefined || !runsBackup(container)) return task;
   const env = container.env.filter((entry) => !ADDED_VARIABLE.test(entry)).sort();
-  const constraints = task.placement?.constraints.filter((one) => !one.startsWith('node.id==')) ?? [];
+  const constraints = task.placement?.constraints.filter((constraint) => !constraint.startsWith('node.id==')) ?? [];
   const placement = create(PlacementSchema, { constraints });
   if (hasOwnRepository(spec) && !usesSwarmKeys(task)) {
     const { [BACKUP_PIPE_LABEL]: _, ...labels } = container.labels;

@@ -1,3 +1,4 @@
+// The stored results of restore tests, one record for each volume.
 import {
   BackupTestsSchema,
   BackupTestStatusSchema,
@@ -13,7 +14,7 @@ import { settingsOf } from './job-settings.js';
 
 export const TESTS_KIND = { name: 'com.swarmkit.backup.tests', description: 'The results of restore tests' };
 
-/** In place of a schedule. */
+/** The value of the test label that turns automatic tests off. */
 export const TESTS_OFF = 'off';
 
 const nameFor = (volume: string): string => `${TESTS_KIND.name}/${withCaseKept(volume)}`;
@@ -22,6 +23,7 @@ const TESTS = resourceKind(TESTS_KIND, BackupTestsSchema, ({ volume }) => volume
 
 export const { all: allTests, put: putTests, remove: removeTests } = TESTS;
 
+/** The volume's record, or an empty one. */
 export function testsOf(tx: ReadTransaction, volume: string): BackupTests {
   return TESTS.get(tx, volume) ?? create(BackupTestsSchema, { volume });
 }
@@ -30,24 +32,27 @@ export function lastFailure({ results }: BackupTests): BackupTestResult | undefi
   return results.findLast(({ error }) => error !== '');
 }
 
-/** Undefined for a job with a program of the user's own. */
+/** What listings show about the tests of a job's volume. Undefined for a job with a program of the user's own. */
 export function testStatusOf(tx: ReadTransaction, job: Service): BackupTestStatus | undefined {
   const settings = settingsOf(job);
   if (settings === undefined) return undefined;
   const tests = testsOf(tx, settings.volume);
   const { restoredAt, postponed, isRequested } = tests;
-  const [hasFailed, isOff] = [lastFailure(tests) !== undefined, settings.test === TESTS_OFF];
+  const hasFailed = lastFailure(tests) !== undefined;
+  const isOff = settings.test === TESTS_OFF;
   return create(BackupTestStatusSchema, { restoredAt, postponed, isRequested, hasFailed, isOff });
 }
 
 /** How the last test of this snapshot has ended; empty if that is not recorded. */
 export function verdictOn(snapshotId: string, tests: readonly BackupTests[]): 'passed' | 'failed' | '' {
-  const result = tests.flatMap(({ results }) => results).find((one) => one.snapshotId === snapshotId);
+  const result = tests.flatMap(({ results }) => results).find((candidate) => candidate.snapshotId === snapshotId);
   if (result === undefined) return '';
   return result.error === '' ? 'passed' : 'failed';
 }
 
 /** Whether the last test of this snapshot has passed without a start of its service. */
 export function hasOnlyFilesTested(snapshotId: string, tests: readonly BackupTests[]): boolean {
-  return tests.some(({ results }) => results.some((one) => one.snapshotId === snapshotId && one.isFilesOnly));
+  return tests.some(({ results }) =>
+    results.some((candidate) => candidate.snapshotId === snapshotId && candidate.isFilesOnly),
+  );
 }

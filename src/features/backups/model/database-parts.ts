@@ -1,3 +1,4 @@
+// Finds the files that a database keeps outside its main volume, such as its WAL or a tablespace.
 import { containerOfSpec, Mount_Type } from '../../../api/index.js';
 import { cleanPath } from '../../data/model/index.js';
 import type { DatabaseServer } from './database-server.js';
@@ -7,6 +8,7 @@ import { volumeOf } from './service-volumes.js';
 const DIRECTORY_SETTING =
   /(?:POSTGRES(?:QL)?_INITDB_(?:WAL_?|XLOG)DIR|--waldir|--innodb.(?:log.group.home.dir|data.home.dir|undo.directory))[= ]["']?(\/[^\s"';]+)/g;
 
+/** The directories of a database's write-ahead log, where a volume of its own may be mounted. */
 const LOG_DIRECTORY = /\/(pg_wal|pg_xlog|#innodb_redo|db\/journal)$/;
 
 export interface DatabaseParts {
@@ -37,7 +39,7 @@ export function databaseParts(
     return mount?.type === Mount_Type.VOLUME ? volumeOf(mount, server) : undefined;
   };
   return {
-    volumes: [...new Set(paths.flatMap((path) => volumeAt(path) || []))].filter((one) => one !== server.volume),
+    volumes: [...new Set(paths.flatMap((path) => volumeAt(path) || []))].filter((volume) => volume !== server.volume),
     outside: paths.filter((path) => !volumeAt(path)),
   };
 }

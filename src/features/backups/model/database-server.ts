@@ -1,3 +1,5 @@
+// Finds the service that keeps a database in a volume, and builds its scratch server: a copy of that service on a
+// scratch volume, without a network. A restore uses one to load a dump, and for the trial start.
 import {
   containerOfSpec,
   create,
@@ -23,18 +25,18 @@ import { INIT_DIRECTORY, mayReachNode, scratchMounts, scratchSecrets, type Scrat
 import { PATRONI_SH } from './scripts.gen.js';
 import { keepsRunning } from './service-volumes.js';
 
-/** With one of these, the variables of MySQL or MariaDB do not tell the password of root. */
+/** The variables of MySQL and MariaDB that give root a password which the spec does not show. */
 const UNKNOWN_ROOT = /^(MYSQL|MARIADB)_(RANDOM_ROOT_PASSWORD|ROOT_PASSWORD_HASH(_FILE)?)=./;
 
-/** With these, a program could change its node, or make a read-only mount writable. */
+/** The capabilities with which a program could change its node, or make a read-only mount writable. */
 const NODE_CAPABILITY = /^(CAP_)?(ALL|DAC_READ_SEARCH|SYS_(ADMIN|MODULE|RAWIO|TIME|BOOT))$/i;
 
-/** For a server that writes out what it has loaded. */
+/** A scratch server's grace period. At its stop, it writes out what it has loaded. */
 const STOP_SECONDS = 120n;
 
 /** The service in whose container a volume is dumped and loaded. */
 export interface DatabaseServer extends ScratchOrigin {
-  /** Undefined if it is no database that has one. */
+  /** The script that dumps, loads and checks the database. Undefined for any other program. */
   readonly program: DumpProgram | undefined;
   /** Where the database's files are within the volume, such as `/pgdata`. Empty for all of it. */
   readonly directory: string;
@@ -42,7 +44,7 @@ export interface DatabaseServer extends ScratchOrigin {
 
 /**
  * Of the services that write to the volume, the one that looks most like its database.
- * @param stack only its services count. Whether a job may enter the service, `entryOf` decides.
+ * @param stack only its services count. `serverAccessOf` decides whether a job may run commands in the service.
  */
 export function serverOf(tx: ReadTransaction, volume: string, stack?: string): DatabaseServer | undefined {
   const [record] = tx.find('resource', by.name(dataResourceName(volume))).map(dataRecordIn);
@@ -51,14 +53,15 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
     .filter(keepsRunning)
     .filter(({ spec }) => stack === undefined || stackOf(spec) === stack)
     .flatMap((service) =>
-      mountsOfVolume(service, volume).map(({ database: meant, directory }) => {
-        const database = meant ?? (record && databaseOf(record));
-        const { serves, commandLine: line } = serviceAsWriter(service).program;
-        const likeness = [meant, line === '', serves && serves === database].reduce(
-          (sum, is, at) => sum + (is ? 2 ** at : 0),
-          0,
-        );
-        const program = DUMP_PROGRAMS.find((one) => one.database === database);
+      mountsOfVolume(service, volume).map(({ database: databaseOfPath, directory }) => {
+        const database = databaseOfPath ?? (record && databaseOf(record));
+        const { serves, commandLine } = serviceAsWriter(service).program;
+        const runsServer = serves !== undefined && serves === database;
+        const hasImageCommand = commandLine === '';
+        const hasDatabasePath = databaseOfPath !== undefined;
+        // Each sign outweighs all later ones together.
+        const likeness = 4 * Number(runsServer) + 2 * Number(hasImageCommand) + Number(hasDatabasePath);
+        const program = DUMP_PROGRAMS.find((candidate) => candidate.database === database);
         return { service, volume, program, directory: directory.slice(0, -1), likeness };
       }),
     );
@@ -66,8 +69,10 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
 }
 
 /**
- * The database on a new volume, with its settings, but with no network and nothing else that it could write to.
- * @param loader undefined if the command in the volume's label loads the dump, and `filled` if nothing is loaded.
+ * The task of a scratch server. It has the service's settings, but no network, and can write to nothing that is in use.
+ * @param target the mount of the scratch volume.
+ * @param loader the program that loads a dump. Undefined if the command in the volume's label does, and `filled` if the
+ * volume has its files already.
  */
 export function scratchServer(
   server: DatabaseServer,
@@ -79,15 +84,16 @@ export function scratchServer(
   const container = containerOfSpec(task);
   if (container === undefined) return create(TaskSpecSchema);
   // The engine would give the empty volume to the owner of the image's directory, and only root could take it back.
-  const needsOwner = loader !== 'filled' && program !== undefined && /^[1-9]/.test(container.user);
+  const hasNumericUser = /^[1-9]/.test(container.user);
+  const needsOwner = loader !== 'filled' && program !== undefined && hasNumericUser;
   const mounts = scratchMounts(server, (mount, source = target.source) =>
-    moved(mount, { ...target, source }, needsOwner),
+    onScratchVolume(mount, { ...target, source }, needsOwner),
   );
-  const fresh = loader === 'filled' ? [] : [target.source, ...(server.restored?.values() ?? [])];
+  const emptyVolumes = loader === 'filled' ? [] : [target.source, ...(server.restored?.values() ?? [])];
   const folders = folderVolumesOf(container).map((name) => copies?.get(name) ?? name);
-  const kept = folders.filter((name) => mounts.some(({ source }) => source === name));
+  const mountedFolders = folders.filter((name) => mounts.some(({ source }) => source === name));
   // As a folder, the new volume gets its subpaths, and belongs to the server's user.
-  const labels = { [NETWORK_MODE_LABEL]: 'none', [FOLDERS_LABEL]: [...kept, ...fresh].join() };
+  const labels = { [NETWORK_MODE_LABEL]: 'none', [FOLDERS_LABEL]: [...mountedFolders, ...emptyVolumes].join() };
   const hasFolders = labels[FOLDERS_LABEL] !== '' && (needsOwner || folders.length > 0 || server.directory !== '');
   const value: ContainerSpec = {
     ...container,
@@ -95,8 +101,8 @@ export function scratchServer(
     labels: hasFolders ? labels : { [NETWORK_MODE_LABEL]: 'none' },
     ...commandWithoutPeers(server, container, loader !== 'filled'),
     mounts: [...mounts, create(MountSchema, { type: Mount_Type.TMPFS, target: INIT_DIRECTORY })],
-    secrets: scratchSecrets(container, server, kept).filter((one) => !isInitScript(one)),
-    configs: container.configs.filter((one) => !isInitScript(one)),
+    secrets: scratchSecrets(container, server, mountedFolders).filter((reference) => !isInitScript(reference)),
+    configs: container.configs.filter((reference) => !isInitScript(reference)),
     healthcheck: program === undefined ? container.healthcheck : create(HealthConfigSchema, { test: ['NONE'] }),
     stopGracePeriod: { $typeName: 'google.protobuf.Duration', seconds: STOP_SECONDS, nanos: 0 },
     dnsConfig: undefined,
@@ -104,7 +110,7 @@ export function scratchServer(
   return { ...create(TaskSpecSchema), runtime: { case: 'container', value }, resources: task?.resources };
 }
 
-/** The service with its own health check, for a test of a program about which nothing is known. */
+/** The task of a scratch server for a program that is no known database. The service's own health check judges it. */
 export function scratchProgram(server: DatabaseServer, target: Mount): TaskSpec {
   const task = scratchServer({ ...server, program: undefined }, target, 'filled');
   const container = containerOfSpec(task);
@@ -125,6 +131,7 @@ export function runsPatroni({ service, program }: DatabaseServer): boolean {
   return program?.kind === 'postgres' && (isStarted || isConfigured || image.includes('patroni'));
 }
 
+/** Whether the service is a member of a MongoDB replica set. */
 export function isReplicaSetMember({ service }: DatabaseServer): boolean {
   const { command = [], args = [] } = containerOfSpec(service.spec?.task) ?? {};
   return [...command, ...args].some((word) => word.includes('--replSet'));
@@ -136,25 +143,32 @@ function commandWithoutPeers(
   { command, args }: ContainerSpec,
   isEmpty: boolean,
 ): Pick<ContainerSpec, 'command' | 'args'> {
-  if (!runsPatroni(server)) return { command: alone(command), args: alone(args) };
+  if (!runsPatroni(server)) return { command: withoutReplicaSet(command), args: withoutReplicaSet(args) };
   const path = mountsOfVolume(server.service, server.volume)[0]?.target ?? '';
   return { command: ['sh', '-c', PATRONI_SH, 'postgres'], args: [path, isEmpty ? 'new' : 'filled'] };
 }
 
-function moved(mount: Mount, { source, volumeOptions }: Mount, staysEmpty: boolean): Mount {
+/** The service's mount, with the scratch volume in the place of its own. */
+function onScratchVolume(mount: Mount, { source, volumeOptions }: Mount, staysEmpty: boolean): Mount {
   const { subpath = '', nocopy = false } = mount.volumeOptions ?? {};
   const options = { ...(volumeOptions ?? create(Mount_VolumeOptionsSchema)), subpath, nocopy: nocopy || staysEmpty };
   return create(MountSchema, { type: mount.type, source, target: mount.target, volumeOptions: options });
 }
 
-/** A member of a MongoDB replica set takes no writes without the others. The flags may stand in a shell script. */
-function alone(words: readonly string[]): string[] {
+/**
+ * A command without MongoDB's flags for a replica set, whose members take no writes alone. The flags may stand in a
+ * shell script.
+ */
+function withoutReplicaSet(words: readonly string[]): string[] {
   return words
     .filter((word, at) => !/^--(replSet|keyFile)(=|$)/.test(word) && !/^--(replSet|keyFile)$/.test(words[at - 1] ?? ''))
     .map((word) => word.replace(/(?<=\s)--(replSet|keyFile)[= ]+("[^"]*"|'[^']*'|[^\s;&|'"])+/g, ''));
 }
 
-/** Only root may load what root has defined. The script replaces this password before it loads anything. */
+/**
+ * MySQL's variables with a known password for root, because only root may load what root has defined. The script
+ * replaces this password before it loads anything.
+ */
 function withKnownRoot(env: string[]): string[] {
   if (!env.some((entry) => UNKNOWN_ROOT.test(entry))) return env;
   const others = env.map((entry) =>

@@ -1,3 +1,4 @@
+// The shell script for each known database, and how it gets its arguments.
 import { shellQuoted } from '../../../base/index.js';
 import { databaseNamed, type Database } from '../../data/model/index.js';
 import { MONGO_SH, MYSQL_SH, POSTGRES_SH, REDIS_SH } from './scripts.gen.js';
@@ -8,7 +9,7 @@ export interface DumpProgram {
   readonly database: Database | undefined;
   /** For `sh` in the container of the database. scripts/parts/database.sh explains its arguments. */
   readonly script: string;
-  /** The load only puts files in place, which the server reads at its start. */
+  /** Whether the server must start again after the load, which only puts files in place. */
   readonly restarts?: boolean;
 }
 
@@ -19,7 +20,10 @@ export const DUMP_PROGRAMS: readonly DumpProgram[] = [
   { kind: 'redis', database: databaseNamed('Redis or Valkey'), script: REDIS_SH, restarts: true },
 ];
 
-/** `set` gives the script its arguments: earlier nodes pass none, and every user of a node can read those of a process. */
+/**
+ * The script for one action. `set` gives it its arguments, because earlier nodes pass none, and because every user of a
+ * node can read those of a process.
+ */
 export function scriptOf(
   { script }: Pick<DumpProgram, 'script'>,
   action: 'dump' | 'ready' | 'load' | 'is_started' | 'check',

@@ -8,4 +8,3 @@ export * from './recovery-file.js';
 export * from './series.js';
 export * from './snapshots.js';
 export * from './swarm-repository.js';
-export * from './volume-jobs.js';

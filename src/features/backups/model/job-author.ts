@@ -1,3 +1,5 @@
+// Whose rights a backup job has. A dump runs commands in the database's container, so a job that a user with the role
+// deploy has written may do only what that user, its author, could do with exec.
 import { isDeepStrictEqual } from 'node:util';
 
 import { containerOfSpec, nameOf, stackOf, type Service, type ServiceSpec } from '../../../api/index.js';
@@ -7,9 +9,12 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { backedUpBy } from './backup-job.js';
 import { serverOf } from './database-server.js';
 import { AUTHOR_VARIABLE, authorOf, settingsOf } from './job-settings.js';
-import { withContainer, type Entry } from './restic-task.js';
+import { withContainer, type ServerAccess } from './restic-task.js';
 
-/** Returns the versions of the service's spec in whose tasks the user may run commands, or throws the refusal. */
+/**
+ * Checks whether a user may run commands in a service. Returns the versions of its spec whose tasks allow that, or
+ * throws PermissionDenied.
+ */
 export type JudgeEntry = (tx: ReadTransaction, user: string, service: Service) => readonly bigint[];
 
 /** The service in whose container a backup job runs commands. Undefined if it only copies files, or is no such job. */
@@ -19,14 +24,18 @@ export function enteredBy(tx: ReadTransaction, spec: ServiceSpec): Service | und
   return (settings?.dump ?? settings?.load ?? server?.program) === undefined ? undefined : server?.service;
 }
 
-/** Every dump and load gets its server here. It runs with the rights that the job's author has at this moment. */
-export function entryOf(
+/**
+ * The volume's server, and whether the job may run commands there. Every dump and load asks here, so the rights that
+ * the author has at this moment count.
+ */
+export function serverAccessOf(
   tx: ReadTransaction,
   volume: string,
   job: Service | undefined,
   judge: JudgeEntry | undefined,
-): Entry {
-  const [server, author] = [serverOf(tx, volume, stackOf(job?.spec)), authorOf(job?.spec)];
+): ServerAccess {
+  const server = serverOf(tx, volume, stackOf(job?.spec));
+  const author = authorOf(job?.spec);
   if (server === undefined || job === undefined || author === undefined) return { server };
   if (judge === undefined) return { server, refusal: `the permissions of user ${author} are not known` };
   try {

@@ -1,3 +1,4 @@
+// The settings of a backup job, and how the job's labels and variables store them.
 import { unescape } from 'node:querystring';
 
 import { containerOfSpec, type ContainerSpec, type Service, type ServiceSpec } from '../../../api/index.js';
@@ -17,10 +18,13 @@ export const SECRET_FILE = 'restic.env';
 /** The last word of the command of every release's jobs. */
 export const PROGRAM_NAME = 'swarmkit-backup';
 
-/** Managers set it in a job that the role deploy writes. Earlier ones would refuse that role a label that is new. */
+/**
+ * Names the user with the role deploy who has written a job. It is a variable, because earlier managers would refuse
+ * that role a label that they do not know.
+ */
 export const AUTHOR_VARIABLE = 'BACKUP_AUTHOR';
 
-/** With `last`, a backup by hand does not push out the good one of the same day. */
+/** The default retention policy. With `last`, a backup by hand does not push out the good one of the same day. */
 export const KEEP_DEFAULT = 'last=10,daily=7,weekly=4,monthly=6';
 
 export const KEEP_RULE = `write counts for last, hourly, daily, weekly, monthly or yearly, such as ${KEEP_DEFAULT}`;
@@ -31,13 +35,13 @@ const PAUSE_MS = { min: 1, max: 5 * 60_000 };
 
 export const PAUSE_RULE = 'write the maximum pause, such as 500ms or 10s and at most 5m, or off';
 
-/** A run that hangs must not block those of the next days. */
+/** The time limit of a run, so that one that hangs does not block those of the next days. */
 const DEADLINE = '12h';
 
 /** A failed run tries once more, after a pause that outlasts a short outage of the network. */
 export const RETRY = { attempts: 1, delaySeconds: 10 };
 
-/** Seconds between the jobs of one project, when each finds that the repository has yet to be created. */
+/** The delay between the first runs of the jobs of one project, so that only one of them creates the repository. */
 export const TURN_SECONDS = 20;
 
 /** What a job stores in its variables. Released jobs have them too, so their names never change. */
@@ -46,7 +50,7 @@ export interface RunSettings extends Series {
   /** From {@link keepFlags}. */
   readonly keep: string;
   readonly allowsChanges: boolean;
-  /** For volumes that are one directory to their user, of which any part may be empty. */
+  /** Whether an empty volume is no error. That is so for an image's volume and for the labelled one above it. */
   readonly allowsEmpty?: boolean;
   /** From {@link pauseMsIn}. Undefined for the default. */
   readonly pauseMs?: number | undefined;
@@ -70,10 +74,12 @@ export function keepFlags(text: string): string | undefined {
   return isRight ? rules.map((rule) => `--keep-${rule}`).join(' ') : undefined;
 }
 
-/** 0 for no pause; undefined if the text is wrong. YAML may have turned `off` into `false`. */
+/** Reads the pause label: 0 for no pause, and undefined if it is wrong. YAML may have turned `off` into `false`. */
 export function pauseMsIn(text: string): number | undefined {
   const ms = /^(off|false|no|none|never|0)$/i.test(text.trim()) ? 0 : readDurationMs(text.trim());
-  return ms === 0 || (ms !== undefined && ms >= PAUSE_MS.min && ms <= PAUSE_MS.max) ? Math.round(ms) : undefined;
+  if (ms === undefined) return undefined;
+  const isAllowed = ms === 0 || (ms >= PAUSE_MS.min && ms <= PAUSE_MS.max);
+  return isAllowed ? Math.round(ms) : undefined;
 }
 
 export function jobLabels({ volume, schedule }: JobSettings): Record<string, string> {
@@ -98,7 +104,7 @@ export function jobEnvironment(settings: RunSettings): Record<string, string> {
   };
 }
 
-/** Undefined for a job that somebody else has written, or whose variables somebody has spoilt. */
+/** Reads the settings from a job. Undefined if it does not run our script, or if its variables are invalid. */
 export function settingsOf({ spec }: Pick<Service, 'spec'>): RunSettings | undefined {
   const container = containerOfSpec(spec?.task);
   const volume = spec?.annotations?.labels[BACKUP_OF_LABEL];
@@ -107,11 +113,13 @@ export function settingsOf({ spec }: Pick<Service, 'spec'>): RunSettings | undef
   const series = seriesIn(container.env);
   const keep = keepFlags(valueOf('KEEP').replaceAll('--keep-', ''));
   if (series === undefined || keep === undefined) return undefined;
-  const [dump, load] = ['DUMP', 'LOAD'].map((name) => unescape(valueOf(name)) || undefined);
+  const dump = unescape(valueOf('DUMP')) || undefined;
+  const load = unescape(valueOf('LOAD')) || undefined;
   const turn = Number.parseInt(valueOf('TURN'), 10) / TURN_SECONDS || 0;
   const pauseMs = pauseMsIn(valueOf('PAUSE'));
   const test = valueOf('TEST') || undefined;
-  const [allowsChanges, allowsEmpty] = [valueOf('CHANGING') === 'allow', valueOf('EMPTY') === 'allow'];
+  const allowsChanges = valueOf('CHANGING') === 'allow';
+  const allowsEmpty = valueOf('EMPTY') === 'allow';
   return { ...series, volume, keep, allowsChanges, allowsEmpty, pauseMs, turn, test, dump, load };
 }
 
@@ -125,17 +133,21 @@ export function runsBackup({ command, args }: ContainerSpec): boolean {
   return command.at(-1) === PROGRAM_NAME && args.join() === 'backup';
 }
 
-/** Undefined for a job that somebody else has written. */
-export function seriesIn(environment: readonly string[]): Series | undefined {
-  const [host, path] = ['BACKUP_HOST', 'BACKUP_PATH'].map((name) => variableIn(environment, name));
+/** Reads the series from a job's variables. Undefined if it has none. */
+export function seriesIn(entries: readonly string[]): Series | undefined {
+  const host = variableIn(entries, 'BACKUP_HOST');
+  const path = variableIn(entries, 'BACKUP_PATH');
   return host === undefined || path === undefined ? undefined : { host, path };
 }
 
+/** The value of a variable in a list of NAME=value. The last entry counts. */
 export function variableIn(environment: readonly string[], name: string): string | undefined {
   return environment.findLast((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1);
 }
 
-/** Volumes may have dots and closing dashes in their names, and services may not. */
+/**
+ * The name of a job for a volume, such as `uploads-backup`. Unlike volumes, services may have no dots in their names.
+ */
 export function serviceNameFor(volume: string, purpose: string): string {
   return `${volume.replaceAll('.', '-').replace(/^[-_]+/, '')}-${purpose}`;
 }

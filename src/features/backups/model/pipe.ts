@@ -1,3 +1,6 @@
+// A task with restic can reach no other container. Its `BackupPipe` asks its node to do that for it: to pause the
+// volume's containers, to run a dump in the database's, or to start a scratch server. This file has the names on which
+// the leader, the node and the scripts agree.
 import {
   BackupPipeSchema,
   containerOfSpec,
@@ -9,10 +12,10 @@ import {
 import { variableIn } from './job-settings.js';
 import { BACKUP_PIPE_LABEL } from './labels.js';
 
-/** A variable holds the order, because it has those of the database, and lesser roles see labels. */
-export const ORDER_VARIABLE = 'BACKUP_PIPE';
+/** Holds the encoded pipe. It is no label, because it has the database's variables, and lesser roles see labels. */
+export const PIPE_VARIABLE = 'BACKUP_PIPE';
 
-/** The node sets it for the script, if it will serve the order. */
+/** The node sets it for the script, if it will serve the pipe. */
 export const SERVED_VARIABLE = 'BACKUP_SERVED';
 
 /** The node sets it, if it will pause the volume's containers when the script asks. */
@@ -41,37 +44,38 @@ export function notesIn(output: string): readonly string[] {
   return output.match(/^(note|warning): .*/gm) ?? [];
 }
 
-/** What the container of a task with restic needs, so that its node serves the order. */
-export function pipeParts(order: BackupPipe): { labels: Record<string, string>; env: Record<string, string> } {
+/** The label and the variable that make a task's node serve the pipe. */
+export function pipeParts(pipe: BackupPipe): { labels: Record<string, string>; env: Record<string, string> } {
   return {
-    labels: { [BACKUP_PIPE_LABEL]: order.server.case === 'scratch' ? 'load' : 'dump' },
-    env: { [ORDER_VARIABLE]: Buffer.from(toBinary(BackupPipeSchema, order)).toString('base64') },
+    labels: { [BACKUP_PIPE_LABEL]: pipe.server.case === 'scratch' ? 'load' : 'dump' },
+    env: { [PIPE_VARIABLE]: Buffer.from(toBinary(BackupPipeSchema, pipe)).toString('base64') },
   };
 }
 
-/** Undefined without the label, because the role deploy may set any variable. */
+/** The pipe of a task. It counts only with the label, because the role deploy may set any variable. */
 export function pipeIn(spec: TaskSpec | undefined): BackupPipe | undefined {
   const container = containerOfSpec(spec);
   if (container?.labels[BACKUP_PIPE_LABEL] === undefined) return undefined;
   try {
-    return fromBinary(BackupPipeSchema, Buffer.from(variableIn(container.env, ORDER_VARIABLE) ?? '', 'base64'));
+    return fromBinary(BackupPipeSchema, Buffer.from(variableIn(container.env, PIPE_VARIABLE) ?? '', 'base64'));
   } catch {
     // The dispatcher reads it too, and an admin may have written anything.
     return undefined;
   }
 }
 
-/** The server that the node starts for a load. */
+/** The scratch server in a task's pipe, if it has one. */
 export function scratchIn(spec: TaskSpec | undefined): TaskSpec | undefined {
   const server = pipeIn(spec)?.server;
   return server?.case === 'scratch' ? server.value : undefined;
 }
 
+/** The task with another scratch server in its pipe. */
 export function withScratch(spec: TaskSpec | undefined, value: TaskSpec): TaskSpec | undefined {
-  const order = pipeIn(spec);
-  if (order === undefined || spec?.runtime.case !== 'container') return spec;
-  const { env } = pipeParts({ ...order, server: { case: 'scratch', value } });
-  const others = spec.runtime.value.env.filter((entry) => !entry.startsWith(`${ORDER_VARIABLE}=`));
-  const container = { ...spec.runtime.value, env: [...others, `${ORDER_VARIABLE}=${env[ORDER_VARIABLE]}`] };
+  const pipe = pipeIn(spec);
+  if (pipe === undefined || spec?.runtime.case !== 'container') return spec;
+  const { env } = pipeParts({ ...pipe, server: { case: 'scratch', value } });
+  const others = spec.runtime.value.env.filter((entry) => !entry.startsWith(`${PIPE_VARIABLE}=`));
+  const container = { ...spec.runtime.value, env: [...others, `${PIPE_VARIABLE}=${env[PIPE_VARIABLE]}`] };
   return { ...spec, runtime: { case: 'container', value: container } };
 }

@@ -1,3 +1,4 @@
+// Who runs `restic prune`, which frees the space of expired snapshots: the leader once a day, or a run of the job.
 import { containerOfSpec, type Service, type TaskSpec } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { resticActionOf } from './background-jobs.js';
@@ -5,14 +6,14 @@ import { backupsBy } from './backup-records.js';
 import { variableIn } from './job-settings.js';
 import { hasOwnRepository, ownRepository } from './swarm-repository.js';
 
-/** Only the leader sets it, for one run. So a stored job that an earlier leader runs still prunes. */
+/** Tells a run not to prune. Only the leader sets it, so a stored job that an earlier leader runs still prunes. */
 export const NO_PRUNE_VARIABLE = 'BACKUP_NO_PRUNE';
 
 const DAY_MS = 86_400_000;
 
 /**
- * Whether the job's secrets alone say which repository it uses. With a mount, such as a node's own disk, or with
- * settings of its own, equal secrets can lead to different repositories.
+ * Whether the leader prunes the job's repository. It does if the job's secrets alone say which repository that is. With
+ * a mount, such as a node's own disk, or with variables of restic, equal secrets can lead to different repositories.
  */
 export function isPrunedByLeader(job: Service): boolean {
   if (!hasOwnRepository(job.spec)) return true;
@@ -20,7 +21,7 @@ export function isPrunedByLeader(job: Service): boolean {
   return mounts.length + configs.length === 0 && !env.some((entry) => /^(RESTIC|RCLONE)_/.test(entry));
 }
 
-/** A repository that the leader does not prune is pruned by the first successful run of each day. */
+/** Whether the job's next run prunes. If the leader does not, the first successful run of each day does. */
 export function runPrunes(tx: ReadTransaction, job: Service, nowMs: number): boolean {
   if (isPrunedByLeader(job)) return false;
   const lastMs = backupsBy(tx, job).succeeded?.startedMs ?? 0;

@@ -1,3 +1,4 @@
+// Explains a failed task of the backup script, from its exit code and its log.
 import { LogStream, taskState, TaskState, type Logs, type Task } from '../../../api/index.js';
 import { argv, commandLine, errorText, oneLine } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
@@ -24,7 +25,7 @@ export async function failureOf(
   return { reason: known === undefined ? whyNotComplete(task) : `${known.why}: ${known.remedy}`, lines };
 }
 
-/** The program checks everything else before it fills a volume. */
+/** Whether a failed restore task may have left files in its volume. The script makes its other checks first. */
 export function mayHaveWritten(task: Task): boolean {
   if (task.nodeId === '' || taskState(task) === TaskState.REJECTED) return false;
   const failure = backupFailureOf(task);

@@ -1,3 +1,4 @@
+// The recovery file, with which a lost swarm is restored: a restic.env with three more lines.
 import type { SetRepositoryResponse } from '../../../api/index.js';
 import { decodeText, invalid } from '../../../base/index.js';
 
@@ -17,13 +18,13 @@ export interface RecoveryFile {
   readonly backupKey: string;
 }
 
-/** It is a restic.env with three more lines, so people can correct the storage's keys in it. */
+/** The text of a recovery file. It stays a valid restic.env, so that people can correct the storage's keys in it. */
 export function recoveryText(keys: string, { clusterId, image, backupKey }: SetRepositoryResponse): string {
   const own = [`SWARMKIT_CLUSTER=${clusterId}`, `SWARMKIT_IMAGE=${image}`, `SWARMKIT_KEY=${backupKey}`];
   return `${[HEAD, onlyKeys(keys), ...own].join('\n')}\n`;
 }
 
-/** Without the key of the state, which workers and other swarms in the repository must not get. */
+/** The restic.env in a recovery file. It lacks the key of the state, which workers and other swarms must not get. */
 export function onlyKeys(text: string): string {
   const lines = text.split('\n').filter((line) => !OWN_LINE.test(line));
   return lines.join('\n').trimEnd();

@@ -1,3 +1,4 @@
+// Builds every task that runs scripts/volume.sh: its arguments, variables, mounts and pipe.
 import {
   BackupPipeSchema,
   containerOfSpec,
@@ -28,22 +29,27 @@ export interface Repository {
   readonly task: TaskSpec;
 }
 
-/** From `entryOf`: the service that dumps and loads a volume, and whether the job may run commands there. */
-export interface Entry {
+/** The service that dumps and loads a volume, and whether a job may run commands there. */
+export interface ServerAccess {
   readonly server?: DatabaseServer | undefined;
-  /** As in the order for the node. */
+  /** The versions of the service's spec in whose tasks the job may run commands. Absent: all. */
   readonly specVersions?: readonly bigint[];
+  /** Why the job may not. */
   readonly refusal?: string;
 }
 
-export interface Backup extends Entry {
+/** Stores the volume in the repository. */
+export interface Backup extends ServerAccess {
   readonly kind: 'backup';
   readonly settings: RunSettings;
   /** Default: true. */
   readonly prunes?: boolean;
   /** Has the volume's driver and options. */
   readonly mount: Mount;
-  /** It and the server are absent in a stored job, whose task only an earlier leader runs as it is. */
+  /**
+   * The swarm's id in its lineage. It and the server are absent in a stored job, which only an earlier leader runs
+   * unchanged.
+   */
   readonly swarm?: string | undefined;
   /** Whether only containers of one node can write to the volume. */
   readonly isLocal?: boolean;
@@ -54,8 +60,8 @@ export interface Backup extends Entry {
   readonly leftOut?: readonly string[];
 }
 
-/** Ends with 0 only when the volume is whole, and no server runs on it. */
-export interface Fill extends Entry {
+/** Fills a volume from a snapshot. The task ends with 0 only when the volume is complete, and no server runs on it. */
+export interface Fill extends ServerAccess {
   readonly kind: 'fill';
   readonly isAutomatic?: boolean;
   readonly snapshot: Snapshot;
@@ -67,7 +73,7 @@ export interface Fill extends Entry {
   readonly isReset?: boolean;
 }
 
-/** Starts the service on volumes that are filled, and stops it again. */
+/** The trial start: runs a scratch server on filled volumes, checks it, and stops it. */
 export interface Start {
   readonly kind: 'start';
   readonly isAutomatic: boolean;
@@ -85,11 +91,12 @@ export type ResticAction =
   | { readonly kind: 'snapshots' | 'prune' | 'unlock' }
   | { readonly kind: 'check'; readonly share: string };
 
+/** What an action adds to the repository's task. */
 interface Parts {
   readonly args: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   readonly mount?: Mount;
-  readonly order?: BackupPipe | undefined;
+  readonly pipe?: BackupPipe | undefined;
 }
 
 /**
@@ -97,22 +104,23 @@ interface Parts {
  * @throws SwarmError FailedPrecondition if a snapshot does not fit the database that would get it.
  */
 export function resticTask({ task }: Repository, action: ResticAction): TaskSpec {
-  const { args, env, mount, order } = partsOf(action);
-  const { env: own = [], mounts = [], labels = {}, secrets = [], configs = [] } = containerOfSpec(task) ?? {};
-  const pipe = order && pipeParts(order);
-  const scratch = order?.server.case === 'scratch' ? containerOfSpec(order.server.value) : undefined;
-  const ours = Object.entries({ ...env, ...switchesOf(action), ...pipe?.env }).map((entry) => entry.join('='));
+  const { args, env, mount, pipe } = partsOf(action);
+  const { env: repositoryEnv = [], mounts = [], labels = {}, secrets = [], configs = [] } = containerOfSpec(task) ?? {};
+  const forNode = pipe && pipeParts(pipe);
+  const scratch = pipe?.server.case === 'scratch' ? containerOfSpec(pipe.server.value) : undefined;
+  const addedEnv = Object.entries({ ...env, ...switchesOf(action), ...forNode?.env }).map((entry) => entry.join('='));
   return withContainer(task, {
     command: ENTRYPOINT,
     args: [...args],
-    labels: { ...labels, ...pipe?.labels },
-    env: [...own.filter((entry) => !entry.startsWith('BACKUP_')), ...ours],
+    labels: { ...labels, ...forNode?.labels },
+    env: [...repositoryEnv.filter((entry) => !entry.startsWith('BACKUP_')), ...addedEnv],
     mounts: mount === undefined ? mounts : [...mounts, mount],
-    secrets: [...secrets, ...(scratch?.secrets.map(carried) ?? [])],
-    configs: [...configs, ...(scratch?.configs.map(carried) ?? [])],
+    secrets: [...secrets, ...(scratch?.secrets.map(asScratchFile) ?? [])],
+    configs: [...configs, ...(scratch?.configs.map(asScratchFile) ?? [])],
   });
 }
 
+/** The task with some fields of its container replaced. */
 export function withContainer(task: TaskSpec, change: Partial<ContainerSpec>): TaskSpec {
   const container = containerOfSpec(task);
   return container === undefined
@@ -120,6 +128,7 @@ export function withContainer(task: TaskSpec, change: Partial<ContainerSpec>): T
     : { ...task, runtime: { case: 'container', value: { ...container, ...change } } };
 }
 
+/** The variables that only the leader sets, for a single run. */
 function switchesOf(action: ResticAction): Parts['env'] {
   if (action.kind === 'backup' && action.prunes === false) return { [NO_PRUNE_VARIABLE]: 'yes' };
   return 'isAutomatic' in action && action.isAutomatic ? { [AUTOMATIC_VARIABLE]: 'yes' } : {};
@@ -165,15 +174,17 @@ function backupParts(backup: Backup): Parts {
     // Nodes would take double braces for a template.
     ...(kind && refused && { BACKUP_REFUSAL: refused.replace(/\{+/g, '{') }),
   };
-  if (refused !== undefined || (script === undefined && obstacle !== undefined)) return { ...stored, env };
+  const needsNoNode = script === undefined && obstacle !== undefined;
+  if (refused !== undefined || needsNoNode) return { ...stored, env };
   const target = { case: 'serviceId', value: server?.service.id ?? '' } as const;
-  const order = create(BackupPipeSchema, {
+  const pipe = create(BackupPipeSchema, {
     ...(script !== undefined && { server: target, script, specVersions: [...specVersions] }),
     ...(obstacle === undefined && { pause: { volume, path, limitMs, partners: [...partners] } }),
   });
-  return { ...stored, env, order };
+  return { ...stored, env, pipe };
 }
 
+/** Why the volume's containers may not be paused. Undefined if they may. */
 function pauseObstacle({ settings, isLocal, refusal: refused }: Backup): string | undefined {
   if (settings.pauseMs === 0) return `the volume's label ${BACKUP_PAUSE_LABEL} allows no pause`;
   if (isLocal !== true) return 'the volume is not local, so a pause would not stop writers on other machines';
@@ -188,13 +199,13 @@ function fillParts(fill: Fill): Parts {
   return {
     args: changesId ? [...args, changesId] : args,
     mount: { ...fill.mount, target: RESTORE_ROOT + path, readonly: false },
-    order: kind === 'files' ? undefined : loadOrder(fill),
+    pipe: kind === 'files' ? undefined : loadPipe(fill),
   };
 }
 
 function startParts({ mount, server, isQueried }: Start): Parts {
   const program = isQueried ? server.program : undefined;
-  const order = create(BackupPipeSchema, {
+  const pipe = create(BackupPipeSchema, {
     server: {
       case: 'scratch',
       value: program ? scratchServer(server, mount, 'filled') : scratchProgram(server, mount),
@@ -203,10 +214,11 @@ function startParts({ mount, server, isQueried }: Start): Parts {
     readyScript: program ? scriptOf(program, 'is_started', settingsIn(server)) : '',
     serviceName: nameOf(server.service),
   });
-  return { args: ['start'], mount: { ...mount, target: RESTORE_ROOT, readonly: true }, order };
+  return { args: ['start'], mount: { ...mount, target: RESTORE_ROOT, readonly: true }, pipe };
 }
 
-function loadOrder({ snapshot, mount, server, load, refusal: refused }: Fill): BackupPipe {
+/** The pipe that loads a dump into a scratch server. Throws if the service cannot load this dump. */
+function loadPipe({ snapshot, mount, server, load, refusal: refused }: Fill): BackupPipe {
   const wanted = DUMP_PROGRAMS.find(({ kind }) => kind === snapshot.kind);
   const fact = `snapshot ${shortId(snapshot)} is a dump ${wanted ? `of ${wanted.database?.name}` : "by a command of the volume's"}`;
   if (server === undefined) {
@@ -237,8 +249,8 @@ function settingsIn({ service }: DatabaseServer): readonly string[] {
   return serverSettings(containerOfSpec(service.spec?.task));
 }
 
-/** A node gets only the secrets and configs that its tasks refer to. */
-function carried<T extends SecretReference | ConfigReference>(reference: T, at: number): T {
+/** A secret or config of the scratch server, as one of restic's task. A node gets only those of its tasks. */
+function asScratchFile<T extends SecretReference | ConfigReference>(reference: T, at: number): T {
   const { target, $typeName } = reference;
   const name = `${SCRATCH_FILES}${$typeName}.${at}`;
   return target.case === 'file' ? { ...reference, target: { ...target, value: { ...target.value, name } } } : reference;

@@ -1,3 +1,4 @@
+// Chooses between the two snapshots of a database's backup: its files, and its dump.
 import { createHash } from 'node:crypto';
 
 import { containerOfSpec, RestoreMethod, type Node, type TaskSpec } from '../../../api/index.js';
@@ -10,15 +11,16 @@ const ACCOUNT_VARIABLE = /^(POSTGRES|MYSQL|MARIADB|MONGO)\w*_(USER|PASSWORD)/;
 const FINGERPRINT_DIGITS = 12;
 
 /**
- * What must stay the same for a database to work on its earlier files: its version, processor, user, directory and
- * accounts. Empty if that cannot be told, and for Redis, whose files may be an hour behind its keys.
+ * A hash of what must stay the same for a database to work on its earlier files: its version, processor, user,
+ * directory and accounts. Empty if that cannot be told, and for Redis, whose files may be an hour behind its keys.
  */
 export function fingerprintOf(server: DatabaseServer, spec: TaskSpec | undefined, node: Node | undefined): string {
   const container = containerOfSpec(spec);
   if (container === undefined || server.program === undefined || server.program.kind === 'redis') return '';
   const [name = '', digest] = container.image.split('@');
   // A tag such as `latest` or `alpine3.22` leads to another major version one day.
-  const version = /:(v|pg)?\d[^/]*$|:[\da-f]{12,}$/.test(name) ? name : digest;
+  const hasVersionTag = /:(v|pg)?\d[^/]*$|:[\da-f]{12,}$/.test(name);
+  const version = hasVersionTag ? name : digest;
   if (version === undefined) return '';
   const accounts = container.env.filter((entry) => ACCOUNT_VARIABLE.test(entry)).sort();
   const secretIds = container.secrets
@@ -30,6 +32,7 @@ export function fingerprintOf(server: DatabaseServer, spec: TaskSpec | undefined
   return createHash('sha256').update(text).digest('hex').slice(0, FINGERPRINT_DIGITS);
 }
 
+/** What is known about the service that would get the restored volume. */
 export interface RestoreTarget {
   /** Whether the volume's service is a database that has a built-in dump. */
   readonly isDatabase: boolean;
@@ -62,12 +65,14 @@ export function chooseForRestore(
 function withBestMethod(chosen: ChosenSnapshot, target: RestoreTarget): ChosenSnapshot {
   const { snapshot, alternative, isForeign } = chosen;
   if (alternative === undefined) return chosen;
-  const [files, dump] = snapshot.kind === 'files' ? [snapshot, alternative] : [alternative, snapshot];
-  const needsNoFit = !target.hasServer || (dump.kind === 'custom' && !target.isDatabase);
-  const takesFiles = needsNoFit || (!isForeign && fits(files, target.fingerprint));
+  const files = snapshot.kind === 'files' ? snapshot : alternative;
+  const dump = snapshot.kind === 'files' ? alternative : snapshot;
+  const alwaysTakesFiles = !target.hasServer || (dump.kind === 'custom' && !target.isDatabase);
+  const takesFiles = alwaysTakesFiles || (!isForeign && fits(files, target.fingerprint));
   return { ...chosen, snapshot: takesFiles ? files : dump, alternative: takesFiles ? dump : files };
 }
 
+/** Whether the files are known to work under a database with this fingerprint. */
 export function fits(files: Pick<Snapshot, 'fingerprint'>, fingerprint: string): boolean {
   return fingerprint !== '' && files.fingerprint === fingerprint;
 }

@@ -1,3 +1,5 @@
+// What a scratch server gets in the place of each mount of its service. It may read settings, and may write to nothing
+// that is in use.
 import {
   containerOfSpec,
   create,
@@ -11,18 +13,19 @@ import { COPY_LABEL, volumeStorage } from '../../data/model/index.js';
 import { isPartTarget, volumeOfPart } from '../../data/model/sent-files.js';
 import { volumeOf, type VolumeUser } from './service-volumes.js';
 
-/** The images of databases run what lies here when their volume is empty. A dump has the results already. */
+/** Where the images of databases look for scripts to run on an empty volume. A dump has their results already. */
 export const INIT_DIRECTORY = '/docker-entrypoint-initdb.d';
 
 /** Mounts that hold settings, although they are often not marked as read-only. */
 const SETTINGS = /^(\/usr\/local)?\/etc\/|\.(conf|cnf|ya?ml|acl|pem|crt|key|sh)$/;
 
-/** These probably do too. But a server may have to write there, so it gets only copies of them. */
+/** Mounts that probably hold settings. A server may have to write there, so it gets only copies of them. */
 const LIKELY_SETTINGS = /\/(conf|conf\.d|config|secrets|certs|ssl|tls|keys)(\/|$)|(key-?file|\.(ini|toml|json|env))$/i;
 
-/** Through a socket in one of these, a load could reach the server that is in use. */
+/** Mounts that may hold a socket, through which a load could reach the server that is in use. */
 const SOCKETS = /^(\/var)?\/(run|tmp)(\/(?!secrets)|$)|\.sock$/;
 
+/** Files that every node has, so that a backup need not. */
 const ON_EVERY_NODE = /^\/etc\/(localtime|timezone|passwd|group)$/;
 
 /** A service whose program is started on a restored copy of one of its volumes. */
@@ -54,7 +57,10 @@ export function boundSettings(origin: ScratchOrigin): readonly string[] {
     .map(({ source }) => source);
 }
 
-/** The server can write only to restored volumes, to copies, and to volumes that go with its container. */
+/**
+ * The mounts of a scratch server. It can write only to restored volumes, to copies, and to anonymous volumes.
+ * @param restored gives a mount the scratch volume of that name, or else the one for `origin.volume`.
+ */
 export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount, source?: string) => Mount): Mount[] {
   return mountsOf(origin).map((mount) => {
     const { type, target, readonly, volumeOptions } = mount;
@@ -74,12 +80,15 @@ export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount, so
   });
 }
 
-/** Any program could use a socket or a device in a directory of the node, although that is mounted read-only. */
+/** Whether a bind mount may hold a socket or a device of the node, which work even through a read-only mount. */
 export function mayReachNode({ type, source, target }: Mount): boolean {
   return type === Mount_Type.BIND && (!SETTINGS.test(target) || /^(\/var)?\/(run|dev|proc|sys|$)|\.sock$/.test(source));
 }
 
-/** The files that a deployment has sent go to the copy of their volume, and nowhere if the server lacks that volume. */
+/**
+ * The secrets of a scratch server. Those that carry a project's files go to the copy of their volume, and are left out
+ * if the server lacks that volume.
+ */
 export function scratchSecrets(
   container: ContainerSpec,
   { copies }: ScratchOrigin,
@@ -108,6 +117,7 @@ function isSettings(mount: Mount): boolean {
   return isReadable(mount) || (LIKELY_SETTINGS.test(mount.target) && !SOCKETS.test(mount.target));
 }
 
+/** Whether the scratch server may get the service's own mount, read-only. */
 function isReadable({ type, target, readonly }: Mount): boolean {
   return type !== Mount_Type.CLUSTER && (readonly || SETTINGS.test(target)) && !SOCKETS.test(target);
 }

@@ -1,3 +1,5 @@
+// Whose snapshots are whose. A series is those of one volume of one stack, and the lineage names the swarms whose
+// snapshots count as this one's.
 import {
   create,
   ExtensionSchema,

@@ -1,3 +1,4 @@
+// Reads a database's port, password and settings file from its command, without running any of it.
 import type { ContainerSpec } from '../../../api/index.js';
 
 /**
@@ -6,6 +7,7 @@ import type { ContainerSpec } from '../../../api/index.js';
  */
 type Step = readonly ['text' | 'variable' | 'default' | 'read', string];
 
+/** One word of the command, after the shell would have expanded it. */
 type Word = readonly Step[];
 
 const SUBSTITUTION = /\$\([^)]*\)|`[^`]*`|\$\{[^}]*\}/.source;
@@ -14,12 +16,15 @@ const WORD = new RegExp(String.raw`(?:${QUOTED}|${SUBSTITUTION}|\\.|[^\s;&|<>()'
 const PIECE = new RegExp(String.raw`${QUOTED}|${SUBSTITUTION}|\$\w+|\\?.`, 'gs');
 const QUOTED_PIECE = new RegExp(String.raw`${SUBSTITUTION}|\$\w+|\\[$\`"\\]|.`, 'gs');
 
-/** The leader parses what any user has written, so the work needs a limit. A script starts its server last. */
+/**
+ * How much of the end of a script is parsed. The leader parses what any user has written, and a script starts its
+ * server last.
+ */
 const SCRIPT_CHARACTERS_MAX = 8_192;
 
 /**
- * The port, the password, the replica set and the settings file in the command of a server, as arguments for its dump program. If the
- * command is a shell script, they may come from variables and files. Nothing of that script is ever run.
+ * The port, the password, the replica set and the settings file in the command of a server, as arguments for its dump
+ * program. If the command is a shell script, they may come from variables and files, which the dump program then reads.
  */
 export function serverSettings({ command = [], args = [] }: Partial<ContainerSpec> = {}): readonly string[] {
   const given = [...command, ...args];
@@ -45,6 +50,7 @@ function wordsIn(script: string): readonly Word[] {
   return words.map((word) => stepsIn(word, PIECE));
 }
 
+/** Splits a shell word into steps, and joins texts that follow each other. */
 function stepsIn(text: string, pieces: RegExp): Word {
   const steps: Step[] = [];
   for (const step of (text.match(pieces) ?? []).flatMap(stepsOfPiece)) {
@@ -74,6 +80,7 @@ function flagApart(word: Word): readonly Word[] {
   return flag === undefined ? [word] : [[['text', flag]], [['text', value], ...word.slice(1)]];
 }
 
+/** The text with which a word ends. Empty if it ends with the content of a file. */
 function endOf(word: Word | undefined): string {
   const [kind, text = ''] = word?.at(-1) ?? [];
   return kind === 'read' ? '' : text;

@@ -1,3 +1,4 @@
+// The other volumes that a service writes to. Those with a backup job are partners, and share one pause.
 import { isJob, type Mount, type Service } from '../../../api/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
@@ -19,15 +20,16 @@ export interface VolumeUser {
   readonly volume: string;
 }
 
+/** Whether it is a long-running service, and no job or run. */
 export function keepsRunning(service: Service): boolean {
   return isDeclared(service) && !isJob(service) && service.spec?.annotations?.labels[CRON_LABEL] === undefined;
 }
 
-/** The name of a mount's volume for that replica. */
+/** The name of a mount's volume for that replica, with its templates expanded. */
 export function volumeOf({ source }: Mount, { service, volume }: VolumeUser): string | undefined {
   const pattern = volumePattern(source, service.id, service.spec?.annotations);
   if (slotOfVolume(pattern ?? source, volume) !== undefined) return volume;
-  const slots = volumePatterns(service).map((one) => slotOfVolume(one, volume));
+  const slots = volumePatterns(service).map((other) => slotOfVolume(other, volume));
   return pattern && volumeInSlot(pattern, slots.find((slot) => typeof slot === 'bigint') ?? 1n);
 }
 
@@ -36,15 +38,17 @@ export function otherVolumes(user: VolumeUser): readonly string[] {
   const task = user.service.spec?.task;
   const inMemory = sourcesWith(task, 'memory');
   const mounts = volumeMountsOf(task).filter(({ source, readonly }) => !readonly && !inMemory.includes(source));
-  return [...new Set(mounts.flatMap((mount) => volumeOf(mount, user) || []))].filter((one) => one !== user.volume);
+  return [...new Set(mounts.flatMap((mount) => volumeOf(mount, user) || []))].filter(
+    (volume) => volume !== user.volume,
+  );
 }
 
 /** The volumes that are backed up together with this one: those of its services, of their other services, and so on. */
 export function partnersOf(services: readonly Service[], volume: string): readonly string[] {
   const covered = new Set(services.filter((job) => settingsOf(job) !== undefined).map(backedUpBy));
   const found = new Set([volume]);
-  for (const one of found) {
-    for (const other of writtenWith(services, one)) if (covered.has(other)) found.add(other);
+  for (const known of found) {
+    for (const other of writtenWith(services, known)) if (covered.has(other)) found.add(other);
   }
   return [...found].slice(1).sort();
 }

@@ -1,3 +1,4 @@
+// Parses restic's list of snapshots, and chooses the one for a restore or an export.
 import { unescape } from 'node:querystring';
 
 import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
@@ -64,6 +65,7 @@ export interface Snapshot extends Series {
   readonly needs: string[];
 }
 
+/** Says which snapshot is wanted. */
 export interface SnapshotSelector {
   readonly volume: string;
   /** That of the volume's job, if it has one. */
@@ -108,7 +110,10 @@ export function originOf({ host, swarm }: Snapshot): string {
   return swarm === '' ? host : `${host}@${swarm.slice(0, ID_DIGITS)}`;
 }
 
-/** Oldest first. Snapshots of other programs have no tag for the volume, and are left out. */
+/**
+ * Reads the output of `restic snapshots --json`, oldest first. Snapshots of other programs have no tag for the volume,
+ * and are left out.
+ */
 export function parseSnapshots(log: string): readonly Snapshot[] {
   let printed: readonly ResticSnapshot[];
   try {
@@ -120,18 +125,18 @@ export function parseSnapshots(log: string): readonly Snapshot[] {
   const changes = new Map(
     printed
       .filter(({ tags }) => tags?.some((tag) => tag === TAGS.changes || tag === TAGS.pieces))
-      .map((one) => [tagValue(one, TAGS.run), one]),
+      .map((listed) => [tagValue(listed, TAGS.run), listed]),
   );
   return printed
-    .flatMap((one) => snapshotIn(one, changes.get(tagValue(one, TAGS.run))) ?? [])
+    .flatMap((listed) => snapshotIn(listed, changes.get(tagValue(listed, TAGS.run))) ?? [])
     .sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
 }
 
-/** Those of a volume in any swarm, also from before it was restored under another name, or its stack was renamed. */
+/** The snapshots of a volume in any swarm, also from before it or its stack got another name. */
 export function snapshotsOf(all: readonly Snapshot[], volume: string, ofJob: Series | undefined): readonly Snapshot[] {
-  const named = all.filter((one) => one.volume === volume || usualName(one) === volume);
+  const named = all.filter((snapshot) => snapshot.volume === volume || usualName(snapshot) === volume);
   const series = [...named, ...(ofJob === undefined ? [] : [ofJob])];
-  return all.filter((one) => series.some(({ host, path }) => one.host === host && one.path === path));
+  return all.filter((snapshot) => series.some(({ host, path }) => snapshot.host === host && snapshot.path === path));
 }
 
 /** Whether this swarm took it, or one from which it was restored. Earlier releases did not say, so theirs count too. */
@@ -139,7 +144,11 @@ export function isOfSwarm({ swarm }: Snapshot, lineage: Lineage): boolean {
   return swarm === '' || lineage.includes(swarm);
 }
 
-/** Takes a snapshot of another stack or swarm only if the request names it. */
+/**
+ * The selected snapshot, with the other one of the same backup. One of another stack or swarm is taken only if the
+ * selector names it.
+ * @throws SwarmError NotFound if there is none, and FailedPrecondition if the backup lacks the selected method.
+ */
 export function chooseSnapshot(all: readonly Snapshot[], selector: SnapshotSelector): ChosenSnapshot {
   const chosen = chooseBackup(all, selector);
   const { snapshot } = chosen;
@@ -165,12 +174,12 @@ function chooseBackup(all: readonly Snapshot[], selector: SnapshotSelector): Cho
   const id = selector.id === 'latest' ? undefined : selector.id;
   const related = snapshotsOf(all, volume, series);
   // The same volume may have been in a stack of another name. A name that only reads alike does not count.
-  const isOfStack = (one: Snapshot): boolean =>
-    series === undefined || one.host === series.host || one.volume === volume;
-  const own = related.filter((one) => isOfSwarm(one, lineage) && isOfStack(one));
+  const isOfStack = (snapshot: Snapshot): boolean =>
+    series === undefined || snapshot.host === series.host || snapshot.volume === volume;
+  const own = related.filter((snapshot) => isOfSwarm(snapshot, lineage) && isOfStack(snapshot));
   const see = `see ${commandLine(argv`swarmctl data snapshots ${volume}`)}`;
   if (id !== undefined) {
-    const [snapshot, ...others] = all.filter((one) => id !== '' && one.id.startsWith(id.toLowerCase()));
+    const [snapshot, ...others] = all.filter((candidate) => id !== '' && candidate.id.startsWith(id.toLowerCase()));
     if (snapshot !== undefined && others.length === 0 && isOfSameKey(snapshot, related, selector)) {
       return { snapshot, isForeign: !own.includes(snapshot), skipsUnfinished: false };
     }
@@ -183,19 +192,22 @@ function chooseBackup(all: readonly Snapshot[], selector: SnapshotSelector): Cho
   const rank = ({ swarm }: Snapshot): number => (from === undefined ? lineage.indexOf(swarm) : 0);
   const ranked = candidates.toSorted((a, b) => rank(a) - rank(b));
   const finished = ranked.filter(({ state }) => state !== 'unfinished');
-  const snapshot = finished.findLast((one) => hasMethod(one, selector)) ?? finished.at(-1);
+  const snapshot = finished.findLast((candidate) => hasMethod(candidate, selector)) ?? finished.at(-1);
   if (snapshot === undefined) {
     throw notFound(`volume ${volume} has only unfinished snapshots: ${see}, and name one with --snapshot`);
   }
   return { snapshot, isForeign: !own.includes(snapshot), skipsUnfinished: finished.at(-1) !== ranked.at(-1) };
 }
 
-/** @param foreign those of the same volume in other swarms. */
+/**
+ * The message for a volume without snapshots.
+ * @param foreign those of the same volume in other swarms.
+ */
 export function noSnapshots(volume: string, all: readonly Snapshot[], foreign: readonly Snapshot[] = []): string {
   if (foreign.length > 0) {
     return `this swarm has taken no snapshot of volume ${volume}: to take another swarm's, add ${fromFlags(foreign)}`;
   }
-  const others = [...new Set(all.map((one) => one.volume))].sort();
+  const others = [...new Set(all.map((snapshot) => snapshot.volume))].sort();
   const hint = others.length === 0 ? '' : `, only of ${others.join(', ')}`;
   return `the repository has no snapshot of volume ${volume}${hint}`;
 }
@@ -240,14 +252,15 @@ function snapshotIn(printed: ResticSnapshot, changesOfRun: ResticSnapshot | unde
 
 /** Whether the snapshot is of the requested volume, or of its counterpart in another stack. */
 export function isOfSameKey(
-  one: Snapshot,
+  snapshot: Snapshot,
   related: readonly Snapshot[],
   { volume, series }: SnapshotSelector,
 ): boolean {
-  if (series === undefined && volume.endsWith(usualName({ ...one, host: '' }))) return true;
-  return [series, ...related].some((known) => known?.path === one.path);
+  if (series === undefined && volume.endsWith(usualName({ ...snapshot, host: '' }))) return true;
+  return [series, ...related].some((known) => known?.path === snapshot.path);
 }
 
+/** The snapshots that `--from` names. Throws if there are none, or if they are of several swarms. */
 function takenBy(
   from: string,
   all: readonly Snapshot[],
@@ -255,33 +268,36 @@ function takenBy(
   selector: SnapshotSelector,
 ): Snapshot[] {
   const [stack, swarm] = from.split('@');
-  const possible = all.filter((one) => isOfSameKey(one, related, selector));
-  const named = possible.filter((one) => one.host === stack && one.swarm.startsWith(swarm ?? ''));
-  const newest = Map.groupBy(named, (one) => one.swarm);
-  newest.delete('');
-  if (named.length > 0 && newest.size <= 1) return named;
+  const possible = all.filter((snapshot) => isOfSameKey(snapshot, related, selector));
+  const named = possible.filter((snapshot) => snapshot.host === stack && snapshot.swarm.startsWith(swarm ?? ''));
+  const swarms = new Set(named.map((snapshot) => snapshot.swarm));
+  swarms.delete('');
+  if (named.length > 0 && swarms.size <= 1) return named;
   if (possible.length === 0) throw notFound(noSnapshots(selector.volume, all));
   const problem = named.length === 0 ? 'it has no snapshot' : 'several swarms have snapshots';
   // Somebody who has swapped the two stacks must not be led to overwrite the volume with its own backup.
   const choices = named[0]
     ? named
-    : possible.filter((one) => !related.includes(one) || !isOfSwarm(one, selector.lineage));
+    : possible.filter((snapshot) => !related.includes(snapshot) || !isOfSwarm(snapshot, selector.lineage));
   const remedy =
     choices.length === 0
       ? 'name the stack that has the data with --from, and the one that gets them with --stack'
-      : `write ${fromFlags(choices, (one) => originAmong(one, possible, selector.lineage))}`;
+      : `write ${fromFlags(choices, (snapshot) => originAmong(snapshot, possible, selector.lineage))}`;
   throw notFound(`--from ${from}: ${problem} for volume ${selector.volume}: ${remedy}`);
 }
 
-/** A stack of this swarm needs no id, unless another swarm has a stack of that name. */
-function originAmong(one: Snapshot, all: readonly Snapshot[], lineage: Lineage): string {
-  const hasNamesake = all.some(({ host, swarm }) => host === one.host && swarm !== '' && swarm !== one.swarm);
-  return isOfSwarm(one, lineage) && !hasNamesake ? one.host : originOf(one);
+/**
+ * The shortest value of `--from` for a snapshot. A stack of this swarm needs no id, unless another swarm has a stack of
+ * that name.
+ */
+function originAmong(snapshot: Snapshot, all: readonly Snapshot[], lineage: Lineage): string {
+  const hasNamesake = all.some(({ host, swarm }) => host === snapshot.host && swarm !== '' && swarm !== snapshot.swarm);
+  return isOfSwarm(snapshot, lineage) && !hasNamesake ? snapshot.host : originOf(snapshot);
 }
 
-/** Each origin with the time of its last snapshot, by which people tell them apart. */
+/** The possible `--from` flags, each with the time of its last snapshot, by which people tell them apart. */
 function fromFlags(snapshots: readonly Snapshot[], nameOf = originOf): string {
-  const lasts = new Map(snapshots.map((one) => [nameOf(one), one.time.slice(0, 16).replace('T', ' ')]));
+  const lasts = new Map(snapshots.map((snapshot) => [nameOf(snapshot), snapshot.time.slice(0, 16).replace('T', ' ')]));
   return [...lasts].map(([origin, time]) => `--from ${origin} (last at ${time} UTC)`).join(' or ');
 }
 

@@ -1,3 +1,4 @@
+// Decides which killed tasks may have left a lock in the repository, and builds the task that removes it.
 import {
   containerOfSpec,
   taskState,
@@ -17,10 +18,10 @@ import { SCRATCH_FILES } from './pipe.js';
 import { resticTask, withContainer } from './restic-task.js';
 import { RESTORE_ROOT } from './script.js';
 
-/** What the backup program does under a lock. */
+/** The actions of the backup script that lock the repository. */
 const LOCKING_ACTIONS = ['backup', 'restore', 'reset', 'load', 'check', 'prune'];
 
-/** A container has been killed, or its machine has gone down. After SIGTERM, restic removes its lock itself. */
+/** The exit codes after a kill or a power cut. After SIGTERM, restic removes its lock itself. */
 const KILLED_EXIT_CODES = [137, 255];
 
 /** By default, the host name of a container is this much of its id. Source: Docker Engine. */

@@ -1,3 +1,4 @@
+// The swarm's own repository, and which repository a backup job uses.
 import {
   containerOfSpec,
   create,
@@ -26,10 +27,10 @@ export const SWARM_KEYS_PREFIX = 'com.swarmkit.backup/keys-';
 /** The internal secrets that the leader's jobs get: the keys of the repository, and those of a DNS provider. */
 const KEY_PREFIXES = [SWARM_KEYS_PREFIX, LEGO_SCRIPT_PREFIX];
 
-/** How the name of the job begins in which the leader stores the swarm's state. */
+/** The beginning of the name of a session's job, in which the leader stores the swarm's state. */
 export const SESSION_NAME = 'swarmkit-backup';
 
-/** A volume that was mounted elsewhere could replace restic, and so get the keys. */
+/** Where a job with the swarm's keys may mount its volume. Elsewhere that could replace restic, and get the keys. */
 const SERIES_PATH = /^\/data\/\w[\w.-]*$/;
 
 export const { get: swarmRepositorySettings, put: putSwarmRepository } = resourceKind(
@@ -45,6 +46,7 @@ export function swarmRepository(tx: ReadTransaction): TaskSpec | undefined {
   return settings && taskWithKeys(settings);
 }
 
+/** A task with restic's image and the secret of the swarm's repository. */
 export function taskWithKeys({ secretId, secretName, ...stored }: SwarmRepository): TaskSpec {
   const { image } = imageSetting(stored, RESTIC_DEFAULTS);
   const target = { case: 'file', value: { name: SECRET_FILE, uid: '0', gid: '0', mode: 0o400 } } as const;
@@ -63,6 +65,7 @@ export function repositoryOfJob(tx: ReadTransaction, job: Pick<Service, 'spec'>)
   return SERIES_PATH.test(ownSeries(job)?.path ?? '') ? swarmRepository(tx) : undefined;
 }
 
+/** Whether the job mounts a restic.env. */
 export function hasOwnRepository(spec: ServiceSpec | undefined): boolean {
   const paths = [SECRET_FILE, `/run/secrets/${SECRET_FILE}`];
   const secrets = containerOfSpec(spec?.task)?.secrets ?? [];
@@ -78,13 +81,16 @@ export function usesSwarmKeys(task: TaskSpec | undefined): boolean {
   return secrets.some(({ secretName }) => KEY_PREFIXES.some((prefix) => secretName.startsWith(prefix)));
 }
 
+/** Whether it is the job of a session: see manager/repository-session.ts. */
 export function isSession(spec: ServiceSpec | undefined): boolean {
   const { name = '', labels = {} } = spec?.annotations ?? {};
   return name.startsWith(`${SESSION_NAME}-`) && labels[ONE_OFF_OF_LABEL] === '' && usesSwarmKeys(spec?.task);
 }
 
+/** The job's task without its volume, which so only reaches the repository. */
 export function ownRepository(job: Pick<Service, 'spec'>): TaskSpec | undefined {
-  const [task, volume] = [job.spec?.task, backedUpBy(job)];
+  const task = job.spec?.task;
+  const volume = backedUpBy(job);
   const container = containerOfSpec(task);
   if (task === undefined || container === undefined) return undefined;
   const mounts = container.mounts.filter(({ type, source }) => type !== Mount_Type.VOLUME || source !== volume);

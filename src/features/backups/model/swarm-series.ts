@@ -1,12 +1,13 @@
+// How the swarm's state and its built images are named, framed and listed in the repository.
 import { readJson } from '../../../base/index.js';
 import { BACKUP_FAILURES } from './backup-failures.js';
 import { entrypointWith } from './script.js';
 import { SWARM_SH } from './scripts.gen.js';
 
-/** Of the snapshots of the swarm's state and images. No stack has a dot in its name. */
+/** restic's host for the snapshots of the swarm's state and images. No stack has a dot in its name. */
 export const STATE_HOST = 'swarm.state';
 
-/** A backup follows each change, so the last ones may all be of one afternoon. */
+/** The retention policy for the state. A backup follows each change, so the last ones may all be of one afternoon. */
 export const STATE_KEEP = [
   '--keep-last=24',
   '--keep-hourly=24',
@@ -17,7 +18,7 @@ export const STATE_KEEP = [
 
 const { unreachable, noRepository } = BACKUP_FAILURES;
 
-/** scripts/swarm.sh lists its arguments. */
+/** The command that runs scripts/swarm.sh, which lists its arguments. */
 export function swarmProgram(): readonly string[] {
   return entrypointWith(SWARM_SH);
 }
@@ -37,7 +38,7 @@ export function swarmFileName(clusterId: string, image?: string): string {
   return image === undefined ? `${clusterId}.state` : `${clusterId}.image.${encodeURIComponent(image)}`;
 }
 
-/** Those of one cluster in the output of `list`, the oldest first. */
+/** The snapshots of one cluster in the output of `list`, oldest first. */
 export function swarmSnapshots(listing: string, clusterId: string): readonly SwarmSnapshot[] {
   type Listed = { readonly id: string; readonly time: string; readonly paths?: string[]; readonly tags?: string[] };
   const imageStart = `/${swarmFileName(clusterId, '')}`;
@@ -50,7 +51,10 @@ export function swarmSnapshots(listing: string, clusterId: string): readonly Swa
     .sort((a, b) => a.timeMs - b.timeMs);
 }
 
-/** The input of `store`. */
+/**
+ * Frames the input of the script's `store`: each part after its length, and then a length of 0. So the script notices a
+ * stream that was cut off.
+ */
 export async function* framed(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
   for await (const part of parts) {
     if (part.length > 0) yield Buffer.concat([Buffer.from(`${part.length}\n`), part]);
@@ -63,7 +67,7 @@ export function swarmFailure(exitCode: number | undefined, errors: string, keysF
   const known = Object.values(BACKUP_FAILURES).find((failure) => failure.exitCode === exitCode);
   const lines = errors.split('\n').flatMap((line) => line.trim() || []);
   const own = lines.findLast((line) => known !== undefined && line.startsWith(known.why));
-  const said = lines.findLast(
+  const resticLine = lines.findLast(
     (line) => line !== own && !/^(s3|rest):|^Is there a repository|context canceled|^signal terminated/.test(line),
   );
   const why = own ?? known?.why ?? (exitCode === undefined ? 'restic was cut off' : `exit code ${exitCode}`);
@@ -75,5 +79,5 @@ export function swarmFailure(exitCode: number | undefined, errors: string, keysF
     [BACKUP_FAILURES.unmounted, 'name storage outside the swarm, such as s3:https://HOST/BUCKET'],
   ]);
   const remedy = remedies.get(known) ?? known?.remedy;
-  return `${why}${said === undefined ? '' : ` (${said.slice(0, 300)})`}${remedy === undefined ? '' : `: ${remedy}`}`;
+  return `${why}${resticLine === undefined ? '' : ` (${resticLine.slice(0, 300)})`}${remedy === undefined ? '' : `: ${remedy}`}`;
 }
