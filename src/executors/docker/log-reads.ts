@@ -50,7 +50,7 @@ export interface EngineLog {
 }
 
 /** Unread lines that end with the newest one, and have no hole. */
-export interface UnreadTail {
+interface UnreadTail {
   readonly lines: readonly Line[];
   /** Whether they begin right after the position. */
   readonly isComplete: boolean;
