@@ -34,12 +34,11 @@ if [ ! -f "$data/PG_VERSION" ]; then
   "$@" initdb --pgdata "$data" --encoding UTF8 --username "${PATRONI_SUPERUSER_USERNAME:-${POSTGRES_USER:-postgres}}" || exit
 fi
 
-for sockets in /var/run/postgresql /tmp /dev/shm; do
-  "$@" test ! -w "$sockets" || break
-done
+# postgres.sh reads this, and finds the server's socket in its postmaster.pid.
+echo "$data" >/dev/shm/swarmkit-pgdata
 
 # Only the commands of its node can reach this server.
 printf 'local all all trust\nhost all all 127.0.0.1/32 trust\n' >/dev/shm/pg_hba.conf
-chmod 644 /dev/shm/pg_hba.conf
-exec "$@" postgres -D "$data" -k "$sockets" -h 127.0.0.1 -p 5432 -c hba_file=/dev/shm/pg_hba.conf \
+chmod 644 /dev/shm/pg_hba.conf /dev/shm/swarmkit-pgdata
+exec "$@" postgres -D "$data" -k /dev/shm -h 127.0.0.1 -p 5432 -c hba_file=/dev/shm/pg_hba.conf \
   -c hot_standby=on -c synchronous_standby_names= -c archive_mode=off -c logging_collector=off

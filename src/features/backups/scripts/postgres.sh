@@ -2,7 +2,8 @@
 
 PGUSER=$(setting PATRONI_SUPERUSER_USERNAME POSTGRES_USER)
 PGPASSWORD=$(setting PATRONI_SUPERUSER_PASSWORD POSTGRES_PASSWORD)
-PGDATA=${PATRONI_POSTGRESQL_DATA_DIR:-$PGDATA}
+scratch_data=$(content /dev/shm/swarmkit-pgdata)
+PGDATA=${scratch_data:-${PATRONI_POSTGRESQL_DATA_DIR:-$PGDATA}}
 is_superuser=yes own='' replicator=''
 # In Bitnami's image, only postgres is a superuser. Without its password, the image's user dumps the image's database.
 if is_bitnami; then
