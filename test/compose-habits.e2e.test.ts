@@ -185,7 +185,7 @@ requires(NEEDS)('habits from Compose, on a worker whose database has become a se
     await query(worker.docker, 'SELECT 1');
     const engine = lab.cli(NEWEST_CLI, worker.dockerd);
     const isFound = async () =>
-      /container twin on \S+ and service prod_db both write/.test((await control('cluster doctor')).stdout);
+      /container twin on \S+ and service prod_db both write/.test((await control('cluster doctor --verbose')).stdout);
     await engine.ok(words(`run --detach --network none --name twin -v erp_pg:${DATA} ${IMAGE}`));
     await waitFor('the finding', isFound, { timeoutMs: 60_000 });
     await engine.ok(words('rm --force twin'));

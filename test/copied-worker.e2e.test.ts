@@ -41,7 +41,7 @@ requires(MACHINES)("a copy of a worker's machine", () => {
     cpSync(worker.swarmd.stateDir, copy.swarmd.stateDir, { recursive: true });
     await copy.swarmd.start();
     const doctor = async () =>
-      (await swarmctlInside(words(`--socket ${manager.swarmd.controlSocket} cluster doctor`))).stdout;
+      (await swarmctlInside(words(`--socket ${manager.swarmd.controlSocket} cluster doctor --verbose`))).stdout;
     const finding = `WARNING: node w1 at ${worker.namespace.address} has a copy: w2 at ${copy.namespace.address}`;
     await eventually(async () => expect(await doctor()).toContain(finding), HEAVY);
     const reason = `this node is already running at ${worker.namespace.address}`;

@@ -98,7 +98,7 @@ END`);
 
     it('and a restore that skips the start shows the log of its crashing service', LONG, async () => {
       expect(await host.run('swarmctl data restore shop_data --yes --skip-start', 1)).toMatch(
-        /last lines of shop_db:[^]*could not access file "gone"[^]*service shop_db keeps failing/,
+        /service shop_db keeps failing[^]*last lines of shop_db:[^]*could not access file "gone"/,
       );
     });
   });

@@ -190,7 +190,7 @@ describe('a swarm whose only manager is lost', () => {
     expect(ill.stdout).toContain('WARNING: node lost is');
     const removed = await restored.engine.request('DELETE', `/nodes/${oldNodeId}`);
     expect(removed.status).toBe(200);
-    const well = await swarmctl(restored, 'cluster', 'doctor');
+    const well = await swarmctl(restored, 'cluster', 'doctor', '--verbose');
     expect(well.stdout).toContain('Note: 1 manager: losing it stops the swarm');
     expect(well.stdout).toMatch(/ swarmctl -s \S+ cluster backup --to restic.env --recovery-file FILE\n/);
     const { code, stdout } = await swarmctl(restored, 'cluster', 'doctor', '--json');
@@ -256,7 +256,9 @@ describe('a locked swarm', () => {
     lab.keep(unlocked.program);
     await unlocked.start();
     expect((await swarmctl(unlocked, 'cluster', 'unlock-key', '-q')).stdout.trim()).toBe(UnlockKey);
-    expect((await swarmctl(unlocked, 'cluster', 'doctor')).stdout).toContain('managers have autolock enabled');
+    expect((await swarmctl(unlocked, 'cluster', 'doctor', '--verbose')).stdout).toContain(
+      'managers have autolock enabled',
+    );
     await waitFor(
       'the lost manager to be a finding',
       async () => (await swarmctl(unlocked, 'cluster', 'doctor')).code === 1,

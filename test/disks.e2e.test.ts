@@ -153,7 +153,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
   it('gets no new tasks while its disk is full', async () => {
     await disk.fill(100 * 2 ** 20);
     await expect
-      .poll(() => first.ctl('cluster doctor'), POLL)
+      .poll(() => first.ctl('cluster doctor --verbose'), POLL)
       .toMatch(/node classic gets no new tasks.*disk full: \d+ MiB free/s);
     await first.docker.ok(words(`${CREATE} --name new --replicas 3 --replicas-max-per-node 1 ${app}:early sleep 3600`));
     const places = async () =>
@@ -255,10 +255,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
         .poll(() => first.ctl('data ls'), POLL)
         .toMatch(/classic +missing .* unknown .*old +ready +db-old +2 KiB +no job/s);
       await first.local.ok(words(`rmi ${BUILT}:2`));
-      expect(await first.ctl('cluster doctor')).not.toContain(BUILT);
+      expect(await first.ctl('cluster doctor --verbose')).not.toContain(BUILT);
       await nodes[1].local.ok(words(`rmi ${BUILT}:2`));
       await expect
-        .poll(() => nodes[1].ctl('cluster doctor'), POLL)
+        .poll(() => nodes[1].ctl('cluster doctor --verbose'), POLL)
         .toMatch(/db-old cannot start on another node.*db:2/s);
     });
 

@@ -48,7 +48,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
       await machine.ok('chmod +x /usr/local/sbin/nft; rm -r /var/lib/swarmd');
       expect(await machine.ok(SETUP)).toMatch(/^# warning: this machine can have no overlay networks: .*syntax error/);
       await machine.ok('docker swarm init --advertise-addr 127.0.0.1');
-      await machine.until(`${SWARMCTL} cluster doctor | grep 'it has no overlay networks'`);
+      await machine.until(`${SWARMCTL} cluster doctor --verbose | grep 'it has no overlay networks'`);
     });
   });
 });

@@ -100,7 +100,7 @@ requires({ ...MACHINES, https: true })('examples/https', () => {
     for (let request = 0; request < REQUESTS; request++) answers.push(await page(manager));
     expect(answers).toEqual(Array.from({ length: REQUESTS }, () => `https for ${lan.address}\n`));
     expect(pebble.orders()).toBe(2);
-    const doctor = await swarmctlInside(words(`--socket ${manager.swarmd.controlSocket} cluster doctor`));
+    const doctor = await swarmctlInside(words(`--socket ${manager.swarmd.controlSocket} cluster doctor --verbose`));
     expect(doctor.stdout).toContain('node worker is down');
     expect(doctor.stdout).not.toContain('https_certificates');
   });

@@ -55,7 +55,9 @@ requires(MACHINES)('published ports over IPv6', () => {
 
     const docker = (command: string): Promise<string> => manager.docker.ok(words(command));
     const doctor = async (): Promise<string> =>
-      words((await swarmctlInside(words(`--socket ${manager.swarmd.controlSocket} cluster doctor`))).stdout).join(' ');
+      words(
+        (await swarmctlInside(words(`--socket ${manager.swarmd.controlSocket} cluster doctor --verbose`))).stdout,
+      ).join(' ');
     const networkPids = (): number[] =>
       remainsOf(lab.directory).processes.flatMap(({ pid, command }) =>
         command.includes('swarmd-network') && command.includes(worker.swarmd.stateDir) ? pid : [],

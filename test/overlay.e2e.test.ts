@@ -376,7 +376,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
     );
     await site('shut', 'ours-1', '--publish', '8099:80');
     await eventually(async () => {
-      const { stdout } = await cluster('doctor');
+      const { stdout } = await cluster('doctor --verbose');
       expect(stdout).toContain('why: network ingress: it is encrypted, and the kernel of this node has no ESP');
       expect(stdout).toMatch(/Note: traffic between nodes is not encrypted in network blue/);
       expect((await tasksOf(docker, 'shut')).map(({ Error }) => Error).join()).toContain('has no ESP');

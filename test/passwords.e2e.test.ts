@@ -48,7 +48,7 @@ requires(BUSY_DATABASES)('changes of a password', () => {
 
     /** Returns what the command has printed before it has changed anything. */
     async function restore(flags = ''): Promise<string> {
-      const [plan = ''] = (await run(`swarmctl data restore ${volume} --yes ${flags}`)).split('for the switch');
+      const [plan = ''] = (await run(`swarmctl data restore ${volume} --yes ${flags}`)).split('✔ restore');
       return plan;
     }
 

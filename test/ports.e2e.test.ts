@@ -240,7 +240,7 @@ requires(MACHINES)('ports', () => {
         expect((await stock.engine.ok(words('network inspect --verbose ingress'))).match(/"edge\./g)).toHaveLength(2);
       });
       await eventually(async () =>
-        expect(await swarmctl('cluster doctor')).toContain('clients that connect through stock'),
+        expect(await swarmctl('cluster doctor --verbose')).toContain('clients that connect through stock'),
       );
       expect(await docker('service ps edge')).not.toContain('stock');
     });

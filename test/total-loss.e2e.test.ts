@@ -214,11 +214,13 @@ describe('the loss of all servers', () => {
         await ok('--context prod2 data restore --stack blog --yes');
         await ok('--context prod2 data backup shop_pg');
         expect(await ok('--context prod2 cluster backup')).toContain('with 1 built image');
-        expect((await run('--context prod2 cluster doctor')).stdout).not.toMatch(/shop_|blog_|backup of|users/);
+        expect((await run('--context prod2 cluster doctor --verbose')).stdout).not.toMatch(
+          /shop_|blog_|backup of|users/,
+        );
         await fresh.ok('docker swarm unlock-key --quiet >/root/key; swarmd setup');
         await fresh.until('docker swarm unlock </root/key');
         await laptop.until(
-          `${ROOT}bin/swarmctl --context prod2 cluster doctor | grep "no manager serves the swarm's users"`,
+          `${ROOT}bin/swarmctl --context prod2 cluster doctor --verbose | grep "no manager serves the swarm's users"`,
         );
       },
       4 * MINUTES,

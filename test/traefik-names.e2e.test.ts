@@ -55,10 +55,10 @@ requires(PROXY_LAB)("a user's own Traefik", () => {
       const update = 'service update --detach --no-resolve-image staging_web';
       await swarm.docker(`${update} --label-add traefik.http.routers.web.rule=Path(\`/x\`)`);
       await expectSite('shop', { status: 404 });
-      expect((await run('cluster doctor')).said).toContain(clash);
+      expect((await run('cluster doctor --verbose')).said).toContain(clash);
       await swarm.docker(`${update} --label-rm traefik.http.routers.web.rule`);
       await expectSite('shop', { body: 'shop' });
-      expect((await run('cluster doctor')).said).not.toContain('Traefik');
+      expect((await run('cluster doctor --verbose')).said).not.toContain('Traefik');
     });
   });
 });

@@ -66,6 +66,8 @@ export interface SimScript {
   /** Lines of output. A followed log has one line every `logPeriodMs`; otherwise all lines come at once. */
   readonly logs?: readonly string[];
   readonly logPeriodMs?: number;
+  /** Default: standard output. */
+  readonly logStream?: LogStream;
   readonly exec?: SimCommand;
   /** Called when the container starts to run and when it ends, whether or not an agent notices. */
   readonly onStart?: () => void;
@@ -442,7 +444,7 @@ export class SimController implements Controller {
       if (options.follow) await this.#pass(this.#script.logPeriodMs, signal);
       yield {
         timestamp: timestampFromMs(clock.nowMs()),
-        stream: LogStream.STDOUT,
+        stream: this.#script.logStream ?? LogStream.STDOUT,
         attrs: [],
         data: new TextEncoder().encode(`${line}\n`),
       };

@@ -80,7 +80,7 @@ async function moves(): Promise<void> {
 it.each(['db:1', DIGEST])('pulls %s before the tasks stop, and takes nothing from the source', async (image) => {
   await runOnW1(image);
   registry = [image];
-  expect(await dialogue.answer(MOVE)).toMatch(/pulling image .* on w2.*stopping db.*pg is on w2/s);
+  expect(await dialogue.answer(`${MOVE} --verbose`)).toMatch(/pulling image .* on w2.*stopping db.*pg is on w2/s);
   expect(held.w2).toEqual({ [image]: 'registry' });
 });
 

@@ -118,7 +118,7 @@ onServers('swarmctl node add', () => {
     const watch = `until [ -e /run/enough ]; do grep -ls 'SWM[T]KN' /proc/[0-9]*/cmdline || true; sleep 0.05; done`;
     const seen = node2.ok(watch);
     for (const step of ['copying', 'testing', 'installing', 'starting swarmd', 'joining']) {
-      await laptop.ok(`: >/run/said; setsid ${ROOT}bin/swarmctl ${args} >/run/said 2>&1 &
+      await laptop.ok(`: >/run/said; setsid ${ROOT}bin/swarmctl ${args} --verbose >/run/said 2>&1 &
         until grep -q '${step}' /run/said; do kill -0 $! || { cat /run/said; exit 1; }; sleep 0.05; done
         sleep 0.2; kill -KILL -$!`);
     }

@@ -69,9 +69,11 @@ onServers('swarmctl node upgrade, for a swarm that release 0.9.0 has set up from
       dpkg-deb --fsys-tarfile later/*.deb | tar -xO ./opt/swarmkit-ts/dist/programs/swarmd.cjs >broken/opt/swarmkit-ts/dist/programs/setup.cjs
       dpkg-deb -Znone --build broken broken.deb`);
     const stopped = await swarmctl('node upgrade root@node3 --package /tmp/broken.deb', 1);
-    expect(stopped).toMatch(/has stopped.*to go back: +swarmctl node upgrade root@node3 --package/s);
+    expect(stopped).toMatch(/has stopped.*to go back:\s+swarmctl node upgrade root@node3 --package/s);
     expect(await swarmctl('node upgrade root@node2 --package /tmp/later', 1)).toMatch(/lose its quorum.*node3/);
-    expect(await swarmctl(UPGRADE)).toMatch(/root@node3: unlocking it.*Upgraded 1 of 3.*Paths between nodes/s);
+    expect(await swarmctl(`${UPGRADE} --verbose`)).toMatch(
+      /root@node3: unlocking it.*Upgraded 1 of 3.*Paths between nodes/s,
+    );
   });
 
   it('leaves no program file after --undo and a purge, and the state, from which the node comes back', async () => {
@@ -81,7 +83,7 @@ onServers('swarmctl node upgrade, for a swarm that release 0.9.0 has set up from
     await node3.ok('swarmd setup --undo; apt-get purge --yes swarmkit-ts');
     expect(await node3.ok(PROGRAM_FILES)).toBe(filesBefore);
     await servers.laptop.ok('docker context create prod --docker host=ssh://root@node1');
-    expect(await swarmctl('--context prod node add root@node3 --manager')).not.toContain('joining');
+    expect(await swarmctl('--context prod node add root@node3 --manager --verbose')).not.toContain('joining');
     expect(await node3.ok("docker info --format '{{.Swarm.NodeID}}'")).toBe(id);
   });
 });

@@ -190,7 +190,9 @@ describe('the commands for backups', () => {
     expect(await run('data restore files --as new --node m1')).toEqual({ code: 0, out: 'new is on m1\n', err });
     expect((await run('data ls')).out).toMatch(/new +m1/);
     expect((await run('data restore files --as new --node m1')).err).toContain('the swarm has a volume new');
-    expect((await run('data restore files --as new2 --node m1 --snapshot bb')).err).toContain('warning: this snapshot');
+    expect((await run('data restore files --as new2 --node m1 --snapshot bb')).err).toContain(
+      'warning: snapshot bb is unfinished',
+    );
     const [why, action] = ['the last good one is from', 'data restore files'].map((words) =>
       expect.stringContaining(words),
     );

@@ -275,12 +275,12 @@ it('notes uploads and SQLite files without a backup', async () => {
   const doctorAfter = async (file: string) => {
     for (const { files } of disk.volumes.values()) files.push(file);
     await cluster.step(11 * 60_000);
-    return (await swarm.succeed('cluster doctor')).out.match(/Note: .* no backup/g);
+    return (await swarm.succeed('cluster doctor --verbose')).out.match(/Note: .* no backup/g);
   };
   expect(await doctorAfter('uploads/a')).toEqual(['Note: the uploads in volume shop_cache have no backup']);
   expect(await doctorAfter('a.sqlite')).toEqual(['Note: the SQLite database in volume shop_cache has no backup']);
   await swarm.succeed(`data backup shop_cache ${JOB}`);
-  expect((await swarm.succeed('cluster doctor')).out).not.toContain('no backup');
+  expect((await swarm.succeed('cluster doctor --verbose')).out).not.toContain('no backup');
 });
 
 describe('whole stacks', () => {

@@ -230,10 +230,10 @@ it('names a build cache that helps to fill the disk', async () => {
   Object.assign(worker.executor, { storage, usage: async () => ({ tasks: new Map(), machine }) });
   cluster.start(worker);
   await cluster.step(180_000);
-  expect((await run('cluster doctor')).out).toMatch(
+  expect((await run('cluster doctor --verbose')).out).toMatch(
     /the build cache uses 6 GiB\n.*\n.*docker builder prune --all --force/,
   );
   cacheGib = 0;
   await cluster.step(180_000);
-  expect((await run('cluster doctor')).out).toMatch(/nearly full.*\n.*tasks fail\n/);
+  expect((await run('cluster doctor --verbose')).out).toMatch(/nearly full.*\n.*tasks fail\n/);
 });

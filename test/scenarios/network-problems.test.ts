@@ -52,7 +52,7 @@ describe('a network problem of a node', () => {
     problems.set([{ taskIds: [named.id, foreign.id], reason: 'nft:\n\u001b[2Jfailed' }]);
     await world.step(2_000);
     for (const manager of world.managers) {
-      const doctor = await swarmctl(cluster, 'cluster doctor', manager);
+      const doctor = await swarmctl(cluster, 'cluster doctor --verbose', manager);
       expect(doctor.code).toBe(1);
       expect(doctor.out).toContain('WARNING: node w4 has a network problem that affects 2 tasks, since 2020-01-01T');
       expect(doctor.out).toContain('  why: nft: [2Jfailed\n  do:  install nftables\n');
@@ -70,7 +70,7 @@ describe('a network problem of a node', () => {
 
     problems.set([]);
     await world.step(2_000);
-    expect((await swarmctl(cluster, 'cluster doctor')).out).toContain('The swarm is healthy.');
+    expect((await swarmctl(cluster, 'cluster doctor --verbose')).out).toContain('The swarm is healthy.');
     expect((await swarmctl(cluster, `task why ${named.id}`)).out).toContain('RUNNING: it has been running');
     expect([metric(cluster.manager, AT_LEADER), metric(worker, AT_NODE)]).toEqual([[], [0]]);
     expect(cluster.store.version).toBe(version);
@@ -98,7 +98,9 @@ describe('a network problem of a node', () => {
     cluster.network.heal();
     await world.settle();
     expect([metric(former, AT_LEADER), metric(cluster.manager, AT_LEADER)]).toEqual([[], [1]]);
-    expect((await swarmctl(cluster, 'cluster doctor', former)).out).toContain('network problem, since 2020-01-01T');
+    expect((await swarmctl(cluster, 'cluster doctor --verbose', former)).out).toContain(
+      'network problem, since 2020-01-01T',
+    );
   });
 
   it('outlasts a broken connection, unless it ends meanwhile', async () => {
@@ -140,7 +142,7 @@ describe('a network problem of a node', () => {
     const many = Array.from({ length: 500 }, () => ({ reason: 'x'.repeat(100_000) }));
     for (let i = 0; i < 3; i++) problemsOf(cluster.addWorker()).set(many);
     await world.step(10_000);
-    const { out } = await swarmctl(cluster, 'cluster doctor');
+    const { out } = await swarmctl(cluster, 'cluster doctor --verbose');
     expect(out).toContain('node w2 has a network problem');
     expect(out).toContain(`why: ${'x'.repeat(999)}…\n`);
     expect(out).toContain('4 nodes have 1501 network problems in all, since 2020-01-01T');

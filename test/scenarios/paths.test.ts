@@ -16,7 +16,7 @@ async function three(role: 'manager' | 'worker' = 'worker') {
   const [a, b, c] = world.hosts.map(({ machine }) => machine);
   assert(a && b && c);
   const tools = operated(world.cluster);
-  const doctor = async (at?: SimMachine): Promise<string> => (await tools.run('cluster doctor', at)).out;
+  const doctor = async (at?: SimMachine): Promise<string> => (await tools.run('cluster doctor --verbose', at)).out;
   return { ...tools, world, doctor, a, b, c };
 }
 
@@ -29,7 +29,7 @@ describe('the paths between nodes', () => {
   it('are checked without a service, a wait or a write, and no socket stays', async () => {
     const { world, cluster, doctor } = await three();
     const [{ version }, { nowMs }] = [cluster.store, world];
-    expect(await doctor()).toMatch(/Paths between nodes: 6 of 6 checked.\nInbound[^]*The swarm is healthy/);
+    expect(await doctor()).toMatch(/^The swarm is healthy[^]*Paths between nodes: 6 of 6 checked.\nInbound/);
     expect(world.nowMs - nowMs).toBeLessThan(500);
     expect([cluster.store.version, world.sockets.open.size]).toEqual([version, 3]);
     await world.step(16_000);
@@ -101,7 +101,7 @@ describe('the paths between nodes', () => {
     await world.addHost('worker');
     await world.step(5_000);
     expect(await doctor()).toMatch(
-      /6 of 12 checked.\n.*have not found each other[^]*on 7946\/tcp, 7946\/udp from [^]*\n1 finding\./,
+      /: 1 finding\.\n[^]*6 of 12 checked.\n.*have not found each other[^]*on 7946\/tcp, 7946\/udp from /,
     );
   });
 
@@ -146,7 +146,7 @@ describe('doctor says why it has not checked', () => {
     expect((await run('cluster doctor')).out).toContain('The swarm is healthy. Some paths were not checked');
     cluster.crash(lost, 'machine');
     await cluster.step(30_000);
-    const [paths = ''] = (await run('cluster doctor')).out.split('Inbound and outbound');
+    const [paths = ''] = (await run('cluster doctor --verbose')).out.split('Inbound and outbound');
     expect(paths.match(/(?<=not checked: ).*/g)?.sort()).toEqual([
       'm1, w3: swarmd runs no overlay networks there',
       'w2: down',

@@ -53,7 +53,7 @@ it('fails, shows the log and records it if the service keeps crashing after the 
   swarm.service = { runMs: 2_000, exitCode: 1, logs: ['index is broken'] };
   expect(await swarm.run('data restore shop_uploads --yes')).toMatchObject({
     code: 1,
-    err: expect.stringMatching(/index is broken[^]*service shop_web keeps failing/),
+    err: expect.stringMatching(/service shop_web keeps failing[^]*index is broken/),
   });
   expect((await swarm.succeed('data snapshots shop_uploads')).out).toMatch(/^ba .*failed/m);
 });

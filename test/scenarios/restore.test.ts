@@ -36,7 +36,7 @@ describe('a restore on the node of the volume', () => {
     const old = swarm.files('shop_pg');
     expect(await swarm.run('data restore shop_pg')).toMatchObject({ code: 2, err: expect.stringContaining('--yes') });
     expect(await swarm.run('data restore shop_pg', 'n')).toMatchObject(
-      failed(/snapshot ab .*postgres dump[^]*shop_db/),
+      failed(/snapshot ab, .*postgres dump[^]*shop_db/),
     );
     expect([swarm.files('shop_pg'), swarm.extras()]).toEqual([old, []]);
 
@@ -251,7 +251,7 @@ describe('a lost volume of a project without a backup', () => {
     });
     await swarm.lose(swarm.home);
     const result = await swarm.run('data restore --stack shop --yes');
-    expect(result).toMatchObject({ code, err: expect.stringContaining(`${source} ${words}`) });
+    expect(result).toMatchObject({ code, err: expect.stringContaining(`./${key.replace(/^\w+\./, '')} ${words}`) });
     expect([result.out.includes('EMPTY'), swarm.machineOf(source) === swarm.home]).toEqual([false, code === 1]);
   });
 });

@@ -312,8 +312,8 @@ it('notes a database without a backup, which leaves the swarm well, until that i
   );
   expect(await run('cluster doctor')).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/Note: the PostgreSQL database in volume pg has no backup.*The swarm is healthy/s),
+    out: expect.stringMatching(/^The swarm is healthy.*Note: the PostgreSQL database in volume pg has no backup/s),
   });
   expect(await run('cluster dismiss no-backup:pg')).toMatchObject({ code: 0 });
-  expect((await run('cluster doctor')).out).not.toContain('has no backup');
+  expect((await run('cluster doctor --verbose')).out).not.toContain('has no backup');
 });

@@ -39,7 +39,7 @@ describe('--timeout', () => {
     swarm.fill = { runMs: 100_000 };
     const { code, err, seconds } = await timed(swarm, 'data restore shop_pg --yes --timeout 30s');
     expect(code).toBe(1);
-    expect(err).toMatch(/the restore continues[^]*gave up waiting for the restore\n$/);
+    expect(err).toMatch(/gave up waiting for the restore\nthe restore continues.*\n$/);
     expect(seconds).toBeLessThan(32);
     expect((await swarm.succeed('data restore shop_pg --yes')).out).toContain('shop_pg is restored');
   });

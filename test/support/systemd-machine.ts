@@ -16,7 +16,7 @@ import { waitFor } from './wait.js';
 
 const SCRIPT = fileURLToPath(new URL('systemd-machine.sh', import.meta.url));
 const SPACES = words('--mount --uts --ipc --net --pid --cgroup --root --wdns=/');
-const ENVIRONMENT = words('env -i HOME=/root GOGC=400');
+const ENVIRONMENT = words('env -i HOME=/root GOGC=400 COLUMNS=10000');
 const PATH = `PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:${process.env['PATH']}`;
 /** `npm pack` builds the package, which takes minutes on a busy machine. */
 const LONG_WAIT = { timeoutMs: 500_000 };

@@ -25,8 +25,9 @@ import { confirm } from './confirm.js';
 import { runDoctor } from './nouns/doctor.js';
 import { networkOptionsText } from './nouns/network-options.js';
 import { upgradeProxy } from './nouns/proxy.js';
-import { ReportedFailure, type World } from './program.js';
+import type { World } from './program.js';
 import { eventText, type EventTexts } from './render/events.js';
+import { Failure } from './render/report.js';
 import { Session } from './session.js';
 import { UsageError } from './usage-error.js';
 
@@ -44,49 +45,60 @@ export interface UpgradeFlags {
 const DOWNGRADE_ADVICE =
   'An older release ignores newer features, and may refuse a newer log. To upgrade instead, run "npm run package" in a newer checkout, or name a newer package with --package.';
 
+const ADD_ADVICE = { text: 'to add the next machine', command: 'swarmctl node add HOST --manager' };
+const RESTORE_ADVICE = {
+  text: 'services wait for their volumes; to restore them',
+  command: 'swarmctl data restore --all',
+};
+
 const CLEAR_TEXT_REASONS = {
   declined: 'you gave --no-encrypt',
   'no esp': 'this kernel has no ESP; keep the nodes in a private network',
   'in use': 'to change that, run: swarmctl cluster update --network-opt encrypted',
 };
 
-const MACHINE_TEXTS: EventTexts<MachineEvent> = {
-  checking: () => 'checking the machine',
-  copying: ({ file }) => `copying ${file.name} to a temporary folder`,
+/** What stays on the screen. */
+const NEWS_TEXTS = {
   remark: ({ text }) => text,
-};
-
-const ADD_TEXTS: EventTexts<Exclude<AddEvent, NetworkOptionsEvent>> = {
-  ...MACHINE_TEXTS,
   'foreign address': ({ address }) => `warning: no interface has ${address}, so NAT must forward that address to it`,
-  'testing ports': ({ address }) => `testing the swarm's ports at ${address}`,
   'peer failed': ({ name, error }) => `${name} cannot help with the test: ${errorText(error)}`,
   'peers without ssh': ({ count }) =>
     `UDP and the return path are tested only after the join for ${count} of the nodes, for lack of ssh`,
   replacing: ({ build }) =>
     `warning: ${buildText(build)} is replaced: if the other nodes run that build, give its package to swarmctl node upgrade afterwards`,
-  installing: ({ build }) => `installing ${buildText(build)}`,
-  'logs unlimited': ({ advice }) => `no limit was set for logs: ${advice}`,
+  'logs unlimited': ({ advice }) => `warning: no limit was set for logs: ${advice}`,
   'limiting logs': () => `limiting logs to ${LIMIT_TEXT}, in ${ENGINE_CONFIG}`,
+  encrypting: () => 'encrypting the traffic between nodes',
+  'not encrypted': ({ why }) => `warning: traffic between nodes is NOT encrypted: ${CLEAR_TEXT_REASONS[why]}`,
+  'stays worker': ({ nodeId }) => `it stays a worker; to change that, run: swarmctl node promote ${nodeId}`,
+  restored: ({ restored }) => restoredText(restored),
+  'removing manager': ({ name }) => `removing the lost manager ${name} from the swarm`,
+  interrupted: () => 'interrupted: the same command resumes from here',
+  stock: () => 'skipped: it runs stock Docker',
+} satisfies Partial<EventTexts<Exclude<AddEvent, NetworkOptionsEvent> | UpgradeEvent>>;
+
+const MACHINE_TEXTS: EventTexts<MachineEvent> & typeof NEWS_TEXTS = {
+  ...NEWS_TEXTS,
+  checking: () => 'checking the machine',
+  copying: ({ file }) => `copying ${file.name} to a temporary folder`,
+};
+
+const ADD_TEXTS: EventTexts<Exclude<AddEvent, NetworkOptionsEvent>> = {
+  ...MACHINE_TEXTS,
+  'testing ports': ({ address }) => `testing the swarm's ports at ${address}`,
+  installing: ({ build }) => `installing ${buildText(build)}`,
   starting: ({ restartsDocker }) => `starting swarmd${restartsDocker ? '; Docker restarts once' : ''}`,
   'creating swarm': ({ address }) => `creating the swarm at ${address}`,
   joining: ({ role, address }) => `joining as a ${role} at ${address}`,
   'creating context': ({ context }) => `creating the docker context ${context}`,
-  encrypting: () => 'encrypting the traffic between nodes',
-  'not encrypted': ({ why }) => `traffic between nodes is NOT encrypted: ${CLEAR_TEXT_REASONS[why]}`,
-  'stays worker': ({ nodeId }) => `it stays a worker; to change that, run: swarmctl node promote ${nodeId}`,
   labelling: () => `recording its ssh address in the label ${SSH_LABEL}`,
   'reading backup': () => 'reading the backup of the swarm',
   restoring: () => 'restoring the state of the swarm and its built images',
-  restored: ({ restored }) => restoredText(restored),
   unlocking: () => 'unlocking it with the key from the backup; to see that key, run: docker swarm unlock-key',
-  'removing manager': ({ name }) => `removing the lost manager ${name} from the swarm`,
-  interrupted: () => 'interrupted: the same command resumes from here',
 };
 
 const UPGRADE_TEXTS: EventTexts<UpgradeEvent> = {
   ...MACHINE_TEXTS,
-  stock: () => 'skipped: it runs stock Docker',
   installing: ({ build, over }) => `installing ${buildText(build)} over ${over ?? 'what it has'}`,
   restarting: () => 'restarting swarmd; its containers keep running',
   unlocking: () => 'unlocking it',
@@ -104,12 +116,18 @@ export async function add(first: Session, world: World, host: string, flags: Add
   using channels = new DisposableStack();
   let session = first;
   const openContext = async (context: string): Promise<Session> => {
+    // ssh may ask for a passphrase, which a redrawn step would erase.
+    await first.report.step({ label: host, state: 'done', detail: 'the swarm runs', isMinor: true });
     const channel = channels.adopt(await world.dialContext(context), (open) => open.close());
     return (session = new Session({ ...first.flags, context }, channel, terminal, clock, signal, environment));
   };
-  const tell = (text: string): Promise<void> => session.note(`${host}: ${oneLine(text)}`);
-  const report = async (event: AddEvent): Promise<void> =>
-    'ingress' in event ? session.note(await networkOptionsText(session, event)) : tell(eventText(ADD_TEXTS, event));
+  const report = async (event: AddEvent): Promise<void> => {
+    if ('ingress' in event) return first.report.detail(await networkOptionsText(session, event));
+    const text = eventText(ADD_TEXTS, event);
+    await (event.kind === 'unlocking'
+      ? first.report.note(`${host}: ${text}`)
+      : showEvent(first, host, event.kind, text));
+  };
   const request = {
     ...flags,
     init,
@@ -121,16 +139,22 @@ export async function add(first: Session, world: World, host: string, flags: Add
   };
   const deps = { workstation: await workstationIn(world), openContext, report };
   const { context, isChanged } = await addMachine(first, request, deps).catch((error: unknown) => fail(first, error));
-  const role = init ? `the manager behind the docker context ${context}` : 'a node of the swarm';
-  await tell(isChanged ? `it is ${role}` : `nothing to do: it is ${role} already`);
+  if (isChanged) await first.report.step({ label: host, state: 'done', detail: 'swarmd is installed, and runs' });
+  await first.report.settle();
   // Other findings are no failure of this command: the second manager always brings one.
-  if ((await runDoctor(session)).some(({ code }) => code === 'path-closed')) {
-    await session.note(`swarmctl: ${host} is a node, but paths between nodes are closed: open them as said above`);
-    throw new ReportedFailure();
-  }
-  if (init) await session.note('Add the next machine with: swarmctl node add HOST --manager');
-  if (restore === undefined) return;
-  await session.note('Services wait for their volumes. Restore them with: swarmctl data restore --all');
+  if ((await runDoctor(session)).some(({ code }) => code === 'path-closed'))
+    throw refusal(`${host} is a node, but paths between nodes are closed: open them as said above`);
+  const role = init ? `the manager behind the docker context ${context}` : 'a node of the swarm';
+  const result = oneLine(`${host}: ${isChanged ? `it is ${role}` : `nothing to do: it is ${role} already`}`);
+  const next = [...(init ? [ADD_ADVICE] : []), ...(restore === undefined ? [] : [RESTORE_ADVICE])];
+  await session.report.result(result, { next });
+}
+
+/** An event is news, or else the current text of the machine's step. */
+async function showEvent({ report }: Session, host: string, kind: string, text: string): Promise<void> {
+  if (kind in NEWS_TEXTS) return report.tell([text.replace(/^(warning: )?/, (start) => `${start}${host}: `)]);
+  await report.detail(oneLine(`${host}: ${text}`));
+  await report.step({ label: host, state: kind === 'done' ? 'done' : 'running', detail: text });
 }
 
 async function restoreSourceOf({ files }: World, flags: AddFlags): Promise<RestoreSource | undefined> {
@@ -166,15 +190,22 @@ export async function upgrade(
   const request = { targets, package: flags.package, mayAsk: session.terminal.isInputTyped, isConnected };
   const { checked, upgraded, doctor, hasProxyFailed } = await upgradeMachines(session, request, {
     workstation: await workstationIn(world),
-    report: (event) => session.note(`${event.host}: ${oneLine(eventText<UpgradeEvent>(UPGRADE_TEXTS, event))}`),
+    report: (event) => {
+      const text = eventText<UpgradeEvent>(UPGRADE_TEXTS, event);
+      // ssh may ask about the next machine's key, which a redrawn step would erase.
+      if (event.kind === 'checking') return session.report.detail(oneLine(`${event.host}: ${text}`));
+      return showEvent(session, event.host, event.kind, text);
+    },
     confirm: (question) => ask(session, question, flags),
   }).catch((error: unknown) => fail(session, error));
-  await session.note(upgraded === 0 ? 'Nothing to do for swarmd.' : `Upgraded ${upgraded} of ${targets.length}.`);
   if (doctor !== undefined) await session.print(session.hinted(doctor));
   else if (checked > 0 && isConnected) {
     await upgradeProxy(session, { timeout: PROXY_TIMEOUT });
     await runDoctor(session);
   }
+  await session.report.result(
+    upgraded === 0 ? 'Nothing to do for swarmd.' : `Upgraded ${upgraded} of ${targets.length}.`,
+  );
   if (hasProxyFailed)
     throw refusal('the machines are up to date, but the proxy is not: see swarmctl service ps swarm-proxy');
 }
@@ -182,37 +213,36 @@ export async function upgrade(
 async function ask(session: Session, question: UpgradeQuestion, flags: UpgradeFlags): Promise<void> {
   if (question.kind === 'pause') {
     if (flags.yes === true) return;
-    await session.note(
+    await session.report.note(
       `With ${question.managers === 1 ? 'one manager' : 'two managers'}, the swarm accepts no changes and replaces no tasks until the restarted one is back. Tasks keep running.`,
     );
     return confirm(session, 'Upgrade anyway?');
   }
   const { file, build, newer } = question;
-  await session.note(
-    oneLine(`This is a downgrade: ${file.name} is release ${build.version}, and ${newer.join(', ')}.`),
-  );
-  await session.note(DOWNGRADE_ADVICE);
+  await session.report.tell([
+    `This is a downgrade: ${file.name} is release ${build.version}, and ${newer.join(', ')}.`,
+    DOWNGRADE_ADVICE,
+  ]);
   // Scripts go back by naming the earlier package, as the message of a failed upgrade tells them to.
   const isMeant = flags.yes === true || (flags.package !== undefined && !session.terminal.isInputTyped);
   if (!isMeant) await confirm(session, `Go back to ${oneLine(build.version)}?`);
 }
 
-/** Prints the errors that take several lines. */
-async function fail(session: Session, error: unknown): Promise<never> {
-  if (error instanceof ChecksFailed && error.problems.length > 1) {
-    const list = error.problems.map((problem) => `\n  ${oneLine(problem)}`).join('');
-    await session.note(`swarmctl: nothing was changed, for ${error.problems.length} reasons:${list}`);
-  } else if (error instanceof UpgradeStopped) {
-    const lines = [
-      `swarmctl: the upgrade has stopped: ${session.signal.aborted ? 'interrupted' : oneLine(error.message)}`,
-      ...(error.untouched.length === 0 ? [] : [`  not touched: ${error.untouched.join(' ')}`]),
-      `  to see why:  journalctl --unit swarmd, on ${error.host}`,
-      '  to continue: run the same command again',
-      `  to go back:  ${oneLine(error.wayBack)}`,
-    ];
-    await session.note(lines.join('\n'));
-  } else throw error;
-  throw session.signal.aborted ? error : new ReportedFailure();
+/** Words the errors that take several lines. */
+function fail({ signal }: Session, error: unknown): never {
+  if (error instanceof ChecksFailed && error.problems.length > 1)
+    throw new Failure(`nothing was changed, for ${error.problems.length} reasons:`, {
+      standing: error.problems.map((one) => `- ${one}`),
+    });
+  if (!(error instanceof UpgradeStopped)) throw error;
+  throw new Failure(`the upgrade has stopped: ${signal.aborted ? 'interrupted' : error.message}`, {
+    standing: [
+      ...(error.untouched.length === 0 ? [] : [`not touched: ${error.untouched.join(' ')}`]),
+      `to see why: journalctl --unit swarmd, on ${error.host}`,
+      'to continue: run the same command again',
+    ],
+    next: { text: 'to go back', command: error.wayBack },
+  });
 }
 
 function workstationIn(world: World): Promise<Workstation> {

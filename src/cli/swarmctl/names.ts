@@ -1,5 +1,9 @@
-import { nameOf, shownNodeName, type Network, type Service } from '../../api/index.js';
+import { nameOf, shownNodeName, stackOf, type Network, type Service } from '../../api/index.js';
 import { ignoreMissing } from '../../base/index.js';
+import { backedUpBy, volumeMountsOf } from '../../features/backups/model/index.js';
+import { folderOfVolume, writtenPath } from '../../features/folders/model/folder-names.js';
+import { isDeclared } from '../../specs/job-kinds.js';
+import { isAnonymousName } from '../../specs/kept-mounts.js';
 import type { Session } from './session.js';
 
 /** Up to this many names are looked up one by one. For more, one list is cheaper. */
@@ -33,6 +37,23 @@ export function networkNames(session: Session, ids: Iterable<string>): Promise<N
     get: async (networkId) => (await control.getNetwork({ networkId }, call)).network,
     list: async () => (await control.listNetworks({}, call)).networks,
   });
+}
+
+/** What users call volumes: `./uploads` for a project's folder, and `shop_web:/cache` for an anonymous volume. */
+export function volumeNames(services: readonly Service[]): (volume: string) => string {
+  const names = new Map<string, string>();
+  for (const service of services.filter((one) => isDeclared(one) && backedUpBy(one) === undefined)) {
+    for (const { source, target } of volumeMountsOf(service.spec?.task)) {
+      const folder = folderOfVolume(stackOf(service.spec) ?? '', source);
+      if (folder !== undefined) names.set(source, writtenPath(folder.path));
+      else if (isAnonymousName(source)) names.set(source, `${nameOf(service)}:${target}`);
+    }
+  }
+  return (volume) => names.get(volume) ?? volume;
+}
+
+export async function readVolumeNames({ control, call }: Session): Promise<(volume: string) => string> {
+  return volumeNames((await control.listServices({}, call)).services);
 }
 
 async function namesOf<T extends { readonly id: string }>(

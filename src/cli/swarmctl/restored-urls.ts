@@ -9,22 +9,23 @@ import {
   urlWarnings,
   waitText,
 } from '../../features/proxy/model/url-checks.js';
+import { asStep } from './as-step.js';
 import type { Session } from './session.js';
 
 /** Prints what the URLs answer after a restore. Throws if one that worked before keeps failing. */
 export async function checkRestoredUrls(session: Session, wait: UrlWait): Promise<void> {
   if (wait.serviceIds.length === 0) return;
-  let shown: readonly string[] = [];
-  const urls = await awaitUrls(session, wait, async (all) => {
-    const lines = pendingUrls(all).flatMap((check) => (check.status === 0 ? [] : waitText(check)));
-    await session.notes(lines.filter((line) => !shown.includes(line)));
-    shown = lines;
-  });
-  await session.notes(urls.filter(({ state }) => state === UrlCheck_State.ANSWERED).map(answerText));
-  await session.notes(urlWarnings(urls), 'Warning: ');
+  const urls = await asStep(session, { label: 'URLs', prefix: '', done: 'checked', isMinor: true }, (show) =>
+    awaitUrls(session, wait, async (all) => {
+      const waiting = pendingUrls(all).filter(({ status }) => status !== 0);
+      if (waiting.length > 0) await show('', { problem: waiting.map(waitText).join('; ') });
+    }),
+  );
+  await session.report.tell(urls.filter(({ state }) => state === UrlCheck_State.ANSWERED).map(answerText));
+  for (const warning of urlWarnings(urls)) session.report.warn(warning);
   const [[failed], [pending]] = [failedUrls(urls), pendingUrls(urls)];
   if (failed !== undefined) {
-    await session.note(CHECK_ADVICE);
+    await session.report.note(CHECK_ADVICE);
     const logs = `${session.command} service logs ${failed.service}`;
     throw new SwarmError(Code.ABORTED, `the data are restored, but ${answerText(failed)}: see ${logs}`);
   }

@@ -27,6 +27,9 @@ export interface Habits<User> {
   readonly note: ((line: string) => void) | undefined;
 }
 
+/** The user disturbs these commands at certain steps, which only `--verbose` prints as they begin. */
+const WATCHED = /^(data (move|restore)|node drain) /;
+
 /** What all careless users do: they run commands, switch nodes off, and remember what is left to correct. */
 export abstract class ShellUser<Stage extends ShellStage, Self> {
   /** The commands, flags, routes and keys of this round. */
@@ -62,6 +65,7 @@ export abstract class ShellUser<Stage extends ShellStage, Self> {
     const waits = lacks('--timeout') && !args.includes('--detach') && (args.includes('--wait') || !lacks('--wait'));
     args.splice(2, 0, ...(lacks('--yes') ? ['--yes'] : []), ...(waits ? ['--timeout', this.waitLimit] : []));
     for (const one of usesIn(args.join(' '))) this.used.add(one);
+    if (WATCHED.test(line)) args.push('--verbose');
     this.habits.note?.(`> swarmctl ${args.join(' ')}`);
     return this.stage.swarmctl(args);
   }

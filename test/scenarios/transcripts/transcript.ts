@@ -18,9 +18,14 @@ import { CURRENT_DIRECTORY } from '../takeovers/tools.js';
 
 export const FOLDER = fileURLToPath(new URL('../../../testdata/transcripts/', import.meta.url));
 
+/** In virtual time. */
+const COMMAND_MS_MAX = 600_000;
+
 interface RunOptions {
   /** The user's answers. With some, the input is a terminal. */
   readonly typed?: readonly string[];
+  /** The width of standard output, if that is a terminal. Progress is still shown as in a pipe. */
+  readonly columns?: number;
   /** Acts once the command has printed something that matches `after`. */
   readonly meanwhile?: { readonly after: RegExp; readonly act: (pressCtrlC: () => Promise<void>) => unknown };
   /** Replaces parts of the command's surroundings, such as its variables or ssh. */
@@ -42,10 +47,19 @@ export function transcript(name: string, play: (scene: Scene) => Promise<void>):
   it(name, async () => {
     const scene = new Scene(await new ComposeSwarm().start());
     await play(scene);
-    const path = `${FOLDER}${name}.txt`;
-    if (IS_WRITING) writeFileSync(path, scene.text);
-    expect(scene.text).toBe(readFileSync(path, 'utf8'));
+    expectTranscript(name, scene.text);
   });
+}
+
+export function expectTranscript(name: string, text: string): void {
+  const path = `${FOLDER}${name}.txt`;
+  if (IS_WRITING) writeFileSync(path, text);
+  expect(text).toBe(readFileSync(path, 'utf8'));
+}
+
+/** A command with what it has printed, and an exit code other than 0. */
+export function entryOf(line: string, { code, text }: Outcome): string {
+  return `$ swarmctl ${line}\n${text}${code === 0 ? '' : `[exit code ${code}]\n`}`;
 }
 
 /** A user on the manager m1 of a simulated swarm with the workers w2 and w3. Backups and restores work. */
@@ -80,16 +94,15 @@ export class Scene {
     expect(code, `swarmctl ${line}\n${text}`).toBe(0);
   }
 
-  /** Runs a command, and records both of its outputs in their order, and an exit code other than 0. */
+  /** Runs a command, and records both of its outputs in their order. */
   async run(line: string, options: RunOptions = {}): Promise<Outcome> {
     const outcome = await this.#perform(line, options);
-    const exit = outcome.code === 0 ? '' : `[exit code ${outcome.code}]\n`;
-    this.#blocks.push(`${this.#comment}$ swarmctl ${line}\n${outcome.text}${exit}`);
+    this.#blocks.push(this.#comment + entryOf(line, outcome));
     this.#comment = '';
     return outcome;
   }
 
-  async #perform(line: string, { typed = [], meanwhile, world }: RunOptions): Promise<Outcome> {
+  async #perform(line: string, { typed = [], columns, meanwhile, world }: RunOptions): Promise<Outcome> {
     const { cluster, shell } = this.swarm;
     const absolute = (path: string): string => posix.resolve(CURRENT_DIRECTORY, path);
     const files = { disk: new SimDisk(), random: cluster.random.fork(), crypto: SIM_BACKUP_CRYPTO, absolute };
@@ -97,12 +110,21 @@ export class Scene {
       files,
       environment: {},
       ...world,
-      terminal: terminalWith(typed),
+      terminal: Object.assign(terminalWith(typed), { columns }),
     });
     if (meanwhile !== undefined) {
-      await cluster.until(() => meanwhile.after.test(command.text), 600_000, `${line} prints ${meanwhile.after}`);
+      await cluster.until(
+        () => meanwhile.after.test(command.text),
+        COMMAND_MS_MAX,
+        `${line} prints ${meanwhile.after}`,
+      );
       await meanwhile.act(() => command.interrupt(false));
     }
+    await cluster
+      .until(() => command.isOver, COMMAND_MS_MAX, line)
+      .catch((cause: unknown) => {
+        throw new Error(`swarmctl ${line} has not ended:\n${command.text}`, { cause });
+      });
     return command.end();
   }
 }

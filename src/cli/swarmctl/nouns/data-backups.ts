@@ -10,11 +10,13 @@ import { scheduleBackups } from '../../../features/backups/client/schedule.js';
 import { backupsOfStack } from '../../../features/backups/client/stack-volumes.js';
 import { KEEP_DEFAULT, PAUSE_DEFAULT_MS, RESTIC_IMAGE, SECRET_FILE } from '../../../features/backups/model/index.js';
 import type { Report } from '../../../features/connection.js';
+import { followAsStep } from '../as-step.js';
 import { forEach } from '../each.js';
+import { readVolumeNames } from '../names.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
+import { Failure } from '../render/report.js';
 import { resolve } from '../../../features/resolve.js';
-import { followService } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
 import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
@@ -88,12 +90,24 @@ export async function backUp(session: Session, [volume = '']: readonly string[],
     throw new UsageError('--stack: runs the jobs as they are; to create or change a job, name its volume');
   }
   const { covered, uncovered } = await backupsOfStack(session, stack);
-  if (uncovered.length > 0) await session.note(`note: no job backs up ${listOf(uncovered, Infinity)}`);
-  const paths = await keptNodePaths(session, stack);
-  if (paths.length > 0)
-    await session.note(`note: only the server has ${listOf(paths, Infinity)}, and no job backs that up: keep a copy`);
+  if (uncovered.length > 0) await session.report.note(`note: no job backs up ${listOf(uncovered, Infinity)}`);
+  const paths = listOf(await keptNodePaths(session, stack), Infinity);
+  if (paths !== '')
+    await session.report.note(`note: only the server has ${paths}, and no job backs that up: keep a copy`);
   const runs = new BackupRuns(session);
-  await forEach(session, covered, (one) => backUpVolume(session, runs, one, flags));
+  // The output ends with the failures, also if later volumes succeed.
+  const failures: Failure[] = [];
+  await forEach(session, covered, (one) =>
+    backUpVolume(session, runs, one, flags).catch((error: unknown) => {
+      if (!(error instanceof Failure)) throw error;
+      failures.push(error);
+    }),
+  ).catch(async (error: unknown) => {
+    for (const failure of failures) await session.report.failure(failure);
+    throw error;
+  });
+  for (const failure of failures.slice(0, -1)) await session.report.failure(failure);
+  if (failures.length > 0) throw failures.at(-1);
 }
 
 /** Only the volume that the user has named decides the exit code. */
@@ -103,8 +117,8 @@ async function backUpService(session: Session, volume: string, flags: BackupFlag
   await backUpVolume(session, runs, volume, flags);
   for (const other of flags.detach === true ? [] : runs.volumes.filter((one) => one !== volume)) {
     await backUpVolume(session, runs, other, flags).catch((error: unknown) => {
-      if (!isSwarmError(error) || session.signal.aborted) throw error;
-      return session.note(`warning: ${other}: ${error.message}`);
+      if (!(isSwarmError(error) || error instanceof Failure) || session.signal.aborted) throw error;
+      session.report.warn(`${other}: ${error.message}`);
     });
   }
 }
@@ -116,14 +130,19 @@ function describesJob({ secret, image, network, bind, keep, pause, allowChanges,
 async function backUpVolume(session: Session, runs: BackupRuns, volume: string, flags: BackupFlags): Promise<void> {
   const run = await runs.of(volume);
   if (flags.detach === true) return session.print(run.spec?.annotations?.name ?? run.id);
+  const name = (await readVolumeNames(session))(volume);
   try {
-    await followService(session, run.id, { aim: 'end', waitsOf: lockWaits(session) });
+    const words = { label: `backup of ${name}`, isMinor: true };
+    await followAsStep(session, run.id, { aim: 'end', waitsOf: lockWaits(session) }, words);
   } catch (error) {
     if (!isSwarmError(error, Code.ABORTED)) throw error;
-    const reason = await whyRunFailed(session, run, jobNotes(session));
-    throw reason === undefined ? error : new SwarmError(Code.ABORTED, `the backup of ${volume} failed: ${reason}`);
+    const logs: { of: string; lines: readonly string[] }[] = [];
+    const reason = await whyRunFailed(session, run, (event) => {
+      if (event.kind === 'errors') logs.push({ of: 'the backup', lines: event.lines });
+    });
+    throw new Failure(`the backup of ${name} failed: ${reason ?? error.message}`, { logs });
   }
-  for (const line of await notesOfRun(session, run)) await session.note(line.replace(': ', () => `: ${volume}: `));
+  for (const line of await notesOfRun(session, run)) await session.report.note(line.replace(': ', () => `: ${name}: `));
   await session.print(`${volume} is backed up`);
 }
 
@@ -138,10 +157,8 @@ async function writeJob(session: Session, volume: string, flags: BackupFlags): P
   const repository = secret === undefined ? undefined : await repositoryIn(session, flags);
   const allowsChanges = allowChanges === true;
   const job = await scheduleBackups(session, { volume, schedule, keep, pause, allowsChanges, test, repository });
-  const name = nameOf(job);
-  await session.note(
-    `job ${name} backs up ${volume} at ${schedule} (UTC); swarmctl service rm ${name} removes the job`,
-  );
+  await session.report.note(`job ${nameOf(job)} backs up ${volume} at ${schedule} (UTC)`);
+  await session.report.detail(`swarmctl service rm ${nameOf(job)} removes the job`);
 }
 
 async function repositoryIn(session: Session, flags: RepositoryFlags): Promise<RepositorySettings | undefined> {

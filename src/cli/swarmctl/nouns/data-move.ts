@@ -1,57 +1,72 @@
-import { oneLine } from '../../../base/index.js';
-import { moveVolumes, outageMsOf, UNLESS_SWITCHED, type MoveEvent } from '../../../features/data/client/volumes.js';
-import type { Report } from '../../../features/connection.js';
+import type { MoveDataResponse } from '../../../api/index.js';
+import { listOf, oneLine } from '../../../base/index.js';
+import { moveVolumes, outageMsOf, UNLESS_SWITCHED } from '../../../features/data/client/volumes.js';
+import { asStep, followAsStep, type ShowStep } from '../as-step.js';
+import { readVolumeNames } from '../names.js';
 import { copyProgress, roundedTime } from '../render/copy-progress.js';
-import { redraw } from '../render/redraw.js';
-import { followService } from '../service/follow.js';
 import type { Session } from '../session.js';
 
-/** Time between two lines about the same step, where they cannot be redrawn. */
-const LINE_PERIOD_MS = 5_000;
+type MoveRequest = Parameters<typeof moveVolumes>[1];
 
-/** Runs one move, waits for its tasks, and prints the length of their outage. Returns the ids of their services. */
+/**
+ * Runs one move, and waits for its tasks. Returns the ids of their services.
+ * @param isResult whether the move is all that the command does. Otherwise, its summary is a detail.
+ */
 export async function moveAndShow(
   session: Session,
-  request: Parameters<typeof moveVolumes>[1],
+  request: MoveRequest,
   nodeName: string,
-  { detach = false }: { readonly detach?: boolean | undefined } = {},
+  { detach = false, isResult = false } = {},
 ): Promise<readonly string[]> {
-  const moving = moveVolumes(session, request, moveProgress(session));
-  const moved = await session.timeLimit.waitingFor(`the move to ${nodeName}`, moving).catch(async (error: unknown) => {
-    if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
+  const { report } = session;
+  const label = listOf((request.volumes ?? []).map(await readVolumeNames(session)));
+  const moving = asStep(session, { label, done: `moved to ${nodeName}`, prefix: '' }, (show) =>
+    move(session, request, show),
+  );
+  const moved = await session.timeLimit.waitingFor(`the move to ${nodeName}`, moving).catch((error: unknown) => {
+    report.explain({ interruption: `interrupted; ${UNLESS_SWITCHED}` });
     throw error;
   });
   const switchedMs = session.clock.monotonicMs();
-  for (const volume of moved.volumes) await session.print(`${volume} is on ${nodeName}`);
   for (const aside of moved.asides)
-    await session.note(oneLine(`the replaced files are kept in volume ${aside} on ${nodeName}: see swarmctl data ls`));
-  const awaited = detach ? [] : moved.serviceIds;
-  for (const serviceId of awaited) await followService(session, serviceId, { aim: 'restart' });
-  if (moved.stoppedMs === undefined) return moved.serviceIds;
-  const [stoppedMs, outageMs] = [Number(moved.stoppedMs), detach ? undefined : await outageMsOf(session, moved)];
-  // The times of tasks are exact, unless a manager's clock has jumped.
-  const observedMs = stoppedMs + session.clock.monotonicMs() - switchedMs;
-  await session.note(
-    outageMs === undefined
-      ? `the outage has lasted ${roundedTime(stoppedMs)} so far, and ends when the tasks run`
-      : `the outage lasted ${roundedTime(outageMs < stoppedMs ? observedMs : Math.min(outageMs, observedMs))}`,
-  );
+    report.warn(`the replaced files are kept in volume ${aside} on ${nodeName}: see swarmctl data ls`);
+  const places = moved.volumes.map((volume) => `${volume} is on ${nodeName}`);
+  for (const serviceId of detach ? [] : moved.serviceIds) {
+    await followAsStep(session, serviceId, { aim: 'restart' }, { isMinor: true }).catch((error: unknown) => {
+      report.explain({ standing: places });
+      throw error;
+    });
+  }
+  const outage = await outageLines(session, moved, detach ? undefined : switchedMs);
+  if (isResult) {
+    await report.settle();
+    await session.print(places.join('\n'));
+    await session.notes(outage);
+  } else await report.detail(...places, ...outage);
   return moved.serviceIds;
 }
 
-function moveProgress(session: Session): Report<MoveEvent> {
-  const width = session.terminal.errorColumns;
-  let shown = { step: '', atMs: 0 };
+function move(session: Session, request: MoveRequest, show: ShowStep): Promise<MoveDataResponse> {
   const startsMs = new Map<string, number>();
-  return async ({ step, bytes, totalBytes }) => {
-    const atMs = session.clock.monotonicMs();
-    const startMs = startsMs.get(step) ?? atMs;
-    startsMs.set(step, startMs);
-    const isSame = step === shown.step;
-    if (isSame && width === undefined && (bytes === 0n || atMs - shown.atMs < LINE_PERIOD_MS)) return;
-    const progress = copyProgress(bytes, totalBytes, atMs - startMs);
-    const line = session.hinted(oneLine(isSame && bytes > 0n ? `${step}: ${progress}` : step));
-    await session.terminal.writeError(redraw(isSame && width !== undefined ? 1 : 0, [line], width));
-    shown = { step, atMs };
-  };
+  return moveVolumes(session, request, ({ step, bytes, totalBytes }) => {
+    const nowMs = session.clock.monotonicMs();
+    const isFirst = !startsMs.has(step);
+    if (isFirst) startsMs.set(step, nowMs);
+    // A warning comes before the outage, while Ctrl-C can still avoid it.
+    if (step.startsWith('warning: ')) return isFirst ? session.report.note(oneLine(step)) : undefined;
+    const elapsedMs = nowMs - (startsMs.get(step) ?? nowMs);
+    return show(step, { amount: bytes === 0n ? '' : copyProgress(bytes, totalBytes, elapsedMs) });
+  });
+}
+
+/** @param switchedMs undefined if the command has not waited for the tasks. */
+async function outageLines(session: Session, moved: MoveDataResponse, switchedMs?: number): Promise<string[]> {
+  if (moved.stoppedMs === undefined) return [];
+  const stoppedMs = Number(moved.stoppedMs);
+  const outageMs = switchedMs === undefined ? undefined : await outageMsOf(session, moved);
+  if (outageMs === undefined)
+    return [`the outage has lasted ${roundedTime(stoppedMs)} so far, and ends when the tasks run`];
+  // The times of tasks are exact, unless a manager's clock has jumped.
+  const observedMs = stoppedMs + session.clock.monotonicMs() - (switchedMs ?? 0);
+  return [`the outage lasted ${roundedTime(outageMs < stoppedMs ? observedMs : Math.min(outageMs, observedMs))}`];
 }

@@ -14,7 +14,7 @@ import {
   type Restore,
   type RestoreRequest,
 } from '../../../api/index.js';
-import { argv, Code, commandLine, isSwarmError, listOf, oneLine, refusal, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, isSwarmError, listOf, refusal, SwarmError } from '../../../base/index.js';
 import { CrashWatch } from '../../../features/backups/client/crash-watch.js';
 import { restoreCopy } from '../../../features/backups/client/older-leader.js';
 import { awaitRestore, planRestore, startRestore } from '../../../features/backups/client/restore.js';
@@ -24,24 +24,26 @@ import { unlessUnknown } from '../../../features/leader-abilities.js';
 import { HiddenValues } from '../../../features/deployments/client/hidden-values.js';
 import { endOfLog } from '../../../features/logs/model/end-of-log.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
+import { asStep, followAsStep } from '../as-step.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
+import { readVolumeNames } from '../names.js';
 import type { Noun } from '../program.js';
 import { checkRestoredUrls } from '../restored-urls.js';
-import { followService } from '../service/follow.js';
 import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
-import { tellLastLines } from '../stack/follow-stack.js';
 import { UsageError } from '../usage-error.js';
 import { jobNotes, repositoryOptions, repositoryTaskIn, type RepositoryFlags } from './data-backups.js';
 import {
   alternativeLines,
   keptLines,
   losesData,
+  obstacleText,
   planLines,
-  resultLine,
+  resultLines,
   snapshotLines,
   stepText,
+  undoAdvice,
 } from './restore-texts.js';
 
 /** The flags that choose what the command does, and those that make no sense beside each. */
@@ -131,7 +133,7 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
   const { restore } = plan;
   if (restore.state === Restore_State.PLANNED) await agree(session, plan, restore, flags);
   if (restore.volumes.length === 0) return nothingToDo(session, request);
-  await followServices(session, await carryOut(session, restore, flags));
+  await finish(session, await carryOut(session, restore, flags));
 }
 
 /** Each stack is planned when the one before it has its nodes, so that they spread. A failure does not stop the others. */
@@ -140,9 +142,7 @@ async function restoreStacks(session: Session, request: RestoreRequest, flags: R
   const isTest = request.mode === RestoreMode.TEST;
   for (const { name, state } of others.filter((one) => (isTest ? one.backupJob : one.isUnavailable))) {
     const command = commandLine([...argv`swarmctl data restore ${name}`, ...(isTest ? ['--test'] : [])]);
-    await session.note(
-      oneLine(`note: volume ${name} (${state}) is in no stack, and needs its own command: ${command}`),
-    );
+    session.report.warn(`volume ${name} (${state}) is in no stack`, { text: 'it needs its own command', command });
   }
   const ends = new Map<string, RestoreEnd | undefined>();
   const restoreStack = async (stack: string): Promise<void> => {
@@ -157,62 +157,72 @@ async function restoreStacks(session: Session, request: RestoreRequest, flags: R
       if (!isSwarmError(cause) || session.signal.aborted) throw cause;
       throw new SwarmError(cause.code, `stack ${stack}: ${cause.message}`, { cause });
     }),
-  );
+  ).catch(async (error: unknown) => {
+    // Their services may need the stack that has failed, so they are not awaited.
+    for (const end of ends.values()) if (end !== undefined) await showResult(session, end.restore);
+    throw error;
+  });
   if (ends.size === 0 && isTest)
     throw new SwarmError(Code.NOT_FOUND, 'no stack has a backup job: see swarmctl data ls');
   if (ends.size === 0) return session.print('no stack has lost a volume');
   // A service may need the database of a later stack.
-  await forEach(session, [...ends.keys()], (stack) => followServices(session, ends.get(stack)));
+  await forEach(session, [...ends.keys()], (stack) => finish(session, ends.get(stack)));
 }
 
-/** Starts or follows the restore, and reports its end. Undefined with `--detach`. */
+/** Starts or follows the restore, and waits for its end. Undefined with `--detach`. */
 async function carryOut(session: Session, restore: Restore, flags: RestoreFlags): Promise<RestoreEnd | undefined> {
   if (restore.state === Restore_State.PLANNED) {
     await startRestore(session, restore);
   } else {
     const endedAt = new Date(msFromTimestamp(restore.endedAt)).toISOString();
     const ended = `this restore has ended at ${endedAt}, while no command followed it; to restore again, repeat the command`;
-    await session.note(restore.state === Restore_State.DONE ? ended : 'following the restore that is in progress');
+    await session.report.note(
+      restore.state === Restore_State.DONE ? ended : 'following the restore that is in progress',
+    );
   }
   if (flags.detach === true && restore.state !== Restore_State.DONE) {
     await session.note('repeat the command to follow it');
     return undefined;
   }
-  const end = await awaitEnd(session, restore.id);
-  await report(session, end.restore);
+  const shownName = await readVolumeNames(session);
+  const end = await awaitEnd(session, restore, shownName);
   // A task may stay unhealthy until the user has acted on one of these.
   for (const { place, notes } of end.restore.volumes) {
-    for (const line of notes) await session.note(line.replace(': ', () => `: ${place?.volume}: `));
+    for (const line of notes)
+      await session.report.note(line.replace(': ', () => `: ${shownName(place?.volume ?? '')}: `));
   }
   return end;
 }
 
-async function followServices(session: Session, end: RestoreEnd | undefined): Promise<void> {
+/** Waits until the services and their URLs work, and prints the result. */
+async function finish(session: Session, end: RestoreEnd | undefined): Promise<void> {
   if (end === undefined) return;
+  const { restore, serviceIds } = end;
   try {
-    for (const serviceId of end.serviceIds) await followRestored(session, end.restore, serviceId);
-    await checkRestoredUrls(session, { id: end.restore.id, serviceIds: end.serviceIds });
+    for (const serviceId of serviceIds) await followRestored(session, restore, serviceId);
+    await checkRestoredUrls(session, { id: restore.id, serviceIds });
   } catch (error) {
-    for (const line of alternativeLines(end.restore)) await session.note(line);
+    session.report.explain({
+      standing: [...resultLines(restore), ...alternativeLines(restore)],
+      next: undoAdvice(restore),
+    });
     throw error;
   }
+  await showResult(session, restore);
 }
 
 async function followRestored(session: Session, restore: Restore, serviceId: string) {
   const crashes = new CrashWatch(msFromTimestamp(restore.endedAt), session.clock);
   try {
-    await followService(session, serviceId, {
-      aim: 'restart',
-      isSteady: (tasks) => crashes.isSteady(tasks),
-    });
+    await followAsStep(session, serviceId, { aim: 'restart', isSteady: (tasks) => crashes.isSteady(tasks) });
   } catch (error) {
     const task = crashes.lastFailed;
     if (task === undefined || session.signal.aborted) throw error;
     const { lastLines } = await endOfLog(session.logs, task.id, session.signal);
-    const hidden = new HiddenValues(stackOf({ annotations: task.serviceAnnotations }));
-    await tellLastLines(session, task.serviceAnnotations?.name ?? task.id, await hidden.lines(session, lastLines));
+    const lines = await new HiddenValues(stackOf({ annotations: task.serviceAnnotations })).lines(session, lastLines);
     const failure = { id: restore.id, restore, failingServiceId: serviceId };
     if (isSwarmError(error, Code.ABORTED)) await session.restores.closeRestore(failure, session.call);
+    session.report.explain({ logs: [{ of: task.serviceAnnotations?.name ?? task.id, lines }] });
     throw error;
   }
 }
@@ -244,11 +254,15 @@ function modeIn({ as, test, undo }: RestoreFlags): RestoreMode {
 /** Scripts always need `--yes`, so that flag cannot also be the consent to an empty volume. */
 async function agree(session: Session, plan: PlanRestoreResponse, { volumes }: Restore, flags: RestoreFlags) {
   const mode = modeIn(flags);
-  for (const line of [...volumes.flatMap((one) => planLines(one, mode)), ...plan.notes]) await session.note(line);
-  if (mode === RestoreMode.COPY || mode === RestoreMode.TEST || volumes.length === 0) return;
+  const shownName = await readVolumeNames(session);
+  await session.report.tell([...volumes.flatMap((one) => planLines(one, mode, shownName)), ...plan.notes]);
+  if (mode === RestoreMode.COPY || mode === RestoreMode.TEST || volumes.length === 0) return session.report.settle();
   if (plan.services.length > 0)
-    await session.note(`for the switch, these get new tasks: ${listOf(plan.services, Infinity)}`);
-  if (flags.yes !== true) return confirm(session, mode === RestoreMode.UNDO ? 'Go back?' : 'Restore, and switch over?');
+    await session.report.note(`for the switch, these services restart: ${listOf(plan.services, Infinity)}`);
+  await session.report.detail(...volumes.flatMap(keptLines));
+  const question = mode === RestoreMode.UNDO ? 'Go back?' : 'No files are deleted. Restore, and switch over?';
+  if (flags.yes !== true) return confirm(session, question);
+  await session.report.settle();
   const lacking = volumes.filter(losesData).flatMap(({ place }) => place?.volume ?? []);
   if (lacking.length === 0 || flags.allowEmpty === true) return;
   throw refusal(
@@ -266,43 +280,33 @@ function nothingToDo(session: Session, { stack, mode, from }: RestoreRequest): P
   return session.print(`stack ${stack} has lost no volume; to restore one anyway, name it instead of --stack`);
 }
 
-/** Prints how the restore has ended. */
-async function report(session: Session, restore: Restore): Promise<void> {
-  if (restore.state === Restore_State.FAILED) {
-    for (const line of restore.errorLines) await session.note(`  ${line}`);
-    for (const line of alternativeLines(restore)) await session.note(line);
-    throw new SwarmError(Code.ABORTED, restore.error);
-  }
-  const { mode = RestoreMode.REPLACE, copy = '' } = restore.request ?? {};
-  for (const one of restore.volumes) await session.print(resultLine(one, mode));
-  if (mode === RestoreMode.COPY) await session.note(copyNote(copy, restore.volumes[0]?.snapshot?.kind));
-  if (mode === RestoreMode.COPY || mode === RestoreMode.TEST) return;
-  const kept = restore.volumes.filter(({ place, hasFiles, isHomeLost }) =>
-    place?.homeId === place?.nodeId ? hasFiles : place?.homeId && !isHomeLost,
-  );
-  for (const line of restore.volumes.flatMap(keptLines)) await session.note(line);
-  if (kept.length > 0) {
-    const undo = commandLine(argv`swarmctl data restore ${kept.flatMap(({ place }) => place?.volume ?? [])} --undo`);
-    await session.note(`to go back to those files: ${undo}; to free their disk space: swarmctl data prune`);
-  }
+async function showResult(session: Session, restore: Restore): Promise<void> {
+  const { mode, copy = '' } = restore.request ?? {};
+  await session.report.settle();
+  await session.print(resultLines(restore).join('\n'));
+  if (mode === RestoreMode.COPY) return session.report.note(copyNote(copy, restore.volumes[0]?.snapshot?.kind));
+  if (mode !== RestoreMode.TEST) await session.report.detail(...restore.volumes.flatMap(keptLines));
+  const undo = undoAdvice(restore);
+  if (undo !== undefined) await session.report.note(`${undo.text}:\n  ${undo.command}`);
 }
 
-async function awaitEnd(session: Session, id: string): ReturnType<typeof awaitRestore> {
-  let shown = '';
-  const end = await awaitRestore(session, id, async (restore) => {
-    const step = oneLine(stepText(restore));
-    if (step !== shown && step !== '') await session.note(step);
-    shown = step;
-  }).catch(async (error: unknown) => {
-    await session.note(
-      'swarmctl: stopped waiting; the restore continues: repeat the command to follow it, or add --cancel',
-    );
-    throw error;
+async function awaitEnd(session: Session, { id, request }: Restore, shownName: (volume: string) => string) {
+  const words = { label: request?.mode === RestoreMode.TEST ? 'test' : 'restore', done: 'completed', prefix: '' };
+  return asStep(session, words, async (show) => {
+    const end = await awaitRestore(session, id, async (restore) => {
+      const text = stepText(restore, shownName);
+      if (text + restore.obstacle !== '') await show(text, { problem: obstacleText(restore) });
+    }).catch((error: unknown) => {
+      const next = { text: 'the restore continues: repeat the command to follow it, or add --cancel' };
+      session.report.explain({ interruption: 'stopped waiting', next });
+      throw error;
+    });
+    const { obstacle, state, error, errorLines: lines } = end.restore;
+    if (obstacle !== '') session.report.warn(`the swarm removes the scratch volume when it can: ${obstacle}`);
+    if (state !== Restore_State.FAILED) return end;
+    session.report.explain({ logs: [{ of: `the ${words.label}`, lines }], standing: alternativeLines(end.restore) });
+    throw new SwarmError(Code.ABORTED, error);
   });
-  const { obstacle } = end.restore;
-  if (obstacle !== '')
-    await session.note(oneLine(`note: the swarm removes the scratch volume when it can: ${obstacle}`));
-  return end;
 }
 
 async function cancel(session: Session, volumes: readonly string[], stack: string): Promise<void> {
@@ -331,7 +335,7 @@ async function underOlderLeader(session: Session, request: RestoreRequest, node:
       : jobNotes(session)(event);
   });
   await session.print(`${copy} is on ${nodeName(node)}`);
-  await session.note(copyNote(copy));
+  await session.report.note(copyNote(copy));
 }
 
 function copyNote(copy: string, kind = 'files'): string {

@@ -9,6 +9,7 @@ import {
   listVolumes,
   listVolumesAndCopies,
 } from '../../../features/data/client/volumes.js';
+import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
@@ -30,15 +31,18 @@ import { addSnapshotsCommand, postponedLine } from './data-snapshots.js';
 /** An older size is shown with its age. */
 const FRESH_MS = 10_000;
 
+/** At a terminal, the 64 digits of an anonymous volume would leave no room for the other columns. */
+const SHORT_NAME_LENGTH = 12;
+
 const COLUMNS: readonly Column[] = [
-  { title: 'Volume', weight: 9 },
+  { title: 'Volume', weight: 9, widthMin: 40 },
   { title: 'Node', weight: 8 },
   { title: 'State', weight: 7 },
   { title: 'Services', weight: 5 },
   { title: 'Earlier On', weight: 1 },
   { title: 'Size', weight: 4, widthMin: 9 },
-  { title: 'Last Backup', weight: 3 },
-  { title: 'Last Restore', weight: 2 },
+  { title: 'Last Backup', weight: 3, widthMin: 14 },
+  { title: 'Last Restore', weight: 2, widthMin: 14 },
 ];
 
 interface ListFlags {
@@ -130,12 +134,13 @@ async function list(session: Session, _args: readonly string[], flags: ListFlags
 async function printVolumes(session: Session, volumes: readonly DataVolume[], isQuiet: boolean): Promise<void> {
   const nowMs = session.clock.nowMs();
   const objects = volumes.map((volume) => ({ ...volume, id: volume.name }));
+  const isBrief = session.terminal.columns !== undefined && !session.report.isVerbose;
   const rows = async () =>
     volumes.map((one) => [
-      one.name,
+      isBrief && isAnonymousName(one.name) ? `${one.name.slice(0, SHORT_NAME_LENGTH)}…` : one.name,
       one.hostname,
       one.state,
-      one.services.join(', '),
+      one.services.filter((name) => !isBrief || name !== one.backupJob).join(', '),
       one.earlierHostnames.join(', '),
       sizeText(one, nowMs),
       backupText(one, nowMs),
@@ -143,19 +148,15 @@ async function printVolumes(session: Session, volumes: readonly DataVolume[], is
     ]);
   await session.printList({ schema: DataVolumeSchema, objects, columns: COLUMNS, rows }, isQuiet);
   if (session.flags.json) return;
-  for (const { name, sizeBytes, sizeNote, isUnavailable } of volumes) {
+  for (const { name, sizeBytes, sizeNote, isUnavailable, backupTest } of volumes) {
     if (sizeBytes === undefined && sizeNote !== '' && !isUnavailable)
-      await session.note(oneLine(`the size of ${name} is unknown: ${sizeNote}`));
-  }
-  for (const { name, backupTest } of volumes) {
-    if (backupTest?.postponed && !backupTest.isOff) await session.note(postponedLine(name, backupTest.postponed));
+      await session.report.note(oneLine(`the size of ${name} is unknown: ${sizeNote}`));
+    if (backupTest?.postponed && !backupTest.isOff)
+      await session.report.note(postponedLine(name, backupTest.postponed));
   }
   for (const { name } of volumes.filter((one) => backupStateOf(one) === 'no run yet')) {
-    await session.note(
-      oneLine(
-        `if ${name} was restored, its earlier snapshots still count: ${commandLine(argv`swarmctl data snapshots ${name}`)}`,
-      ),
-    );
+    const command = commandLine(argv`swarmctl data snapshots ${name}`);
+    await session.report.note(oneLine(`if ${name} was restored, its earlier snapshots still count: ${command}`));
   }
 }
 
@@ -179,7 +180,7 @@ async function move(session: Session, volumes: readonly string[], flags: MoveFla
   const node = await resolveReadyNode(session, flags.to);
   const [replace, ignoreRoom] = [flags.replace === true, flags.ignoreRoom === true];
   const request = { volumes: [...volumes], nodeId: node.id, replace, ignoreRoom, stallMs };
-  await moveAndShow(session, request, flags.to, { detach: flags.detach });
+  await moveAndShow(session, request, flags.to, { detach: flags.detach === true, isResult: true });
 }
 
 function stallMsOf({ stallTimeout }: MoveFlags): bigint {

@@ -1,7 +1,14 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 
-import { durationFromMs, ExaminationSchema, Operator, timestampFromMs, type Examination } from '../../../api/index.js';
+import {
+  durationFromMs,
+  ExaminationSchema,
+  Operator,
+  Paths,
+  timestampFromMs,
+  type Examination,
+} from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { TestWorld } from '../world.test-helper.js';
@@ -73,10 +80,12 @@ function threeManagers(): void {
 describe('cluster doctor', () => {
   it('shows every manager, the problems and their remedies, and exits with 1', async () => {
     threeManagers();
-    const { code, out, err } = await world.run('cluster doctor');
+    const { code, out, err } = await world.run('cluster doctor --verbose');
     expect([code, err]).toEqual([1, '']);
     expect(out).toMatchInlineSnapshot(`
-      "Manager  Address        Program  Role       Term  Committed  Applied  Sees            Round trip  Clock     Sync (worst)    Disk free  Loop   Certificate
+      "The swarm needs attention: 3 findings.
+
+      Manager  Address        Program  Role       Term  Committed  Applied  Sees            Round trip  Clock     Sync (worst)    Disk free  Loop   Certificate
       node1    10.0.0.1:2377  swarmd   leader     4     812        812      2/3, not node3                        2.5 ms (19 ms)  20 GiB     11 ms  89 days
       beta     10.0.0.2:2377  swarmd   follower   4     812        812      2/3, not node3  1.3 ms      -2400 ms  2.5 ms (19 ms)  20 GiB     11 ms  89 days
       node3    10.0.0.3:2377  swarmd   no answer
@@ -106,8 +115,6 @@ describe('cluster doctor', () => {
         why: timestamps of tasks and logs are wrong, and with a skew of an hour or more certificates are refused
         do:  on that machine:
                timedatectl set-ntp true
-
-      3 findings.
       "
     `);
   });
@@ -134,11 +141,23 @@ describe('cluster doctor', () => {
     expect(out).toContain('The swarm is healthy.');
   });
 
+  it('has at most six lines for a healthy swarm, however many notes there are', async () => {
+    const notes = ['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, code: 'path-lossy', severity: 'note', what: id }));
+    world.extraServices = [
+      ...answers({ examine: async () => ({ self: manager(1, 1, 'leader') }) }),
+      bindService(Paths, { checkPaths: async () => ({ nodes: 4, checked: 12, findings: notes }) }),
+    ];
+    const lines = (await world.run('cluster doctor')).out.trimEnd().split('\n');
+    expect(lines).toHaveLength(6);
+    expect(lines[0]).toBe('The swarm is healthy.');
+    expect(lines[5]).toBe('For details and 3 more notes: swarmctl cluster doctor --verbose');
+  });
+
   it('fits a terminal', async () => {
     threeManagers();
     world.terminal.columns = 60;
-    const { out } = await world.run('cluster doctor');
-    const [heading = ''] = out.split('\n');
+    const { out } = await world.run('cluster doctor --verbose');
+    const heading = out.split('\n')[2] ?? '';
     expect(heading.length).toBeLessThanOrEqual(60);
     expect(heading).toContain('Manager');
   });

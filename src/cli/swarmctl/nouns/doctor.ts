@@ -10,7 +10,7 @@ import {
   type Finding,
 } from '../../../api/index.js';
 import { argv, captionOf, commandLine, counted, humanSize, oneLine, refusal, remedy } from '../../../base/index.js';
-import { momentWords } from '../../../features/explain/manager/index.js';
+import { durationWords, momentWords } from '../../../features/explain/manager/index.js';
 import { dismiss, identified, listedWith, readFindings } from '../../../features/findings/manager/index.js';
 import { DEFAULT_SOCKET } from '../../../features/manager-address.js';
 import { diagnose, hostnameOf } from '../../../features/operator/manager/index.js';
@@ -18,6 +18,7 @@ import { checkPaths, isPathFinding, noPathCheck, type PathReport } from '../../.
 import { EXIT, ReportedFailure, type Noun } from '../program.js';
 import { messageJson, renderJson } from '../render/json.js';
 import type { Column } from '../render/table.js';
+import { wrap } from '../render/wrap.js';
 import type { Session } from '../session.js';
 
 /** Exit code if no manager answers. */
@@ -29,6 +30,12 @@ const DAY_MS = 24 * HOUR_MS;
 
 /** Characters of a node id that the table shows. */
 const NAME_CHARACTERS = 8;
+
+/** More would make the report of a healthy swarm longer than six lines. */
+const NOTES_MAX = 3;
+
+/** As wide as `  why: `. */
+const INDENT = '       ';
 
 const COLUMNS: readonly Column[] = [
   { title: 'Manager', weight: 9, widthMin: 12 },
@@ -121,33 +128,42 @@ async function pathReport({ paths, signal }: Session, { self, members }: Examine
   return hasLeader ? checkPaths(paths, signal) : noPathCheck('no leader answers');
 }
 
-/** The report as text: first the managers, then the findings, most severe first. */
+/** The report as text: the verdict, what was examined, and the findings, most severe first. */
 function renderDiagnosis(
   session: Session,
   response: ExamineResponse,
   findings: readonly Finding[],
   paths: PathReport,
 ): string {
+  const { isVerbose, width } = session.report;
   const nowMs = session.clock.nowMs();
+  const worries = findings.filter(({ severity }) => severity !== 'note');
+  const hasGaps = [paths, paths.ways].some(({ unchecked }) => unchecked.length > 0);
+  const well = `The swarm is healthy.${hasGaps ? ' Some paths were not checked.' : ''}`;
+  const verdict = worries.length === 0 ? well : `The swarm needs attention: ${counted(worries.length, 'finding')}.`;
+  const caller = { command: commandOf(session), hinted: (text: string) => session.hinted(text) };
+  const shown = (isVerbose ? findings : worries).map((finding) =>
+    renderFinding(caller, finding, nowMs, session.report),
+  );
+  if (isVerbose) return [`${verdict}\n`, examinedText(session, response, paths), ...shown].join('\n');
+  const notes = findings.filter(({ severity }) => severity === 'note');
+  const unlisted = notes.length > NOTES_MAX ? ` and ${counted(notes.length - NOTES_MAX, 'more note')}` : '';
+  const size = `${counted(response.self?.nodes?.total || 1, 'node')}, ${counted(response.members.length + 1, 'manager')}`;
+  const noteLines = notes.slice(0, NOTES_MAX).map(({ what }) => `Note: ${oneLine(what)}`);
+  if (notes.length > 0 || hasGaps) noteLines.push(`For details${unlisted}: ${caller.command} cluster doctor --verbose`);
+  const prose = (lines: readonly string[]) => lines.flatMap((line) => wrap(session.hinted(line), width));
+  const blocks = shown.length === 0 ? [] : ['', ...shown];
+  return [...prose([verdict, oneLine(`${size}. ${paths.summary}`)]), ...blocks, ...prose(noteLines)].join('\n');
+}
+
+function examinedText(session: Session, response: ExamineResponse, paths: PathReport): string {
   const { self, members } = response;
   const asked = self === undefined || members.length === 0 ? undefined : oneLine(hostnameOf(self, self.nodeId));
   const legend = asked === undefined ? '' : `You asked ${asked}, so round trips and clocks are measured from there.\n`;
-  const table = session.table(COLUMNS, rowsOf(response, nowMs)) + legend;
-  const worries = findings.filter(({ severity }) => severity !== 'note').length;
-  const parts = [paths, paths.ways];
-  const hasGaps = parts.some(({ unchecked }) => unchecked.length > 0);
-  const well = `The swarm is healthy.${hasGaps ? ' Some paths were not checked: see above.' : ''}`;
-  const summary = worries === 0 ? well : `${counted(worries, 'finding')}.`;
-  const caller = { command: commandOf(session), hinted: (text: string) => session.hinted(text) };
-  const coverage = parts
-    .map((part) => [part.summary, ...part.unchecked].map(oneLine).join('\n  not checked: '))
-    .join('\n');
-  return [
-    table,
-    session.hinted(`${coverage}\n`),
-    ...findings.map((finding) => renderFinding(caller, finding, nowMs)),
-    `${summary}\n`,
-  ].join('\n');
+  const coverage = [paths, paths.ways].map((part) =>
+    [part.summary, ...part.unchecked].map(oneLine).join('\n  not checked: '),
+  );
+  return `${session.table(COLUMNS, rowsOf(response, session.clock.nowMs()))}${legend}\n${session.hinted(coverage.join('\n'))}\n`;
 }
 
 /** A pasted command must reach the same swarm. */
@@ -157,16 +173,24 @@ function commandOf({ command, flags: { socket, context }, environment }: Session
 }
 
 /** Each command has a line of its own. The sentence of an older manager has its commands in it. */
-export function renderFinding(session: Pick<Session, 'command' | 'hinted'>, finding: Finding, nowMs: number): string {
-  const { id, severity, what, why, steps, sinceMs, event } = finding;
-  const since = severity === 'note' ? '' : `, since ${momentWords(sinceMs, nowMs)}`;
+export function renderFinding(
+  session: Pick<Session, 'command' | 'hinted'>,
+  { id, severity, what, why, steps, sinceMs, event }: Finding,
+  nowMs: number,
+  { width, isVerbose } = { width: Infinity, isVerbose: true },
+): string {
+  const began = isVerbose
+    ? `since ${momentWords(sinceMs, nowMs)}`
+    : `for ${durationWords(Math.max(0, nowMs - sinceMs))}`;
+  const since = severity === 'note' ? '' : `, ${began}`;
   const dismissal = event !== undefined && remedy('or dismiss it:', argv`swarmctl cluster dismiss ${id}`);
-  const lines = remedy({ steps }, dismissal).steps.flatMap((step) => [
-    session.hinted(captionOf(step)),
-    ...(step.command === undefined ? [] : [`  ${commandLine(step.command, session.command)}`]),
+  const prose = (text: string) => wrap(session.hinted(text), width);
+  const lines = remedy({ steps }, dismissal).steps.flatMap((step, at) => [
+    ...prose(`${at === 0 ? '  do:  ' : INDENT}${captionOf(step)}`),
+    ...(step.command === undefined ? [] : [`${INDENT}  ${commandLine(step.command, session.command)}`]),
   ]);
-  const head = session.hinted(`${MARKS[severity]}: ${oneLine(what)}${since}\n  why: ${oneLine(why)}`);
-  return `${head}\n  do:  ${lines.join('\n       ')}\n`;
+  const head = [`${MARKS[severity]}: ${oneLine(what)}${since}`, `  why: ${oneLine(why)}`];
+  return `${[...head.flatMap(prose), ...lines].join('\n')}\n`;
 }
 
 function rowsOf({ self, members }: ExamineResponse, nowMs: number): readonly (readonly string[])[] {

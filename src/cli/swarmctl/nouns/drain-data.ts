@@ -1,11 +1,10 @@
 import { explainOlderLeader, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
-import { argv, commandLine, humanSize, listOf, oneLine, refusal } from '../../../base/index.js';
+import { argv, commandLine, humanSize, listOf, refusal } from '../../../base/index.js';
 import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { DATA_LABEL } from '../../../features/data/model/index.js';
 import { resolveNode, resolveReadyNode } from '../../../features/resolve.js';
+import { followAsStep } from '../as-step.js';
 import { confirm } from '../confirm.js';
-import { renderTable } from '../render/table.js';
-import { followService } from '../service/follow.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { moveAndShow } from './data-move.js';
@@ -53,13 +52,13 @@ export async function drainWithData(
     await drain();
     await checkNothingLeft(session, node);
     // Until a service has run on its copy, the old node's files may still be needed.
-    for (const id of movedServiceIds) if (!followed.has(id)) await followService(session, id, { aim: 'restart' });
+    for (const id of movedServiceIds) if (!followed.has(id)) await followAsStep(session, id, { aim: 'restart' });
   } catch (error) {
-    await session.note(`do not remove node ${given} yet; to continue, repeat this command`);
+    session.report.explain({ next: { text: `do not remove node ${given} yet; to continue, repeat this command` } });
     throw error;
   }
   const { nodes } = await session.control.listNodes({}, session.call);
-  await session.print(removalSteps(node, given, nodes, session.flags));
+  await session.report.result(removalSteps(node, given, nodes, session.flags), { isOutput: true });
 }
 
 /** @throws if a volume fits nowhere. */
@@ -71,13 +70,13 @@ async function showPlan(session: Session, node: Node, moves: readonly VolumeMove
     services.join(', '),
   ]);
   if (rows.length === 0) await session.note(`node ${shownNodeName(node)} has no volumes to move`);
-  else await session.terminal.write(renderTable(COLUMNS, rows, session.terminal.columns));
+  else await session.print(session.table(COLUMNS, rows));
   const { unrecorded } = await volumesOn(session, node);
-  if (unrecorded.length > 0) await session.note(`warning: ${untrackedText(unrecorded)}`);
+  if (unrecorded.length > 0) session.report.warn(untrackedText(unrecorded));
   const stuck = moves.filter(({ nodeId }) => nodeId === '');
   for (const { volumes, refusals } of stuck) {
     const reasons = refusals.length > 0 ? refusals : ['the swarm has no other node: add one with swarmctl node add'];
-    await session.notes(reasons.map((reason) => oneLine(`${listOf(volumes)}: ${reason}`)));
+    await session.report.tell(reasons.map((reason) => `${listOf(volumes)}: ${reason}`));
   }
   if (stuck.length === 0) return;
   throw refusal(`no node fits ${listOf(stuck.flatMap(({ volumes }) => volumes))}, so nothing was changed`);

@@ -1,11 +1,12 @@
 import { Option } from 'commander';
 
 import type { NodeSpec } from '../../../api/index.js';
-import { argv, Code, commandLine, counted, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, counted, oneLine, SwarmError } from '../../../base/index.js';
 import { drainAdvice } from '../../../features/data/client/node-advice.js';
 import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { followDrain, type DrainState } from '../../../features/rebalance/client/drain.js';
 import { drainedNode, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
+import { asStep } from '../as-step.js';
 import { forEach } from '../each.js';
 import { listOption, type Noun } from '../program.js';
 import { resolveNode } from '../../../features/resolve.js';
@@ -46,19 +47,18 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       const drain = async (given: string, change: (spec: NodeSpec) => NodeSpec): Promise<void> => {
         const volumes = await volumesOn(session, await resolveNode(session, given));
         await changeNode(session, given, change);
-        await session.notes(drainAdvice(volumes));
+        const { lines, remedies } = drainAdvice(volumes);
+        if (lines.length > 0) await session.report.note(lines.map(oneLine).join('\n'), ...remedies);
       };
       const misplaced = (['to', 'plan', 'yes'] as const).find((flag) => flags[flag] !== undefined && !flags.moveData);
       if (misplaced !== undefined) throw new UsageError(`--${misplaced}: only with --move-data`);
       if (flags.wait !== true && flags.moveData !== true) {
         if (flags.timeout !== undefined) throw new UsageError('--timeout: only with --wait');
         await forEach(session, nodes, (given) => drain(given, drainedNode));
-        if (session.terminal.isInputTyped) {
-          await session.note(
-            'note: all tasks there stop at once; with --wait, a drain starts their replacements first',
-          );
-        }
-        return;
+        if (!session.terminal.isInputTyped) return;
+        return session.report.note(
+          'note: all tasks there stop at once; with --wait, a drain starts their replacements first',
+        );
       }
       const drainSafely = async (given: string): Promise<void> => {
         await drain(given, safelyDrainedNode);
@@ -74,19 +74,29 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
 }
 
 async function follow(session: Session, given: string): Promise<void> {
-  let shown = '';
-  const { kind } = await followDrain(session, (await resolveNode(session, given)).id, async (state) => {
-    if (stateText(state) !== shown) await session.note(`node ${given}: ${(shown = stateText(state))}`);
+  const { id } = await resolveNode(session, given);
+  const label = `node ${given}`;
+  await asStep(session, { label, done: 'all tasks have left', isMinor: true }, async (show) => {
+    const last = await followDrain(session, id, async (state) => {
+      if (state.kind !== 'drained') await show(tasksText(state), { problem: reasonsOf(state).join(', ') });
+    });
+    if (last.kind === 'drained') return;
+    if (last.kind === 'cancelled') throw new SwarmError(Code.ABORTED, `${label}: the drain was cancelled`);
+    session.report.explain({
+      standing: [`the drain continues; ${commandLine(argv`swarmctl node activate ${given}`)} cancels it`],
+      next: { text: 'to stop the remaining tasks at once', command: commandLine(argv`swarmctl node drain ${given}`) },
+    });
+    const state = [tasksText(last), ...reasonsOf(last)].join(', ');
+    throw new SwarmError(Code.DEADLINE_EXCEEDED, `${label}: gave up waiting: ${state}`);
   });
-  if (kind === 'drained') return;
-  if (kind === 'cancelled') throw new SwarmError(Code.ABORTED, `node ${given}: the drain was cancelled`);
-  const remedy = `it continues; ${commandLine(argv`swarmctl node activate ${given}`)} cancels it, ${commandLine(argv`swarmctl node drain ${given}`)} ends it at once`;
-  throw new SwarmError(Code.DEADLINE_EXCEEDED, `node ${given}: gave up waiting: ${shown}; ${remedy}`);
+  await session.report.result(`${label}: drained`);
 }
 
-function stateText(state: DrainState): string {
-  if (state.kind === 'drained') return 'drained';
+function tasksText(state: Exclude<DrainState, { kind: 'drained' }>): string {
   const tasks = counted(state.tasks, 'task');
-  if (state.kind === 'stopping') return `${tasks} stopping`;
-  return [`${tasks} left`, `${state.beingReplaced} being replaced`, ...state.reasons.slice(0, REASONS_MAX)].join(', ');
+  return state.kind === 'stopping' ? `${tasks} stopping` : `${tasks} left, ${state.beingReplaced} being replaced`;
+}
+
+function reasonsOf(state: DrainState): readonly string[] {
+  return 'reasons' in state ? state.reasons.slice(0, REASONS_MAX) : [];
 }

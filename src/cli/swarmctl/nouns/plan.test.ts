@@ -163,7 +163,7 @@ describe('a drain that waits', () => {
   test('pauses the node, requests moves, and ends when the node is drained', async () => {
     await world.run('service create --name web --image nginx --detach');
     await world.putTasks(TaskState.RUNNING);
-    const drained = world.run('node drain alpha --wait');
+    const drained = world.run('node drain alpha --wait --verbose');
     await world.clock.advance(2000);
     expect(node().spec).toMatchObject({ availability: NodeSpec_Availability.PAUSE });
     expect(node().spec?.annotations?.labels).toEqual({ zone: 'a', [DRAIN_LABEL]: 'true' });
@@ -191,7 +191,7 @@ describe('a drain that waits', () => {
     await world.put('task', waiting);
     const { code, err } = await world.runInTime('node drain alpha --wait --timeout 3s');
     expect(code).toBe(1);
-    expect(err).toContain('node alpha: 1 task left, 1 being replaced, no suitable node\n');
+    expect(err).toContain('> node alpha  1 task left, 1 being replaced: no suitable node');
     expect(err).toContain('swarmctl node activate alpha cancels it');
   });
 

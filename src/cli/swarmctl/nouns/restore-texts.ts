@@ -9,10 +9,11 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, counted, humanSize, listOf } from '../../../base/index.js';
 import { originOf, shortId, type Snapshot } from '../../../features/backups/model/index.js';
+import type { Advice } from '../render/report.js';
 
 const CAUTIONS: Readonly<Record<string, string>> = {
-  changing: 'files changed while this snapshot was taken, so some may be half written',
-  unfinished: 'this snapshot is unfinished, so files may be missing or half written',
+  changing: 'was taken while files changed, so some may be half written',
+  unfinished: 'is unfinished, so files may be missing or half written',
 };
 
 interface Choice {
@@ -26,33 +27,34 @@ export function kindText(kind: string): string {
 }
 
 /** What the user must know of a snapshot. The first line follows a verb. */
-export function snapshotLines({ snapshot, isForeign, skipsUnfinished }: Choice): readonly string[] {
-  const { volume, time, state, kind, files, bytes } = snapshot;
+export function snapshotLines({ snapshot, isForeign, skipsUnfinished }: Choice, name = snapshot.volume): string[] {
+  const { time, state, kind, files, bytes } = snapshot;
   const size = `${kind === 'files' ? counted(files, 'file') : kindText(kind)}, ${humanSize(BigInt(bytes))}`;
   const [id, origin] = [shortId(snapshot as Snapshot), originOf(snapshot as Snapshot)];
   return [
-    `snapshot ${id} of ${volume}, taken at ${time}: ${size}`,
+    `snapshot ${id}${name === '' ? '' : ` of ${name}`}, taken at ${time}: ${size}`,
     ...(isForeign ? [`note: this snapshot is from another stack or swarm: ${origin}`] : []),
-    ...(state in CAUTIONS ? [`warning: ${CAUTIONS[state]}`] : []),
+    ...(state in CAUTIONS ? [`warning: snapshot ${id} ${CAUTIONS[state]}`] : []),
     ...(skipsUnfinished ? ['note: later snapshots are unfinished'] : []),
   ];
 }
 
 /** What is about to happen to one volume. */
-export function planLines(one: RestoredVolume, mode: RestoreMode): readonly string[] {
+export function planLines(one: RestoredVolume, mode: RestoreMode, shownName: (volume: string) => string): string[] {
   const { place, snapshot, nodeName } = one;
-  const [what, ...cautions] = snapshot === undefined ? [] : snapshotLines({ ...one, snapshot });
+  const name = shownName(place?.volume ?? '');
+  const isOwn = mode === RestoreMode.REPLACE && snapshot?.volume === place?.volume;
+  const [what, ...cautions] = snapshot
+    ? snapshotLines({ ...one, snapshot }, isOwn ? '' : shownName(snapshot.volume))
+    : [];
   if (one.loadedWith !== '') {
-    const loaded = `${place?.volume} on ${nodeName} gets only what the load of the dump of ${one.loadedWith} writes there`;
-    return mode === RestoreMode.TEST ? [] : [loaded, ...keptLines(one).map((line) => `  ${line}`)];
+    const loaded = `${name} on ${nodeName} gets only what the load of the dump of ${shownName(one.loadedWith)} writes there`;
+    return mode === RestoreMode.TEST ? [] : [loaded];
   }
   if (mode === RestoreMode.COPY) return [`restoring ${what}`, ...cautions];
   if (mode === RestoreMode.TEST) return [`testing on ${nodeName}: ${what}`, ...cautions];
-  const first =
-    one.lack === ''
-      ? `${place?.volume} on ${nodeName} gets ${what ?? 'back the files that its last restore has replaced'}`
-      : `${place?.volume} ${withoutSnapshot(one)}`;
-  return [first, ...[...cautions, ...keptLines(one)].map((line) => `  ${line}`)];
+  if (one.lack !== '') return [`${losesData(one) ? 'warning: ' : ''}${name} ${withoutSnapshot(one)}`];
+  return [`${name} on ${nodeName} gets ${what ?? 'back the files that its last restore has replaced'}`, ...cautions];
 }
 
 /** Whether the user has to agree to continue without the volume's files. */
@@ -71,11 +73,26 @@ function withoutSnapshot(one: RestoredVolume): string {
   return `has NO BACKUP, and ${hasFiles ? kept : `starts ${start} on ${nodeName}`} (${lack})`;
 }
 
-/** Where the files are that the volume no longer has. */
+/** Undefined unless a volume can get back what it had before the restore. */
+export function undoAdvice({ volumes, request }: Restore): Advice | undefined {
+  if (request?.mode === RestoreMode.COPY || request?.mode === RestoreMode.TEST) return undefined;
+  const kept = volumes.filter(({ place, hasFiles, isHomeLost }) =>
+    place?.homeId === place?.nodeId ? hasFiles : place?.homeId && !isHomeLost,
+  );
+  const command = commandLine(argv`swarmctl data restore ${kept.flatMap(({ place }) => place?.volume ?? [])} --undo`);
+  return kept.length === 0
+    ? undefined
+    : { text: 'the earlier files are kept until you run swarmctl data prune; to go back to them', command };
+}
+
+/** Where the files are that the volume had before the restore. */
 export function keptLines({ place, nodeName, homeName, isHomeLost, hasFiles }: RestoredVolume): readonly string[] {
   const { volume = '', homeId = '', nodeId, incoming, aside } = place ?? {};
   const hasLeft = homeId !== '' && homeId !== nodeId;
-  const whose = hasLeft || homeId === '' ? `what ${nodeName} had under that name is` : 'any files that it has are';
+  const whose =
+    hasLeft || homeId === ''
+      ? `what ${nodeName} had under the name ${volume} is`
+      : `the earlier files of ${volume} are`;
   return [
     ...(hasLeft
       ? [`the files of ${volume} on ${homeName} stay there${isHomeLost ? ', if that machine still has them' : ''}`]
@@ -84,12 +101,8 @@ export function keptLines({ place, nodeName, homeName, isHomeLost, hasFiles }: R
   ];
 }
 
-export function stepText({ state, volumes, obstacle }: Restore): string {
-  const names = (some: readonly RestoredVolume[]) => listOf(some.map(({ place }) => place?.volume ?? ''));
-  if (obstacle !== '') {
-    const cancel = commandLine(argv`swarmctl data restore ${volumes[0]?.place?.volume ?? ''} --cancel`);
-    return `waiting: ${obstacle}; the swarm keeps trying, unless you run ${cancel}`;
-  }
+export function stepText({ state, volumes }: Restore, shownName: (volume: string) => string): string {
+  const names = (some: readonly RestoredVolume[]) => listOf(some.map(({ place }) => shownName(place?.volume ?? '')));
   if (state === Restore_State.SWITCHING) return `stopping the tasks of ${names(volumes)}, and switching the files`;
   const filling = state === Restore_State.FILLING ? volumes.filter(({ jobId }) => jobId !== '') : [];
   if (filling.some(({ start }) => start === RestoredVolume_Start.RUNNING)) {
@@ -101,8 +114,17 @@ export function stepText({ state, volumes, obstacle }: Restore): string {
   return filling.length === 0 ? '' : `filling a new volume from the backup of ${names(filling)}`;
 }
 
+export function obstacleText({ volumes, obstacle }: Restore): string {
+  const cancel = commandLine(argv`swarmctl data restore ${volumes[0]?.place?.volume ?? ''} --cancel`);
+  return obstacle && `waiting: ${obstacle}; the swarm keeps trying, unless you run ${cancel}`;
+}
+
 /** One line for each volume of a restore that has succeeded. */
-export function resultLine(one: RestoredVolume, mode: RestoreMode): string {
+export function resultLines({ volumes, request }: Restore): readonly string[] {
+  return volumes.map((one) => resultLine(one, request?.mode ?? RestoreMode.REPLACE));
+}
+
+function resultLine(one: RestoredVolume, mode: RestoreMode): string {
   const { place, snapshot, nodeName, lack, hasFiles, refill } = one;
   const { volume, incoming } = place ?? {};
   if (mode === RestoreMode.COPY) return `${incoming} is on ${nodeName}`;
@@ -122,6 +144,6 @@ export function alternativeLines({ volumes, isCancelled }: Restore): readonly st
   return volumes.flatMap(({ place, alternative }) => {
     if (alternative === undefined || isCancelled) return [];
     const [what, method] = alternative.kind === 'files' ? ['its files', 'files'] : ['a dump', 'dump'];
-    return `note: the backup of ${place?.volume} also has ${what}: to try that, restore this volume with --method ${method}`;
+    return `the backup of ${place?.volume} also has ${what}: to try that, restore this volume with --method ${method}`;
   });
 }

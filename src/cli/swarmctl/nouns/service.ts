@@ -12,7 +12,17 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { argv, Code, commandLine, compareTexts, cutAt, oneLine, refusal, SwarmError } from '../../../base/index.js';
+import {
+  argv,
+  Code,
+  commandLine,
+  compareTexts,
+  counted,
+  cutAt,
+  oneLine,
+  refusal,
+  SwarmError,
+} from '../../../base/index.js';
 import { skippedBy } from '../../../features/jobs/client/cron.js';
 import { checkOneServer } from '../../../features/data/client/second-server.js';
 import { mountsLocalVolumes } from '../../../features/data/model/index.js';
@@ -26,7 +36,6 @@ import { isCronJob, isDeclared, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { updateWait } from '../../../specs/waits.js';
 import { forEach } from '../each.js';
-import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
 import { networkNames } from '../names.js';
 import { cronLines, nextRunText } from '../pages/cron.js';
@@ -53,7 +62,7 @@ import { parseCount } from '../values/amounts.js';
 import { addRunCommand } from './cron.js';
 import { addLogsCommand } from './logs.js';
 import { addPlanCommands } from './plan.js';
-import { listedTasks } from './task.js';
+import { listedTasks, type ListFlags } from './task.js';
 import { addServiceTop } from './top.js';
 
 const COLUMNS: readonly Column[] = [
@@ -296,14 +305,12 @@ function specOf(service: Service): ServiceSpec {
 async function list(session: Session, flags: ListFlags): Promise<void> {
   const { services } = await session.control.listServices({}, session.call);
   const jobs = new Set(services.filter(isCronJob).map(nameOf));
-  const runs = services.filter((service) => jobs.has(runOf(service) ?? ''));
-  await printWithoutRuns(session, { runs, flags, command: 'service ls' }, (hidden) =>
-    printServices(
-      session,
-      services.filter(({ id }) => !hidden.has(id)),
-      flags.quiet === true,
-    ),
-  );
+  const isForScript = session.terminal.columns === undefined || flags.quiet === true || session.flags.json;
+  const shown = flags.all === true || isForScript ? services : services.filter((one) => !jobs.has(runOf(one) ?? ''));
+  await printServices(session, shown, flags.quiet === true);
+  const hidden = services.length - shown.length;
+  if (hidden > 0)
+    await session.note(`not listed: ${counted(hidden, 'run')} of cron jobs; see swarmctl service ls --all`);
 }
 
 async function printServices(session: Session, services: readonly Service[], quiet: boolean): Promise<void> {

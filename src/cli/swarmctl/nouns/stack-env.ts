@@ -106,13 +106,9 @@ async function importFiles(
   const kept = replace === true ? [] : differing(variables, stored);
   const names = kept.map(({ name }) => name).join(', ');
   if (names !== '')
-    await session.note(`warning: the stored values of ${names} differ, and stay: to replace them, add --replace`);
-  await update(
-    session,
-    stack,
-    'set',
-    variables.filter((one) => !kept.includes(one)),
-  );
+    session.report.warn(`the stored values of ${names} differ, and stay: to replace them, add --replace`);
+  const others = variables.filter((one) => !kept.includes(one));
+  await update(session, stack, 'set', others);
 }
 
 const explain = explainOlderLeader('keep the variables of a stack');
@@ -161,8 +157,8 @@ async function set(session: Session, stack: string, words: readonly string[], fl
   if (obstacles.length > 0) {
     throw refusal(`nothing was stored: ${obstacles.join('; ')}; to store it for ${DOT_ENV}, add --for ${DOT_ENV}`);
   }
+  for (const warning of warnings) session.report.warn(warning);
   await update(session, stack, 'set', variables);
-  await session.notes(warnings, 'warning: ');
 }
 
 async function given(session: Session, words: readonly string[], file: string): Promise<StackVariable[]> {
@@ -196,20 +192,17 @@ async function update(
   variables: StackVariable[],
 ): Promise<void> {
   await session.variables.updateVariables({ stack, [verb]: variables }, session.call).catch(explain);
-  const lines = [...Map.groupBy(variables, ({ file }) => file)].map(([file, own]) =>
-    oneLine(`${verb === 'set' ? 'stored' : 'removed'} for ${file}: ${own.map(({ name }) => name).join(', ')}`),
-  );
-  await session.print(
-    session.flags.json
-      ? renderJson(variables.map(({ name, file }) => ({ name, file })))
-      : lines.join('\n') || 'nothing was changed',
-  );
+  const done = verb === 'set' ? `stored in the swarm for ${stack}` : `removed from the swarm for ${stack}`;
+  const names = variables.map(({ name, file }) => (file === DOT_ENV ? name : `${name} (${file})`));
+  const result = variables.length === 0 ? 'nothing was changed' : oneLine(`${done}: ${names.join(', ')}`);
+  if (session.flags.json) await session.print(renderJson(variables.map(({ name, file }) => ({ name, file }))));
+  else await session.report.result(result, { isOutput: true });
   if (variables.length === 0) return;
   const filters = { labels: { [NAMESPACE_LABEL]: stack } };
   const { services } = await session.control.listServices({ filters }, session.call);
   const flags = (await readPreview(session, stack)) === undefined ? [] : ['--preview', 'DURATION'];
   const deploy = commandLine([...argv`swarmctl stack deploy ${stack}`, ...flags]);
-  await session.note(
-    services.length > 0 ? `to apply the change, run ${deploy}` : `note: stack ${stack} is not deployed`,
+  await session.report.note(
+    services.length > 0 ? `to apply the change, run:\n  ${deploy}` : `note: stack ${stack} is not deployed`,
   );
 }

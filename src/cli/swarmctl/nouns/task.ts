@@ -2,7 +2,6 @@ import { Option } from 'commander';
 
 import { TaskSchema, taskStateName, type Task } from '../../../api/index.js';
 import { forEach } from '../each.js';
-import type { ListFlags } from '../hidden-runs.js';
 import { nodeNames, serviceNames } from '../names.js';
 import { taskPage } from '../pages/task.js';
 import { lastState, portsText, reason, shownTasks, tasksTable } from '../pages/tasks.js';
@@ -24,6 +23,11 @@ const COLUMNS: readonly Column[] = [
   { title: 'Ports', weight: 1, widthMin: 8 },
   { title: 'Error', weight: 3, widthMin: 12 },
 ];
+
+export interface ListFlags {
+  readonly all?: boolean;
+  readonly quiet?: boolean;
+}
 
 export function addTaskCommands(program: Program): void {
   const noun = program.noun('task', 'Tasks');

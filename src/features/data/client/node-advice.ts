@@ -3,7 +3,7 @@ import { argv, commandLine, listOf } from '../../../base/index.js';
 import { DATA_LABEL, nodeTrouble } from '../model/index.js';
 import type { NodeVolumes } from './node-volumes.js';
 
-export function drainAdvice(volumes: NodeVolumes): readonly string[] {
+export function drainAdvice(volumes: NodeVolumes) {
   const { node, recorded } = volumes;
   const name = shownNodeName(node);
   const lines = recorded.map(({ name: volume, services }) =>
@@ -11,8 +11,11 @@ export function drainAdvice(volumes: NodeVolumes): readonly string[] {
       ? `note: volume ${volume} stays on ${name}, and no service uses it`
       : `warning: volume ${volume} stays on ${name}, so ${listOf(services)} cannot run while the node is drained`,
   );
-  const remedy = `to run elsewhere: ${moveCommand(recorded)}; to run there again: ${commandLine(argv`swarmctl node activate ${name}`)}`;
-  return [...unrecordedLines(volumes), ...lines, ...(recorded.length > 0 ? [remedy] : [])];
+  const remedies = [
+    { text: 'to run elsewhere', command: moveCommand(recorded) },
+    { text: 'to run there again', command: commandLine(argv`swarmctl node activate ${name}`) },
+  ];
+  return { lines: [...unrecordedLines(volumes), ...lines], remedies: recorded.length > 0 ? remedies : [] };
 }
 
 /** The user may try `--force` next. */

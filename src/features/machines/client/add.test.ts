@@ -40,7 +40,7 @@ const networkOptions = async () => /Network options.*/.exec(await ok('cluster in
 describe('node add --init', () => {
   it('warns when it replaces another build', async () => {
     m1.installed = { version: '1.0.0', build: 'later', architecture: 'amd64' };
-    expect(await ok(INIT)).toContain('warning: 1.0.0 (build later) is replaced');
+    expect(await ok(INIT)).toContain('warning: root@m1: 1.0.0 (build later) is replaced');
   });
 
   it('makes an encrypted swarm with limited logs and a context, and ends with the doctor', async () => {
@@ -98,7 +98,7 @@ describe('node add --init', () => {
     m1.facts = { addresses };
     expect(await refused(INIT)).toContain('several addresses (found: 10.0.0.1 on eth0, 203.0.113.1 on eth1)');
     expect(await refused(`${INIT} --advertise-addr eth9`)).toContain('no address on eth9');
-    expect(await ok(`${INIT} --advertise-addr eth1`)).toContain('creating the swarm at 203.0.113.1');
+    expect(await ok(`${INIT} --advertise-addr eth1 --verbose`)).toContain('creating the swarm at 203.0.113.1');
   });
 
   it('completes a setup that left Docker without an answer', async () => {
