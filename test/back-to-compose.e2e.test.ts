@@ -92,7 +92,7 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     const aside = /prod_folder\.uploads\.swarmkit-old-[\d-]+/.exec(said)?.[0];
     expect(await run(`docker run --rm --volume ${aside}:/old busybox cat /old/log`)).toBe('compose\n');
     expect(await run('swarmctl data ls --quiet')).toBe('');
-    expect((await attempt('swarmctl cluster doctor')).text).not.toMatch(/prod|erp/);
+    expect((await attempt('swarmctl cluster doctor --verbose')).text).not.toMatch(/prod|erp/);
 
     await inCompose(append('again'));
     await run('swarmctl stack rm prod --to-compose --yes');
@@ -145,7 +145,8 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     const server = [...words('--volume shop_rows:/var/lib/postgresql/data busybox sh -c'), 'sleep 999; postgres'];
     expect((await attempt('docker run --rm', ...server)).text).toContain('are outdated, because they have moved to w1');
     await m1.engine.ok([...words('run --detach --name stale'), ...server]);
-    const isReported = async () => (await attempt('swarmctl cluster doctor')).text.includes('serves an outdated copy');
+    const isReported = async () =>
+      (await attempt('swarmctl cluster doctor --verbose')).text.includes('serves an outdated copy');
     await waitFor('the finding', isReported, { timeoutMs: 90_000 });
     await m1.engine.ok(words('rm --force stale'));
 

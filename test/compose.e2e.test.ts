@@ -342,7 +342,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
   }
 
   const control = (args: string): Promise<string> => swarmctl(hosts[0].swarmd, words(args), LONG_CALL);
-  const doctor = async (): Promise<string> => (await inProject(SWARMCTL, 'cluster doctor')).stdout;
+  const doctor = async (): Promise<string> => (await inProject(SWARMCTL, 'cluster doctor --verbose')).stdout;
 
   it('backs up its dump, and reports a wrong password until it is corrected', LONG, async () => {
     await importRestic(

@@ -331,7 +331,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     const w4 = (await startHost('w4', {}, true)) as EngineHost;
     await join(w4.docker, 'worker', 'active');
     await nodeIs(docker, 'w4', 'Ready', WAIT_LIMIT);
-    const { stderr } = await swarmctl.run(words('data move shop_pg --to w4'), WAIT_LIMIT);
+    const { stderr } = await swarmctl.run(words('data move shop_pg --to w4 --verbose'), WAIT_LIMIT);
     expect(stderr).toMatch(/w4 has no direct access.*stopping shop_db.*copying shop_pg.*the outage lasted/s);
     await restsOn(w4);
     // Engines unpack such times as 1970.

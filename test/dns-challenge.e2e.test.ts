@@ -110,7 +110,7 @@ requires(DNS_LAB)('a certificate by the DNS challenge', () => {
     await swarm.swarmctl(`certificate renew ${WILDCARD} ${LIMITED}`);
     await eventually(async () => expect(await serialOf(SHOP)).not.toBe(old), HEAVY);
     expect(await reasons()).toEqual([`lego says: acme: error: 429 :: ${RATE_LIMIT.type} :: ${RATE_LIMIT.detail}`]);
-    expect((await swarm.trySwarmctl('cluster doctor')).stdout).toMatch(/as\s+the\s+CA\s+asks/);
+    expect((await swarm.trySwarmctl('cluster doctor --verbose')).stdout).toMatch(/as\s+the\s+CA\s+asks/);
     await eventually(async () => expect(await swarm.docker('ps --all')).not.toContain('lego'), HEAVY);
     expect(limiter.refusals()).toBe(1);
   });

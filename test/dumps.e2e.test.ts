@@ -340,7 +340,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       const sum = await inDatabase('own', 'head -c 30000000 /dev/urandom >/d/rows; md5sum /d/rows');
       await roundTrip('own', ': >/d/rows');
       expect(await inDatabase('own', 'md5sum /d/rows; touch /d/broken')).toBe(sum);
-      expect(await control('data backup own_data', 1)).toMatch(/ended with code 3: \{\{no\}\} luck[^]*the dump failed/);
+      expect(await control('data backup own_data', 1)).toMatch(/the dump failed[^]*ended with code 3: \{\{no\}\} luck/);
       expect(await dumps('own_data')).toMatchObject([{ kind: 'custom', bytes: 30_000_000 }]);
       const env = { PATH: process.env['PATH'] ?? '', SWARM_SOCKET: host.swarmd.controlSocket };
       const slowly = '"$0" data export own_data | { dd bs=1000 count=29000 iflag=fullblock; sleep 4; cat; } | md5sum';

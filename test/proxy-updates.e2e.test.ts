@@ -75,7 +75,7 @@ requires({ ...PROXY_LAB, registry: true })('updates behind the proxy, without a 
       expect(await deploy('three', { port: 81, timeout: '10s' })).toEqual(
         ended(1, 'does not listen on 0.0.0.0:81, only on 0.0.0.0:8080: correct'),
       );
-      expect((await swarm.trySwarmctl('cluster doctor')).stdout).toContain('0.0.0.0:81');
+      expect((await swarm.trySwarmctl('cluster doctor --verbose')).stdout).toContain('0.0.0.0:81');
       expect(await deploy('three')).toEqual(ended(0, 'answers 200'));
     });
     expect(answers).toEqual(['200 two', '200 three']);

@@ -36,7 +36,7 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
   const doors = (): readonly Door[] => swarm.hosts.map(doorOf);
   const door = (): Door => doorOf(swarm.manager);
   const openEchoes = () => Promise.all([...doors(), ...doors(), ...doors()].map((one) => Echo.open(one, SHOP)));
-  const findings = async () => (await swarm.trySwarmctl('cluster doctor')).stdout;
+  const findings = async () => (await swarm.trySwarmctl('cluster doctor --verbose')).stdout;
   const expectSite = (url: string, site: string) =>
     eventually(async () => {
       for (const one of doors()) expect(await seenBy(one, url)).toMatchObject({ site });

@@ -141,7 +141,7 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
       await untilServed();
       await disk.fill(30 * 2 ** 20);
       await shell(server, 'rm conf.d/hold');
-      const doctor = () => shell(server, 'swarmctl cluster doctor || true');
+      const doctor = () => shell(server, 'swarmctl cluster doctor --verbose || true');
       await eventually(async () => expect(await doctor()).toContain('cannot set its files and log aside'), HEAVY);
       expect(await shell(server, 'docker compose ps --all --format {{.Name}}')).toBe('app-web-1\n');
       expect(await oldCopyOf('app-web-1')).toBe('');

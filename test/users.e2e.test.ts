@@ -154,7 +154,7 @@ requires(MACHINES)('users', () => {
     expect(await as('ci', `task cp shop_web.1:/site ${directory}/second`)).toMatch(/^0: /);
     expect(readFileSync(`${directory}/second`, 'utf8')).toBe('sesame');
     expect(await as('eye', 'stack logs shop')).toMatch(/^0: .*started/s);
-    expect(await as('boss', 'cluster doctor')).toMatch(/m1.*m3/s);
+    expect(await as('boss', 'cluster doctor --verbose')).toMatch(/m1.*m3/s);
     const args = words('--context default dashboard');
     const page = lab.keep(new Program({ name: 'dashboard', command: SWARMCTL, args, env: envOf('boss', m2) }));
     page.start();

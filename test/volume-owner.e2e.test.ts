@@ -107,6 +107,6 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a 
     expect(lastLine(await deployWithDocker('notes'))).toContain('what it wrote meanwhile is only in notes_pg3');
     expect(await query('notes_db', 'TABLE t')).toBe('7');
     expect(await control('data forget notes_pg3')).toMatchObject({ code: 0 });
-    expect((await control('cluster doctor')).stdout).not.toContain('has left its database');
+    expect((await control('cluster doctor --verbose')).stdout).not.toContain('has left its database');
   });
 });

@@ -81,10 +81,10 @@ describe('stack ps and stack logs', () => {
       return [new Set(out.match(/shop_report-[\w-]+/g)).size, err];
     };
     expect(await runsIn('service ls')).toEqual([0, 'not listed: 3 runs of cron jobs; see swarmctl service ls --all\n']);
-    expect(await runsIn('stack ps shop')).toEqual([
-      1,
-      'not listed: 2 runs of cron jobs; see swarmctl stack ps shop --all\n',
-    ]);
+    expect(await run('stack ps shop', 200)).toMatchObject({
+      out: expect.stringMatching(/^Service .*\ndb +running .*\nreport +complete .*\n$/),
+      err: 'not listed: 2 runs of cron jobs; see swarmctl stack ps shop --all\n',
+    });
     for (const command of ['service ls --all', 'service ls --json', 'stack ps shop --all'])
       expect(await runsIn(command)).toEqual([3, '']);
     expect(new Set((await run('service ls')).out.match(/shop_report-[\w-]+/g)).size).toBe(3);

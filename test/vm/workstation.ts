@@ -62,7 +62,7 @@ export class Workstation {
   run(script: string): Promise<CommandResult> {
     const { home } = this;
     const contexts = { SWARM_CONTEXT: 'prod', DOCKER_CONTEXT: 'prod', DOCKER_CONFIG: home };
-    const env = { PATH: `${home}:${ROOT}bin:${process.env['PATH']}`, HOME: home, ...contexts };
+    const env = { PATH: `${home}:${ROOT}bin:${process.env['PATH']}`, HOME: home, COLUMNS: '10000', ...contexts };
     return runCommand(`${ROOT}test/support/without-linux.sh`, ['sh', '-ec', script], { cwd: home, env, ...SLOW });
   }
 

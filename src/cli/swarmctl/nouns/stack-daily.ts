@@ -1,18 +1,13 @@
 import { Option } from 'commander';
 
-import { createdMs, nameOf, shownNodeName, stackOf, type Service, type Task } from '../../../api/index.js';
-import { Code, errorText, oneLine, shellWord, SwarmError } from '../../../base/index.js';
+import { nameOf, shownNodeName, stackOf, type Service } from '../../../api/index.js';
+import { Code, errorText, oneLine, SwarmError } from '../../../base/index.js';
 import type { ProjectFlags } from '../../../features/compose/client/compose-cli.js';
 import { swarmName } from '../../../features/compose/model/swarm-names.js';
-import { isOfStack } from '../../../features/stacks/model/index.js';
 import { runCommand, type CommandEvent } from '../../../features/jobs/client/run-command.js';
-import { cronRun } from '../../../features/jobs/manager/index.js';
 import type { LogTarget } from '../../../features/logs/client/query.js';
 import { readPreview } from '../../../features/previews/client/previews.js';
-import { runOf } from '../../../specs/job-kinds.js';
-import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
 import { forEach } from '../each.js';
-import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { repeatedOption, type Noun, type World } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
 import type { WaitFlags } from '../service/wait-flags.js';
@@ -24,8 +19,9 @@ import { removeWithVolumes } from '../stack/remove-volumes.js';
 import { removeKeepingData } from '../stack/remove.js';
 import { UsageError } from '../usage-error.js';
 import { addLogsCommand } from './logs.js';
+import { listTasks } from './stack-ps.js';
 import { checkedSettings, exitWith, wordsOf, type ExecFlags } from './task-access.js';
-import { listedTasks } from './task.js';
+import type { ListFlags } from './task.js';
 
 export const COMMAND_TEXTS: EventTexts<CommandEvent> = {
   'job left': ({ name, error }) => `remove the job with swarmctl service rm ${name}: ${errorText(error)}`,
@@ -55,7 +51,7 @@ export function addDailyCommands(noun: Noun, world: World): void {
         new Option('-q, --quiet', 'show ids only'),
       ],
     },
-    (session, [stack = ''], flags) => listTasks(session, stack, flags),
+    async (session, [stack = ''], flags) => listTasks(session, stack, (await readServices(session, stack)).all, flags),
   );
   addLogsCommand(noun, {
     usage: 'logs <stack> [services...]',
@@ -165,37 +161,6 @@ async function logTarget(session: Session, stack: string, names: readonly string
   const scope = names.length === 0 ? { stack, services: present } : { stack: '', services: names.flatMap(meanings) };
   const serviceIds = services.filter((one) => scope.services.includes(nameOf(one))).map(({ id }) => id);
   return { selector: { serviceIds }, stored: { ...scope, check } };
-}
-
-async function listTasks(session: Session, stack: string, flags: ListFlags): Promise<void> {
-  const { all } = await readServices(session, stack);
-  const services = all.filter(({ spec }) => isOfStack(stack, spec?.annotations, all));
-  const serviceIds = services.map(({ id }) => id);
-  const { tasks } = await session.control.listTasks({ filters: { serviceIds } }, session.call);
-  const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
-  const shown = flags.all === true ? tasks : services.flatMap((one) => presentTasks(one, byService.get(one.id) ?? []));
-  const jobs = Map.groupBy(
-    services.filter((one) => runOf(one) !== undefined),
-    runOf,
-  );
-  const earlier = [...jobs.values()].flatMap((own) => own.toSorted((a, b) => createdMs(b) - createdMs(a)).slice(1));
-  const runs = earlier.filter((run) => cronRun(run, byService.get(run.id) ?? []).state !== 'running');
-  await printWithoutRuns(session, { runs, flags, command: `stack ps ${shellWord(stack)}` }, (hidden) =>
-    listedTasks(
-      session,
-      shown.filter(({ serviceId }) => !hidden.has(serviceId)),
-      { ...flags, all: true },
-    ),
-  );
-}
-
-/** The tasks that should run. Where none does, also the one that ended last, which tells why. */
-function presentTasks(service: Service, tasks: readonly Task[]): readonly Task[] {
-  return replicasOf(service, tasks).flatMap(({ tasks: own, live, running }) => {
-    const last = own.find((task) => !live.includes(task));
-    if (live.length === 0 && last?.wasHalted === true) return [last];
-    return running !== undefined || last === undefined || !hasEndedItself(last) ? live : [...live, last];
-  });
 }
 
 /** The services of the stack, and those of the whole swarm. */

@@ -35,7 +35,7 @@ describe('node upgrade', () => {
 
   it('updates the proxy after the last machine, and fails if that goes back', async () => {
     swarmOf('m1 m2 m3 w1')('m2').upgradeProxy = async () => ({ hasFailed: true, text: 'update rolled back\n' });
-    expect(await run(ALL, 1)).toMatch(/w1: back with.*m2: update rolled back.*but the proxy is not.*the report of m/s);
+    expect(await run(ALL, 1)).toMatch(/w1 +back with.*m2: update rolled back.*but the proxy is not.*the report of m/s);
   });
 
   it.each(CHANGES.map((change, at) => [change, at + 1] as const))('continues after "%s"', async (_change, count) => {
@@ -54,9 +54,7 @@ describe('node upgrade', () => {
     fleet.changes.length = 0;
     machine('m2').failsWith = 'new';
     for (const _ of [1, 2]) {
-      expect(await run(ALL, 1)).toMatch(
-        /m2 has not come back.*\n.*not touched: m3 m1 w1\n.*node upgrade m2 --package/s,
-      );
+      expect(await run(ALL, 1)).toMatch(/m2 has not come back.*\nnot touched: m3 m1 w1\n.*node upgrade m2 --package/s);
     }
     expect(fleet.changes).toEqual(['m2 install', 'm2 restart']);
     expect(await run('node upgrade m2 --package old')).toContain('back with 1 (build old)');
@@ -126,7 +124,7 @@ describe('node upgrade', () => {
 
   it('takes the word of a worker if no manager can be asked', async () => {
     swarmOf('m1 w1');
-    expect(await run('node upgrade w1')).toContain('w1: back with');
+    expect(await run('node upgrade w1')).toContain('✔ w1  back with');
   });
 
   it('restarts no manager while no leader answers', async () => {
@@ -180,7 +178,7 @@ describe('node upgrade with an older package', () => {
   it('lets a script take the printed way back', async () => {
     fleet.versions.set('broken', '0.11.0');
     machine('m3').failsWith = 'broken';
-    const wayBack = /to go back: +swarmctl (.*)/.exec(await run('node upgrade m3 --package broken', 1))?.[1] ?? '';
+    const wayBack = /to go back:\s+swarmctl (.*)/.exec(await run('node upgrade m3 --package broken', 1))?.[1] ?? '';
     expect(await run(wayBack.replace('EARLIER_PACKAGE', 'later'))).toMatch(/m3 has 0.11.0.*back with 0.10.0/s);
   });
 
