@@ -71,40 +71,58 @@ export class ManagerSilent extends SwarmError {
   }
 }
 
+/** The services of a manager, by the name of their client in a {@link Connection}. */
+const SERVICES = {
+  adoptions: Adoptions,
+  alertSender: AlertSender,
+  audit: Audit,
+  ca: CA,
+  certificates: SiteCertificates,
+  cleanup: Cleanup,
+  control: Control,
+  data: Data,
+  deployments: Deployments,
+  engineConnections: EngineConnections,
+  explain: Explain,
+  folders: Folders,
+  handbacks: Handbacks,
+  health: Health,
+  history: History,
+  images: Images,
+  inventory: Inventory,
+  logs: Logs,
+  operator: Operator,
+  paths: Paths,
+  proxy: SwarmProxy,
+  registries: Registries,
+  restores: Restores,
+  settings: Settings,
+  storedLogs: StoredLogs,
+  swarmBackups: SwarmBackups,
+  tunnels: Tunnels,
+  usage: Usage,
+  userAccess: UserAccess,
+  users: Users,
+  variables: Variables,
+  watch: Watch,
+};
+
+type ServiceClients = { readonly [Name in keyof typeof SERVICES]: RpcClient<(typeof SERVICES)[Name]> };
+
+/** A base class with one property for each row of the table. TypeScript cannot infer those from a loop. */
+// oxlint-disable-next-line typescript/no-extraneous-class
+const WithServiceClients = class {
+  constructor(channel: RpcChannel) {
+    for (const [name, service] of Object.entries(SERVICES)) {
+      Object.assign(this, { [name]: createClient(service, channel) });
+    }
+  }
+} as new (
+  channel: RpcChannel,
+) => ServiceClients;
+
 /** The services of a manager, as the clients of features call them. */
-export class Connection {
-  readonly control: RpcClient<typeof Control>;
-  readonly logs: RpcClient<typeof Logs>;
-  readonly storedLogs: RpcClient<typeof StoredLogs>;
-  readonly health: RpcClient<typeof Health>;
-  readonly history: RpcClient<typeof History>;
-  readonly ca: RpcClient<typeof CA>;
-  readonly data: RpcClient<typeof Data>;
-  readonly deployments: RpcClient<typeof Deployments>;
-  readonly adoptions: RpcClient<typeof Adoptions>;
-  readonly engineConnections: RpcClient<typeof EngineConnections>;
-  readonly explain: RpcClient<typeof Explain>;
-  readonly folders: RpcClient<typeof Folders>;
-  readonly handbacks: RpcClient<typeof Handbacks>;
-  readonly operator: RpcClient<typeof Operator>;
-  readonly paths: RpcClient<typeof Paths>;
-  readonly proxy: RpcClient<typeof SwarmProxy>;
-  readonly watch: RpcClient<typeof Watch>;
-  readonly tunnels: RpcClient<typeof Tunnels>;
-  readonly usage: RpcClient<typeof Usage>;
-  readonly users: RpcClient<typeof Users>;
-  readonly userAccess: RpcClient<typeof UserAccess>;
-  readonly variables: RpcClient<typeof Variables>;
-  readonly audit: RpcClient<typeof Audit>;
-  readonly cleanup: RpcClient<typeof Cleanup>;
-  readonly images: RpcClient<typeof Images>;
-  readonly inventory: RpcClient<typeof Inventory>;
-  readonly registries: RpcClient<typeof Registries>;
-  readonly certificates: RpcClient<typeof SiteCertificates>;
-  readonly restores: RpcClient<typeof Restores>;
-  readonly settings: RpcClient<typeof Settings>;
-  readonly swarmBackups: RpcClient<typeof SwarmBackups>;
-  readonly alertSender: RpcClient<typeof AlertSender>;
+export class Connection extends WithServiceClients {
   /** Options for a unary call. */
   readonly call: CallOptions;
   /** Options for a stream, which has no timeout. */
@@ -118,38 +136,7 @@ export class Connection {
     readonly signal: AbortSignal,
     readonly timeLimit = new TimeLimit(clock),
   ) {
-    this.control = createClient(Control, channel);
-    this.logs = createClient(Logs, channel);
-    this.storedLogs = createClient(StoredLogs, channel);
-    this.health = createClient(Health, channel);
-    this.history = createClient(History, channel);
-    this.ca = createClient(CA, channel);
-    this.data = createClient(Data, channel);
-    this.deployments = createClient(Deployments, channel);
-    this.adoptions = createClient(Adoptions, channel);
-    this.engineConnections = createClient(EngineConnections, channel);
-    this.explain = createClient(Explain, channel);
-    this.folders = createClient(Folders, channel);
-    this.handbacks = createClient(Handbacks, channel);
-    this.operator = createClient(Operator, channel);
-    this.paths = createClient(Paths, channel);
-    this.proxy = createClient(SwarmProxy, channel);
-    this.watch = createClient(Watch, channel);
-    this.tunnels = createClient(Tunnels, channel);
-    this.usage = createClient(Usage, channel);
-    this.users = createClient(Users, channel);
-    this.userAccess = createClient(UserAccess, channel);
-    this.variables = createClient(Variables, channel);
-    this.audit = createClient(Audit, channel);
-    this.cleanup = createClient(Cleanup, channel);
-    this.images = createClient(Images, channel);
-    this.inventory = createClient(Inventory, channel);
-    this.registries = createClient(Registries, channel);
-    this.certificates = createClient(SiteCertificates, channel);
-    this.restores = createClient(Restores, channel);
-    this.settings = createClient(Settings, channel);
-    this.swarmBackups = createClient(SwarmBackups, channel);
-    this.alertSender = createClient(AlertSender, channel);
+    super(channel);
     this.call = { signal, timeoutMs: CALL_TIMEOUT_MS };
     this.stream = { signal };
   }
