@@ -4,10 +4,10 @@ import { it } from 'vitest';
 export const STEP_TIMEOUT_MS = 420_000;
 
 /** Returns an `it` for tests that build on each other: after one has failed, the rest are skipped. */
-export function useSteps(): (name: string, body: () => Promise<void>) => void {
+export function useSteps(timeoutMs = STEP_TIMEOUT_MS): (name: string, body: () => Promise<void>) => void {
   let hasFailed = false;
   return (name, body) =>
-    it(name, { timeout: STEP_TIMEOUT_MS }, async ({ skip, onTestFailed }) => {
+    it(name, { timeout: timeoutMs }, async ({ skip, onTestFailed }) => {
       skip(hasFailed, 'an earlier step has failed');
       onTestFailed(() => void (hasFailed = true));
       await body();

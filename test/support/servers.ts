@@ -40,7 +40,7 @@ export const onServers = requires({
 /** Machines with systemd, Docker and sshd, and a laptop with a checkout that reaches them as node1, node2 and so on. */
 export class Servers {
   readonly laptop: SystemdMachine;
-  readonly nodes: readonly SystemdMachine[];
+  readonly nodes: SystemdMachine[];
   #plugIn: ((machine: SystemdMachine) => Promise<void>) | undefined;
 
   constructor(
@@ -64,6 +64,16 @@ export class Servers {
       if (!keepsNode) await node.ok(REMOVE_NODE);
     }
     await this.makePackages();
+  }
+
+  /** Starts one more server, which gets the next name. */
+  async addServer(): Promise<SystemdMachine> {
+    const number = this.nodes.length + 1;
+    const node = new SystemdMachine(this.lab, `198.51.100.${number}`);
+    this.nodes.push(node);
+    await this.boot(node);
+    await this.#serve(node, `node${number}`);
+    return node;
   }
 
   async boot(machine: SystemdMachine): Promise<void> {

@@ -7,6 +7,7 @@ restapi:
 postgresql:
   listen: 0.0.0.0:5432
   use_unix_socket: true
+  parameters: { shared_buffers: 128MB }
   authentication:
     superuser: { username: postgres }
     replication: { username: replicator }
