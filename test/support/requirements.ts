@@ -51,6 +51,8 @@ export interface Requirements {
   readonly restic?: boolean;
   /** The S3 server MinIO, and the databases MariaDB and MongoDB. Only a full run installs them. */
   readonly dumps?: boolean;
+  /** An image of Debian with Patroni, and the S3 server MinIO. Only a run that selects their test installs both. */
+  readonly patroni?: boolean;
   /** The server and the client of OpenSSH. */
   readonly ssh?: boolean;
   /** The program sudo. */
@@ -107,6 +109,7 @@ export const MINIO = '/var/cache/swarmkit-ts/minio-server/bin/minio';
 export const MONGODB = '/var/cache/swarmkit-ts/mongodb/bin';
 export const MONGOSH = '/var/cache/swarmkit-ts/mongosh/node_modules';
 export const MARIADB = '/var/cache/swarmkit-ts/mariadb-forky';
+export const PATRONI_BASE = '/var/cache/swarmkit-ts/debian-13-patroni.tar';
 export const NGINX = '/var/cache/swarmkit-ts/nginx/sbin/nginx';
 export const OPENSSH = '/var/cache/swarmkit-ts/openssh/bin';
 const CLI_29 = '/var/cache/swarmkit-ts/docker-cli/bin/docker';
@@ -228,6 +231,8 @@ export function missing(requirements: Requirements): readonly string[] {
     reasons.push(`needs ${RESTIC} (npm test installs it if micromamba exists)`);
   if (requirements.dumps === true && ![MINIO, MONGODB, MONGOSH, MARIADB].every((path) => existsSync(path)))
     reasons.push('needs MinIO, MongoDB and MariaDB (npm run test:all installs them)');
+  if (requirements.patroni === true && ![PATRONI_BASE, MINIO].every((path) => existsSync(path)))
+    reasons.push('needs Patroni and MinIO (npm run test:all installs them)');
   if (requirements.ssh === true && !isExecutable(`${OPENSSH}/sshd`))
     reasons.push(`needs ${OPENSSH}/sshd (npm test installs it if micromamba exists)`);
   if (requirements.sudo === true && !isExecutable('/usr/bin/sudo')) reasons.push('needs sudo (Debian: sudo)');
