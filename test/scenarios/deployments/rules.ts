@@ -1,4 +1,5 @@
 import { DeployedService_Change, Deployment_Origin, Deployment_State } from '../../../src/api/index.js';
+import { lacksNode } from '../../../src/features/stacks/model/index.js';
 import type { Log } from './checks.js';
 import { MIGRATION, type Containers, type Wanted } from './containers.js';
 import { resultOf, type Command } from './shell.js';
@@ -104,7 +105,12 @@ function judgeSuccess(facts: Facts, { record, startMs, endMs }: Seen): void {
   const ofRevision = witness.revisions.get(record.revision)?.filter(({ service }) => members.has(service));
   const declared = file === undefined ? (targetOf(facts, command?.line ?? '') ?? ofRevision ?? []) : wantedBy(file);
   const removed = [...members].filter(([, change]) => change === DeployedService_Change.REMOVED);
-  const wanted = [...declared, ...removed.map(([service]) => ({ service, version: '', replicas: 0 }))];
+  // A service that was said to wait for its node must run nothing.
+  const waiting = record.services.filter((one) => lacksNode(one) && one.running === 0).map(({ name }) => name);
+  const wanted = [
+    ...declared.map((one) => (waiting.includes(one.service) ? { ...one, replicas: 0 } : one)),
+    ...removed.map(([service]) => ({ service, version: '', replicas: 0 })),
+  ];
   log.judge(
     file === undefined ? 'success: the revision ran again' : 'success: exactly this version ran',
     subject,
