@@ -6,14 +6,13 @@ import { words } from './support/docker-cli.js';
 import { useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
 import { MACHINES } from './support/machines.js';
-import { requires } from './support/requirements.js';
+import { PATRONI_BASE, requires } from './support/requirements.js';
 import { importRestic, startResticServer, type ResticServer } from './support/restic-image.js';
 import { RestoreProject } from './support/restore-project.js';
 import { nodeIs } from './support/swarm.js';
 import { SWARMD } from './support/swarmd.js';
 import { Host } from './support/traffic/host.js';
 
-const PATRONI_BASE = '/var/cache/swarmkit-ts/debian-13-patroni.tar';
 const IMPORT = { timeoutMs: 300_000 };
 const POLLING = { timeout: 120_000, interval: 2_000 };
 
@@ -85,75 +84,84 @@ const FILE = {
   },
 };
 
-requires({ ...MACHINES, newestClients: true, restic: true })('replicas with a volume for each slot', () => {
-  describe('of etcd and Patroni', () => {
-    const lab = useLab();
-    const step = useSteps();
-    let manager: Host;
-    let project: RestoreProject;
-    let repository: ResticServer;
-    const control = (command: string) => project.swarmctl(manager.swarmd, command);
+requires({ ...MACHINES, newestClients: true, restic: true, patroni: true })(
+  'replicas with a volume for each slot',
+  () => {
+    describe('of etcd and Patroni', () => {
+      const lab = useLab();
+      const step = useSteps();
+      let manager: Host;
+      let project: RestoreProject;
+      let repository: ResticServer;
+      const control = (command: string) => project.swarmctl(manager.swarmd, command);
 
-    /** Runs a command in the manager's member of Patroni. */
-    async function inDatabase(...command: string[]): Promise<string> {
-      const id = await manager.docker.ok(words('ps --quiet --filter name=shop_db. --filter status=running'));
-      return manager.docker.ok(['exec', id.split('\n')[0] ?? '', 'timeout', '20', ...command]);
-    }
-    const sql = (text: string) =>
-      inDatabase('psql', '-XAtq', 'postgres://postgres@db-1,db-2/postgres?target_session_attrs=read-write', '-c', text);
-    const etcd = (command: string) => inDatabase(...words(`etcdctl --endpoints kv:2379 ${command}`));
+      /** Runs a command in the manager's member of Patroni. */
+      async function inDatabase(...command: string[]): Promise<string> {
+        const id = await manager.docker.ok(words('ps --quiet --filter name=shop_db. --filter status=running'));
+        return manager.docker.ok(['exec', id.split('\n')[0] ?? '', 'timeout', '20', ...command]);
+      }
+      const sql = (text: string) =>
+        inDatabase(
+          'psql',
+          '-XAtq',
+          'postgres://postgres@db-1,db-2/postgres?target_session_attrs=read-write',
+          '-c',
+          text,
+        );
+      const etcd = (command: string) => inDatabase(...words(`etcdctl --endpoints kv:2379 ${command}`));
 
-    beforeAll(async () => {
-      const network = await lab.network();
-      repository = await startResticServer(network.address);
-      const start = async (name: string) => Host.start(lab, name, await network.namespace(), SWARMD);
-      const hosts = await Promise.all([start('m1'), start('w1')]);
-      const [, worker] = hosts;
-      [manager] = hosts;
-      project = await RestoreProject.withFile(
-        lab,
-        FILE,
-        `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=secret\n`,
-      );
-      await writeFile(`${project.directory}/patroni.yml`, JSON.stringify(PATRONI_SETTINGS));
-      const engines = hosts.map(({ docker }) => docker);
-      await Promise.all([
-        importRestic(lab.makeDirectory(), engines),
-        ...engines.map((engine) => engine.ok(['import', PATRONI_BASE, 'debian'], IMPORT)),
-      ]);
-      const { address } = manager.namespace;
-      await manager.docker.ok(words(`swarm init --advertise-addr ${address}`));
-      const token = await manager.docker.ok(words('swarm join-token --quiet worker'));
-      await worker.docker.ok(words(`swarm join --token ${token} ${address}:2377`));
-      await nodeIs(manager.docker, 'w1', 'Ready');
-      return () => repository[Symbol.dispose]();
-    }, 2 * IMPORT.timeoutMs);
+      beforeAll(async () => {
+        const network = await lab.network();
+        repository = await startResticServer(network.address);
+        const start = async (name: string) => Host.start(lab, name, await network.namespace(), SWARMD);
+        const hosts = await Promise.all([start('m1'), start('w1')]);
+        const [, worker] = hosts;
+        [manager] = hosts;
+        project = await RestoreProject.withFile(
+          lab,
+          FILE,
+          `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=secret\n`,
+        );
+        await writeFile(`${project.directory}/patroni.yml`, JSON.stringify(PATRONI_SETTINGS));
+        const engines = hosts.map(({ docker }) => docker);
+        await Promise.all([
+          importRestic(lab.makeDirectory(), engines),
+          ...engines.map((engine) => engine.ok(['import', PATRONI_BASE, 'debian'], IMPORT)),
+        ]);
+        const { address } = manager.namespace;
+        await manager.docker.ok(words(`swarm init --advertise-addr ${address}`));
+        const token = await manager.docker.ok(words('swarm join-token --quiet worker'));
+        await worker.docker.ok(words(`swarm join --token ${token} ${address}:2377`));
+        await nodeIs(manager.docker, 'w1', 'Ready');
+        return () => repository[Symbol.dispose]();
+      }, 2 * IMPORT.timeoutMs);
 
-    step('find each other before they are healthy, and have a backup each', async () => {
-      await control('stack deploy shop --yes');
-      await expect.poll(() => sql('CREATE TABLE IF NOT EXISTS orders AS SELECT 1 AS n'), POLLING).toBe('');
-      await etcd('put colour blue');
-      expect((await control('data backup --stack shop')).match(/is backed up/g)).toHaveLength(5);
+      step('find each other before they are healthy, and have a backup each', async () => {
+        await control('stack deploy shop --yes');
+        await expect.poll(() => sql('CREATE TABLE IF NOT EXISTS orders AS SELECT 1 AS n'), POLLING).toBe('');
+        await etcd('put colour blue');
+        expect((await control('data backup --stack shop')).match(/is backed up/g)).toHaveLength(5);
+      });
+
+      step("pass the tests of Patroni's files and dump", async () => {
+        const tested = await control('data restore shop_db-1 shop_db-2 --test --method files');
+        expect(tested).toContain('accepts a query and a write');
+        expect(tested).toContain('it is a standby');
+        expect(await control('data restore shop_db-1 --test --method dump')).toContain('the database has loaded it');
+      });
+
+      step('take writes after Patroni is set back beside an etcd that remembers later data', async () => {
+        await sql('INSERT INTO orders SELECT generate_series(2, 100000)');
+        expect(await control('data restore shop_db-1 shop_db-2 --yes')).toContain('patronictl failover');
+        await inDatabase(...words('patronictl -c /etc/shop.yml failover --force --candidate db-1'));
+        await expect.poll(() => sql('INSERT INTO orders VALUES (1); SELECT DISTINCT n FROM orders'), POLLING).toBe('1');
+      });
+
+      step('get back the keys of etcd', async () => {
+        await etcd('put colour red');
+        await control(`data restore ${SLOTS.map((slot) => `shop_kv-${slot}`).join(' ')} --yes`);
+        await expect.poll(() => etcd('get colour --print-value-only'), POLLING).toBe('blue');
+      });
     });
-
-    step("pass the tests of Patroni's files and dump", async () => {
-      const tested = await control('data restore shop_db-1 shop_db-2 --test --method files');
-      expect(tested).toContain('accepts a query and a write');
-      expect(tested).toContain('it is a standby');
-      expect(await control('data restore shop_db-1 --test --method dump')).toContain('the database has loaded it');
-    });
-
-    step('take writes after Patroni is set back beside an etcd that remembers later data', async () => {
-      await sql('INSERT INTO orders SELECT generate_series(2, 100000)');
-      expect(await control('data restore shop_db-1 shop_db-2 --yes')).toContain('patronictl failover');
-      await inDatabase(...words('patronictl -c /etc/shop.yml failover --force --candidate db-1'));
-      await expect.poll(() => sql('INSERT INTO orders VALUES (1); SELECT DISTINCT n FROM orders'), POLLING).toBe('1');
-    });
-
-    step('get back the keys of etcd', async () => {
-      await etcd('put colour red');
-      await control(`data restore ${SLOTS.map((slot) => `shop_kv-${slot}`).join(' ')} --yes`);
-      await expect.poll(() => etcd('get colour --print-value-only'), POLLING).toBe('blue');
-    });
-  });
-});
+  },
+);
