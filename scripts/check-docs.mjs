@@ -1,7 +1,8 @@
 // Checks the documentation: all relative links, anchors and named files must exist, and so must all commands and flags
 // of our programs that appear in code, and all pages that the sources name. The list of labels, variables and flags
 // must be complete and up to date; --write generates it first. The page of the findings must have the codes that the
-// sources have. Pages must use the standard terms.
+// sources have, and the page of the formats their stored kinds. Pages must use the standard terms, and the manual must
+// stay within its size.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { dirname, join, relative } from 'node:path/posix';
@@ -21,6 +22,12 @@ const UPGRADING = 'docs/operate/upgrade.md';
 const PERFORMANCE = 'docs/internals/performance.md';
 const INDEX = 'docs/README.md';
 const FINDINGS = 'docs/reference/findings.md';
+const FORMATS = 'docs/internals/formats.md';
+/** The pages for users. The generated ones among them do not count. */
+const MANUAL = 'docs/{start,deploy,operate,reference}/*.md';
+const MANUAL_WORDS_MAX = 75_000;
+/** A constant whose name ends in KIND holds the name of a kind of resource, by itself or as the field `name`. */
+const STORED_KIND = /KIND = (?:\{\s*name: )?'(com\.swarmkit\.[\w.-]+)'/g;
 const WITH_FINDINGS = /^src\/(features\/|dashboard\/(health|stand-in)|cli\/swarmctl\/nouns\/doctor)/;
 const PAGE = /(?<![\w/.-])(?:docs|bench)\/[\w/-]+\.md(?:#[\w-]+)?/g;
 /** Neither a part of an address, nor the tag of an image. */
@@ -46,12 +53,15 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   if (isWriting) for (const [page, text] of generated) writeFileSync(`${root}${page}`, text);
   const sources = globSync(SOURCES, { cwd: root }).filter((file) => !/\.(test|gen)/.test(file));
   const namers = globSync(NAMERS, { cwd: root }).filter((file) => !file.includes('.test.'));
+  const writtenPages = globSync(MANUAL, { cwd: root }).filter((page) => !(page in GENERATED));
   const problems = [
     ...globSync(PAGES, { cwd: root }).flatMap((page) => problemsOf(page, read(page), known)),
     ...missingFrom(read(INDEX), globSync('docs/*/*.md', { cwd: root })),
     ...sources.flatMap((file) => unlistedIn(file, read(file))),
     ...labelProblems([...(await import('../src/features/labels/model/list.ts')).LABELS.keys()]),
     ...findingProblems(read(FINDINGS), sources.filter((file) => WITH_FINDINGS.test(file)).map(read)),
+    ...kindProblems(read(FORMATS), sources.map(read)),
+    ...sizeProblems(writtenPages.map(read)),
     ...namers.flatMap((file) => deadEndsIn(file, read(file))),
     ...generated
       .filter(([page, text]) => read(page) !== text)
@@ -124,10 +134,33 @@ export function findingProblems(page, sources) {
   ].map((problem) => `${FINDINGS}: ${problem}`);
 }
 
+/** Compares the table of stored kinds with those that the sources declare. */
+export function kindProblems(page, sources) {
+  const declared = new Set([...sources.join('\n').matchAll(STORED_KIND)].map(([, kind]) => kind));
+  const [table = ''] = page.match(/^\| kind \| one for each \|.*(?:\n\|.*)*/m) ?? [];
+  const tabled = [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, kind]) => kind);
+  return [
+    ...[...declared].filter((kind) => !tabled.includes(kind)).map((kind) => `describe the stored kind ${kind}`),
+    ...tabled.filter((kind) => !declared.has(kind)).map((kind) => `no source declares the kind ${kind}`),
+  ].map((problem) => `${FORMATS}: ${problem}`);
+}
+
+/** Counts words as `wc -w` does. */
+export function sizeProblems(pages) {
+  const words = pages.join('\n').match(/\S+/g)?.length ?? 0;
+  if (words <= MANUAL_WORDS_MAX) return [];
+  const remedy = "remove what a user cannot act on, or move it to its feature's README";
+  return [`${INDEX}: the manual has ${words} words, and may have ${MANUAL_WORDS_MAX}: ${remedy}`];
+}
+
+/** What a feature needs is written as "since 0.13". Whole release numbers belong to the steps of an upgrade. */
 function strayReleases(page, text) {
   const isManual = page === 'README.md' || page.startsWith('docs/');
   const releases = isManual && page !== UPGRADING && page !== PERFORMANCE ? (text.match(RELEASE) ?? []) : [];
-  return releases.map((release) => `the release number ${release} belongs in ${UPGRADING}: write "an older release"`);
+  return releases.map(
+    (release) =>
+      `the release number ${release} belongs in ${UPGRADING}: write what a feature needs as "since ${release.replace(/\.\d+$/, '')}"`,
+  );
 }
 
 function bannedPhrases(prose) {

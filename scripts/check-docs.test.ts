@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { deadEndsIn, findingProblems, missingFrom, problemsOf } from './check-docs.mjs';
+import { deadEndsIn, findingProblems, kindProblems, missingFrom, problemsOf, sizeProblems } from './check-docs.mjs';
 
 const option = (long: string, required = false) => ({ long, short: undefined, required });
 const create = { names: ['create'], options: [option('--name', true)], commands: [] };
@@ -44,8 +44,8 @@ it.each([
   expect(check(text)).toEqual([`docs/internals/testing.md: ${problem}`]);
 });
 
-it('allows release numbers only on the page about upgrading', () => {
-  const text = 'Since 0.5.0. Not 10.0.5.1, 0.0.0.0, nft 1.0.6 or restic/restic:0.18.1.';
+it('allows "since 0.13" everywhere, and whole release numbers only on the page about upgrading', () => {
+  const text = 'Since 0.5.0. Not since 0.13, 10.0.5.1, 0.0.0.0, nft 1.0.6 or restic/restic:0.18.1.';
   expect(check(text)).toEqual([expect.stringContaining('the release number 0.5.0 belongs in docs/operate/upgrade.md')]);
   expect(problemsOf('docs/operate/upgrade.md', text, known)).toEqual([]);
 });
@@ -74,4 +74,21 @@ it('ties the codes of findings to their page', () => {
   expect(problems(...rules, "{ code: 'new' }")).toBe('docs/reference/findings.md: describe the code new');
   expect(problems(...rules, "code !== 'lat'")).toBe('docs/reference/findings.md: no finding has the code lat');
   expect(problems(...rules.slice(1))).toBe('docs/reference/findings.md: no finding has the code on-hold');
+});
+
+it('ties the stored kinds to their table', () => {
+  const page = '| kind | one for each | payload |\n| --- | --- | --- |\n| `com.swarmkit.a` | x | y |';
+  const problems = (...sources: string[]): string => kindProblems(page, sources).join();
+  const declared = "const A_KIND = 'com.swarmkit.a';";
+  expect(problems(declared, "const LABEL = 'com.swarmkit.label';")).toBe('');
+  expect(problems(declared, "const KIND = {\n  name: 'com.swarmkit.b-c',")).toBe(
+    'docs/internals/formats.md: describe the stored kind com.swarmkit.b-c',
+  );
+  expect(problems()).toBe('docs/internals/formats.md: no source declares the kind com.swarmkit.a');
+});
+
+it('limits the words of all pages together', () => {
+  const half = 'word '.repeat(37_500);
+  expect(sizeProblems([half, half])).toEqual([]);
+  expect(sizeProblems([half, half, 'more'])).toEqual([expect.stringContaining('has 75001 words, and may have 75000')]);
 });
