@@ -29,5 +29,6 @@ export async function installForApplications(args) {
     await installApplications();
     await installGitea();
   }
-  if (isSelected('test/high-availability.e2e.test.ts')) await installPatroni();
+  if (['high-availability', 'replica-backups'].some((name) => isSelected(`test/${name}.e2e.test.ts`)))
+    await installPatroni();
 }
