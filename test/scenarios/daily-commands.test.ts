@@ -116,7 +116,10 @@ describe('stack rm', () => {
     expect([code, out]).toEqual([0, expect.stringMatching(KEPT)]);
     expect(live().map(({ serviceAnnotations }) => serviceAnnotations?.name)).toEqual(['shop_eu_db']);
     expect((['service', 'secret', 'config', 'network'] as const).flatMap(names)).toEqual(['shop_eu_db']);
-    expect(await run('stack rm shop')).toMatchObject({ code: 0, err: 'stack shop has nothing to remove\n' });
+    expect(await run('stack rm shop')).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(/^stack shop has nothing to remove\n/),
+    });
   });
 
   it('goes on after an interrupt, and still waits for the tasks', async () => {

@@ -170,7 +170,7 @@ describe('a deployment', () => {
     const { deploy, run, revisions, findings } = await begin();
     expect(await deploy()).toMatchObject(ended(0, 'shop_web:80 answers 200'));
     expect(await revisions()).toEqual(['good']);
-    expect(await deploy(WRONG)).toMatchObject(ended(1, /cannot log in[^]*--to 1[^]*answers 500, but it worked before/));
+    expect(await deploy(WRONG)).toMatchObject(ended(1, /answers 500, but it worked before[^]*cannot log in[^]*--to 1/));
     expect(await revisions()).toEqual(['good', 'failed']);
     expect(await findings()).toMatchObject([{ ...DOWN, why: expect.stringContaining('shop by ann (revision 2)') }]);
     expect(await run('stack rollback shop --yes')).toMatchObject(ended(0, 'answers 200'));
@@ -248,7 +248,9 @@ describe('a deployment', () => {
       await submit({ image: `web:${seconds}`, labels: { [`${HOST}.check-timeout`]: timeout } });
       expect(await serve(seconds, { 502: 1 })).toEqual([]);
       site.status = () => 302;
-      expect(await run('stack follow shop')).toMatchObject(ended(0, /waiting for it to start[^]*answers 302/));
+      expect(await run('stack follow shop --verbose')).toMatchObject(
+        ended(0, /waiting for it to start[^]*answers 302/),
+      );
     }
   });
 

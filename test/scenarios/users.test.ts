@@ -185,7 +185,7 @@ it("removes nothing of a stack that has a service with an admin's rights, and al
   const removal = shell.run('stack rm shop');
   await cluster.step(5_000);
   await shell.clock.advance(5_000);
-  expect(await cluster.wait(removal)).toMatchObject({ code: 0, out: 'removed service shop_web\n' });
+  expect(await cluster.wait(removal)).toMatchObject({ code: 0, out: 'removed stack shop\n' });
   expect(names()).toEqual([]);
 });
 

@@ -5,7 +5,7 @@ import type { Report } from '../../features/connection.js';
 import type { PushEvent } from '../../features/images/client/push.js';
 import { pushProgress, type PushWriter } from './transfers.js';
 
-const ROUTINE: readonly string[] = ['building', 'build-unchanged', 'sending'];
+const ROUTINE: readonly string[] = ['building', 'build-unchanged', 'pulling', 'sending'];
 
 export function composeNotes(writer: PushWriter): Report<ComposeEvent> {
   const { note, detail = note } = writer;
@@ -58,6 +58,7 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
     case 'push-failed':
       return `warning: cannot push ${event.images.join(', ')}, so the nodes get copies from now on: to push again, see docker login, and set pull_policy: build`;
     case 'build-output':
+    case 'pulled':
       return [];
     case 'replanned':
     case 'stack-file':

@@ -1,4 +1,3 @@
-import { isAnonymousName } from '../../../src/specs/kept-mounts.js';
 import { checkoutOf, CRASHING_TAG, HANGING_TAG, PROJECT, type Checkout } from '../takeovers/project.js';
 import { transcript, type Scene } from './transcript.js';
 
@@ -7,10 +6,12 @@ interface Version {
   readonly migration?: string;
   readonly password?: string;
   readonly greeting?: string;
+  readonly hasHealthCheck?: boolean;
 }
 
 /** Five services, of which `migrate` is a job. */
-function shop({ tag = '1', migration = '1', password = 'first', greeting = 'hello' }: Version = {}): Checkout {
+function shop(version: Version = {}): Checkout {
+  const { tag = '1', migration = '1', password = 'first', greeting = 'hello', hasHealthCheck } = version;
   const { file, tracked } = checkoutOf({ tag });
   const { db, web } = file.services;
   const after = (name: string, condition: string) => ({ depends_on: { [name]: { condition } } });
@@ -21,6 +22,7 @@ function shop({ tag = '1', migration = '1', password = 'first', greeting = 'hell
     web: {
       ...web,
       environment: { GREETING: greeting },
+      ...(hasHealthCheck && { healthcheck: { test: ['CMD', 'true'] } }),
       ports: [{ target: 80, published: '8080' }],
       ...after('migrate', 'service_completed_successfully'),
     },
@@ -81,8 +83,8 @@ transcript('deploy-crash', async (scene) => {
 });
 
 transcript('deploy-slow', async (scene) => {
-  await deployed(scene);
-  scene.checkOut(shop({ tag: HANGING_TAG }));
+  await deployed(scene, shop({ hasHealthCheck: true }));
+  scene.checkOut(shop({ tag: HANGING_TAG, hasHealthCheck: true }));
   scene.say('The new web never becomes healthy.');
   await scene.run('stack deploy shop --yes --timeout 50s');
   scene.say('The user presses Ctrl-C.');
@@ -105,12 +107,17 @@ transcript('deploy-refused', async (scene) => {
 });
 
 transcript('deploy-many', async (scene) => {
-  const many = (tag: string): Checkout => {
-    const services = Array.from({ length: 15 }, (_, at) => [`worker${at + 10}`, { image: `worker:${tag}` }] as const);
+  const many = (tag: string, deploy = {}): Checkout => {
+    const services = Array.from(
+      { length: 15 },
+      (_, at) => [`worker${at + 10}`, { image: `worker:${tag}`, deploy }] as const,
+    );
     return { file: { services: Object.fromEntries(services), volumes: {} }, tracked: [] };
   };
   await deployed(scene, many('1'));
   scene.checkOut(many('2'));
+  await scene.run('stack deploy shop --plan');
+  scene.checkOut(many('1', { placement: { constraints: ['node.labels.disk==ssd'] } }));
   await scene.run('stack deploy shop --plan');
 });
 
@@ -122,14 +129,17 @@ transcript('deploy-preview', async (scene) => {
 });
 
 transcript('takeover', async (scene) => {
+  const { file, tracked } = checkoutOf();
+  const { web } = file.services;
+  const volumes = web?.volumes?.filter(({ source }) => source !== undefined);
+  const checkout = { file: { ...file, services: { ...file.services, web: { ...web, volumes } } }, tracked } as Checkout;
   setUp(scene);
-  await scene.swarm.composeUp('w2');
-  scene.checkOut(checkoutOf());
+  await scene.swarm.composeUp('w2', checkout);
+  scene.checkOut(checkout);
   await scene.run(`stack deploy ${PROJECT} --adopt --yes`);
-  const anonymous = [...scene.swarm.machine('w2').executor.localVolumes.volumes.keys()].find(isAnonymousName);
-  scene.say('The volumes move away, and then the user goes back to Compose.');
+  scene.say('Three volumes move away, and then the user goes back to Compose.');
   await scene.prepare(`data move ${PROJECT}_pg --to w3`);
-  await scene.prepare(`data move ${PROJECT}_uploads ${PROJECT}_folder.conf ${anonymous} --to w3`);
+  await scene.prepare(`data move ${PROJECT}_uploads ${PROJECT}_folder.conf --to w3`);
   await scene.run(`stack rm ${PROJECT} --to-compose --yes`);
 });
 

@@ -9,12 +9,10 @@ import { sendVerb } from '../../../features/stops/client/send-verb.js';
 import type { Verb } from '../../../features/stops/model/verbs.js';
 import { memberOf } from '../../../specs/members.js';
 import { isStopped } from '../../../specs/stops.js';
-import type { Progress } from '../../../specs/service-progress.js';
+import { asStep } from '../as-step.js';
 import type { Noun } from '../program.js';
 import { renderJson } from '../render/json.js';
-import type { Step } from '../render/steps.js';
 import { WAIT_OPTIONS } from '../service/options.js';
-import { ProgressView } from '../service/progress-view.js';
 import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { shortName } from '../stack/plan-summary.js';
@@ -55,30 +53,39 @@ export function addStopCommands(noun: Noun): void {
 
 async function follow(session: Session, verb: Verb, stack: string, services: readonly Service[]): Promise<void> {
   const { report } = session;
-  const view = new ProgressView(session.terminal);
-  const shown = new Map<string, Progress>();
   const labelOf = (service: Service): string => shortName(stack, nameOf(service));
-  const wait = async (service: Service): Promise<void> => {
-    const { id } = service;
-    const show = async (state: Step['state'], detail = '', problem = ''): Promise<void> => {
-      const isMinor = backedUpBy(service) !== undefined;
-      if (!report.isVerbose) await report.step({ label: labelOf(service), state, detail, problem, isMinor });
+  const wait = (service: Service): Promise<void> => {
+    const words = {
+      label: labelOf(service),
+      prefix: `${nameOf(service)}: `,
+      isMinor: backedUpBy(service) !== undefined,
     };
-    await show('waiting');
-    const isUpdated = verb === 'restart' && memberOf(service) !== undefined;
-    await awaitService(session, id, { aim: isUpdated ? 'rollback' : 'restart' }, (now) => {
-      shown.set(id, now);
-      return report.isVerbose ? view.show(...shown.values()) : show('running', now.headline, now.reasons.join('; '));
+    const aim = verb === 'restart' && memberOf(service) !== undefined ? 'rollback' : 'restart';
+    return asStep(session, words, async (show) => {
+      await awaitService(session, service.id, { aim }, ({ headline, reasons }) =>
+        show(headline, { problem: reasons.join('; ') }),
+      );
+      if (isStopped(await readService(session, service.id)) === (verb === 'stop')) return;
+      const text = `service ${nameOf(service)} was ${verb === 'stop' ? 'started' : 'stopped'} again meanwhile`;
+      throw new SwarmError(Code.ABORTED, text);
     });
-    if (isStopped(await readService(session, id)) === (verb === 'stop')) return show('done', shown.get(id)?.headline);
-    const text = `service ${nameOf(service)} was ${verb === 'stop' ? 'started' : 'stopped'} again meanwhile`;
-    throw new SwarmError(Code.ABORTED, text);
   };
+  await report.step(
+    ...services
+      .filter((one) => backedUpBy(one) === undefined)
+      .map((one) => ({ label: labelOf(one), state: 'waiting' as const })),
+  );
   const ends = await Promise.allSettled(services.map(wait));
   if (session.signal.aborted) report.explain({ interruption: `stopped waiting; the swarm continues the ${verb}` });
   session.signal.throwIfAborted();
   const errors = ends.flatMap((end) => (end.status === 'rejected' ? [end.reason as unknown] : []));
-  if (errors.length === 0) return verb === 'stop' ? warnOfLostNodes(session, [...shown.keys()]) : undefined;
+  if (errors.length === 0)
+    return verb === 'stop'
+      ? warnOfLostNodes(
+          session,
+          services.map(({ id }) => id),
+        )
+      : undefined;
   const failed = services.filter((_, at) => ends[at]?.status === 'rejected');
   const others = services.filter((one) => !failed.includes(one) && backedUpBy(one) === undefined).map(labelOf);
   report.explain({

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { Clock } from '../../../base/index.js';
 import { FakeTerminal } from '../terminal.test-helper.js';
 import { Failure, Reporter } from './report.js';
-import { wrap } from './wrap.js';
+import { wrap, wrapSentence } from './wrap.js';
 
 function setUp({ columns = undefined as number | undefined, environment = {}, isVerbose = false } = {}) {
   const terminal = new FakeTerminal();
@@ -111,7 +111,7 @@ describe('at a terminal', () => {
     const rows = screen(terminal.err);
     expect(rows).toHaveLength(21);
     expect(rows.slice(0, 2)).toEqual(['a note', '  ✘ s99  exit code 1']);
-    expect(rows.at(-1)).toBe('  100 in all: 1 failed, 98 running, 1 done');
+    expect(rows.at(-1)).toBe('  100 in all: 1 failed, 98 in progress, 1 done');
     expect(Math.max(...rows.map((row) => row.length))).toBe(79);
   });
 
@@ -120,6 +120,15 @@ describe('at a terminal', () => {
     await report.step({ label: 'web', state: 'done' });
     expect(terminal.err).toBe('\u001b[32m  ✔\u001b[0m web  done\n');
   });
+});
+
+test('a remedy begins a line, unless the sentence fits', () => {
+  const sentence = 'warning: the volume of the database has no backup job: give it the label for backups';
+  expect(wrapSentence(sentence, 90)).toEqual([sentence]);
+  expect(wrapSentence(sentence, 70)).toEqual([
+    'warning: the volume of the database has no backup job:',
+    '  give it the label for backups',
+  ]);
 });
 
 test('a command within prose is never broken', () => {

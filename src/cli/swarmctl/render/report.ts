@@ -5,7 +5,7 @@ import type { Terminal } from '../terminal.js';
 import { copyProgress } from './copy-progress.js';
 import { redraw } from './redraw.js';
 import { hasEnded, isWorthLine, stepLine, stepLines, type Step, type TimedStep } from './steps.js';
-import { wrap } from './wrap.js';
+import { wrapSentence } from './wrap.js';
 
 const PIPE_WIDTH = 120;
 const REDRAW_PERIOD_MS = 500;
@@ -260,7 +260,7 @@ export class Reporter {
   }
 
   #wrapped(line: string): readonly string[] {
-    return wrap(printable(this.options.hinted(line)), this.width);
+    return wrapSentence(printable(this.options.hinted(line)), this.width);
   }
 
   #coloured(text: string): string {

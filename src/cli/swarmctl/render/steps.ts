@@ -58,7 +58,7 @@ export function stepLines(steps: readonly TimedStep[], rowsMax: number, nowMs: n
   const open = steps.filter(({ state }) => state !== 'done').toSorted((a, b) => urgency(a) - urgency(b));
   const counts = STATES.flatMap((state) => {
     const count = steps.filter((step) => step.state === state).length;
-    return count === 0 ? [] : `${count} ${state}`;
+    return count === 0 ? [] : `${count} ${state === 'running' ? 'in progress' : state}`;
   });
   const lines = open.slice(0, rowsMax - 1).map((step) => stepLine(step, steps, nowMs));
   return [...lines, `  ${steps.length} in all: ${counts.join(', ')}`];

@@ -5,6 +5,18 @@ const PROGRAM = String.raw`swarmctl|swarmd(?= --)|docker(?= (?:--|compose|contex
 const ARGUMENT = String.raw` (?!(?:and|or|if|in|on|to|which|shows|lists|failed) |\()(?:'[^']*'|[^\s;,]*[^\s;,.:])`;
 const UNBROKEN = new RegExp(String.raw`(?:${PROGRAM})(?:${ARGUMENT})+\S*|\S+`, 'g');
 
+/** The colon before one of these belongs to a key of a Compose file. */
+const VALUE = String.raw`(?:always|never|build|host|true|false|start-first|["{\d])`;
+/** A statement, and the remedy or cause after its last colon. Neither is only a few words. */
+const TWO_PARTS = new RegExp(String.raw`^(\S.{40,}:) (?!${VALUE})((?:[^:']|: ${VALUE}){20,})$`);
+
+/** Like {@link wrap}. If the line does not fit, a remedy at its end begins a line of its own. */
+export function wrapSentence(line: string, width: number): readonly string[] {
+  const [, statement, remedy] = TWO_PARTS.exec(line) ?? [];
+  if (statement === undefined || displayWidth(line) <= width) return wrap(line, width);
+  return [...wrap(statement, width), ...wrap(remedy ?? '', width - 2).map((part) => `  ${part.trimStart()}`)];
+}
+
 /** Breaks a line of prose at blanks. A command stays whole, so that it can be copied, even if it is wider. */
 export function wrap(line: string, width: number): readonly string[] {
   // A row of a table continues in its last column, if that leaves enough room.

@@ -5,7 +5,7 @@ import { isLasting, noteLines } from '../../../features/compose/model/remarks.js
 import { pushWriter } from '../nouns/image.js';
 import type { Session } from '../session.js';
 
-const BUILD_LINES_SHOWN = 20;
+const BUILD_LINES_SHOWN = 15;
 
 /**
  * Gives the Compose client the input of this command, and shows its events.
@@ -16,6 +16,10 @@ export function composeDeps(session: Session, tools: DeployTools, lastingNotes?:
   const tell = composeNotes({ ...pushWriter(session), detail: (text) => report.detail(text) });
   const show = async (event: ComposeEvent): Promise<void> => {
     if (event.kind === 'build-output') return showBuild(session, event);
+    if (event.kind === 'pulling' || event.kind === 'pulled') {
+      const state = event.kind === 'pulling' ? 'running' : 'done';
+      await report.step({ key: event.image, label: 'pull', state, detail: event.image, isMinor: true });
+    }
     if (event.kind === 'translated' && lastingNotes !== undefined) {
       lastingNotes.push(...noteLines(event.notes.filter(isLasting)).map((line) => `note: ${line}`));
       return tell({ ...event, notes: event.notes.filter((note) => !isLasting(note)) });

@@ -1,6 +1,7 @@
 import {
   DeployedService_Change,
   DeployedService_State,
+  hasHealthCheck,
   isRunnable,
   TaskState,
   taskState,
@@ -80,7 +81,8 @@ export class DeploymentView {
     const has = (state: TaskState, isWanted = true) =>
       tasks.some((task) => taskState(task) === state && isRunnable(task) === isWanted);
     if (has(TaskState.PREPARING)) return 'getting its image and files';
-    if (has(TaskState.STARTING)) return 'started, and not healthy yet';
+    if (has(TaskState.STARTING) && tasks.some(({ spec }) => hasHealthCheck(spec)))
+      return 'started, and not healthy yet';
     if (has(TaskState.RUNNING, false)) return 'waiting for the old task to stop';
     return isJob ? 'running' : 'starting';
   }

@@ -7,7 +7,7 @@ import {
   type Deployment,
   type Service,
 } from '../../../api/index.js';
-import { argv, commandLine, listOf, oneLine } from '../../../base/index.js';
+import { argv, commandLine, listOf } from '../../../base/index.js';
 import { earlierDataLines } from '../../../client/text/earlier-data.js';
 import { withRetries } from '../../../features/connection.js';
 import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
@@ -66,12 +66,10 @@ export async function followStack(session: Session, following: Following, option
 function explainWaysOn({ report }: Session, deployment: Deployment, view: DeploymentView, error: unknown): never {
   const { stack, number } = deployment;
   const back = wayBackCommand(deployment);
+  const undo = back === undefined ? [] : [`to undo it: ${commandLine(back)}`];
   report.explain({
     interruption: 'stopped waiting; the swarm continues with the deployment',
-    standing: [
-      ...(view.isVerbose ? [] : standingLines(deployment, view)),
-      ...(back ? [`to undo it: ${commandLine(back)}`] : []),
-    ],
+    standing: view.isVerbose ? undo : standingLines(deployment, view),
     next: {
       text: 'to follow it',
       command: commandLine(argv`swarmctl stack ${number === 0 ? 'ps' : 'follow'} ${stack}`),
@@ -132,8 +130,4 @@ function standingLines(deployment: Deployment, view: DeploymentView, haveAllStar
         : `each of ${names} ${text}`;
     })
     .sort((a, b) => Number(a.includes('DOWN')) - Number(b.includes('DOWN')));
-}
-
-export async function tellLastLines(session: Session, service: string, lines: readonly string[]): Promise<void> {
-  if (lines.length > 0) await session.note([`last lines of ${service}:`, ...lines.map(oneLine)].join('\n  '));
 }

@@ -13,6 +13,9 @@ const ROWS_MAX = 12;
 const NAMED_MAX = 4;
 const COLUMN_WIDTH_MAX = 30;
 
+/** A deployment derives these from other keys of the project. */
+const OWN_LABEL = /label com\.(swarmkit\.(restart|group)$|docker\.stack\.)/;
+
 interface PlanRow {
   readonly name: string;
   readonly action: string;
@@ -43,6 +46,21 @@ export function planSummary(stack: string, steps: readonly ShownStep[], view: Pl
   }
   const totals = totalsOf(changing.length, services.length - changing.length);
   return [`Plan for ${stack}:`, ...rowLines(rows), ...files, totals].join('\n');
+}
+
+/** Gives each warning the short name of its service. Many that differ only in that name become one. */
+export function briefWarnings(stack: string, warnings: readonly { name: string; text: string }[]): readonly string[] {
+  const parts = warnings.map(({ name, text }) => {
+    // A command needs the full name.
+    const at = ` ${text.replace(/\b(swarmctl|docker) .*/s, '')}`.replaceAll(':', ' ').indexOf(` ${name} `);
+    if (at < 0) return { name: '', before: text, after: '' };
+    return { name: shortName(stack, name), before: text.slice(0, at), after: text.slice(at + name.length) };
+  });
+  return [...Map.groupBy(parts, ({ before, after }) => `${before}\0${after}`).values()].flatMap((alike) => {
+    const names = [...new Set(alike.map(({ name }) => name))];
+    const subjects = names.length > NAMED_MAX ? [`each of ${listOf(names, NAMED_MAX)}`] : names;
+    return subjects.map((subject) => `${alike[0]?.before}${subject}${alike[0]?.after}`);
+  });
 }
 
 /** A service as its Compose file names it. */
@@ -76,7 +94,10 @@ function totalsOf(changing: number, unchanged: number): string {
 export function changesText(changes: readonly Change[], age: 'new' | 'earlier' = 'new'): string {
   const isNewValue = ({ kind, title }: Change): boolean => kind === 'changed' && title.startsWith('variable ');
   const variables = changes.filter(isNewValue).map(({ title }) => title.replace('variable ', ''));
-  const imageFirst = changes.toSorted((a, b) => Number(b.topic === 'image') - Number(a.topic === 'image'));
+  const meant = changes.filter(({ title }) => !OWN_LABEL.test(title));
+  const imageFirst = (meant.length > 0 ? meant : changes).toSorted(
+    (a, b) => Number(b.topic === 'image') - Number(a.topic === 'image'),
+  );
   const others = [
     ...new Set(imageFirst.filter((change) => !isNewValue(change)).map((change) => changeText(change, age))),
   ];
@@ -86,6 +107,7 @@ export function changesText(changes: readonly Change[], age: 'new' | 'earlier' =
 }
 
 function changeText({ kind, title, topic, before, after }: Change, age: string): string {
+  if (OWN_LABEL.test(title)) return "the swarm's own labels";
   if (topic === 'files') return `${age} files`;
   if (title === 'image' && isSwarmImage(after))
     return after.endsWith(':unbuilt') ? 'an image to be built' : `${age} image`;

@@ -21,7 +21,7 @@ import { followService } from '../service/follow.js';
 import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { followStack } from './follow-stack.js';
-import { changesText, rowLines, shortName } from './plan-summary.js';
+import { briefWarnings, changesText, rowLines, shortName } from './plan-summary.js';
 import { noteWriter } from './submit.js';
 
 export interface RollbackFlags extends WaitFlags {
@@ -68,7 +68,11 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
   for (const line of fileChangeLines(await rollbackChanges(session, stack, target.number)))
     await report.print(printable(line));
   for (const line of earlierDataLines(stack.deployments, target.number, session.command)) await report.note(line);
-  for (const text of risks) report.warn(text);
+  const warnings = risks.map((text) => ({
+    name: stack.services.map(nameOf).find((name) => text.startsWith(`${name} `)) ?? stack.name,
+    text,
+  }));
+  for (const text of isBrief ? briefWarnings(stack.name, warnings) : risks) report.warn(text);
 }
 
 function summaryOf({ stack, target, changes }: PlannedRollback, { prune }: RollbackFlags): string {

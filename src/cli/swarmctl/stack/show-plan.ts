@@ -6,7 +6,7 @@ import { refusalOf } from '../../../features/deployments/manager/index.js';
 import { refusalLines } from '../../../features/explain/manager/plan-text.js';
 import { deployPlanJson } from '../pages/plan-json.js';
 import type { Session } from '../session.js';
-import { planSummary } from './plan-summary.js';
+import { briefWarnings, planSummary } from './plan-summary.js';
 
 /** What changes from one deployment to the next while the project keeps its shape. */
 const DAILY_TOPICS = ['image', 'variables', 'files'];
@@ -36,7 +36,8 @@ export async function showPlan(
     await report.print(
       planSummary(stack, steps, view) + (left === 0 ? '' : ` --verbose shows ${counted(left, 'note')}.`),
     );
-    for (const warning of steps.flatMap(warningsOf)) report.printWarning(warning);
+    const warnings = steps.flatMap((step) => warningsOf(step).map((text) => ({ name: step.name, text })));
+    for (const warning of briefWarnings(stack, warnings)) report.printWarning(warning);
   } else if (steps.length > 0) {
     await session.print(
       flags.json ? deployPlanJson(steps, view.files) : deployPlanText(steps, view.spared, view.files),
