@@ -8,8 +8,11 @@ import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
 import { Laptop } from './support/laptop.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
+import { eventually } from './support/probes.js';
 import { NEWEST_CLI, requires } from './support/requirements.js';
 import { containersOf, runningTasks } from './support/swarm.js';
+import { swarmctl } from './support/swarmctl.js';
+import { HEAVY } from './support/time-limits.js';
 
 const IDLE = { command: ['sleep', '9999'], stop_signal: 'SIGKILL', deploy: { update_config: { monitor: '1ms' } } };
 const SERVICES = ['db', 'web'];
@@ -79,7 +82,7 @@ requires({ ...MACHINES, newestClients: true, ssh: true, registry: true })('build
 
   async function expectReplaced(wanted: readonly string[], flags = '--context ci'): Promise<string> {
     const before = await taskIds();
-    const output = await onRunner(`stack deploy shop --yes --verbose ${flags}`);
+    const output = await onRunner(`stack deploy shop --yes ${flags}`);
     const after = await taskIds();
     const replaced = SERVICES.filter((_, at) => before[at] !== after[at]);
     expect(replaced, output).toEqual(wanted);
@@ -93,7 +96,10 @@ requires({ ...MACHINES, newestClients: true, ssh: true, registry: true })('build
 
   beforeAll(async () => {
     const network = await lab.network();
-    const [server, own] = await Promise.all([startMachine(lab, network, 'm1'), startMachine(lab, network, 'runner')]);
+    const [server, own] = await Promise.all([
+      startMachine(lab, network, 'm1'),
+      startMachine(lab, network, 'runner', { imageStore: 'containerd' }),
+    ]);
     manager = await addSwarmd(lab, server, words('--listen-users :2376'));
     await manager.docker.ok(words(`swarm init --advertise-addr ${manager.address}`));
     runner = await Laptop.start(lab, own, manager);
@@ -108,14 +114,10 @@ requires({ ...MACHINES, newestClients: true, ssh: true, registry: true })('build
   step('replace no task for a fresh clone of the same commit', async () => {
     await resetRunner();
     await write(runner.checkout, { 'test.log': 'ignored' });
-    const output = await expectReplaced([]);
+    const output = await expectReplaced([], '--context ci --verbose');
     expect(output).toContain('the sources of web are unchanged');
     expect(output).not.toContain('sending');
     expect(await onRunner('images --quiet swarmkit.invalid/building', NEWEST_CLI)).toBe('');
-  });
-
-  step('replace no task if an admin builds the same commit on the manager', async () => {
-    await expectReplaced([], '--context prod');
   });
 
   step('replace only the service that copies a changed file', async () => {
@@ -142,9 +144,24 @@ requires({ ...MACHINES, newestClients: true, ssh: true, registry: true })('build
     await expectReplaced(['db'], 'db --context ci');
   });
 
+  step('send a new image if the manager has lost the deployed one', async () => {
+    const format = '{{.Spec.TaskTemplate.ContainerSpec.Image}}';
+    const image = await manager.docker.ok(words(`service inspect --format ${format} shop_db`));
+    await manager.engine.ok(words(`rmi --force ${image}`));
+    await onRunner(`rmi ${image}`, NEWEST_CLI);
+    await onRunner('builder prune --all --force', NEWEST_CLI);
+    const history = () => swarmctl(manager.swarmd, words('cluster history'));
+    await eventually(async () => expect(await history()).toContain('shop_db cannot start on another node'), HEAVY);
+    await expectReplaced(['db'], 'db --context ci');
+  });
+
   step('replace the tasks with --no-cache', async () => {
     await expectReplaced(['web'], 'web --context ci');
     await expectReplaced(['web'], 'web --context ci --no-cache');
+  });
+
+  step('replace no task if an admin builds the same commit on the manager', async () => {
+    await expectReplaced([], '--context prod');
   });
 
   step('follow a file that only the ONBUILD instruction of a base image copies', async () => {

@@ -1,5 +1,5 @@
 import { existsSync, mkdtempSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
+import { link, rm } from 'node:fs/promises';
 
 import { runCommand } from './docker-cli.js';
 import { runDirectory } from './scratch.js';
@@ -37,7 +37,7 @@ export function busyboxTar(): Promise<string> {
   return (made ??= makeTar(`${runDirectory()}/busybox.tar`));
 }
 
-/** Test files in parallel may all create the file. Each renames a complete one into place. */
+/** Test files in parallel may all create the file. The first complete one stays, so all engines get the same layer. */
 async function makeTar(path: string): Promise<string> {
   if (existsSync(path)) return path;
   const directory = mkdtempSync(`${path}-`);
@@ -51,7 +51,9 @@ async function makeTar(path: string): Promise<string> {
     directory,
   ]);
   if (code !== 0) throw new Error(`cannot make an image: ${stderr}${stdout}`);
-  await rename(`${directory}/tar`, path);
+  await link(`${directory}/tar`, path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EEXIST') throw error;
+  });
   await rm(directory, { recursive: true });
   return path;
 }
