@@ -325,6 +325,9 @@ export const VARIABLES = {
     '`swarmctl stack deploy`',
     'if it is set, as under sudo, a project is refused if it uses an unset variable or a missing bind source below `/root`',
   ],
+  COLUMNS: ['`swarmctl`', 'the width at which messages are wrapped in a pipe; default: 120'],
+  NO_COLOR: ['`swarmctl`', 'if it is not empty, a terminal gets no colours'],
+  TERM: ['`swarmctl`', 'with `dumb`, progress is printed as in a pipe'],
   DOCKER_CONFIG: ['`swarmctl stack deploy`', 'the folder with the logins and plugins of the docker command'],
   BUILDX_BUILDER: [
     '`swarmctl stack deploy`',

@@ -14,6 +14,9 @@ export const MOVE_REASON_LABEL = 'com.swarmkit.move.reason';
 export const GROUP_LABEL = 'com.swarmkit.group';
 export const NETWORK_MODE_LABEL = 'com.swarmkit.network-mode';
 
+/** The services of a stack that have the same value are the members of one replicated group. */
+export const MEMBER_OF_LABEL = 'com.swarmkit.member-of';
+
 /** Of a container: the volumes that stand for folders of a project, and that its node prepares. */
 export const FOLDERS_LABEL = 'com.swarmkit.folders';
 

@@ -2,9 +2,7 @@
 // group's services is one member.
 import { nameOf, stackOf, wrongLabel, type Service, type ServiceSpec } from '../api/index.js';
 import { isDeclared } from './job-kinds.js';
-
-/** The services of a stack that have the same value are the members of one replicated group. */
-export const MEMBER_OF_LABEL = 'com.swarmkit.member-of';
+import { MEMBER_OF_LABEL } from './labels.js';
 
 type HasSpec = Pick<Service, 'spec'>;
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 
 import { trustFindings } from '../../src/features/backups/manager/trust-findings.js';
 import type { SimMachine } from '../../src/sim/machine.js';
-import { MEMBER_OF_LABEL } from '../../src/specs/members.js';
+import { MEMBER_OF_LABEL } from '../../src/specs/labels.js';
 import { filesOf, RestoreSwarm } from './restore-swarm.js';
 
 const SLOTS = [1, 2, 3];

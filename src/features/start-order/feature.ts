@@ -1,7 +1,7 @@
 import { SINCE_0_10, SINCE_0_11, SINCE_0_14 } from '../../specs/abilities.js';
 import { checkRestartLabel } from '../../specs/completion.js';
-import { RESTART_LABEL, WAITS_LABEL } from '../../specs/labels.js';
-import { checkMemberLabel, MEMBER_OF_LABEL } from '../../specs/members.js';
+import { RESTART_LABEL, WAITS_LABEL, MEMBER_OF_LABEL } from '../../specs/labels.js';
+import { checkMemberLabel } from '../../specs/members.js';
 import type { Feature } from '../feature.js';
 import { AFTER_LABEL, AFTER_START_LABEL, checkFirstStartLabel, FIRST_START_LABEL, parseAfter } from './model/index.js';
 

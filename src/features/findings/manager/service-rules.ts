@@ -31,7 +31,8 @@ import {
   memberWords,
   objectsIn,
 } from '../../../specs/member-health.js';
-import { MEMBER_OF_LABEL, memberOf } from '../../../specs/members.js';
+import { MEMBER_OF_LABEL } from '../../../specs/labels.js';
+import { memberOf } from '../../../specs/members.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';
 import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { sameProgram } from '../../../specs/task-dirty.js';

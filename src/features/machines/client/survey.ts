@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 
 import { NAMESPACE_LABEL } from '../../../api/index.js';
 import { readJson } from '../../../base/index.js';
-import { MEMBER_OF_LABEL } from '../../../specs/members.js';
+import { MEMBER_OF_LABEL } from '../../../specs/labels.js';
 import type { Build, DockerFacts, Facts, MemberSummary, NodeSummary } from './machine.js';
 import { API_SOCKET, UNIT_FILES } from './setup/units.js';
 

@@ -15,7 +15,8 @@ import {
   type Node,
 } from '../../../api/index.js';
 import { refusal, splitHostPort } from '../../../base/index.js';
-import { MEMBER_OF_LABEL, memberCount, memberKeyOf } from '../../../specs/members.js';
+import { MEMBER_OF_LABEL } from '../../../specs/labels.js';
+import { memberCount, memberKeyOf } from '../../../specs/members.js';
 import type { Connection } from '../../connection.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
 import { SSH_LABEL } from '../model/index.js';

@@ -8,9 +8,9 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { pollUntil } from '../../../base/index.js';
-import { DRAIN_LABEL, movedFrom } from '../../../specs/labels.js';
+import { DRAIN_LABEL, movedFrom, MEMBER_OF_LABEL } from '../../../specs/labels.js';
 import { membersWith, memberWords, missingBeside, type SwarmObjects } from '../../../specs/member-health.js';
-import { MEMBER_OF_LABEL, memberOf } from '../../../specs/members.js';
+import { memberOf } from '../../../specs/members.js';
 import { pollBy, type Connection, type Report } from '../../connection.js';
 import { whyTasksWait } from '../model/index.js';
 

@@ -1,5 +1,6 @@
 import { hasHealthCheck, type Service } from '../../../../api/index.js';
-import { fellowMembers, MEMBER_OF_LABEL, memberCount, memberOf } from '../../../../specs/members.js';
+import { MEMBER_OF_LABEL } from '../../../../specs/labels.js';
+import { fellowMembers, memberCount, memberOf } from '../../../../specs/members.js';
 import { writtenServices, type Change, type Objection } from './change.js';
 
 /** Warns of a replicated group that cannot give what its label promises, when the group is made or changes its size. */
