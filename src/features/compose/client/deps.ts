@@ -58,7 +58,7 @@ export type ComposeEvent =
   | { readonly kind: 'build-unchanged'; readonly services: readonly string[] }
   /** Without `manager`, it builds on the user's machine. */
   | { readonly kind: 'building'; readonly manager: string | undefined; readonly context: string | undefined }
-  | { readonly kind: 'pulling' | 'sending' | 'partly-sent'; readonly image: string }
+  | { readonly kind: 'pulling' | 'pulled' | 'sending' | 'partly-sent'; readonly image: string }
   /** About the image of the last `sending`. */
   | { readonly kind: 'send-progress'; readonly progress: PushEvent }
   | {

@@ -99,6 +99,7 @@ export async function pullNewImages(tools: ImageVolumeDeps, project: Project, si
     pulled.add(image);
     await tools.report({ kind: 'pulling', image });
     await tools.docker.run(['pull', '--quiet', '--', image], {}, tools.connection.signal);
+    await tools.report({ kind: 'pulled', image });
   }
   return takers.length > 0;
 }
