@@ -8,7 +8,7 @@ import { chromium } from 'playwright-core';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const PORT = 24242;
-const SIZE = { width: 1120, height: 600 };
+const SIZE = { width: 1120, height: 560 };
 const BYTES_MAX = 150_000;
 /** The page shows a failing service after a few failures, and a missing one after ten seconds. */
 const SETTLE_MS = 14_000;
