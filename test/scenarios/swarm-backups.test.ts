@@ -310,7 +310,7 @@ it('notes a database without a backup, which leaves the swarm well, until that i
       putDataRecord(tx, new SeededRandom(1), { ...record, database: 'PostgreSQL' });
     }),
   );
-  expect(await run('cluster doctor')).toMatchObject({
+  expect(await run('cluster doctor --verbose')).toMatchObject({
     code: 0,
     out: expect.stringMatching(/^The swarm is healthy.*Note: the PostgreSQL database in volume pg has no backup/s),
   });

@@ -12,7 +12,7 @@ transcript('backup', async (scene) => {
   scene.say("The repository's password is wrong for one job.");
   const logs = ['Fatal: wrong password or no key found'];
   scene.script = (task) =>
-    task.serviceAnnotations?.name.includes('conf') && actionOf(task) ? { exitCode: 12, logs, logStream } : {};
+    task.serviceAnnotations?.name.includes('conf') && actionOf(task) ? { exitCode: 102, logs, logStream } : {};
   await scene.run('data backup --stack shop');
 });
 

@@ -202,8 +202,10 @@ async function finish(session: Session, end: RestoreEnd | undefined): Promise<vo
     for (const serviceId of serviceIds) await followRestored(session, restore, serviceId);
     await checkRestoredUrls(session, { id: restore.id, serviceIds });
   } catch (error) {
+    const names = listOf(restore.volumes.flatMap(({ place }) => place?.volume ?? []));
+    const standing = `the files of ${names} are switched, but the application was NOT seen to work on them`;
     session.report.explain({
-      standing: [...resultLines(restore), ...alternativeLines(restore)],
+      standing: [standing, ...alternativeLines(restore)],
       next: undoAdvice(restore),
     });
     throw error;

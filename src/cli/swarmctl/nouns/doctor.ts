@@ -138,7 +138,8 @@ function renderDiagnosis(
   const { isVerbose, width } = session.report;
   const nowMs = session.clock.nowMs();
   const worries = findings.filter(({ severity }) => severity !== 'note');
-  const hasGaps = [paths, paths.ways].some(({ unchecked }) => unchecked.length > 0);
+  const [gap] = [...paths.unchecked, ...paths.ways.unchecked];
+  const hasGaps = gap !== undefined;
   const well = `The swarm is healthy.${hasGaps ? ' Some paths were not checked.' : ''}`;
   const verdict = worries.length === 0 ? well : `The swarm needs attention: ${counted(worries.length, 'finding')}.`;
   const caller = { command: commandOf(session), hinted: (text: string) => session.hinted(text) };
@@ -147,10 +148,11 @@ function renderDiagnosis(
   );
   if (isVerbose) return [`${verdict}\n`, examinedText(session, response, paths), ...shown].join('\n');
   const notes = findings.filter(({ severity }) => severity === 'note');
-  const unlisted = notes.length > NOTES_MAX ? ` and ${counted(notes.length - NOTES_MAX, 'more note')}` : '';
+  const remarks = [...(hasGaps ? [`Not checked: ${gap}`] : []), ...notes.map(({ what }) => `Note: ${what}`)];
+  const unlisted = remarks.length > NOTES_MAX ? ` and ${counted(remarks.length - NOTES_MAX, 'more note')}` : '';
   const size = `${counted(response.self?.nodes?.total || 1, 'node')}, ${counted(response.members.length + 1, 'manager')}`;
-  const noteLines = notes.slice(0, NOTES_MAX).map(({ what }) => `Note: ${oneLine(what)}`);
-  if (notes.length > 0 || hasGaps) noteLines.push(`For details${unlisted}: ${caller.command} cluster doctor --verbose`);
+  const noteLines = remarks.slice(0, NOTES_MAX).map(oneLine);
+  if (remarks.length > 0) noteLines.push(`For details${unlisted}: ${caller.command} cluster doctor --verbose`);
   const prose = (lines: readonly string[]) => lines.flatMap((line) => wrap(session.hinted(line), width));
   const blocks = shown.length === 0 ? [] : ['', ...shown];
   return [...prose([verdict, oneLine(`${size}. ${paths.summary}`)]), ...blocks, ...prose(noteLines)].join('\n');

@@ -63,6 +63,7 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       const drainSafely = async (given: string): Promise<void> => {
         await drain(given, safelyDrainedNode);
         await follow(session, given);
+        if (flags.moveData !== true) await session.report.result(`node ${given}: drained`);
       };
       if (flags.moveData !== true) return forEach(session, nodes, drainSafely);
       const [given = '', ...others] = nodes;
@@ -89,7 +90,6 @@ async function follow(session: Session, given: string): Promise<void> {
     const state = [tasksText(last), ...reasonsOf(last)].join(', ');
     throw new SwarmError(Code.DEADLINE_EXCEEDED, `${label}: gave up waiting: ${state}`);
   });
-  await session.report.result(`${label}: drained`);
 }
 
 function tasksText(state: Exclude<DrainState, { kind: 'drained' }>): string {

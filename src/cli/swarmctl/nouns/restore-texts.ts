@@ -82,7 +82,7 @@ export function undoAdvice({ volumes, request }: Restore): Advice | undefined {
   const command = commandLine(argv`swarmctl data restore ${kept.flatMap(({ place }) => place?.volume ?? [])} --undo`);
   return kept.length === 0
     ? undefined
-    : { text: 'the earlier files are kept until you run swarmctl data prune; to go back to them', command };
+    : { text: 'the replaced files are kept until swarmctl data prune; to get them back', command };
 }
 
 /** Where the files are that the volume had before the restore. */
@@ -132,7 +132,7 @@ function resultLine(one: RestoredVolume, mode: RestoreMode): string {
   if (refill === RestoredVolume_Refill.GROUP) return `${volume} is on ${nodeName}, for its group to refill`;
   if (snapshot === undefined) {
     const fresh = refill === RestoredVolume_Refill.NOTHING ? 'and EMPTY' : 'as it was deployed';
-    return `${volume} is on ${nodeName}, ${hasFiles ? 'with what that node had' : fresh}${losesData(one) ? `: ${lack}` : ''}`;
+    return `${volume} is on ${nodeName}, ${hasFiles ? 'with what that node had' : fresh}${losesData(one) ? `: ${lack}, so it is NOT restored` : ''}`;
   }
   if (mode === RestoreMode.REPLACE) return `${volume} is restored on ${nodeName}, as of ${snapshot.time}`;
   const seen = snapshot.kind === 'files' ? 'its files were written and verified' : 'the database has loaded it';
