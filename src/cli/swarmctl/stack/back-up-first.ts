@@ -17,8 +17,11 @@ export async function backUpFirst(session: Session, stack: string): Promise<Depl
   const standing = [`no service was changed, because ${stack} is not backed up`];
   const { covered } = await backupsOfStack(session, stack).catch((error: unknown) => {
     if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
-    const text = `deploy once without --backup: that makes a job for each volume with the label ${BACKUP_LABEL}`;
-    throw new Failure(`no volume of stack ${stack} has a backup job yet`, { standing, next: { text } });
+    const text = `a deployment creates the jobs, for volumes with the label ${BACKUP_LABEL}: deploy once without --backup`;
+    throw new Failure(`no volume of stack ${stack} has a backup job yet`, {
+      standing: ['no service was changed'],
+      next: { text },
+    });
   });
   await backUp(session, [], { stack }).catch((error: unknown) => {
     const parts = { standing, next: { text: 'to deploy anyway, leave out --backup' } };

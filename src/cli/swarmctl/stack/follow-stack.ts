@@ -121,7 +121,9 @@ function standingLines(deployment: Deployment, view: DeploymentView, haveAllStar
     return text === undefined ? [] : { name: view.nameOf(deployment, member.name), text };
   });
   if (view.isVerbose) return standings.map(({ name, text }) => `${name} ${text}`);
-  return [...Map.groupBy(standings, ({ text }) => text)]
+  const brief = (text: string) =>
+    text.replace(': no task runs; its tasks continue starting', ' until its new tasks are ready');
+  return [...Map.groupBy(standings, ({ text }) => brief(text))]
     .map(([text, alike]) => {
       const names = listOf(alike.map(({ name }) => name));
       if (alike.length === 1) return `${names} ${text}`;

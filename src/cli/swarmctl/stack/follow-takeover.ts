@@ -95,7 +95,10 @@ async function aftermathOf(session: Session, stack: string, takeover: Takeover):
       of: session.report.isVerbose ? service : shortName(stack, service),
       lines: lastLines,
     })),
-    standing: [...(jobs.length > 0 ? jobs : ['no migration job has run']), ...compose],
+    standing: [
+      ...(jobs.length > 0 ? jobs : ['no migration job has run, so there is no migration to undo']),
+      ...compose,
+    ],
   };
 }
 

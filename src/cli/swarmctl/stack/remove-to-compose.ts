@@ -51,7 +51,7 @@ export async function removeToCompose(session: Session, stack: string, isConfirm
   for (const line of [...lines, ...finished.lines]) await report.print(oneLine(line));
   const question = recreationWarnings(finished);
   for (const warning of question) report.warn(warning);
-  await report.settle();
+  await report.result(`${stack} is DOWN until you start Compose`);
   // Without input, Compose takes the default answer, which keeps the volume.
   const start = oneLine(startLine(plan)) + (question.length > 0 ? ' </dev/null' : '');
   await session.print(start.length > report.width ? start.replace(/: (?=cd |docker )/, ':\n  ') : start);

@@ -1,5 +1,5 @@
 import { explainOlderLeader, type StackVolume } from '../../../api/index.js';
-import { argv, Code, commandLine, counted, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, counted, isSwarmError, listOf, oneLine, SwarmError } from '../../../base/index.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
 import { askForVariables } from '../../../features/variables/client/stored-variables.js';
 import { confirm } from '../confirm.js';
@@ -39,6 +39,9 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   }
   for (const warning of warnings) report.warn(warning);
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
+  const unsaved = chosen.filter(({ volume }) => volume?.backedUpAt === undefined).map(nameOf);
+  if (unsaved.length > 0)
+    report.warn(`there is no known backup of ${listOf(unsaved)}, so those data will be lost for good`);
   // A volume that stays may need its password.
   const { variables = [] } = (await askForVariables(session, stack)) ?? {};
   let keepsData = chosen.length < volumes.length;
@@ -47,7 +50,7 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete its logs and ${count}?`);
   const { lines } = await removeAndShow(session, stack, { flag: '--volumes', volumes: volumes.map(nameOf) });
   await removeLogs(session, stack);
-  await report.result(lines.join('\n'), { isOutput: true });
+  for (const line of lines) await report.print(line);
   const failures: string[] = [];
   for (const one of chosen) {
     try {
@@ -70,6 +73,7 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
     throw new Failure(failures.join('; '), { next: { text: 'to remove the rest, fix the cause, and run', command } });
   if (!keepsData && variables.length > 0)
     await session.variables.updateVariables({ stack, remove: variables }, session.call);
+  await report.result(`stack ${stack} is removed`);
 }
 
 /** Only warns, because a node that does not answer may never have had a task of the stack. */

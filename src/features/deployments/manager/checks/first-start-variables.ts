@@ -56,7 +56,7 @@ function warningsFor({ name, old, next }: WrittenService, change: Change): reado
 function warningOf(spec: ServiceSpec | undefined, variables: readonly string[]): string {
   return (
     `${nameOf({ spec })} reads ${listOf(variables)} only at its first start, so its database may lock its clients out: ` +
-    'unless it matches already, make the same change in the database, with swarmctl task exec'
+    'unless the database has the deployed value already, set it there too, with its own client in swarmctl task exec'
   );
 }
 

@@ -73,7 +73,7 @@ export function unsavedPasswords(change: Change): readonly Objection[] {
   }
   // An update may be a part of `docker stack deploy`, which has just read the files.
   if (!isRollback(way)) return [];
-  return [{ service, text: `${subject}, but not your files, such as .env, nor a server that checks it` }];
+  return [{ service, text: `${subject}, but not your files, such as .env, nor the password that a database expects` }];
 }
 
 function changedPasswords({ old, next }: WrittenService): readonly ChangedPassword[] {
