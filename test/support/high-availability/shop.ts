@@ -58,7 +58,7 @@ export class Shop {
   /** The servers that belong to the swarm. */
   nodes: readonly SystemdMachine[] = [];
   /** The commands so far that change the user's shell. */
-  #shell = `export PATH="${ROOT}bin:$PATH" SWARM_CONTEXT=prod DOCKER_CONTEXT=prod; cd ${PROJECT}; . ./.env`;
+  #shell = `export PATH="${ROOT}bin:$PATH" SWARM_CONTEXT=prod DOCKER_CONTEXT=prod; cd ${PROJECT}`;
   #traefik = '';
   #customers = 0;
 
