@@ -153,7 +153,10 @@ function judgeRefusal({ log, witness, commands }: Facts, command: Command, { rel
   if (flaw === 'invalid' || flaw === 'taken port' || flaw === 'forbidden') {
     log.judge('refusal: a flaw is refused', name, !isTaken && command.exitCode !== 0, resultOf(command));
   }
-  const mayGoOn = /may have received the deployment|to follow it|overtaken|deploy again|is deployed/.test(terminal.err);
+  const mayGoOn =
+    /may have received the deployment|to follow it|overtaken|deploy again|rolling it back|is deployed/.test(
+      terminal.err,
+    );
   if (mayGoOn) return;
   if (flaw === undefined) {
     // What is left of a renamed service may hold the port or the volume, and a lost node may have the volume.
