@@ -4,6 +4,7 @@ import { symlink, writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { UNWRAPPED } from '../src/cli/swarmctl/terminal.test-helper.js';
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { MACHINES, startMachine } from './support/machines.js';
@@ -43,7 +44,13 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
     await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);
     const { socketPath, controlSocket } = host.swarmd;
     const PATH = `${home}:${process.env['PATH']}`;
-    environment = { PATH, DOCKER_CONFIG: home, DOCKER_HOST: `unix://${socketPath}`, SWARM_SOCKET: controlSocket };
+    environment = {
+      ...UNWRAPPED,
+      PATH,
+      DOCKER_CONFIG: home,
+      DOCKER_HOST: `unix://${socketPath}`,
+      SWARM_SOCKET: controlSocket,
+    };
   }, LONG.timeout);
 
   /** A checkout of the project. The migration of a gated version waits for a file of its name. */

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
+import { UNWRAPPED } from '../src/cli/swarmctl/terminal.test-helper.js';
 import { swarmctlInside } from './support/swarmctl.js';
 
 const BIN = fileURLToPath(new URL('../bin/', import.meta.url));
@@ -308,7 +309,7 @@ function start(...args: readonly string[]): {
   readonly seen: () => { readonly out: string; readonly err: string };
   readonly ended: Promise<Outcome>;
 } {
-  const child = spawn(`${BIN}swarmctl`, args, { env: { ...process.env, SWARM_SOCKET: socket() } });
+  const child = spawn(`${BIN}swarmctl`, args, { env: { ...process.env, ...UNWRAPPED, SWARM_SOCKET: socket() } });
   let out = '';
   let err = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => (out += text));

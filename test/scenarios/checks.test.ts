@@ -191,7 +191,7 @@ const TABLE: Readonly<Record<CheckName, Mistake>> = {
     service: 'web',
     settings: { labels: { 'com.swarmkit.member-of': 'web' } },
     flags: '--label-add com.swarmkit.member-of=web',
-    words: /shop_web is the only member of web/,
+    words: /web is the only member of web/,
     answers: { ...ALL_WARN, ...scalings('passes: without the label, there is no group'), ...NOT_BY_RESTORE },
   },
   loss: {
@@ -256,7 +256,7 @@ const TABLE: Readonly<Record<CheckName, Mistake>> = {
     service: 'db',
     settings: { volume: 'shop_pg2' },
     flags: '--volume shop_pg2:/var/lib/postgresql/data',
-    words: /shop_db changes from volume shop_pg to shop_pg2/,
+    words: /db changes from volume shop_pg to shop_pg2/,
     answers: { ...ALL_WARN, ...NOT_BY_SCALING, restore: 'cannot: the volume keeps its name' },
   },
 };

@@ -139,3 +139,11 @@ test('a command within prose is never broken', () => {
     '  again',
   ]);
 });
+
+test('a quoted key of a Compose file stays on one line', () => {
+  const sentence =
+    'a network cannot change: to move its services, give it "name: back_2"; to keep it, leave it as it is';
+  for (let width = 20; width < sentence.length; width++) {
+    expect(wrapSentence(sentence, width).join('\n')).toContain('"name: back_2"');
+  }
+});

@@ -75,6 +75,13 @@ it('gives names with a dot a form for the swarm, in all references too', () => {
   ]);
 });
 
+it('refuses a network for which Compose prints no name', () => {
+  const networks = JSON.parse('{ "back": {} }') as Project['networks'];
+  expect(specsOf({ web: {} }, networks).obstacles).toEqual([
+    'networks.back.name: it is empty: write a name, or remove the key',
+  ]);
+});
+
 it('refuses two services that would get one name', () => {
   expect(specsOf({ 'a-b': {}, 'a.b': {} }).obstacles).toEqual([
     'services.a.b: in a swarm it is named a-b, and so is a-b: rename one',

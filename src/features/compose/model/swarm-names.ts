@@ -8,10 +8,9 @@ export function swarmName(name: string): string {
 
 /** Renames the services and networks that a swarm would refuse. A service still answers to its name in the project. */
 export function withSwarmNames(project: Project, remarks: Remarks): Project {
-  const networks = mapValues(project.networks, (one) =>
-    one.external === true ? one : { ...one, name: swarmName(one.name) },
-  );
-  const ownNetworks = Object.entries(project.networks ?? {}).filter(([, { external }]) => external !== true);
+  const written = writtenNetworks(project, remarks);
+  const networks = mapValues(written, (one) => (one.external === true ? one : { ...one, name: swarmName(one.name) }));
+  const ownNetworks = Object.entries(written).filter(([, { external }]) => external !== true);
   refuseTwins(
     'services',
     Object.keys(project.services).map((name) => [name, name]),
@@ -26,6 +25,16 @@ export function withSwarmNames(project: Project, remarks: Remarks): Project {
     ([name, service]) => [swarmName(name), renamed(name, service)] as const,
   );
   return { ...project, services: Object.fromEntries(services), ...(project.networks && { networks }) };
+}
+
+/** Refuses a network whose name is empty, as after `name: ${UNSET}`. Its key stands in, so that the other checks run. */
+function writtenNetworks(project: Project, remarks: Remarks): NonNullable<Project['networks']> {
+  const entries = Object.entries(project.networks ?? {}).map(([key, network]) => {
+    if (network.name || network.external === true) return [key, network] as const;
+    remarks.refuse(`networks.${key}.name`, 'it is empty: write a name, or remove the key');
+    return [key, { ...network, name: key }] as const;
+  });
+  return Object.fromEntries(entries);
 }
 
 function refuseTwins(kind: string, names: readonly (readonly [key: string, name: string])[], remarks: Remarks): void {
