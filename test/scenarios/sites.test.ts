@@ -288,7 +288,7 @@ describe('a deployment', () => {
     const request = { serviceId, serviceVersion: meta?.version, spec };
     await cluster.wait(cluster.control().updateService(request, { signal: NEVER }));
     expect(await deploy()).toMatchObject(ended(0, 'not checked.*proxy enable'));
-    for (const command of ['proxy status', 'cluster doctor'])
+    for (const command of ['proxy status', 'cluster doctor --verbose'])
       expect((await run(command)).out).toMatch(/counts no requests[^]*proxy enable/);
     await run('proxy enable');
     expect(await deploy()).toMatchObject(ended(0, 'answers 200'));
