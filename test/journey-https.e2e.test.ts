@@ -2,7 +2,6 @@ import { readFile, writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect } from 'vitest';
 
-import { CONTAINERD_STORE } from './support/dockerd.js';
 import { STEP_TIMEOUT_MS, useSteps } from './support/journey.js';
 import { useLab } from './support/lab.js';
 import { curl, startPebble, type Pebble } from './support/pebble.js';
@@ -12,7 +11,6 @@ import { PROXY_LAB, ProxyLab, SITE_IMAGE } from './support/proxy-lab.js';
 import { startReceiver } from './support/receiver.js';
 import { requires } from './support/requirements.js';
 import { containersOf, nodeIs, nodes } from './support/swarm.js';
-import { SWARMD } from './support/swarmd.js';
 import { HEAVY } from './support/time-limits.js';
 import { NODE } from './support/traffic/application.js';
 import type { Host } from './support/traffic/host.js';
@@ -70,7 +68,7 @@ requires(PROXY_LAB)('a site with a domain', () => {
   }
 
   beforeAll(async () => {
-    swarm = await ProxyLab.start(lab, ['manager', 'manager', 'manager'], [], SWARMD, CONTAINERD_STORE);
+    swarm = await ProxyLab.start(lab, ['manager', 'manager', 'manager']);
     pebble = await startPebble(lab, directory, swarm.lan.address, swarm.hosts[1]?.namespace.address ?? '');
     ca = await readFile(pebble.issuingRoot, 'utf8');
   }, STEP_TIMEOUT_MS);

@@ -1,7 +1,6 @@
 import { readFile, symlink, writeFile } from 'node:fs/promises';
 
 import { runCommand, words, type CommandResult } from './docker-cli.js';
-import type { EngineChoice } from './dockerd.js';
 import type { Lab } from './lab.js';
 import { MACHINES } from './machines.js';
 import type { TestNetwork } from './network.js';
@@ -57,14 +56,13 @@ export class ProxyLab {
     roles: readonly ('manager' | 'worker')[],
     flags: readonly string[] = [],
     program = SWARMD,
-    choice: EngineChoice = {},
   ): Promise<ProxyLab> {
     const [lan, directory] = [await lab.network(), lab.makeDirectory()];
     const image = await makeTraefik(directory);
     const swarmd = await swarmdAsking(lan.address, directory, program);
     const started = roles.map(async (_role, at) => {
       const allFlags = ['--listen-users', ':2376', ...flags];
-      const host = await Host.start(lab, `n${at + 1}`, await lan.namespace(), swarmd, allFlags, choice);
+      const host = await Host.start(lab, `n${at + 1}`, await lan.namespace(), swarmd, allFlags);
       await host.docker.ok(['import', image, TRAEFIK_IMAGE], HEAVY);
       await host.docker.ok(['tag', 'busybox', SITE_IMAGE]);
       return host;

@@ -10,12 +10,12 @@ import { processWorld } from './process-world.js';
 import { TestWorld, workerNode } from './world.test-helper.js';
 
 it.each([
-  'service scale shop_web=2',
-  'service update shop_web --image b',
-  'stack follow shop',
-  'stack rm shop',
-  'node drain n1 --wait',
-])('%s gives up soon after its timeout if the link goes silent', async (command) => {
+  ['service scale shop_web=2', ''],
+  ['service update shop_web --image b', ''],
+  ['stack follow shop', 'to follow it:\n  swarmctl stack follow shop\n'],
+  ['stack rm shop', 'stack shop is not removed yet\nto continue, fix any errors, and run:\n  swarmctl stack rm shop\n'],
+  ['node drain n1 --wait', ''],
+])('%s gives up soon after its timeout if the link goes silent', async (command, nextStep) => {
   const world = new TestWorld();
   await world.putCluster();
   await world.put('node', workerNode('n1', 'alpha'));
@@ -33,7 +33,9 @@ it.each([
   world.channel = silentAfter(world.connect(), () => world.clock.monotonicMs() > startMs + 1_000);
   expect(await world.runInTime(`${command} --timeout 20s`)).toMatchObject({
     code: 1,
-    err: expect.stringMatching(/gave up waiting, because the manager does not answer; the swarm continues\n$/),
+    err: expect.stringMatching(
+      `gave up waiting, because the manager does not answer; the swarm continues\n${nextStep}$`,
+    ),
   });
   expect(world.clock.monotonicMs() - startMs).toBeLessThan(26_000);
 });
