@@ -1,3 +1,8 @@
+export const SECOND_MS = 1_000;
+export const MINUTE_MS = 60 * SECOND_MS;
+export const HOUR_MS = 60 * MINUTE_MS;
+export const DAY_MS = 24 * HOUR_MS;
+
 /** Nanoseconds of each unit. Source: Go's time.ParseDuration, which has all but days. */
 const UNITS: Readonly<Record<string, bigint>> = {
   ns: 1n,

@@ -5,6 +5,7 @@ export * from './async/deadline.js';
 export * from './async/handoff.js';
 export * from './async/one-at-a-time.js';
 export * from './async/pace.js';
+export * from './async/periodic.js';
 export * from './async/relay.js';
 export * from './async/retry-by-key.js';
 export * from './async/run-together.js';
