@@ -4,12 +4,19 @@ import { readdirSync, readFileSync } from 'node:fs';
 const TICK_MS = 10;
 
 export function withDescendants(pids: readonly number[]): readonly number[] {
-  const all = readdirSync('/proc').map(Number).filter(Number.isInteger);
-  const children = Map.groupBy(all, (pid) => numberIn(pid, 'status', 'PPid'));
+  const children = Map.groupBy(allProcesses(), (pid) => numberIn(pid, 'status', 'PPid'));
   const found = new Set(pids);
   // The set grows while the loop runs.
   for (const pid of found) for (const child of children.get(pid) ?? []) found.add(child);
   return [...found];
+}
+
+export function processesWithArgument(argument: string): readonly number[] {
+  return allProcesses().filter((pid) => textOf(`/proc/${pid}/cmdline`).split('\0').includes(argument));
+}
+
+function allProcesses(): readonly number[] {
+  return readdirSync('/proc').map(Number).filter(Number.isInteger);
 }
 
 /** The processor time of these processes and of all their descendants, also of those that have ended. */

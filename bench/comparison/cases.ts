@@ -11,7 +11,7 @@ export interface Case {
 /** The rows, by the part that measures them. */
 export const CASES = {
   deploy: {
-    running: { work: '`stack deploy` of 10 services on 3 networks', agents: 'real', unit: 's', atMost: 1 },
+    running: { work: '`stack deploy` of 10 services on 3 networks', agents: 'real', unit: 's', atMost: 0.9 },
     floor: { work: 'the same containers without an orchestrator', agents: 'none', unit: 's' },
   },
   'large-deploy': {
@@ -28,8 +28,9 @@ export const CASES = {
     memory: { work: 'memory of an idle worker, engine included', agents: 'real', unit: 'MiB' },
   },
   'idle-worker': {
-    ten: { work: 'processor time of an idle worker in a minute, 10 services', agents: 'real', unit: 'ms', atMost: 2 },
-    hundred: { work: 'the same with 100 services', agents: 'real', unit: 'ms', atMost: 2 },
+    ten: { work: 'processor time of an idle worker in a minute, 10 services', agents: 'real', unit: 'ms', atMost: 1 },
+    hundred: { work: 'the same with 100 services', agents: 'real', unit: 'ms', atMost: 1 },
+    memory: { work: 'its private memory with 10 services, engine included', agents: 'real', unit: 'MiB', atMost: 1.8 },
   },
   tasks: {
     thousand: { work: '1,000 tasks start', agents: 'simulated', unit: 'ms', atMost: 0.6 },
