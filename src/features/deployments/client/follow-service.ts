@@ -13,13 +13,14 @@ const POLL_PERIOD_MS = 250;
 /** Minimum ratio of pause to poll duration, so that a large service is polled less often. */
 const PAUSE_PER_POLL = 4;
 
+/** What `awaitService` waits for, and how long. */
 export interface FollowOptions {
   readonly aim: Aim;
   /** Give up if the service is not settled by then. The connection's time limit applies too. */
   readonly timeoutMs?: number | undefined;
   /** Sees the tasks at each poll, and may throw. While it returns false, the service does not count as settled. */
   readonly isSteady?: (tasks: readonly Task[]) => boolean;
-  /** What running tasks wait for, which their status does not tell. */
+  /** Returns what running tasks are waiting for, which their status does not tell. */
   readonly waitsOf?: (tasks: readonly Task[]) => Promise<readonly string[]>;
 }
 
@@ -37,47 +38,51 @@ export async function awaitService(
   const { clock, signal } = connection;
   const startMs = clock.monotonicMs();
   const deadlineMs = connection.timeLimit.deadlineMs(options.timeoutMs);
-  let since: Pick<Progress, 'state' | 'reasons'> = { state: 'working', reasons: [] };
-  let sinceMs = startMs;
+  let lastStatus: Pick<Progress, 'state' | 'reasons'> = { state: 'working', reasons: [] };
+  let stateSinceMs = startMs;
   let cause = '';
   let hidden: HiddenValues | undefined;
   while (true) {
     const polledMs = clock.monotonicMs();
-    const seen = await pollBy(connection, deadlineMs, (limited) => readViewWithRetries(limited, serviceId));
-    const judged = withVersion(judgeProgress(seen, options.aim), seen.service);
-    const waits = (await options.waitsOf?.(seen.tasks)) ?? [];
-    const hiding = (hidden ??= new HiddenValues(stackOf(seen.service.spec)));
+    const view = await pollBy(connection, deadlineMs, (limited) => readViewWithRetries(limited, serviceId));
+    const judged = withVersion(judgeProgress(view, options.aim), view.service);
+    const waits = (await options.waitsOf?.(view.tasks)) ?? [];
+    const hiddenValues = (hidden ??= new HiddenValues(stackOf(view.service.spec)));
     const masked = await pollBy(connection, deadlineMs, (limited) =>
-      hiding.reasons(limited, seen.service, judged.reasons),
+      hiddenValues.reasons(limited, view.service, judged.reasons),
     );
     const progress = { ...judged, reasons: [...masked, ...waits] };
-    cause = rollbackCause(seen.service) ?? cause;
+    cause = rollbackCause(view.service) ?? cause;
     await report(progress);
     const nowMs = clock.monotonicMs();
     const { state, reasons } = progress;
-    if (since.state !== state) sinceMs = nowMs;
-    // Why a task failed is not shown while its successor runs, if only for a moment.
-    if (since.state !== state || reasons.length > 0) since = { state, reasons };
-    const mayEnd = (options.isSteady?.(seen.tasks) ?? true) || state !== 'settled';
-    if (mayEnd && state !== 'working' && nowMs - sinceMs >= THRESHOLDS.command.steadyMs)
-      return conclude(seen, { ...progress, ...since }, cause);
-    const isUnreachable = seen.tasks.some(
-      (task) => hasClosedPort(task) && sameProgram(seen.service.spec?.task, task.spec),
+    if (lastStatus.state !== state) stateSinceMs = nowMs;
+    // A failed task's error disappears while its replacement runs, however briefly, so keep the last reasons.
+    if (lastStatus.state !== state || reasons.length > 0) lastStatus = { state, reasons };
+    const mayEnd = (options.isSteady?.(view.tasks) ?? true) || state !== 'settled';
+    const isLasting = nowMs - stateSinceMs >= THRESHOLDS.command.steadyMs;
+    if (mayEnd && state !== 'working' && isLasting)
+      return throwUnlessSettled(view, { ...progress, ...lastStatus }, cause);
+    const isUnreachable = view.tasks.some(
+      (task) => hasClosedPort(task) && sameProgram(view.service.spec?.task, task.spec),
     );
     if (nowMs >= deadlineMs || (isUnreachable && nowMs - startMs >= PORT_CORRECTION_MS)) throw timedOut(progress);
     await sleep(clock, Math.max(POLL_PERIOD_MS, (nowMs - polledMs) * PAUSE_PER_POLL), signal);
   }
 }
 
-/** "0/3 running" alone would look like an outage while the other version serves. */
+/**
+ * Says in the headline which version it counts. "0/3 running" alone would look like an outage while the other version
+ * serves.
+ */
 function withVersion(progress: Progress, service: Service): Progress {
   if (isJob(service) || !progress.isChanging) return progress;
   const { ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
-  const isBack = [ROLLBACK_STARTED, ROLLBACK_PAUSED].some((state) => state === service.updateStatus?.state);
-  return { ...progress, headline: `${isBack ? 'previous' : 'new'} version ${progress.headline}` };
+  const isRollingBack = [ROLLBACK_STARTED, ROLLBACK_PAUSED].some((state) => state === service.updateStatus?.state);
+  return { ...progress, headline: `${isRollingBack ? 'previous' : 'new'} version ${progress.headline}` };
 }
 
-function conclude({ service }: ServiceView, progress: Progress, cause: string): void {
+function throwUnlessSettled({ service }: ServiceView, progress: Progress, cause: string): void {
   if (progress.state === 'settled') return;
   const isRolledBack = service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_COMPLETED;
   const failure = isRolledBack && cause !== '' ? cause : (progress.failure ?? '');

@@ -7,7 +7,7 @@ import {
   type Deployment,
   type Task,
 } from '../../../api/index.js';
-import { Code, sleep, SwarmError } from '../../../base/index.js';
+import { Code, SECOND_MS, sleep, SwarmError } from '../../../base/index.js';
 import { pollBy, withRetries, type Connection, type Report } from '../../connection.js';
 import { endOfLog } from '../../logs/model/end-of-log.js';
 import { failedUrls } from '../../proxy/model/url-checks.js';
@@ -17,10 +17,10 @@ import { readRecord, readDeployments, type ReadDeployment } from './records.js';
 
 /** Polling interval. It grows with the time that the deployment has taken. */
 const POLL_MS_MIN = 100;
-const POLL_MS_MAX = 1_000;
+const POLL_MS_MAX = SECOND_MS;
 const POLL_MS_PER_MS = 0.02;
 
-/** A deployment that the leader has accepted, and the way to follow it. */
+/** A deployment that the leader has accepted, with what a client needs to poll it. */
 export interface Following {
   readonly deployment: Deployment;
   readonly reread: ReadDeployment;
@@ -31,13 +31,13 @@ export interface Following {
 /** The task that explains why a service has failed. */
 export interface FailedTask {
   readonly service: string;
-  /** Its id, or its place, such as `shop_web.2`. */
+  /** The task's id, or its service and slot, such as `shop_web.2`. */
   readonly task: string;
   readonly lastLines: readonly string[];
   readonly logError?: string;
 }
 
-/** The time counts from now. */
+/** Prepares to follow a stored deployment. The timeout counts from now. */
 export function followingRecord(connection: Connection, deployment: Deployment, timeoutMs?: number): Following {
   return { deployment, reread: readRecord, deadlineMs: connection.timeLimit.deadlineMs(timeoutMs) };
 }
@@ -51,8 +51,8 @@ export async function followDeployment(
   const { clock, signal } = connection;
   const hidden = new HiddenValues(deployment.stack);
   const startMs = clock.monotonicMs();
-  for (let seen = deployment; ; seen = await pollBy(connection, deadlineMs, (limited) => reread(limited, seen))) {
-    const shown = await pollBy(connection, deadlineMs, (limited) => hidden.deployment(limited, seen));
+  for (let record = deployment; ; record = await pollBy(connection, deadlineMs, (limited) => reread(limited, record))) {
+    const shown = await pollBy(connection, deadlineMs, (limited) => hidden.deployment(limited, record));
     await report({ kind: 'progress', deployment: shown });
     if (isFinished(shown)) return shown;
     if (clock.monotonicMs() >= deadlineMs) throw timedOut(shown);
@@ -67,7 +67,10 @@ function timedOut({ services }: Deployment): SwarmError {
   return new SwarmError(Code.DEADLINE_EXCEEDED, `gave up waiting, and the swarm continues: ${texts.join('; ')}`);
 }
 
-/** `goesBack`: the swarm rolls the stack back by itself. */
+/**
+ * Finds the tasks that made a deployment fail, with the ends of their logs. `goesBack` tells whether the swarm is
+ * rolling the stack back automatically.
+ */
 export async function examineFailure(
   connection: Connection,
   { stack, services, number, urls, endedAt }: Deployment,
@@ -81,14 +84,15 @@ export async function examineFailure(
     if (failed.state !== DeployedService_State.FAILED || (failed.endedTaskIds.length === 0 && !failsRequests)) continue;
     const request = { filters: { serviceIds: [failed.serviceId] } };
     const { tasks } = await withRetries(connection, () => connection.control.listTasks(request, connection.call));
-    const witness = failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : witnessOf(failed, tasks);
-    // Restarts delete the failed task, so its place lasts longer. After a rollback, the place tells nothing of it.
+    const culprit = failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : witnessOf(failed, tasks);
+    // Restarts delete the failed task, so its slot is the better reference. After a rollback, though, the slot runs
+    // another version.
     const isUndone =
-      goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === witness?.specVersion?.index);
+      goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === culprit?.specVersion?.index);
     const task =
-      witness !== undefined && (isUndone || failsRequests) ? witness.id : `${failed.name}.${failed.endedSlot}`;
+      culprit !== undefined && (isUndone || failsRequests) ? culprit.id : `${failed.name}.${failed.endedSlot}`;
     const log =
-      witness === undefined ? { lastLines: [] } : await endOfLog(connection.logs, witness.id, connection.signal);
+      culprit === undefined ? { lastLines: [] } : await endOfLog(connection.logs, culprit.id, connection.signal);
     const lastLines = await hidden.lines(connection, log.lastLines);
     failedTasks.push({ service: failed.name, task, ...log, lastLines });
   }

@@ -6,11 +6,14 @@ import { unlessUnknown } from '../../leader-abilities.js';
 type Mask = (text: string) => string;
 
 /**
- * Takes out of the errors and logs of tasks what plans hide, because they end up in the same logs of CI jobs: the values
- * of the services' variables, and those that are stored for their stack.
+ * Masks the values of a stack's variables in the errors and logs of its tasks. Plans hide these values too, because all
+ * of this ends up in the logs of CI jobs.
  */
 export class HiddenValues {
-  /** By id and version. A failed change is often undone, and its specs are gone, before its errors are shown. */
+  /**
+   * The services seen so far, by id and version. A failed change is often rolled back, and its specs are gone, before
+   * its errors are shown.
+   */
   readonly #services = new Map<string, Service>();
   readonly #seenTexts = new Set<string>();
   #stored: readonly string[] | undefined;
@@ -24,8 +27,8 @@ export class HiddenValues {
     for (const service of services) this.#services.set(`${service.id} ${service.specVersion?.index}`, service);
     const all = [...this.#services.values()];
     this.#stored ??= await this.#readStored(connection);
-    const shown = all.flatMap(({ spec, previousSpec }) => [spec?.task ?? [], previousSpec?.task ?? []].flat());
-    return valueMask(all, shown, { values: this.#stored, names: all.map(nameOf) });
+    const taskSpecs = all.flatMap(({ spec, previousSpec }) => [spec?.task ?? [], previousSpec?.task ?? []].flat());
+    return valueMask(all, taskSpecs, { values: this.#stored, names: all.map(nameOf) });
   }
 
   async reasons(connection: Connection, service: Service, reasons: readonly string[]): Promise<readonly string[]> {
@@ -44,25 +47,27 @@ export class HiddenValues {
 
   /** The record without values. It reads the services again only for a reason that is new. */
   async deployment(connection: Connection, deployment: Deployment): Promise<Deployment> {
-    // The leader has masked its own words too, and found nothing in them.
-    const quoting = deployment.services.filter(({ reason, maskedReason }) => reason !== '' && reason !== maskedReason);
-    if (quoting.length === 0) return deployment;
-    const isNew = quoting.some(({ reason }) => !this.#seenTexts.has(reason));
-    for (const { reason } of quoting) this.#seenTexts.add(reason);
+    // A reason that equals the leader's masked one contains no value.
+    const quotingTasks = deployment.services.filter(
+      ({ reason, maskedReason }) => reason !== '' && reason !== maskedReason,
+    );
+    if (quotingTasks.length === 0) return deployment;
+    const isNew = quotingTasks.some(({ reason }) => !this.#seenTexts.has(reason));
+    for (const { reason } of quotingTasks) this.#seenTexts.add(reason);
     const mask = await (isNew ? this.maskOfStack(connection) : this.#maskOf(connection, []));
     const knownIds = new Set([...this.#services.values()].map(({ id }) => id));
     let { reason: verdict } = deployment;
-    const services = deployment.services.map((member) => {
-      if (!quoting.includes(member)) return member;
-      const isForgotten = !knownIds.has(member.serviceId) && member.maskedReason !== '' && !connection.showsValues;
-      const reason = mask(isForgotten ? member.maskedReason : member.reason);
-      verdict = verdict.replaceAll(member.reason, () => reason);
-      return { ...member, reason };
+    const services = deployment.services.map((entry) => {
+      if (!quotingTasks.includes(entry)) return entry;
+      const isServiceGone = !knownIds.has(entry.serviceId) && entry.maskedReason !== '' && !connection.showsValues;
+      const reason = mask(isServiceGone ? entry.maskedReason : entry.reason);
+      verdict = verdict.replaceAll(entry.reason, () => reason);
+      return { ...entry, reason };
     });
     return { ...deployment, reason: verdict, services };
   }
 
-  /** Whoever may not read them gets masked errors from the manager. */
+  /** Reads the stack's stored variables. A user who may not read them gets masked errors from the manager anyway. */
   async #readStored(connection: Connection): Promise<readonly string[]> {
     const { stack } = this;
     if (stack === undefined) return [];

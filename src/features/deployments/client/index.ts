@@ -1,7 +1,8 @@
 /** What a client does with a stack: it plans, deploys, follows, rolls back and removes it. */
 export { examineFailure, followDeployment, followingRecord, type Following } from './follow.js';
 export type { KeptVolume } from './kept-volumes.js';
-export { emptyStack, planDeployment, type PlannedDeployment } from './plan-deployment.js';
+export { emptyStack, planDeployment } from './plan-deployment.js';
+export type { PlannedDeployment } from './planned-deployment.js';
 export { planRollback, type PlannedRollback } from './plan-rollback.js';
 export { readDeployments } from './records.js';
 export { RemovalsRefused, removeStack, type RemovalEvent } from './remove-stack.js';

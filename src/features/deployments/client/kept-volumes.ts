@@ -3,12 +3,13 @@ import type { Connection } from '../../connection.js';
 import { recordedVolumes } from '../../data/client/node-volumes.js';
 import { byLastUse, localVolumesOf, mountsVolume, sourcesWith } from '../../data/model/index.js';
 
+/** A volume whose data stay when its stack is removed. */
 export type KeptVolume =
   | { readonly kind: 'shared' | 'cluster'; readonly name: string }
   | {
       readonly kind: 'local';
       readonly name: string;
-      /** From its record, if it has one. */
+      /** The node that holds the data, if the volume has a data record. */
       readonly hostname: string | undefined;
       /** Where tasks have used it. */
       readonly nodeIds: readonly string[];
@@ -47,9 +48,9 @@ export async function keptVolumes(connection: Connection, removal: Removal): Pro
 }
 
 function remoteVolumes({ spec }: Service): readonly KeptVolume[] {
-  const ofCluster = (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type }) => type === Mount_Type.CLUSTER);
+  const clusterMounts = (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type }) => type === Mount_Type.CLUSTER);
   return [
     ...sourcesWith(spec?.task, 'shared').map((name) => ({ kind: 'shared', name }) as const),
-    ...ofCluster.map(({ source }) => ({ kind: 'cluster', name: source }) as const),
+    ...clusterMounts.map(({ source }) => ({ kind: 'cluster', name: source }) as const),
   ];
 }

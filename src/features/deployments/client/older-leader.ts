@@ -25,14 +25,14 @@ import {
 } from '../manager/index.js';
 import { rehearse } from '../../../manager/rehearsal.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import type { StackToPlan, PlannedDeployment } from './plan-deployment.js';
+import type { StackToPlan, PlannedDeployment } from './planned-deployment.js';
 import { stackSurroundings, storeOf, wholeSwarm } from './swarm-copy.js';
 
 const { CREATED, UPDATED, REMOVED } = DeployedService_Change;
 
 /**
- * A stock or older leader knows no deployments. So the leader's planner and judge run here, the changes are made one
- * by one, and the record exists only in this process.
+ * Plans a stack for a stock or older leader, which has no Deployments service. The planner and the judge run in this
+ * process, the changes are made one by one, and the record is not stored.
  */
 export async function planForOlderLeader(
   connection: Connection,
@@ -55,17 +55,20 @@ export async function planForOlderLeader(
   return {
     plan,
     deploy: async (order) => {
-      const begun = { stack, order, origin: Deployment_Origin.DEPLOY, startedAt: timestampFromMs(clock.nowMs()) };
+      const started = { stack, order, origin: Deployment_Origin.DEPLOY, startedAt: timestampFromMs(clock.nowMs()) };
       const services = await writeOneByOne(connection, wanted).catch((error: unknown) => {
         throw new SwarmError(Code.ABORTED, `${errorText(error)}; the same command completes the deployment`);
       });
-      return { case: 'accepted', value: create(DeploymentSchema, { ...begun, services }) };
+      return { case: 'accepted', value: create(DeploymentSchema, { ...started, services }) };
     },
-    reread: (limited, deployment) => withRetries(limited, () => judged(limited, deployment)),
+    reread: (limited, deployment) => withRetries(limited, () => judgeFromApi(limited, deployment)),
   };
 }
 
-/** Clients never get the data of a secret. A stock leader does not even compare them, and refuses others later. */
+/**
+ * Fills in the declared data of a stored secret, unless the leader says that they differ. Clients cannot read a
+ * secret's data. A stock leader cannot compare them, and refuses different data later.
+ */
 async function withKnownData(
   { explain, call }: Connection,
   secret: Secret,
@@ -84,8 +87,8 @@ async function withKnownData(
 async function writeOneByOne(connection: Connection, { stack, declared }: StackToPlan): Promise<DeployedService[]> {
   const before = storeOf(connection, await stackSurroundings(connection, stack, declared.items));
   const items = before.view((tx) => itemsToWrite(tx, stack, declared));
-  const members: DeployedService[] = [];
-  for (const item of items) members.push(...(await before.view((tx) => writeOther(connection, tx, item))));
+  const entries: DeployedService[] = [];
+  for (const item of items) entries.push(...(await before.view((tx) => writeOther(connection, tx, item))));
   // Now the services can find the ids of what they refer to.
   const after = storeOf(connection, await stackSurroundings(connection, stack, declared.items));
   const { control, call } = connection;
@@ -96,9 +99,9 @@ async function writeOneByOne(connection: Connection, { stack, declared }: StackT
     const update = ({ meta }: Service) =>
       control.updateService({ serviceId, serviceVersion: meta?.version, spec }, call);
     const { service } = await (serviceId === '' ? control.createService({ spec }, call) : onLatest(read, update));
-    if (service !== undefined) members.push(deployedService(service, serviceId === '' ? CREATED : UPDATED));
+    if (service !== undefined) entries.push(deployedService(service, serviceId === '' ? CREATED : UPDATED));
   }
-  return members.sort((a, b) => (a.name < b.name ? -1 : 1));
+  return entries.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** Writes anything but a declared service. It reads the transaction only before its first call. */
@@ -107,15 +110,18 @@ async function writeOther(
   tx: ReadTransaction,
   item: StackItem,
 ): Promise<DeployedService[]> {
-  const [{ object }, name] = [item, by.name(itemName(item))];
+  const { object } = item;
+  const name = by.name(itemName(item));
   if (object.case === 'network') {
     if (tx.find('network', name).length === 0) await control.createNetwork({ spec: object.value }, call);
   } else if (object.case === 'secret') {
-    const [[old], spec] = [tx.find('secret', name), object.value];
+    const [old] = tx.find('secret', name);
+    const spec = object.value;
     if (old === undefined) await control.createSecret({ spec }, call);
     else await control.updateSecret({ secretId: old.id, secretVersion: old.meta?.version, spec }, call);
   } else if (object.case === 'config') {
-    const [[old], spec] = [tx.find('config', name), object.value];
+    const [old] = tx.find('config', name);
+    const spec = object.value;
     if (old === undefined) await control.createConfig({ spec }, call);
     else await control.updateConfig({ configId: old.id, configVersion: old.meta?.version, spec }, call);
   } else if (object.case === 'removal') {
@@ -126,7 +132,7 @@ async function writeOther(
   return [];
 }
 
-async function judged({ control, call, clock }: Connection, deployment: Deployment): Promise<Deployment> {
+async function judgeFromApi({ control, call, clock }: Connection, deployment: Deployment): Promise<Deployment> {
   const serviceIds = deployment.services.map(({ serviceId }) => serviceId);
   const [{ services }, { tasks }, { nodes }] = await Promise.all([
     control.listServices({ filters: { idPrefixes: serviceIds } }, call),
@@ -136,7 +142,7 @@ async function judged({ control, call, clock }: Connection, deployment: Deployme
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
   return judgeDeployment(deployment, {
     serviceOf: (id) => services.find((service) => service.id === id),
-    // Such a leader updates members all at once.
+    // Such a leader updates all members of a replicated group at once, so none waits for another.
     services: () => [],
     tasksOf: (id) => byService.get(id) ?? [],
     nodes: new Map(nodes.map((node) => [node.id, node])),

@@ -5,45 +5,25 @@ import {
   OutdatedPlanSchema,
   PlannedStep_Kind,
   StackItemSchema,
-  type Acceptance,
   type DeclaredStack,
-  type DeploymentOrder,
   type StackItem,
   type StackPlan,
-  type TakeoverRequest,
-  type VariableSources,
 } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
 import { longCall, withRetries, type Connection } from '../../connection.js';
 import { checkLeaderKnowsAuth } from '../../proxy/client/auth-leader.js';
 import { basisOf } from '../manager/index.js';
-import { readRecord, type ReadDeployment } from './records.js';
+import type { PlannedDeployment, StackToPlan } from './planned-deployment.js';
+import { readRecord } from './records.js';
 import { unchangeableNetworks } from './stored-networks.js';
 import { stackSurroundings, storeOf } from './swarm-copy.js';
 
-/** Items of one message. A manager takes messages of 4 MiB, and an item may have 1.5. */
+/**
+ * The size after which a request's items continue in a new message. A manager takes 4 MiB, and one item may have 1.5.
+ */
 const MESSAGE_BYTES_MAX = 2 ** 20;
 
-/** A stack that is planned, and the way to deploy it. */
-export interface PlannedDeployment {
-  readonly plan: StackPlan;
-  /** Whether the stack is no longer in the state for which it was planned. */
-  isOutdated(): Promise<boolean>;
-  /** Repeating it with the same order does no harm. */
-  deploy(order: DeploymentOrder, takeOver: boolean): Promise<Acceptance['outcome']>;
-  readonly reread: ReadDeployment;
-}
-
-export interface StackToPlan {
-  readonly stack: string;
-  readonly declared: DeclaredStack;
-  /** Volumes that will be assigned first, with the id of their node. */
-  readonly claims: Readonly<Record<string, string>>;
-  readonly adoption?: TakeoverRequest | undefined;
-  readonly variableSources?: Pick<VariableSources, 'files' | 'uses'>;
-}
-
-/** Has the leader plan the stack. In the place of a stock or older one, this program does its work. */
+/** Has the leader plan the stack. Under a stock or older leader, this process plans it. */
 export async function planDeployment(
   connection: Connection,
   wanted: StackToPlan,
@@ -59,22 +39,23 @@ export async function planDeployment(
       plan,
       isOutdated: async () => (await askForPlan(connection, emptyStack(stack, declared.previewMs))).basis !== basis,
       deploy: async (order, takeOver) => {
-        const head = { stack, order, takeOver, basis, adoption, variableSources };
+        const header = { stack, order, takeOver, basis, adoption, variableSources };
         // The leader limits how long Compose's containers may take to stop.
         const call = adoption === undefined ? longCall(connection) : connection.stream;
-        const send = () => connection.deployments.deployStack(inMessages(head, declared), call);
+        const send = () => connection.deployments.deployStack(inMessages(header, declared), call);
         return (await withRetries(connection, send)).outcome;
       },
       reread: readRecord,
     };
-    return basis === '' ? await checkedHere(connection, wanted, planned) : planned;
+    return basis === '' ? await withClientSideChecks(connection, wanted, planned) : planned;
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED) || wanted.adoption !== undefined) throw error;
     const { planForOlderLeader } = await import('./older-leader.js');
-    return checkedHere(connection, wanted, await planForOlderLeader(connection, wanted, random));
+    return withClientSideChecks(connection, wanted, await planForOlderLeader(connection, wanted, random));
   }
 }
 
+/** A stack without items. Planning it checks the user's rights and returns the current basis. */
 export function emptyStack(stack: string, previewMs = 0): StackToPlan {
   return { stack, declared: create(DeclaredStackSchema, { previewMs }), claims: {} };
 }
@@ -85,7 +66,7 @@ function askForPlan(connection: Connection, { stack, declared, claims }: StackTo
 }
 
 /** A stock or older leader compares no networks, and checks no basis. So this program does both. */
-async function checkedHere(
+async function withClientSideChecks(
   connection: Connection,
   { stack, declared }: StackToPlan,
   planned: Omit<PlannedDeployment, 'isOutdated'>,
@@ -107,7 +88,7 @@ async function checkedHere(
 }
 
 async function* inMessages<T extends object>(
-  head: T,
+  header: T,
   declared: DeclaredStack,
 ): AsyncGenerator<Partial<T> & { readonly declared: DeclaredStack }> {
   const groups: StackItem[][] = [[]];
@@ -121,6 +102,6 @@ async function* inMessages<T extends object>(
     bytes += encodedLength(StackItemSchema, item);
   }
   const [first = [], ...rest] = groups;
-  yield { ...head, declared: { ...declared, items: first } };
+  yield { ...header, declared: { ...declared, items: first } };
   for (const items of rest) yield { ...({} as Partial<T>), declared: create(DeclaredStackSchema, { items }) };
 }

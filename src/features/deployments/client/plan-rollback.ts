@@ -40,6 +40,7 @@ export interface RollbackRequest {
   readonly user?: string;
 }
 
+/** What the rollback of a stack would do, and the call that starts it. */
 export interface PlannedRollback {
   readonly stack: Stack;
   readonly target: StackRevision;
@@ -57,7 +58,7 @@ export interface PlannedRollback {
   send(order: DeploymentOrder, basis: string): Promise<Acceptance['outcome']>;
 }
 
-/** Has the leader try the rollback. */
+/** Has the leader plan a rollback. Nothing changes until `send` is called. */
 export async function planRollback(access: RollbackAccess, request: RollbackRequest): Promise<PlannedRollback> {
   const { deployments, call } = access;
   const plan = await deployments.planRollback(request, call).catch(unlessUnknown);
@@ -68,12 +69,12 @@ export async function planRollback(access: RollbackAccess, request: RollbackRequ
   if (plan === undefined) return planForOlderLeader(access, request, read);
   const { basis, obstacle } = plan;
   const risks = [...new Set([...plan.risks, ...plan.volumeSwitches])];
-  const send: PlannedRollback['send'] = async (order, seen) =>
-    (await deployments.rollbackStack({ ...request, order, basis: seen }, call)).outcome;
+  const send: PlannedRollback['send'] = async (order, agreedBasis) =>
+    (await deployments.rollbackStack({ ...request, order, basis: agreedBasis }, call)).outcome;
   return { ...read, basis, risks, obstacle, send };
 }
 
-/** An older leader makes no checks, so the leader's run here. */
+/** Plans a rollback in this process, because an older leader cannot. */
 async function planForOlderLeader(
   access: RollbackAccess,
   request: RollbackRequest,
@@ -82,11 +83,11 @@ async function planForOlderLeader(
   const { stack, target, changes } = read;
   const verdict = checkRollback(changes, await readVolumeFacts(access, changes));
   const obstacle = verdict.obstacle === undefined ? '' : cannotGoBack(stack.name, target, verdict.obstacle).message;
-  const send: PlannedRollback['send'] = async (order, seen) => {
+  const send: PlannedRollback['send'] = async (order, agreedBasis) => {
     const now = await readStack(access, stack.name);
-    const own = now.deployments.find((deployment) => deployment.order?.id === order.id);
-    if (own !== undefined) return { case: 'accepted', value: own };
-    if (basisOf(stack.name, now) !== seen) return { case: 'outdated', value: create(OutdatedPlanSchema) };
+    const repeated = now.deployments.find((deployment) => deployment.order?.id === order.id);
+    if (repeated !== undefined) return { case: 'accepted', value: repeated };
+    if (basisOf(stack.name, now) !== agreedBasis) return { case: 'outdated', value: create(OutdatedPlanSchema) };
     if (obstacle !== '') throw refusal(obstacle);
     const fits = Object.values(changes).flat().length <= OLDER_RECORDED_SERVICES_MAX;
     const answer =
@@ -96,6 +97,7 @@ async function planForOlderLeader(
   return { ...read, basis: basisOf(stack.name, stack), risks: verdict.switches, obstacle, send };
 }
 
+/** Asks for the rollback by a label on one service, for a leader that cannot take it as a deployment. */
 async function rollBackByLabel(
   access: RollbackAccess,
   { stack, revision, prune }: RollbackRequest,

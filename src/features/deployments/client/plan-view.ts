@@ -3,14 +3,16 @@ import { shownPlan, withoutTemplate } from '../../explain/manager/index.js';
 import type { ShownPlan } from '../../explain/manager/shown-plan.js';
 import type { FileChange } from '../../folders/model/changes.js';
 
+/** A step of a plan, prepared for display. */
 export interface ShownStep extends PlannedStep {
   readonly plan?: ShownPlan | undefined;
-  /** These two are known for a Compose project. */
+  /** This field and `backupOf` are set only for a Compose project. */
   readonly isJob?: boolean;
   /** For the job of a backup: its volume, as the project names it. */
   readonly backupOf?: string | undefined;
 }
 
+/** Options for displaying a plan. */
 export interface PlanView {
   readonly showValues?: boolean | undefined;
   /** The services whose profile is not selected. */
@@ -21,6 +23,7 @@ export interface PlanView {
   readonly adapt?: (step: ShownStep) => ShownStep;
 }
 
+/** The steps that a user sees: without unchanged networks, and with values hidden unless they are asked for. */
 export function shownSteps(plan: StackPlan, { showValues = false, adapt = (step) => step }: PlanView): ShownStep[] {
   return plan.steps.filter(isWorthShowing).map((step) => {
     const detail = showValues ? step.detail : withoutTemplate(step.detail);

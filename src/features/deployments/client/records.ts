@@ -12,7 +12,7 @@ export const readRecord: ReadDeployment = async (connection, { stack, number }) 
   return found;
 };
 
-/** Oldest first. */
+/** Reads the deployment records of a stack, oldest first. */
 export async function readDeployments(connection: Connection, stack: string): Promise<readonly Deployment[]> {
   const found = await readRecords(connection, { namePrefixes: [deploymentResourceName(stack, '')] });
   return found.filter((deployment) => deployment.stack === stack);

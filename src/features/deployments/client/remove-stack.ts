@@ -7,7 +7,7 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import { pollUntil, Code, isSwarmError, shellWord, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, pollUntil, SECOND_MS, shellWord, SwarmError } from '../../../base/index.js';
 import { oneOffOf } from '../../../specs/job-kinds.js';
 import { type Report, type Connection, pollBy, withRetries } from '../../connection.js';
 import { nodeTrouble } from '../../data/model/index.js';
@@ -17,7 +17,7 @@ import { type KeptVolume, keptVolumes } from './kept-volumes.js';
 const POLL_PERIOD_MS = 250;
 
 /** A wait that takes longer gets a note. */
-const SLOW_END_MS = 2_000;
+const SLOW_END_MS = 2 * SECOND_MS;
 
 interface Removal {
   readonly kind: 'service' | 'secret' | 'config' | 'network';
@@ -25,9 +25,10 @@ interface Removal {
   readonly remove: () => Promise<unknown>;
 }
 
-/** By what the user reads, such as `secret shop_db`. */
+/** Removals by the name that the user sees, such as `secret shop_db`. */
 type Removals = ReadonlyMap<string, Removal>;
 
+/** What `removeStack` reports while it works. */
 export type RemovalEvent =
   | { readonly kind: 'nothing-to-remove' }
   /** All checks have passed. */
@@ -38,7 +39,7 @@ export type RemovalEvent =
   | { readonly kind: 'waiting'; readonly services: readonly string[] }
   | { readonly kind: 'node-down'; readonly node: Node };
 
-/** Each refusal has been reported as an event. */
+/** Thrown if the swarm has refused some removals. Each refusal has been reported as an event. */
 export class RemovalsRefused extends Error {}
 
 /**
@@ -54,17 +55,18 @@ export async function removeStack(connection: Connection, stack: string, report:
     const { tasks } = await withRetries(from, () => control.listTasks({}, from.call));
     return tasks.filter((task) => isTaskOfStack(stack, task, all));
   };
-  const [tasks, rest] = await Promise.all([readTasks(connection), otherRemovals(connection, stack)]);
+  const [tasks, payloadsAndNetworks] = await Promise.all([readTasks(connection), otherRemovals(connection, stack)]);
   const volumes = await keptVolumes(connection, { stack, services, tasks, others });
-  if (services.length + rest.size === 0 && !tasks.some(isOnNode)) await report({ kind: 'nothing-to-remove' });
+  if (services.length + payloadsAndNetworks.size === 0 && !tasks.some(isOnNode))
+    await report({ kind: 'nothing-to-remove' });
   // An older leader does not remove one-off commands with their service.
-  const commands = all.filter((job) => oneOffOf(job.spec?.annotations) !== undefined && !others.includes(job));
-  const first = serviceRemovals(connection, [...commands, ...services]);
-  await checkRights(connection, stack, [...first.values(), ...rest.values()]);
+  const oneOffJobs = all.filter((job) => oneOffOf(job.spec?.annotations) !== undefined && !others.includes(job));
+  const serviceRemovalList = serviceRemovals(connection, [...oneOffJobs, ...services]);
+  await checkRights(connection, stack, [...serviceRemovalList.values(), ...payloadsAndNetworks.values()]);
   await report({ kind: 'begun', keptVolumes: volumes });
-  await perform(connection, first, report);
-  await untilEnded(connection, readTasks, report);
-  await perform(connection, rest, report);
+  await removeAll(connection, serviceRemovalList, report);
+  await waitForTasksToEnd(connection, readTasks, report);
+  await removeAll(connection, payloadsAndNetworks, report);
 }
 
 /** Throws unless the user may make all the removals. An older manager cannot tell, and refuses them one by one. */
@@ -115,8 +117,8 @@ function removalsOf(
     .sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-/** After a refusal, it continues with the others. */
-async function perform({ signal }: Connection, removals: Removals, report: Report<RemovalEvent>): Promise<void> {
+/** Makes the removals in turn. After a refusal, it continues with the others. */
+async function removeAll({ signal }: Connection, removals: Removals, report: Report<RemovalEvent>): Promise<void> {
   let isRefused = false;
   for (const [what, { remove }] of removals) {
     const error = await remove().then(
@@ -135,15 +137,18 @@ async function perform({ signal }: Connection, removals: Removals, report: Repor
   if (isRefused) throw new RemovalsRefused();
 }
 
-/** A node that is down cannot report an end. It stops its tasks when it is back. */
-async function untilEnded(
+/**
+ * Waits until the tasks have ended, except on nodes that are down. A node that is down cannot report an end. It stops
+ * its tasks when it is back.
+ */
+async function waitForTasksToEnd(
   connection: Connection,
   readTasks: (from: Connection) => Promise<readonly Task[]>,
   report: Report<RemovalEvent>,
 ): Promise<void> {
   const { control, clock, signal } = connection;
   const startMs = clock.monotonicMs();
-  let isTold = false;
+  let hasReportedWait = false;
   const deadlineMs = connection.timeLimit.deadlineMs();
   const poll = async (): Promise<readonly Node[] | undefined> => {
     const waitedMs = clock.monotonicMs() - startMs;
@@ -164,8 +169,8 @@ async function untilEnded(
         `gave up waiting: tasks of ${services.join(', ')} are still stopping`,
       );
     }
-    if (!isTold && waitedMs >= SLOW_END_MS) await report({ kind: 'waiting', services });
-    isTold = waitedMs >= SLOW_END_MS;
+    if (!hasReportedWait && waitedMs >= SLOW_END_MS) await report({ kind: 'waiting', services });
+    hasReportedWait = waitedMs >= SLOW_END_MS;
     return undefined;
   };
   const down = await pollUntil(poll, {

@@ -10,10 +10,11 @@ interface CheckAccess {
   readonly call: CallOptions;
 }
 
+/** The result of the leader's checks of a change to one service. */
 export interface ServiceVerdict {
   /** Why the change must not be sent. */
   readonly obstacles: readonly string[];
-  /** What its user must know before. */
+  /** Warnings that the user must see before the change is sent. */
   readonly risks: readonly string[];
 }
 

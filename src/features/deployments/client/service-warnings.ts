@@ -4,11 +4,11 @@ import { askOlderManagerWarnings } from '../../labels/model/label-losses.js';
 import type { Connection } from '../../connection.js';
 import { orderWarnings } from '../../start-order/model/index.js';
 
-/** What a stored service will not do as its spec says. */
+/** Warns of settings of a stored service that will not work as its spec says. */
 export async function serviceWarnings({ control, call }: Connection, { spec }: Service): Promise<readonly string[]> {
-  const ofManagers = await askOlderManagerWarnings(spec, (wanted) => control.listNodes(wanted, call));
-  const ofOrder = await orderWarnings(control, spec, call);
-  return [...labelWarnings(spec), ...nameServerWarnings(spec), ...ofManagers, ...ofOrder];
+  const olderManagerWarnings = await askOlderManagerWarnings(spec, (wanted) => control.listNodes(wanted, call));
+  const startOrderWarnings = await orderWarnings(control, spec, call);
+  return [...labelWarnings(spec), ...nameServerWarnings(spec), ...olderManagerWarnings, ...startOrderWarnings];
 }
 
 /**

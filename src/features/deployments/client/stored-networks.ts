@@ -12,7 +12,10 @@ import { hasSameLabels, networkObstacle } from '../manager/index.js';
 
 const { NONE, REFUSE } = PlannedStep_Action;
 
-/** The steps for the networks that the stack has already, by name, if whoever deploys cannot even change their labels. */
+/**
+ * Plans the stack's existing networks for a stock or older leader, which cannot even change their labels. Returns the
+ * steps by the network's name.
+ */
 export function unchangeableNetworks(
   tx: ReadTransaction,
   stack: string,

@@ -12,7 +12,7 @@ import {
 import { ManagerSilent, pollBy, type Connection, type Report } from '../../connection.js';
 import { deployedBy, isInTheWay } from '../../stacks/model/index.js';
 import type { Following } from './follow.js';
-import type { PlannedDeployment } from './plan-deployment.js';
+import type { PlannedDeployment } from './planned-deployment.js';
 import { readDeployments } from './records.js';
 
 const POLL_PERIOD_MS = 500;
@@ -20,7 +20,10 @@ const POLL_PERIOD_MS = 500;
 /** A swarm without a leader answers with UNKNOWN, as stock does, also when a call that was accepted is repeated. */
 const WITHOUT_ANSWER = [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.UNKNOWN];
 
-/** Of one command. Of those that wait for a stack, each needs a new plan whenever another has had its turn. */
+/**
+ * The most plans that one command makes. A command that waits for its turn needs a new plan after each other
+ * deployment.
+ */
 const PLANS_MAX = 20;
 
 /** The leader takes 200 characters. */
@@ -39,6 +42,7 @@ export interface Agreed {
   readonly claims?: readonly VolumeClaim[];
 }
 
+/** What `submitDeployment` needs to plan a stack, ask the user and deploy. */
 export interface Submission {
   readonly stack: string;
   /** All plans are sent with the same order, so at most one of them is carried out. */
@@ -46,7 +50,7 @@ export interface Submission {
   readonly takeOver: boolean;
   /** Makes a plan, and throws unless the user agrees to it. */
   readonly agree: (isFirst: boolean) => Promise<Agreed>;
-  /** Runs when it is the stack's turn, and throws if it fails. */
+  /** Takes the backups that precede the deployment, once it is its turn. Throws if they fail. */
   readonly backUp?: (() => Promise<DeploymentOrder['snapshots']>) | undefined;
   /** For the wait for the stack's turn and for the deployment together. */
   readonly timeoutMs?: number | undefined;
@@ -54,12 +58,14 @@ export interface Submission {
   readonly asks: boolean;
 }
 
+/** What is reported until the leader has accepted a deployment. */
 export type SubmitEvent =
   | { readonly kind: 'plan-outdated' | 'stopped-waiting' | 'answer-lost' }
   | { readonly kind: 'waiting-for-turn'; readonly other: Deployment }
-  /** The deployment has not been accepted, but this much was done for it. */
+  /** The deployment has not been accepted, but this volume was already assigned to a node for it. */
   | { readonly kind: 'volume-stays-assigned'; readonly volume: string; readonly node: string };
 
+/** Thrown if the stack has changed since it was planned, so that it needs a new plan. */
 export class PlanOutdated extends SwarmError {
   constructor(stack: string) {
     super(Code.ABORTED, `${stack} has changed since the plan was made`);
@@ -74,6 +80,9 @@ export class StackBusy extends SwarmError {
   }
 }
 
+/**
+ * Makes the protocol's `DeploymentOrder`: the id that makes a request idempotent, and who sends it from which commit.
+ */
 export function orderOf(id: string, account: string, commit = ''): DeploymentOrder {
   return create(DeploymentOrderSchema, { id, account: printable(account).trim().slice(0, ACCOUNT_LENGTH_MAX), commit });
 }
@@ -86,7 +95,10 @@ export interface OrderDeps {
   readonly files: { readonly random: Random };
 }
 
-/** @param directory that of the project, if the deployment comes from one. */
+/**
+ * Makes a `DeploymentOrder` with a new id.
+ * @param directory that of the project, if the deployment comes from one.
+ */
 export async function newOrder(
   { signal }: Connection,
   { describeClient, files }: OrderDeps,
@@ -154,11 +166,11 @@ export async function untilPlanHolds<T>(
   }
 }
 
-/** The swarm may have got a deployment whose call has ended without an answer. */
+/** Reports `answer-lost` if the call ends without an answer, because the swarm may have accepted it nevertheless. */
 export function reportingLoss<T>({ signal }: Connection, call: Promise<T>, report: Report<SubmitEvent>): Promise<T> {
   return call.catch(async (error: unknown) => {
-    if (signal.aborted || WITHOUT_ANSWER.some((code) => isSwarmError(error, code)))
-      await report({ kind: 'answer-lost' });
+    const isAnswerLost = signal.aborted || WITHOUT_ANSWER.some((code) => isSwarmError(error, code));
+    if (isAnswerLost) await report({ kind: 'answer-lost' });
     throw error;
   });
 }
@@ -170,15 +182,14 @@ async function awaitTurn(
   report: Report<SubmitEvent>,
 ): Promise<void> {
   const { clock, signal } = connection;
-  let told: number | undefined;
+  let reportedNumber: number | undefined;
   const poll = async (): Promise<true | undefined> => {
-    const other = (await pollBy(connection, deadlineMs, (limited) => readDeployments(limited, stack))).findLast(
-      isInTheWay,
-    );
+    const deployments = await pollBy(connection, deadlineMs, (limited) => readDeployments(limited, stack));
+    const other = deployments.findLast(isInTheWay);
     if (other === undefined) return true;
     if (clock.monotonicMs() >= deadlineMs) throw new StackBusy(other);
-    if (told !== other.number) await report({ kind: 'waiting-for-turn', other });
-    told = other.number;
+    if (reportedNumber !== other.number) await report({ kind: 'waiting-for-turn', other });
+    reportedNumber = other.number;
     return undefined;
   };
   try {

@@ -32,7 +32,7 @@ export async function stackSurroundings(
     namePrefixes.length === 0 ? { configs: [] } : control.listConfigs({ filters: { namePrefixes } }, call),
   ]);
   const configs = [...own.configs, ...named.configs.filter(({ spec }) => stackOf(spec) !== stack)];
-  // The real one would come with the join tokens, and reading those is audited.
+  // The real cluster object would come with the join tokens, and reading those is audited.
   const clusters = [{ id: 'copy', spec: { annotations: { name: 'default' } } }];
   return create(StoreSnapshotSchema, { nodes, services, networks, clusters, secrets, configs });
 }
@@ -43,7 +43,7 @@ function configNamesIn({ object }: StackItem): readonly string[] {
   return containerOfSpec(object.value.task)?.configs.map(({ configName }) => configName) ?? [];
 }
 
-/** All that a plan depends on. */
+/** Reads all objects that a plan depends on. */
 export async function wholeSwarm(
   connection: Connection,
   stack: string,
@@ -61,6 +61,7 @@ export async function wholeSwarm(
   return { ...surroundings, clusters, services, tasks, volumes, resources };
 }
 
+/** Loads a snapshot into a store, so that the leader's code can read it on the client. */
 export function storeOf({ clock }: Connection, swarm: StoreSnapshot): MemoryStore {
   const store = new MemoryStore({}, { clock });
   store.restore(swarm, 0n);

@@ -16,15 +16,16 @@ type Contents = { readonly [K in Kind]?: Readonly<StoreSnapshot[K]> };
  * bookkeeping does not change it: runs of cron jobs, the status of updates, pins, and the removal of old secrets.
  */
 export function basisOf(stack: string, { services = [], networks = [], secrets = [], configs = [] }: Contents): string {
-  const members = services
+  const serviceDigests = services
     .filter(({ spec }) => stackOf(spec) === stack && oneOffOf(spec?.annotations) === undefined)
     .filter((service) => runOf(service) === undefined)
     .map((service) => `${service.id} ${digestOf(service)}`);
   const payloads = [...secrets, ...configs].filter((payload) => versionOf(payload) === undefined);
-  const others = [...networks, ...payloads].filter(({ spec }) => stackOf(spec) === stack).map(({ id }) => id);
-  return hash('sha256', [...members, ...others].sort().join(), 'base64url');
+  const otherIds = [...networks, ...payloads].filter(({ spec }) => stackOf(spec) === stack).map(({ id }) => id);
+  return hash('sha256', [...serviceDigests, ...otherIds].sort().join(), 'base64url');
 }
 
+/** The basis of a stack as it is in the store now. */
 export function basisIn(tx: ReadTransaction, stack: string): string {
   return basisOf(stack, {
     services: tx.find('service', by.all()),

@@ -2,9 +2,9 @@ import { nameOf, stackOf, type PlannedSlot, type Service, type ServiceSpec } fro
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND } from '../../data/model/index.js';
 import { withPresentNames } from '../../secret-versions/manager/index.js';
-import { revisionsOf, servicesOfStack } from '../../stacks/model/index.js';
-import { PREVIOUS, requestedRollback } from './history/stack-requests.js';
-import { defaultTarget, rollbackChanges } from './history/stack-rollback.js';
+import { servicesOfStack } from '../../stacks/model/index.js';
+import { findRevision, requestedRollback } from './history/stack-requests.js';
+import { rollbackChanges } from './history/stack-rollback.js';
 import type { Change } from './checks/change.js';
 import { checkChange, verdictOf } from './checks/checks.js';
 
@@ -24,9 +24,9 @@ export function checkServiceRequest(tx: ReadTransaction, request: ServiceRequest
   const written = restored ?? [request.after];
   const names = new Set(written.map(nameOf));
   const before = tx.find('service', by.all());
-  const ownWay = request.rollback ? 'rollback' : 'update';
+  const requestedKind = request.rollback ? 'rollback' : 'update';
   const change: Change = {
-    way: restored === undefined ? ownWay : 'stack rollback',
+    kind: restored === undefined ? requestedKind : 'stack rollback',
     stack: stackOf(request.after.spec),
     before,
     after: [...before.filter((service) => !names.has(nameOf(service))), ...written],
@@ -47,14 +47,9 @@ function restoredByLabel(tx: ReadTransaction, { requested, before }: ServiceRequ
   const toRevision = requestedRollback(requested, before);
   const stack = stackOf(requested);
   if (toRevision === undefined || stack === undefined) return undefined;
-  const revisions = revisionsOf(tx, stack);
-  const services = servicesOfStack(tx, stack);
-  const target =
-    toRevision === PREVIOUS
-      ? defaultTarget(revisions, services)
-      : revisions.find(({ number }) => number === Number(toRevision));
+  const target = findRevision(tx, stack, toRevision);
   if (target === undefined) return [];
-  const { changed, created } = rollbackChanges(target, services);
+  const { changed, created } = rollbackChanges(target, servicesOfStack(tx, stack));
   return [
     ...changed.map(({ earlier, now }) => ({ ...now, spec: earlier.spec })),
     ...created.map((service) => ({ ...service, id: nameOf(service) })),

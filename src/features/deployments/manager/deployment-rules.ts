@@ -29,15 +29,15 @@ import {
   wayBackCommand,
   witnessOf,
 } from '../../stacks/model/index.js';
-import { wasOrdered } from './way-back.js';
+import { wasRequested } from './way-back.js';
 
 const { FAILED, HELD_BACK } = DeployedService_State;
 
-/** An alert has 500 bytes for each text. */
+/** The most names that a finding lists, because an alert has 500 bytes for each text. */
 const NAMES_MAX = 4;
 
-/** The swarm as the other rules have judged it. */
-interface Judged {
+/** The swarm, and what the other rules have found in it. */
+interface FindingsContext {
   readonly tx: ReadTransaction;
   /** By id. */
   readonly findings: ReadonlyMap<string, Finding>;
@@ -47,7 +47,7 @@ interface Judged {
 
 /** A service that made a deployment fail, and has not been fixed. */
 interface Cause {
-  readonly member: DeployedService;
+  readonly entry: DeployedService;
   readonly service: Service;
   readonly own: Finding | undefined;
 }
@@ -59,75 +59,80 @@ interface Cause {
 export function deploymentFindings(
   tx: ReadTransaction,
   found: readonly Finding[],
-  shortages: Judged['shortages'],
+  shortages: FindingsContext['shortages'],
 ): readonly Finding[] {
-  const judged = { tx, shortages, findings: new Map(found.map((finding) => [finding.id, finding])) };
+  const context = { tx, shortages, findings: new Map(found.map((finding) => [finding.id, finding])) };
   return [...Map.groupBy(allDeployments(tx).filter(cameWhole), ({ stack }) => stack).values()].flatMap((all) => {
-    const failed = all.findLast((one) => wasOrdered(one) && one.state === Deployment_State.FAILED);
+    const failed = all.findLast((one) => wasRequested(one) && one.state === Deployment_State.FAILED);
     const newest = all.at(-1);
     if (failed === undefined || newest === undefined) return [];
-    if (failed === newest) return failureFinding(failed, judged) ?? [];
-    return newest.origin === Deployment_Origin.DEPLOY ? [] : undoneFindings(failed, newest, judged);
+    if (failed === newest) return failureFinding(failed, context) ?? [];
+    return newest.origin === Deployment_Origin.DEPLOY ? [] : undoneFindings(failed, newest, context);
   });
 }
 
-function failureFinding(deployment: Deployment, judged: Judged): Finding | undefined {
-  const { tx, findings } = judged;
+function failureFinding(deployment: Deployment, context: FindingsContext): Finding | undefined {
+  const { tx, findings } = context;
   if (!deployment.services.some(({ state }) => state === FAILED || state === HELD_BACK))
-    return writtenInPart(deployment);
-  const [first, ...others] = causesOf(deployment, judged);
+    return partlyAppliedFinding(deployment);
+  const [first, ...others] = causesOf(deployment, context);
   if (first === undefined) return undefined;
-  const isAlerting = alerts(first.service);
+  const isAlerting = wantsAlert(first.service);
   const held = [...findings.values()].filter(
     (finding) =>
-      onlyWaits(tx, finding, [first, ...others]) && (isAlerting || !alerts(tx.get('service', finding.serviceId ?? ''))),
+      onlyWaits(tx, finding, [first, ...others]) &&
+      (isAlerting || !wantsAlert(tx.get('service', finding.serviceId ?? ''))),
   );
-  const stuck = stackFinding(deployment, 'stack-cannot-go-back', judged);
+  const stuck = stackFinding(deployment, 'stack-cannot-go-back', context);
   const covered = [...others.flatMap(({ own }) => own ?? []), ...held, ...(stuck ? [stuck] : [])];
   const parts = [first.own, ...covered];
   const event = parts.every((part) => part?.event !== undefined) ? first.own?.event : undefined;
   return {
-    ...failure(deployment, { first, others, held, stuck }, judged),
+    ...describeFailure(deployment, { first, others, held, stuck }, context),
     severity: parts.some((part) => part?.severity === 'critical') ? 'critical' : 'warning',
     covers: covered.map(({ id }) => id),
     ...(event !== undefined && { event }),
   };
 }
 
-function stackFinding({ stack }: Deployment, code: FindingCode, { findings }: Judged): Finding | undefined {
+function stackFinding({ stack }: Deployment, code: FindingCode, { findings }: FindingsContext): Finding | undefined {
   return [...findings.values()].find((finding) => finding.code === code && finding.stack === stack);
 }
 
-/** Those that want alerts come first, as the finding is exempt from alerts if its service is. */
-function causesOf(deployment: Deployment, { tx, findings, shortages }: Judged): readonly Cause[] {
+/**
+ * The services that made the deployment fail and are not fixed yet. Those that want alerts come first, because the
+ * finding is exempt from alerts if its first service is.
+ */
+function causesOf(deployment: Deployment, { tx, findings, shortages }: FindingsContext): readonly Cause[] {
   const { stack, revision, services } = deployment;
   const blamed = services.some(({ state }) => state === FAILED) ? FAILED : HELD_BACK;
-  // What happens to a service after that has another cause.
+  // Once a revision since the deployment has been good, a service's trouble has another cause.
   const hasRecovered =
     revision > 0 && revisionsOf(tx, stack).some(({ number, state }) => number >= revision && state === 'good');
-  const causes = services.flatMap((member) => {
-    const service = member.state === blamed ? tx.get('service', member.serviceId) : undefined;
+  const causes = services.flatMap((entry) => {
+    const service = entry.state === blamed ? tx.get('service', entry.serviceId) : undefined;
     if (service === undefined) return [];
-    const own = findings.get(serviceFindingId(member.name));
-    const isBack = own?.code === 'update-rolled-back' && hasRolledItselfBack(service);
-    const isStillBroken = digestOf(service) === member.digest && (isJob(service) || !hasRecovered);
-    return isBack || (isStillBroken && (own !== undefined || shortages.has(service.id)))
-      ? [{ member, service, own }]
+    const own = findings.get(serviceFindingId(entry.name));
+    const isRolledBack = own?.code === 'update-rolled-back' && hasRolledItselfBack(service);
+    const isStillBroken = digestOf(service) === entry.digest && (isJob(service) || !hasRecovered);
+    return isRolledBack || (isStillBroken && (own !== undefined || shortages.has(service.id)))
+      ? [{ entry, service, own }]
       : [];
   });
-  return causes.sort((a, b) => Number(alerts(b.service)) - Number(alerts(a.service)));
+  return causes.sort((a, b) => Number(wantsAlert(b.service)) - Number(wantsAlert(a.service)));
 }
 
+/** Whether the finding says only that a service waits for one of the causes. */
 function onlyWaits(tx: ReadTransaction, finding: Finding, causes: readonly Cause[]): boolean {
   const { code, serviceId = '', follows = [] } = finding;
   if (causes.some(({ own }) => own === finding)) return false;
-  if (!causes.some(({ member }) => follows.includes(serviceFindingId(member.name)))) return false;
+  if (!causes.some(({ entry }) => follows.includes(serviceFindingId(entry.name)))) return false;
   const service = tx.get('service', serviceId);
   if (code === 'update-rolled-back') return service !== undefined && waitInVain(service) !== undefined;
   return code === 'order-failed' || code === 'order-waits';
 }
 
-interface Story {
+interface FailureDetails {
   readonly first: Cause;
   readonly others: readonly Cause[];
   readonly held: readonly Finding[];
@@ -135,37 +140,43 @@ interface Story {
   readonly stuck: Finding | undefined;
 }
 
-/** The record's reasons quote errors as they are, so the error comes from the tasks, with its values hidden. */
-function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged): Omit<Finding, 'severity'> {
+/**
+ * Words the finding. The record's reasons quote errors as they are, so the error comes from the tasks, with its values
+ * hidden.
+ */
+function describeFailure(
+  deployment: Deployment,
+  details: FailureDetails,
+  { tx, shortages }: FindingsContext,
+): Omit<Finding, 'severity'> {
   const { stack } = deployment;
-  const { first, others, held, stuck } = story;
-  const { member, service, own } = first;
-  const task = tx.get('task', own?.taskId ?? '') ?? witnessOf(member, tx.find('task', by.service(member.serviceId)));
+  const { first, others, held, stuck } = details;
+  const { entry, service, own } = first;
+  const task = tx.get('task', own?.taskId ?? '') ?? witnessOf(entry, tx.find('task', by.service(entry.serviceId)));
   const down = [...shortages].flatMap(([id, { downSinceMs }]) => {
     const short = downSinceMs === undefined ? undefined : tx.get('service', id);
     return short !== undefined && stackOf(short.spec) === stack ? [nameOf(short)] : [];
   });
-  const failed = `${member.isJob ? 'job ' : ''}${member.name} failed in the deployment of ${stack}`;
-  const inspect =
-    task === undefined ? argv`swarmctl stack follow ${stack}` : argv`swarmctl service logs ${member.name}`;
-  const also = others.map((other) => other.member.name);
+  const failed = `${entry.isJob ? 'job ' : ''}${entry.name} failed in the deployment of ${stack}`;
+  const inspect = task === undefined ? argv`swarmctl stack follow ${stack}` : argv`swarmctl service logs ${entry.name}`;
+  const also = others.map((other) => other.entry.name);
   const waiting = held.map(({ subject }) => subject);
   const why = [
-    own?.why ?? ((task && taskReason(task)) || member.maskedReason || 'its tasks do not run'),
+    own?.why ?? ((task && taskReason(task)) || entry.maskedReason || 'its tasks do not run'),
     also.length > 0 && `${listOf(also, NAMES_MAX)} failed too`,
-    waiting.length > 0 && `${are(waiting)} held back`,
+    waiting.length > 0 && `${listWithVerb(waiting)} held back`,
     down.length === 0 && 'no service is down',
     whoDeployed(deployment),
     stuck && `the stack cannot roll back automatically: ${stuck.why}`,
   ];
-  const isOnlyDown = down.length === 1 && down[0] === member.name;
+  const isOnlyDown = down.length === 1 && down[0] === entry.name;
   return {
-    id: serviceFindingId(member.name),
+    id: serviceFindingId(entry.name),
     code: 'deployment-failed',
-    subject: member.name,
-    what: down.length === 0 ? failed : `${failed}, and ${isOnlyDown ? 'is' : are(down)} down`,
+    subject: entry.name,
+    what: down.length === 0 ? failed : `${failed}, and ${isOnlyDown ? 'is' : listWithVerb(down)} down`,
     why: joinReasons(...why),
-    ...remedy('see', inspect, 'then correct it and deploy again', orBack(tx, deployment)),
+    ...remedy('see', inspect, 'then correct it and deploy again', rollbackAdvice(tx, deployment)),
     sinceMs: Math.min(own?.sinceMs ?? Infinity, msFromTimestamp(deployment.failedAt ?? deployment.endedAt)),
     serviceId: service.id,
     stack,
@@ -174,7 +185,7 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
   };
 }
 
-function writtenInPart(deployment: Deployment): Finding {
+function partlyAppliedFinding(deployment: Deployment): Finding {
   const { stack, number, endedAt } = deployment;
   return {
     id: `deployment:${stack}`,
@@ -190,33 +201,37 @@ function writtenInPart(deployment: Deployment): Finding {
   };
 }
 
-/** Jobs do not go back, so one that failed is still worth a note. */
-function undoneFindings(failed: Deployment, rollback: Deployment, judged: Judged): readonly Finding[] {
+/**
+ * The findings about a failed deployment that has been rolled back. Jobs are not rolled back, so one that failed is
+ * still worth a note.
+ */
+function undoneFindings(failed: Deployment, rollback: Deployment, context: FindingsContext): readonly Finding[] {
   const notes = failed.services.flatMap(({ name, serviceId, state, specVersion }): Finding | [] => {
-    const own = judged.findings.get(serviceFindingId(name));
-    const isSameRun = (judged.tx.get('service', serviceId)?.specVersion?.index ?? 0n) === specVersion;
+    const own = context.findings.get(serviceFindingId(name));
+    const isSameRun = (context.tx.get('service', serviceId)?.specVersion?.index ?? 0n) === specVersion;
     if (state !== FAILED || own?.code !== 'job-failed' || !isSameRun) return [];
     return { ...own, severity: 'note', why: joinReasons(own.why, 'its deployment has been rolled back') };
   });
-  const back = rollback.number === failed.number + 1 ? stackFinding(failed, 'stack-went-back', judged) : undefined;
+  const back = rollback.number === failed.number + 1 ? stackFinding(failed, 'stack-went-back', context) : undefined;
   return back === undefined ? notes : [...notes, { ...back, why: joinReasons(back.why, whoDeployed(failed)) }];
 }
 
 function whoDeployed(deployment: Deployment): string {
-  const [who, commit] = [deployedBy(deployment) || 'somebody', deployment.order?.commit];
+  const who = deployedBy(deployment) || 'somebody';
+  const commit = deployment.order?.commit;
   if (deployment.origin === Deployment_Origin.ROLLBACK) return `it is a rollback by ${who}`;
   return `${who} deployed ${commit ? `commit ${commit}` : 'it'}`;
 }
 
-function orBack(tx: ReadTransaction, deployment: Deployment): Remedy | false {
+function rollbackAdvice(tx: ReadTransaction, deployment: Deployment): Remedy | false {
   const isKept = revisionsOf(tx, deployment.stack).some(({ number }) => number === deployment.wayBack);
   return isKept && remedy('or go back:', wayBackCommand(deployment));
 }
 
-function alerts(service: Service | undefined): boolean {
+function wantsAlert(service: Service | undefined): boolean {
   return wantsAlerts(service?.spec?.annotations?.labels[ALERTS_LABEL]) !== false;
 }
 
-function are(names: readonly string[]): string {
+function listWithVerb(names: readonly string[]): string {
   return `${listOf(names, NAMES_MAX)} ${names.length === 1 ? 'is' : 'are'}`;
 }

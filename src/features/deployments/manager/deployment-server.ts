@@ -30,10 +30,10 @@ import { planStack, refusalOf, type DesiredStack } from './plan-stack.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 import { replaceTasks } from './write-service.js';
 
-/** Of all specs, secrets and configs of one deployment, which the leader holds in memory twice. */
+/** The limit for all specs, secrets and configs of one deployment, which the leader holds in memory twice. */
 const STACK_BYTES_MAX = 64 * 2 ** 20;
 
-/** Of what a client says about itself. Every record keeps it. */
+/** The limit for the account and the commit that a client names, because every record keeps them. */
 const ORDER_TEXT_MAX = 200;
 const SNAPSHOTS_TEXT_MAX = 20_000;
 
@@ -43,7 +43,10 @@ export interface DeploymentDeps extends Omit<WatchDeps, 'arriving'>, Pick<Contro
   readonly rehearse: (...given: [...Parameters<Rehearse>, AbortSignal]) => Promise<Rehearsal>;
   /** Resolves when this manager is the leader, and has all that was acknowledged before. */
   readonly readBarrier: (signal: AbortSignal) => Promise<unknown>;
-  /** Stands between the checks of a deployment and its writing, and may refuse it. */
+  /**
+   * Wraps the writing of a deployment that has passed its checks, and may refuse it. Adoption stops Compose's
+   * containers here.
+   */
   readonly around?: (
     request: DeployStackRequest,
     deploy: () => Promise<IntakeResult>,
@@ -62,11 +65,11 @@ export class DeploymentServer implements Component {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const deps = { ...this.#deps, arriving: this.#intake.arriving, wakeUp: this.#intake.wakeUp };
+    const deps = { ...this.#deps, pendingRequestIds: this.#intake.pendingRequestIds, wakeUp: this.#intake.wakeUp };
     return runReconciler((tx) => new DeploymentWatch(deps, tx), deps, signal);
   }
 
-  /** Records single changes and revisions, and takes failed deployments back. */
+  /** The component that records single changes and revisions, and rolls failed deployments back. */
   get history(): Component {
     const { rollbackDeps, acts } = this.#deps.automation;
     return new StackRevisions(rollbackDeps, acts);
@@ -75,11 +78,13 @@ export class DeploymentServer implements Component {
   service(): BoundService {
     return bindService(Deployments, {
       planStack: async (requests, { signal }) => {
-        const desired = await gathered(requests);
+        const desired = await joinMessages(requests);
         await this.#deps.readBarrier(signal);
         return this.#plan(desired, signal);
       },
-      deployStack: async (requests, { signal }) => ({ outcome: await this.#deploy(await gathered(requests), signal) }),
+      deployStack: async (requests, { signal }) => ({
+        outcome: await this.#deploy(await joinMessages(requests), signal),
+      }),
       planRollback: (request, { signal }) => this.#planRollback(request, signal),
       rollbackStack: async (request, { signal }) => {
         checkOrder(request.order);
@@ -136,17 +141,17 @@ export class DeploymentServer implements Component {
     await readBarrier(signal);
     if (request.adoption !== undefined && store.view((tx) => permitsOf(tx, request.user, request.stack)) !== undefined)
       throw new SwarmError(Code.PERMISSION_DENIED, 'taking over a Compose project needs the role admin');
-    const known = () => store.view((tx) => this.#intake.knownAnswer(tx, request));
-    const early = known();
-    if (early !== undefined) return early;
+    const knownAnswer = () => store.view((tx) => this.#intake.knownAnswer(tx, request));
+    const answerBeforePlan = knownAnswer();
+    if (answerBeforePlan !== undefined) return answerBeforePlan;
     const refusal = refusalOf(await this.#plan(request, signal));
     signal.throwIfAborted();
     const deploy = () => this.#intake.deploy(request, signal);
     if (refusal === undefined) return around?.(request, deploy, signal) ?? deploy();
-    // The cause may be a change during the plan, of which the user should see the new plan.
-    const late = known();
-    if (late === undefined) throw refusal;
-    return late;
+    // The stack may have changed while it was planned. The user should then see a new plan, not this refusal.
+    const answerAfterPlan = knownAnswer();
+    if (answerAfterPlan === undefined) throw refusal;
+    return answerAfterPlan;
   }
 
   async #planRollback(request: RollbackStackRequest, signal: AbortSignal): Promise<RollbackPlan> {
@@ -158,7 +163,7 @@ export class DeploymentServer implements Component {
 }
 
 /** The first message, with the items of all. */
-async function gathered<T extends { readonly declared?: DeclaredStack | undefined }>(
+async function joinMessages<T extends { readonly declared?: DeclaredStack | undefined }>(
   requests: AsyncIterable<T>,
 ): Promise<T & { readonly declared: DeclaredStack }> {
   let first: T | undefined;

@@ -27,22 +27,22 @@ export interface Permits {
 /** Undefined if everything is allowed. Throws if the user may not deploy the stack at all. */
 export type PermitsOf = (tx: ReadTransaction, user: string, stack: string) => Permits | undefined;
 
-/** Who makes the changes of a deployment. */
+/** The stack that a deployment writes to, and the rights of its user. */
 export interface Writer {
   readonly stack: string;
   readonly context: ChangeContext;
   readonly permits: Permits | undefined;
 }
 
-/** What came of one of them. */
+/** What writing one item has done. */
 export interface WriteResult {
   readonly action: PlannedStep_Action;
   readonly detail?: string;
-  /** For the record, if the item is about a service. */
-  readonly member?: DeployedService;
+  /** The entry for the deployment's record, if the item is about a service. */
+  readonly entry?: DeployedService;
 }
 
-export function warned(outcome: WriteResult, warning: string | undefined): WriteResult {
+export function withWarning(outcome: WriteResult, warning: string | undefined): WriteResult {
   if (warning === undefined) return outcome;
   return { ...outcome, detail: `${outcome.detail ? `${outcome.detail}; ` : ''}warning: ${warning}` };
 }
@@ -77,6 +77,7 @@ export interface RollbackDeps extends Pick<AutomationDeps, 'random'> {
   readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
 }
 
+/** The leader's automation of services, with what the history of stacks needs of it. */
 export interface StackAutomation extends Automation {
   readonly acts: Acts;
   readonly rollbackDeps: AutomationDeps & RollbackDeps;

@@ -22,9 +22,12 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 /** Labels that the docker command and the swarm put on volumes. */
 const OWN_LABEL = /^com\.(docker|swarmkit)\./;
 
-/** One sentence if the values differ, and else none. */
+/** Words how a setting differs between the file and the swarm. The list is empty if it does not. */
 export function difference(key: string, given: string | boolean | undefined, actual: typeof given): readonly string[] {
-  const text = (value: typeof given): string => (value === undefined ? 'not set' : value === '' ? 'empty' : `${value}`);
+  const text = (value: typeof given): string => {
+    if (value === undefined) return 'not set';
+    return value === '' ? 'empty' : `${value}`;
+  };
   return given === actual ? [] : [`${key} is ${text(given)} in the file, but ${text(actual)} in the swarm`];
 }
 

@@ -31,10 +31,12 @@ export function fullNetworks(
     .find('network', by.all())
     .filter(({ spec }) => networkDriverScope(spec?.driverConfig) === 'global');
   const ingressId = networks.find(isIngressNetwork)?.id ?? '';
-  const [earlier, later] = [demandOf(before, ingressId), demandOf(after, ingressId)];
+  const earlier = demandOf(before, ingressId);
+  const later = demandOf(after, ingressId);
   const { subnetSize } = clusterPools(tx.find('cluster', by.all())[0]);
   return networks.flatMap((network) => {
-    const [needed, capacity] = [later.get(network.id) ?? 0, capacityOf(network, subnetSize)];
+    const needed = later.get(network.id) ?? 0;
+    const capacity = capacityOf(network, subnetSize);
     // At least one node needs an address too.
     if (needed < capacity || needed <= (earlier.get(network.id) ?? 0)) return [];
     return `network ${networkName(network)} has ${capacity} addresses, but its services need ${needed}, and each node one: ${remedyFor(tx, network)}`;
@@ -51,7 +53,7 @@ function remedyFor(tx: ReadTransaction, network: Network): string {
   return previews.length === 0 ? move : `scale down or remove ${previewWords(previews)}, or ${move}`;
 }
 
-/** By network id. */
+/** The number of addresses that the services need, by network id. */
 function demandOf(services: readonly Service[], ingressId: string): ReadonlyMap<string, number> {
   const demand = new Map<string, number>();
   const add = (id: string, count: number): unknown => demand.set(id, (demand.get(id) ?? 0) + count);
@@ -68,7 +70,10 @@ function addressesOf(spec: ServiceSpec | undefined, tasks: number): number {
   return spec?.endpoint?.mode === EndpointSpec_ResolutionMode.DNSRR ? tasks : tasks + 1;
 }
 
-/** A subnet's first and last address and its gateway go to nobody. Fixed addresses may lie outside its range. */
+/**
+ * The number of IPv4 addresses that a network can give out: all but each subnet's first and last address and its
+ * gateway. Ranges are ignored, because fixed addresses may lie outside them.
+ */
 function capacityOf({ ipam, spec }: Network, defaultLength: number): number {
   const configs = (ipam?.configs.length ? ipam : spec?.ipam)?.configs ?? [];
   const lengths = configs

@@ -5,6 +5,7 @@ import { dataOfTask } from '../../data/model/index.js';
 import type { Rehearsal } from './deps.js';
 import { itemName } from './items.js';
 
+/** Tells the rehearsal about all services before the first is planned, so that it can place each group as a whole. */
 export function foreseeGroups({ store, groups }: Rehearsal, items: readonly StackItem[]): void {
   for (const item of items) {
     const { object } = item;
@@ -21,13 +22,13 @@ export function withGroupMoves(
   tx: ReadTransaction,
 ): readonly PlannedStep[] {
   return steps.map((step) => {
-    const home = step.plan?.kept ? tx.get('node', groups.groupNodeOf(step.name) ?? '') : undefined;
-    if (home === undefined) return step;
-    const isApart = tx
+    const groupNode = step.plan?.kept ? tx.get('node', groups.groupNodeOf(step.name) ?? '') : undefined;
+    if (groupNode === undefined) return step;
+    const runsElsewhere = tx
       .find('service', by.name(step.name))
       .flatMap(({ id }) => tx.find('task', by.service(id)))
-      .some((task) => isLive(task) && ![home.id, ''].includes(task.nodeId) && dataOfTask(tx, task).length === 0);
-    const details = [step.detail, `it moves to ${nodeName(home)} with its group`];
-    return isApart ? { ...step, detail: details.filter(Boolean).join('; ') } : step;
+      .some((task) => isLive(task) && ![groupNode.id, ''].includes(task.nodeId) && dataOfTask(tx, task).length === 0);
+    const details = [step.detail, `it moves to ${nodeName(groupNode)} with its group`];
+    return runsElsewhere ? { ...step, detail: details.filter(Boolean).join('; ') } : step;
   });
 }

@@ -19,8 +19,8 @@ import { putSources } from '../../variables/model/records.js';
 import type { StackAutomation } from './deps.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
 import { deployedService, digestOf } from './history/stack-deployments.js';
-import { CannotGoBack } from './history/stack-rollback.js';
-import { finishWriting, rememberPresent, startWriting } from './history/whole-deployments.js';
+import { RollbackRefused } from './history/stack-rollback.js';
+import { finishWriting, recordCurrentRevision, startWriting } from './history/whole-deployments.js';
 import {
   deploymentsOf,
   isInTheWay,
@@ -30,15 +30,16 @@ import {
   type StackRevision,
 } from '../../stacks/model/index.js';
 import { basisIn } from './basis.js';
-import { goBack } from './history/stack-requests.js';
+import { rollBackTo } from './history/stack-requests.js';
 import { itemsToWrite, removalOf, undeclared } from './items.js';
 import { checkTakeOver } from './left-waiting.js';
 import { splitIntoParts, storePart, writeItems, type WriteDeps } from './parts.js';
-import { writePreview } from './write-preview.js';
+import { writePreview } from './write-item.js';
 
 const { CREATED, UPDATED, UNCHANGED } = DeployedService_Change;
 const { DEPLOY, ROLLBACK } = Deployment_Origin;
 
+/** The answer to a request: it is accepted, the stack is busy, or the plan is outdated. */
 export type IntakeResult = Acceptance['outcome'];
 
 export interface IntakeDeps extends WriteDeps {
@@ -46,7 +47,7 @@ export interface IntakeDeps extends WriteDeps {
   readonly automation: StackAutomation;
 }
 
-type Turn = Pick<
+type IntakeRequest = Pick<
   DeployStackRequest,
   'stack' | 'user' | 'order' | 'takeOver' | 'declared' | 'basis' | 'variableSources'
 >;
@@ -55,27 +56,30 @@ type Write = (tx: WriteTransaction, begun: Deployment) => Deployment;
 
 /** Accepts deployments and rollbacks into a store, which may be that of a rehearsal. */
 export class Intake {
-  /** Ids of the orders whose parts are still being stored. */
-  readonly arriving = new Set<string>();
-  /** Tells that such an order is accepted or given up. */
+  /** The ids of the requests whose parts are still being stored. These parts are not orphans. */
+  readonly pendingRequestIds = new Set<string>();
+  /** Notified when such a request is accepted or given up. */
   readonly wakeUp = new WakeUp();
 
   constructor(private readonly deps: IntakeDeps) {}
 
   /** The answer to a repeated call, to one whose turn has not come, and to one whose plan is outdated. */
-  knownAnswer(tx: ReadTransaction, { stack, user, order, takeOver, basis }: Turn): IntakeResult | undefined {
+  knownAnswer(tx: ReadTransaction, { stack, user, order, takeOver, basis }: IntakeRequest): IntakeResult | undefined {
     this.deps.permitsOf(tx, user, stack);
     const deployments = deploymentsOf(tx, stack);
     // This comes first, because the first call has changed the basis.
-    const own = order && deployments.find((deployment) => deployment.order?.id === order.id);
-    if (own !== undefined) return { case: 'accepted', value: own };
+    const repeated = order && deployments.find((deployment) => deployment.order?.id === order.id);
+    if (repeated !== undefined) return { case: 'accepted', value: repeated };
     const other = takeOver ? undefined : deployments.findLast(isInTheWay);
     if (other !== undefined) return { case: 'busy', value: other };
     if (basis === '' || basis === basisIn(tx, stack)) return undefined;
     return { case: 'outdated', value: create(OutdatedPlanSchema) };
   }
 
-  async deploy(request: Turn & { readonly declared: DeclaredStack }, signal: AbortSignal): Promise<IntakeResult> {
+  async deploy(
+    request: IntakeRequest & { readonly declared: DeclaredStack },
+    signal: AbortSignal,
+  ): Promise<IntakeResult> {
     const itemsIn = (tx: ReadTransaction) => itemsToWrite(tx, request.stack, request.declared);
     try {
       return await this.#accept(request, DEPLOY, signal, (tx, begun) =>
@@ -83,8 +87,8 @@ export class Intake {
       );
     } catch (error) {
       if (!isTooLarge(error)) throw error;
-      const later = this.deps.store.view(itemsIn);
-      return await this.#acceptInParts(request, DEPLOY, signal, { now: (_tx, begun) => begun, later });
+      const laterItems = this.deps.store.view(itemsIn);
+      return await this.#acceptInParts(request, DEPLOY, signal, { writeFirst: (_tx, begun) => begun, laterItems });
     }
   }
 
@@ -107,20 +111,20 @@ export class Intake {
   /** The services still go back in one transaction. The records and the removals get transactions of their own. */
   async #rollBackInSteps(
     request: RollbackStackRequest,
-    later: readonly StackItem[],
+    laterItems: readonly StackItem[],
     signal: AbortSignal,
   ): Promise<IntakeResult> {
     const { store, random, clock } = this.deps;
     const { stack, revision } = request;
-    const now: Write = (tx, begun) => this.#writeRollback(tx, begun, request, () => begun);
+    const writeFirst: Write = (tx, begun) => this.#writeRollback(tx, begun, request, () => begun);
     await orAborted(
-      store.update((tx) => rememberPresent(tx, stack, { random, nowMs: clock.nowMs() })),
+      store.update((tx) => recordCurrentRevision(tx, stack, { random, nowMs: clock.nowMs() })),
       signal,
     );
     try {
-      return await this.#acceptInParts({ ...request, takeOver: true }, ROLLBACK, signal, { now, later });
+      return await this.#acceptInParts({ ...request, takeOver: true }, ROLLBACK, signal, { writeFirst, laterItems });
     } catch (error) {
-      if (error instanceof CannotGoBack && later.length > 0) {
+      if (error instanceof RollbackRefused && laterItems.length > 0) {
         const remedy = 'a rollback of this size removes services last: remove that one first, with swarmctl service rm';
         throw refusal(`${error.message}. But ${remedy}`);
       }
@@ -141,13 +145,14 @@ export class Intake {
     const { stack, user, revision } = request;
     this.deps.permitsOf(tx, user, stack)?.rollback(revision);
     const before = new Map(servicesOfStack(tx, stack).map((service) => [service.id, digestOf(service)]));
-    let [pruned, names] = [begun, new Set<string>()];
+    let pruned = begun;
+    let names = new Set<string>();
     const removeConflicting = (target: StackRevision): void => {
       names = new Set(servicesIn(target).map(nameOf));
-      const lacking = undeclared(tx, stack, []).filter((name) => !names.has(name));
-      if (request.prune) pruned = prune(lacking.map(removalOf));
+      const notInRevision = undeclared(tx, stack, []).filter((name) => !names.has(name));
+      if (request.prune) pruned = prune(notInRevision.map(removalOf));
     };
-    const switches = goBack(
+    const switches = rollBackTo(
       tx,
       { stack, toRevision: String(revision), removeConflicting },
       this.deps.automation.rollbackDeps,
@@ -160,23 +165,23 @@ export class Intake {
       .filter((service) => names.has(nameOf(service)) && !isJob(service))
       .map((service) => {
         const digest = before.get(service.id);
-        const change = digest === undefined ? CREATED : digest === digestOf(service) ? UNCHANGED : UPDATED;
-        return deployedService(service, change);
+        if (digest === undefined) return deployedService(service, CREATED);
+        return deployedService(service, digest === digestOf(service) ? UNCHANGED : UPDATED);
       });
     return { ...pruned, services: [...pruned.services, ...services], volumeSwitches: [...switches] };
   }
 
   /** Stores the items for later before it accepts the deployment, so that any leader can write them. */
   async #acceptInParts(
-    request: Turn,
+    request: IntakeRequest,
     origin: Deployment_Origin,
     signal: AbortSignal,
-    { now, later }: { readonly now: Write; readonly later: readonly StackItem[] },
+    { writeFirst, laterItems }: { readonly writeFirst: Write; readonly laterItems: readonly StackItem[] },
   ): Promise<IntakeResult> {
     const { store, random } = this.deps;
     const id = request.order?.id ?? '';
-    const parts = store.view((tx) => splitIntoParts(tx, later));
-    this.arriving.add(id);
+    const parts = store.view((tx) => splitIntoParts(tx, laterItems));
+    this.pendingRequestIds.add(id);
     try {
       for (const [at, items] of parts.entries()) {
         await orAborted(
@@ -185,18 +190,18 @@ export class Intake {
         );
       }
       return await this.#accept(request, origin, signal, (tx, begun) => {
-        const deployment = { ...now(tx, begun), parts: parts.length };
+        const deployment = { ...writeFirst(tx, begun), parts: parts.length };
         putDeployment(tx, random, deployment);
         return deployment;
       });
     } finally {
-      this.arriving.delete(id);
+      this.pendingRequestIds.delete(id);
       this.wakeUp.notify();
     }
   }
 
   /** One transaction decides whether it is this deployment's turn and its plan still holds, and writes it. */
-  #accept(request: Turn, origin: Deployment_Origin, signal: AbortSignal, write: Write): Promise<IntakeResult> {
+  #accept(request: IntakeRequest, origin: Deployment_Origin, signal: AbortSignal, write: Write): Promise<IntakeResult> {
     const { store, random, clock } = this.deps;
     const { stack, user, order } = request;
     const decided = store.update((tx): IntakeResult => {

@@ -15,7 +15,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { afterNames, namesMeant } from '../../start-order/model/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 
-/** The changes of a deployment in the order in which they are made. Each finds what it refers to. */
+/** The changes of a deployment in the order in which they are made, so that each finds what it refers to. */
 export function itemsToWrite(tx: ReadTransaction, stack: string, declared: DeclaredStack): readonly StackItem[] {
   const { items, prune, spared } = declared;
   checkItems(stack, items);
@@ -71,7 +71,10 @@ function checkItems(stack: string, items: readonly StackItem[]): void {
   }
 }
 
-/** What a service starts after comes before it. So two services can exchange their places without a cycle in between. */
+/**
+ * Sorts services after those that they start after. Two services can then exchange their places in the start order
+ * without a cycle in between.
+ */
 function inStartOrder(services: readonly StackItem[]): readonly StackItem[] {
   const byName = new Map(services.map((item) => [itemName(item), item]));
   const ordered: StackItem[] = [];

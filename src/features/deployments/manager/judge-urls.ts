@@ -13,7 +13,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { failedUrls, failureText, pendingUrls, waitText } from '../../proxy/model/url-checks.js';
 import { lacksNode, revisionsOf, servicesOfStack } from '../../stacks/model/index.js';
 
-/** Keeps the record small. URLs that work are the first to be left out. */
+/** The most URLs in a record. URLs that work are the first to be left out. */
 const RECORDED_MAX = 100;
 
 /** Returns what the services' URLs have answered since the first call with this id. */
@@ -27,14 +27,14 @@ export type CheckUrls = (
 /** A deployment whose services are done continues until its URLs have answered, and fails if one no longer works. */
 export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckUrls | undefined): Deployment {
   if (judged.state !== Deployment_State.SUCCEEDED || check === undefined) return judged;
-  const { stack, number, order, services: members } = judged;
+  const { stack, number, order, services: entries } = judged;
   // Single changes and automatic rollbacks list only the services that they change.
   const services = servicesOfStack(tx, stack).filter(({ id }) => {
-    const member = members.find(({ serviceId }) => serviceId === id);
-    return member === undefined ? order === undefined : !lacksNode(member) || member.running > 0;
+    const entry = entries.find(({ serviceId }) => serviceId === id);
+    return entry === undefined ? order === undefined : !lacksNode(entry) || entry.running > 0;
   });
   // A further change or a crash starts the wait again.
-  const versions = members.map((one) => `${one.serviceId} ${one.digest} ${one.endedTaskIds.length}`);
+  const versions = entries.map((one) => `${one.serviceId} ${one.digest} ${one.endedTaskIds.length}`);
   const all = check(
     tx,
     [stack, number, ...versions].join(),
@@ -43,32 +43,33 @@ export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckU
   );
   const works = ({ state }: UrlCheck): number => Number(state === UrlCheck_State.ANSWERED);
   const urls = all.toSorted((a, b) => works(a) - works(b)).slice(0, RECORDED_MAX);
-  const [pending, failed] = [pendingUrls(all), failedUrls(all)];
+  const pending = pendingUrls(all);
+  const failed = failedUrls(all);
   const [cause] = failed;
   if (cause !== undefined) {
-    const marked = members.map((member) => markedBy(member, failed, DeployedService_State.FAILED, failureText));
+    const marked = entries.map((entry) => withUrlState(entry, failed, DeployedService_State.FAILED, failureText));
     const reason = `${cause.service}: ${failureText(cause)}`;
     return { ...judged, urls, services: marked, state: Deployment_State.FAILED, reason };
   }
   if (pending.length === 0) return { ...judged, urls };
-  const waiting = members.map((member) => markedBy(member, pending, DeployedService_State.WORKING, waitText));
+  const waiting = entries.map((entry) => withUrlState(entry, pending, DeployedService_State.WORKING, waitText));
   return { ...judged, urls, services: waiting, state: Deployment_State.RUNNING, endedAt: undefined };
 }
 
-/** Repeating a failed deployment must not make it succeed. It changes nothing that could be rolled back. */
+/** Whether the deployment only repeats a failed one. Its URLs must still answer, although it has changed nothing. */
 function isRetry(tx: ReadTransaction, { stack, services }: Deployment): boolean {
   const isUnchanged = services.every(({ change }) => change === DeployedService_Change.UNCHANGED);
   return isUnchanged && revisionsOf(tx, stack).at(-1)?.state === 'failed';
 }
 
-function markedBy(
-  member: DeployedService,
+function withUrlState(
+  entry: DeployedService,
   checks: readonly UrlCheck[],
   state: DeployedService_State,
   textOf: (check: UrlCheck) => string,
 ): DeployedService {
-  const check = checks.find(({ service }) => service === member.name);
-  if (check === undefined) return member;
+  const check = checks.find(({ service }) => service === entry.name);
+  if (check === undefined) return entry;
   const reason = check.status === 0 ? '' : textOf(check);
-  return { ...member, state, reason, maskedReason: reason };
+  return { ...entry, state, reason, maskedReason: reason };
 }

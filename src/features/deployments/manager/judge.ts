@@ -6,6 +6,7 @@ import {
   type DeployedService,
   type Deployment,
 } from '../../../api/index.js';
+import { SECOND_MS } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { lacksNode, stackSettings } from '../../stacks/model/index.js';
 import { judgeService, type SwarmSnapshot } from './judge-service.js';
@@ -13,20 +14,20 @@ import { judgeService, type SwarmSnapshot } from './judge-service.js';
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
 
 /** How long a deployment continues after a failure, so that its record tells what became of the other services. */
-const AFTERMATH_MS = 5_000;
+const FAILURE_GRACE_MS = 5 * SECOND_MS;
 
 /** The record of a running deployment as it should be now. It has succeeded if all its services are done at once. */
 export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot): Deployment {
   const { nowMs } = snapshot;
-  const present = deployment.services.flatMap(({ serviceId }) => snapshot.serviceOf(serviceId) ?? []);
-  const course = {
+  const current = deployment.services.flatMap(({ serviceId }) => snapshot.serviceOf(serviceId) ?? []);
+  const context = {
     startedMs: msFromTimestamp(deployment.startedAt),
-    goesBack: stackSettings(present)?.goesBack === true,
+    goesBack: stackSettings(current)?.goesBack === true,
   };
-  const judged = deployment.services.map((member) => judgeService(member, snapshot, course));
+  const judged = deployment.services.map((entry) => judgeService(entry, snapshot, context));
   // Others may still turn out to need a service that waits for its node.
-  const isOver = judged.every(({ state }) => state === DONE);
-  const services = judged.map((one) => (lacksNode(one) && !isOver ? { ...one, state: STALLED } : one));
+  const areAllDone = judged.every(({ state }) => state === DONE);
+  const services = judged.map((one) => (lacksNode(one) && !areAllDone ? { ...one, state: STALLED } : one));
   const inState = (...states: readonly DeployedService_State[]): readonly DeployedService[] =>
     services.filter(({ state }) => states.includes(state));
   const ended = (state: Deployment_State, causes: readonly DeployedService[]): Deployment => ({
@@ -42,12 +43,13 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
   const failedAt = deployment.failedAt ?? timestampFromMs(nowMs);
   // A service may still be held back from an earlier deployment, so that alone ends nothing at once.
   const causes = inState(FAILED);
-  const isClear = causes.length > 0 && inState(WORKING, WAITING).length === 0;
-  if (!isClear && Math.abs(nowMs - msFromTimestamp(failedAt)) < AFTERMATH_MS)
+  const isFailureFinal = causes.length > 0 && inState(WORKING, WAITING).length === 0;
+  if (!isFailureFinal && Math.abs(nowMs - msFromTimestamp(failedAt)) < FAILURE_GRACE_MS)
     return { ...deployment, services, failedAt };
   return ended(Deployment_State.FAILED, causes.length > 0 ? causes : inState(HELD_BACK));
 }
 
+/** Judges a deployment by what the store holds. */
 export function judgeIn(tx: ReadTransaction, deployment: Deployment, nowMs: number): Deployment {
   return judgeDeployment(deployment, {
     serviceOf: (id) => tx.get('service', id),

@@ -20,7 +20,10 @@ const { CREATED, UPDATED } = DeployedService_Change;
 // A service that is not in the file stays without --prune. If it still waits for a job that the file replaces, it starts
 // after that version of the job, and its code may then run without its own migration.
 
-/** The plan's warning about such a service, or nothing. A file with only the corrected job may well mean it. */
+/**
+ * The plan's warning about such a service, or an empty text. It is no refusal: a file with only the corrected job may
+ * intend this.
+ */
 export function leftWaiting(name: string, { services, tasks }: StoreSnapshot, steps: readonly PlannedStep[]): string {
   const own = services.find((service) => nameOf(service) === name);
   const wait =
@@ -36,7 +39,7 @@ export function leftWaiting(name: string, { services, tasks }: StoreSnapshot, st
     : '';
 }
 
-/** Refuses to leave such a service behind from a deployment that still runs. */
+/** Refuses to take over from a running deployment if that would leave such a service behind. */
 export function checkTakeOver(tx: ReadTransaction, stack: string, declared: DeclaredStack): void {
   const running = deploymentsOf(tx, stack).findLast(isInTheWay);
   if (running === undefined) return;

@@ -56,10 +56,11 @@ export function writeItems(
   const writer = { stack, context, permits: deps.permitsOf(tx, user, stack) };
   return {
     ...deployment,
-    services: [...services, ...items.flatMap((item) => writeItem(tx, item, writer).member ?? [])],
+    services: [...services, ...items.flatMap((item) => writeItem(tx, item, writer).entry ?? [])],
   };
 }
 
+/** Splits the items, in their order, into parts that each fit into one transaction. */
 export function splitIntoParts(tx: ReadTransaction, items: readonly StackItem[]): readonly (readonly StackItem[])[] {
   const parts: StackItem[][] = [];
   let bytes = 0;
@@ -75,13 +76,15 @@ export function splitIntoParts(tx: ReadTransaction, items: readonly StackItem[])
 }
 
 function replacedBytes(tx: ReadTransaction, item: StackItem): number {
-  const [table, name] = [item.object.case, by.name(itemName(item))];
+  const table = item.object.case;
+  const name = by.name(itemName(item));
   if (table === 'secret' || table === 'config') return tx.find(table, name)[0]?.spec?.data.length ?? 0;
   const [old] = table === 'network' ? [] : tx.find('service', name);
   const specs = [old?.spec, old?.previousSpec].flatMap((spec) => spec ?? []);
   return specs.reduce((sum, spec) => sum + encodedLength(ServiceSpecSchema, spec), 0);
 }
 
+/** Stores part number `at` of the request with this id. */
 export function storePart(
   tx: WriteTransaction,
   random: Random,
@@ -116,8 +119,8 @@ function itemsOfPart(tx: ReadTransaction, id: string, at: number): readonly Stac
   return decoded(part.spec.data);
 }
 
-/** The stored parts that belong to none of these deployments, by the ids of their orders. */
-export function spareParts(tx: ReadTransaction, needed: ReadonlySet<string>): readonly Secret[] {
+/** The stored parts that belong to none of the requests with these ids. */
+export function orphanedParts(tx: ReadTransaction, needed: ReadonlySet<string>): readonly Secret[] {
   return tx
     .find('secret', by.namePrefix(PART_PREFIX))
     .filter(({ spec }) => !needed.has(spec?.annotations?.name.split('/')[1] ?? ''));

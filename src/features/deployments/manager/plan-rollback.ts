@@ -22,7 +22,7 @@ interface PlanDeps {
   readonly permitsOf: PermitsOf;
 }
 
-/** Makes the rollback on a copy of the swarm, so the plan is refused for whatever the rollback would be. */
+/** Makes the rollback on a copy of the swarm, so that the plan is refused for the same reasons as the rollback. */
 export async function planRollback(
   swarm: StoreSnapshot,
   request: RollbackStackRequest,
@@ -56,7 +56,7 @@ async function risksOf({ stack, services }: Deployment, rehearsed: Rehearsed): P
   const { swarm, store } = rehearsed;
   const restored = services.filter(({ change }) => change !== DeployedService_Change.REMOVED);
   const change = {
-    way: 'stack rollback',
+    kind: 'stack rollback',
     stack,
     before: swarm.services,
     after: store.view((tx) => tx.find('service', by.all())),

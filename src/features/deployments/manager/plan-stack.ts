@@ -21,8 +21,7 @@ import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { foreseeGroups, withGroupMoves } from './group-moves.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
 import { leftWaiting } from './left-waiting.js';
-import { writeItem } from './write-item.js';
-import { writePreview } from './write-preview.js';
+import { writeItem, writePreview } from './write-item.js';
 import { desiredServiceOf } from './write-service.js';
 
 const { SERVICE, NETWORK, SECRET, CONFIG } = PlannedStep_Kind;
@@ -30,6 +29,7 @@ const { KEEP, NONE, REFUSE } = PlannedStep_Action;
 
 const KINDS = { service: SERVICE, removal: SERVICE, network: NETWORK, secret: SECRET, config: CONFIG } as const;
 
+/** A stack to plan, and the user who asks for it. */
 export interface DesiredStack {
   readonly stack: string;
   readonly user: string;
@@ -52,9 +52,9 @@ export async function planStack(
   foreseeGroups(rehearsal, items);
   const steps: PlannedStep[] = [];
   for (const item of items) {
-    // Every service would be refused for what it then lacks.
-    if (item.object.case === 'service' && steps.some(({ kind, action }) => kind !== SERVICE && action === REFUSE))
-      break;
+    // After a refused network, secret or config, the services would only be refused for lacking it.
+    const isRefusedDependency = ({ kind, action }: PlannedStep): boolean => kind !== SERVICE && action === REFUSE;
+    if (item.object.case === 'service' && steps.some(isRefusedDependency)) break;
     steps.push(await planItem(item, rehearsal, writerIn));
     if (pace.isDue(LONG_STEP)) await pace.rest();
   }
@@ -65,7 +65,7 @@ export async function planStack(
     );
     const planned = steps.flatMap(({ name, plan }) => (plan === undefined ? [] : [[name, plan.slots] as const]));
     const results = checkChange({
-      way: 'deployment',
+      kind: 'deployment',
       stack,
       before: swarm.services,
       after: tx.find('service', by.all()),
@@ -84,7 +84,10 @@ export async function planStack(
   });
 }
 
-/** Older clients know no risks, so they find each among the warnings or the volume switches too. */
+/**
+ * Adds the results of the checks to a step. Older clients know no risks, so they find each among the warnings or the
+ * volume switches too.
+ */
 function withResults(step: PlannedStep, own: readonly CheckResult[]): PlannedStep {
   const volumeSwitches = own.filter(({ check }) => check === 'volume').map(({ text }) => text);
   const { risks } = verdictOf(own);
@@ -94,7 +97,7 @@ function withResults(step: PlannedStep, own: readonly CheckResult[]): PlannedSte
   return { ...step, plan, risks, volumeSwitches, stranded };
 }
 
-/** What is about no service of the plan goes to its last step. */
+/** The step that shows a problem of this service. If the plan has none for it, that is the last step. */
 function stepFor(service: string, steps: readonly PlannedStep[]): PlannedStep | undefined {
   return steps.find(({ kind, name }) => kind === SERVICE && name === service) ?? steps.at(-1);
 }
@@ -120,6 +123,7 @@ async function planItem(
   }
 }
 
+/** The swarm as it will be once the claimed volumes are assigned to their nodes. */
 function withClaims(swarm: StoreSnapshot, claims: Readonly<Record<string, string>>): StoreSnapshot {
   const recorded = new Set(swarm.resources.flatMap((one) => (one.kind === DATA_KIND ? dataRecordIn(one).volume : [])));
   const records = Object.entries(claims)

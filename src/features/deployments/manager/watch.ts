@@ -1,7 +1,15 @@
 import { equals } from '@bufbuild/protobuf';
 
 import { Deployment_State, DeploymentSchema, timestampFromMs, type Deployment } from '../../../api/index.js';
-import { errorText, isSwarmError, isTransient, type Isolation, type Logger, type Pace } from '../../../base/index.js';
+import {
+  errorText,
+  isSwarmError,
+  isTransient,
+  SECOND_MS,
+  type Isolation,
+  type Logger,
+  type Pace,
+} from '../../../base/index.js';
 import {
   type ObjectEvent,
   type ReadTransaction,
@@ -24,11 +32,11 @@ import {
 } from '../../stacks/model/index.js';
 import { judgeUrls, type CheckUrls } from './judge-urls.js';
 import { judgeIn } from './judge.js';
-import { spareParts, writeNextPart, type WriteDeps } from './parts.js';
+import { orphanedParts, writeNextPart, type WriteDeps } from './parts.js';
 
 /** Polling interval for a deployment. It grows with its age, and with the tasks that a check reads. */
 const POLL_MS_MIN = 100;
-const POLL_MS_MAX = 5_000;
+const POLL_MS_MAX = 5 * SECOND_MS;
 const POLL_MS_PER_MS = 0.05;
 const POLL_MS_PER_TASK = 0.5;
 
@@ -38,12 +46,13 @@ const PART_PAUSE_MS = 1;
 export interface WatchDeps extends WriteDeps {
   readonly store: Store;
   readonly log: Logger;
-  /** Ids of the orders whose parts are still being stored. */
-  readonly arriving: ReadonlySet<string>;
+  /** The ids of the requests whose parts are still being stored. */
+  readonly pendingRequestIds: ReadonlySet<string>;
   readonly checkUrls?: CheckUrls;
 }
 
-interface Followed {
+/** A deployment that has not ended, and when to judge it next. The times are on the monotonic clock. */
+interface Watched {
   readonly stack: string;
   readonly number: number;
   readonly sinceMs: number;
@@ -55,7 +64,7 @@ interface Followed {
 /** Finishes the writing of large deployments, and keeps the records of running ones up to date until they end. */
 export class DeploymentWatch implements Reconciler {
   readonly tables: readonly TableName[] = ['resource'];
-  readonly #followed = new Map<string, Followed>();
+  readonly #watched = new Map<string, Watched>();
 
   constructor(
     private readonly deps: WatchDeps,
@@ -74,49 +83,51 @@ export class DeploymentWatch implements Reconciler {
 
   #follow(deployment: Deployment): void {
     const { stack, number } = deployment;
-    const [key, sinceMs] = [`${number} ${stack}`, this.deps.clock.monotonicMs()];
-    if (isFinished(deployment) || this.#followed.has(key)) return;
-    this.#followed.set(key, { stack, number, sinceMs, dueMs: sinceMs + POLL_MS_MIN });
+    const key = `${number} ${stack}`;
+    const sinceMs = this.deps.clock.monotonicMs();
+    if (isFinished(deployment) || this.#watched.has(key)) return;
+    this.#watched.set(key, { stack, number, sinceMs, dueMs: sinceMs + POLL_MS_MIN });
   }
 
   async act(pace: Pace, isolation: Isolation): Promise<number | undefined> {
     const { clock } = this.deps;
-    for (const [key, followed] of this.#followed) {
-      if (followed.dueMs > clock.monotonicMs()) continue;
+    for (const [key, watched] of this.#watched) {
+      if (watched.dueMs > clock.monotonicMs()) continue;
       await isolation.run(key, async () => {
-        const pauseMs = await this.#reconcile(followed);
-        if (pauseMs === undefined) this.#followed.delete(key);
-        else followed.dueMs = clock.monotonicMs() + pauseMs;
+        const pauseMs = await this.#reconcile(watched);
+        if (pauseMs === undefined) this.#watched.delete(key);
+        else watched.dueMs = clock.monotonicMs() + pauseMs;
       });
       if (pace.isDue()) await pace.rest();
     }
-    await isolation.run('spare parts', () => this.#removeSpareParts());
-    const times = [...this.#followed].flatMap(([key, { dueMs }]) => (isolation.hasFailed(key) ? [] : dueMs));
+    await isolation.run('spare parts', () => this.#removeOrphanedParts());
+    const times = [...this.#watched].flatMap(([key, { dueMs }]) => (isolation.hasFailed(key) ? [] : dueMs));
     return times.length === 0 ? undefined : Math.min(...times);
   }
 
   /** Returns the pause before the next check; undefined if the deployment has ended. */
-  async #reconcile(followed: Followed): Promise<number | undefined> {
+  async #reconcile(watched: Watched): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
-    if (store.view((tx) => recordOf(tx, followed))?.state === Deployment_State.WRITING) {
-      await this.#write(followed);
+    const stored = store.view((tx) => recordOf(tx, watched));
+    if (stored?.state === Deployment_State.WRITING) {
+      await this.#write(watched);
       return PART_PAUSE_MS;
     }
-    const deployment = await store.update((tx) => this.#judge(tx, followed));
+    const deployment = await store.update((tx) => this.#judge(tx, watched));
     if (deployment === undefined) return undefined;
     const { stack, state, services, urls } = deployment;
     if (isFinished(deployment)) {
       log.info({ stack, result: Deployment_State[state].toLowerCase() }, 'a deployment has ended');
       return undefined;
     }
-    if (urls.length > 0) followed.checkedSinceMs ??= clock.monotonicMs();
-    const sinceMs = followed.checkedSinceMs ?? followed.sinceMs;
+    if (urls.length > 0) watched.checkedSinceMs ??= clock.monotonicMs();
+    const sinceMs = watched.checkedSinceMs ?? watched.sinceMs;
     const ageMs = Math.min(POLL_MS_MAX, (clock.monotonicMs() - sinceMs) * POLL_MS_PER_MS);
     return Math.max(POLL_MS_MIN, ageMs, services.reduce((sum, { wanted }) => sum + wanted, 0) * POLL_MS_PER_TASK);
   }
 
-  #judge(tx: WriteTransaction, followed: Followed): Deployment | undefined {
-    const stored = recordOf(tx, followed);
+  #judge(tx: WriteTransaction, watched: Watched): Deployment | undefined {
+    const stored = recordOf(tx, watched);
     if (stored?.state !== Deployment_State.RUNNING) return undefined;
     const judged = judgeUrls(tx, judgeIn(tx, stored, this.deps.clock.nowMs()), this.deps.checkUrls);
     if (!equals(DeploymentSchema, stored, judged)) putDeployment(tx, this.deps.random, judged);
@@ -128,11 +139,11 @@ export class DeploymentWatch implements Reconciler {
     return judged;
   }
 
-  async #write(followed: Followed): Promise<void> {
+  async #write(watched: Watched): Promise<void> {
     const { store, random, clock } = this.deps;
     const whileWriting = (change: (tx: WriteTransaction, deployment: Deployment) => void): Promise<void> =>
       store.update((tx) => {
-        const deployment = recordOf(tx, followed);
+        const deployment = recordOf(tx, watched);
         if (deployment?.state === Deployment_State.WRITING) change(tx, deployment);
       });
     try {
@@ -148,25 +159,28 @@ export class DeploymentWatch implements Reconciler {
     }
   }
 
-  async #removeSpareParts(): Promise<void> {
-    const { store, arriving } = this.deps;
-    if (store.view((tx) => spareParts(tx, arriving)).length === 0) return;
+  async #removeOrphanedParts(): Promise<void> {
+    const { store, pendingRequestIds } = this.deps;
+    if (store.view((tx) => orphanedParts(tx, pendingRequestIds)).length === 0) return;
     await store.batch((batch) => {
-      const spare = batch.update((tx) => {
+      const orphans = batch.update((tx) => {
         const writing = allDeployments(tx).filter(({ state }) => state === Deployment_State.WRITING);
-        return spareParts(tx, new Set([...arriving, ...writing.map(({ order }) => order?.id ?? '')]));
+        return orphanedParts(tx, new Set([...pendingRequestIds, ...writing.map(({ order }) => order?.id ?? '')]));
       });
-      for (const { id } of spare) batch.update((tx) => tx.remove('secret', id));
+      for (const { id } of orphans) batch.update((tx) => tx.remove('secret', id));
     });
   }
 }
 
-/** A revision also has the services that its deployment has left alone. A rollback to one that has run never waits. */
+/**
+ * Whether the stack's services that the deployment has left alone run too. Only then has its revision run, which
+ * exempts a rollback to it from the start order.
+ */
 function doOthersRun(tx: ReadTransaction, { stack, services }: Deployment, nowMs: number): boolean {
   const members = new Set(services.map(({ serviceId }) => serviceId));
   return servicesOfStack(tx, stack).every((service) => members.has(service.id) || runningMs(tx, service, nowMs) >= 0);
 }
 
-function recordOf(tx: ReadTransaction, { stack, number }: Followed): Deployment | undefined {
+function recordOf(tx: ReadTransaction, { stack, number }: Watched): Deployment | undefined {
   return deploymentsOf(tx, stack).find((deployment) => deployment.number === number);
 }

@@ -9,6 +9,7 @@ import {
   VersionSchema,
   type Config,
   type ConfigSpec,
+  type DeclaredStack,
   type Secret,
   type SecretSpec,
   type StackItem,
@@ -16,13 +17,27 @@ import {
 import { createPayload, removeService, updatePayload } from '../../../manager/control-api/index.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { EMPTY_DATA_WARNING, MANAGERS_LABELS, payloadLabelWarning } from '../../secret-versions/manager/index.js';
+import { renewPreview } from '../../previews/model/renewal.js';
 import { deployedService } from './history/stack-deployments.js';
-import { warned, type WriteResult, type Writer } from './deps.js';
+import { withWarning, type WriteResult, type Writer } from './deps.js';
 import { checkSameDrivers, checkSameVolumes } from './fixed-settings.js';
 import { writeNetwork } from './write-network.js';
 import { writeService } from './write-service.js';
 
 const { NONE, CREATE, UPDATE, REMOVE } = PlannedStep_Action;
+
+/**
+ * Checks the user's right to deploy, and renews the stack's preview. It is the first step of a deployment and of its
+ * plan, because the rules for all items depend on it.
+ */
+export function writePreview(
+  tx: WriteTransaction,
+  { previewMs }: DeclaredStack,
+  { stack, context: { random, clock }, permits }: Writer,
+): void {
+  permits?.deployment(previewMs !== 0);
+  renewPreview(tx, stack, previewMs, { random, nowMs: clock.nowMs() });
+}
 
 /** Makes one change of a deployment, by the rules of the Control service. Plans make it too, on a copy of the swarm. */
 export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: Writer): WriteResult {
@@ -34,10 +49,10 @@ export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: W
       return writePayload(tx, object.case, object.value, writer);
     case 'service': {
       const [old] = tx.find('service', by.name(object.value.annotations?.name ?? ''));
-      return warned(writeService(tx, object.value, writer), old && checkSameVolumes(tx, old, object.value));
+      return withWarning(writeService(tx, object.value, writer), old && checkSameVolumes(tx, old, object.value));
     }
     case 'removal':
-      return remove(tx, object.value, writer);
+      return writeRemoval(tx, object.value, writer);
     case undefined:
       return { action: NONE };
   }
@@ -53,26 +68,26 @@ function writePayload(
   const old = table === 'secret' ? unlessInternal(tx.find(table, name)[0]) : tx.find(table, name)[0];
   permits?.change(table, old, given);
   if (old === undefined) {
-    return warned({ action: CREATE }, payloadLabelWarning(createPayload(tx, context, table, given).spec));
+    return withWarning({ action: CREATE }, payloadLabelWarning(createPayload(tx, context, table, given).spec));
   }
   const version = old.meta?.version ?? create(VersionSchema);
   const written = updatePayload(tx, context, table, { old, given, version });
   const isEmpty = given.data.length === 0 && !('driver' in given && given.driver !== undefined);
   const warning = isEmpty ? EMPTY_DATA_WARNING : payloadLabelWarning(written.spec);
-  if (written.id !== old.id) return warned({ action: UPDATE, detail: 'new data' }, warning);
+  if (written.id !== old.id) return withWarning({ action: UPDATE, detail: 'new data' }, warning);
   checkSameDrivers(tx, table, old, given);
   const isSame = isDeepStrictEqual(usersLabels(old), usersLabels(written));
-  return warned(isSame ? { action: NONE } : { action: UPDATE, detail: 'new labels' }, warning);
+  return withWarning(isSame ? { action: NONE } : { action: UPDATE, detail: 'new labels' }, warning);
 }
 
 function usersLabels({ spec }: Secret | Config): ReadonlyMap<string, string> {
   return new Map(Object.entries(spec?.annotations?.labels ?? {}).filter(([label]) => !MANAGERS_LABELS.includes(label)));
 }
 
-function remove(tx: WriteTransaction, name: string, { stack, context, permits }: Writer): WriteResult {
+function writeRemoval(tx: WriteTransaction, name: string, { stack, context, permits }: Writer): WriteResult {
   const [service] = tx.find('service', by.name(name));
   if (service === undefined || stackOf(service.spec) !== stack) return { action: NONE };
   permits?.removal(service.id);
   removeService(tx, context, service);
-  return { action: REMOVE, member: deployedService(service, DeployedService_Change.REMOVED) };
+  return { action: REMOVE, entry: deployedService(service, DeployedService_Change.REMOVED) };
 }

@@ -17,7 +17,7 @@ import { formatSubnet, parseSubnet, refusal, subnetContains } from '../../../bas
 import { createNetwork, relabelNetwork } from '../../../manager/control-api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { defaultNetworkOptions } from '../../encryption/model/index.js';
-import { warned, type WriteResult, type Writer } from './deps.js';
+import { withWarning, type WriteResult, type Writer } from './deps.js';
 import { difference, unusedName } from './fixed-settings.js';
 
 const { NONE, CREATE, UPDATE } = PlannedStep_Action;
@@ -40,10 +40,10 @@ export function writeNetwork(
   const obstacle = networkObstacle(tx, old, spec);
   if (obstacle !== undefined) throw refusal(obstacle);
   const warning = keptOptions(tx, old, spec);
-  if (hasSameLabels(old, spec)) return warned({ action: NONE }, warning);
+  if (hasSameLabels(old, spec)) return withWarning({ action: NONE }, warning);
   permits?.change('network', old, spec);
   relabelNetwork(tx, old, spec);
-  return warned({ action: UPDATE, detail: 'new labels' }, warning);
+  return withWarning({ action: UPDATE, detail: 'new labels' }, warning);
 }
 
 export function hasSameLabels(old: Network, spec: NetworkSpec): boolean {
@@ -73,7 +73,8 @@ export function networkObstacle(tx: ReadTransaction, old: Network, spec: Network
 }
 
 function optionDifferences(old: Network, spec: NetworkSpec): readonly string[] {
-  const [given, stored] = [spec.driverConfig?.options ?? {}, old.spec?.driverConfig?.options ?? {}];
+  const given = spec.driverConfig?.options ?? {};
+  const stored = old.spec?.driverConfig?.options ?? {};
   const actual: Readonly<Record<string, string>> = {
     [MTU_OPTION]: `${mtuOf(old)}`,
     ...old.driverState?.options,
@@ -88,7 +89,10 @@ function optionDifferences(old: Network, spec: NetworkSpec): readonly string[] {
     .flatMap((key) => difference(`driver_opts.${key}`, meaning(key, given[key]), meaning(key, actual[key])));
 }
 
-/** Nobody knows whether an earlier file or an earlier default has set these. */
+/**
+ * Warns of options that the network keeps although they are no longer asked for. It is no refusal, because an earlier
+ * default may have set them, and not the file.
+ */
 function keptOptions(tx: ReadTransaction, old: Network, spec: NetworkSpec): string | undefined {
   const wanted = { ...defaultNetworkOptions(tx.find('cluster', by.all())[0]), ...spec.driverConfig?.options };
   const stored = old.spec?.driverConfig?.options ?? {};
@@ -98,7 +102,10 @@ function keptOptions(tx: ReadTransaction, old: Network, spec: NetworkSpec): stri
   return `it keeps ${options}, because a network cannot change: write that under driver_opts, or give it another name`;
 }
 
-/** What the file leaves open is as the allocator has chosen it. A stock allocator writes its choice into the spec. */
+/**
+ * Compares the subnets. What the file leaves open is as the allocator has chosen it. A stock allocator writes its
+ * choice into the spec.
+ */
 function subnetDifferences(old: Network, spec: NetworkSpec): readonly string[] {
   const given = spec.ipam?.configs ?? [];
   if (given.length === 0) return [];
@@ -120,21 +127,27 @@ function subnetDifferences(old: Network, spec: NetworkSpec): readonly string[] {
   return isSame ? [] : difference('ipam.config', text(given, hasGateways), text(actual, hasGateways) || undefined);
 }
 
-/** The allocator would give such a network no addresses, and its tasks would wait forever. */
+/**
+ * Refuses a subnet that overlaps with another network's. The allocator would give such a network no addresses, and its
+ * tasks would wait forever.
+ */
 function checkSubnetsFree(tx: ReadTransaction, { id, spec }: Network): void {
   if (spec?.ipam === undefined || networkDriverScope(spec.driverConfig) !== 'global') return;
   for (const other of tx.find('network', by.all())) {
-    const isRival = other.id !== id && networkDriverScope(other.spec?.driverConfig) === 'global';
-    const subnet = isRival ? takenSubnet(spec, other) : undefined;
+    const mayOverlap = other.id !== id && networkDriverScope(other.spec?.driverConfig) === 'global';
+    const subnet = mayOverlap ? takenSubnet(spec, other) : undefined;
     if (subnet === undefined) continue;
     throw refusal(`ipam.config: subnet ${subnet} overlaps with network ${networkName(other)}: choose another, or none`);
   }
 }
 
-/** Networks may share a subnet if they name ranges of it. */
+/**
+ * The subnet of the spec that overlaps with the other network. Networks may share a subnet if they name ranges of it.
+ */
 function takenSubnet(spec: NetworkSpec, other: Network): string | undefined {
   const overlap = (one: string, another: string): boolean => {
-    const [a, b] = [parseSubnet(one), parseSubnet(another)];
+    const a = parseSubnet(one);
+    const b = parseSubnet(another);
     return a !== undefined && b !== undefined && (subnetContains(a, b.address) || subnetContains(b, a.address));
   };
   const isTaken = ({ subnet, range }: IPAMConfig): boolean =>

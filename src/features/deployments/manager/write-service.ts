@@ -12,8 +12,9 @@ import {
   PlannedStep_Action,
   ServiceSpecSchema,
   stackOf,
-  TaskState,
   taskState,
+  TaskState,
+  type DeployedService,
   type NetworkAttachmentConfig,
   type Service,
   type ServiceSpec,
@@ -46,7 +47,7 @@ export function desiredServiceOf(
   }
   const [found] = tx.find('service', by.name(declared.annotations?.name ?? ''));
   const old = found !== undefined && stackOf(found.spec) === stack ? found : undefined;
-  const spec = forced(withIds(tx, declared), old?.spec?.task?.forceUpdate ?? 0n);
+  const spec = withForceUpdate(withIds(tx, declared), old?.spec?.task?.forceUpdate ?? 0n);
   permits?.change('service', old, spec);
   if (found !== undefined && stackOf(found.spec) === undefined) {
     const join = commandLine(
@@ -58,10 +59,10 @@ export function desiredServiceOf(
   return { serviceId: old?.id ?? '', spec: permits?.signed(spec, old) ?? spec };
 }
 
-/** A deployment starts a stopped service, as `docker compose up` does. */
+/** Creates or updates a declared service. It also starts a stopped one, as `docker compose up` does. */
 export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
   const result = writeSpec(tx, declared, writer);
-  const service = tx.get('service', result.member?.serviceId ?? '');
+  const service = tx.get('service', result.entry?.serviceId ?? '');
   if (service === undefined || !isStopped(service)) return result;
   tx.update('service', resumed(service));
   return { ...result, detail: 'it is stopped, and starts again' };
@@ -70,11 +71,11 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
 /** Starts an update that changes nothing, as `service restart` does. */
 export function replaceTasks(tx: WriteTransaction, context: Writer['context'], { id, spec }: Service): void {
   if (spec === undefined) return;
-  const desired = { serviceId: id, spec: forced(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
+  const desired = { serviceId: id, spec: withForceUpdate(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
   storeService(tx, context, draftService(tx, context, desired));
 }
 
-/** Leaves a service alone that is as declared and well. So it keeps its previous spec, and no change is reported. */
+/** Stores the declared spec. A healthy service that is as declared is left alone, so it keeps its previous spec. */
 function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
   const { context } = writer;
   const { serviceId, spec } = desiredServiceOf(tx, declared, writer);
@@ -83,32 +84,35 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
   if (before?.spec === undefined || after.spec === undefined) {
     return {
       action: PlannedStep_Action.CREATE,
-      member: deployedService(storeService(tx, context, draft), CREATED),
+      entry: deployedService(storeService(tx, context, draft), CREATED),
     };
   }
   const tasks = tx.find('task', by.service(serviceId));
   const isWithoutNode = replicasWithoutNode(before, tasks, () => tx.find('node', by.all())).length > 0;
   const needsForce = sameTaskSpec(before.spec.task, after.spec.task) && hasGivenUp(before, tasks) && !isWithoutNode;
-  const store = (change: DeployedService_Change): WriteResult['member'] & object => {
-    const desired = { serviceId, spec: forced(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
+  const store = (change: DeployedService_Change): DeployedService => {
+    const desired = { serviceId, spec: withForceUpdate(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
     return deployedService(storeService(tx, context, needsForce ? draftService(tx, context, desired) : draft), change);
   };
   const isRequest = REQUEST_LABELS.some((label) => spec.annotations?.labels[label] !== undefined);
   if (isRequest || !equals(ServiceSpecSchema, asByPerson(before.spec), after.spec)) {
-    return { action: PlannedStep_Action.UPDATE, member: store(UPDATED) };
+    return { action: PlannedStep_Action.UPDATE, entry: store(UPDATED) };
   }
   const action = PlannedStep_Action.NONE;
-  if (isJob(before)) return { action, detail: 'the job runs again', member: store(REPEATED) };
+  if (isJob(before)) return { action, detail: 'the job runs again', entry: store(REPEATED) };
   if (needsForce || isPaused(before))
-    return { action, detail: 'it has failed, and is retried', member: store(REPEATED) };
+    return { action, detail: 'it has failed, and is retried', entry: store(REPEATED) };
   // Its last update has failed, which holds back those who start after it.
-  if (hasRolledItselfBack(before)) return { action, member: store(UNCHANGED) };
+  if (hasRolledItselfBack(before)) return { action, entry: store(UNCHANGED) };
   checkService(tx, context, draft);
   const detail = hasCompleted(before, tasks) ? 'it has completed, and does not run again' : '';
-  return { action, detail, member: deployedService(before, UNCHANGED) };
+  return { action, detail, entry: deployedService(before, UNCHANGED) };
 }
 
-/** Whether only new tasks give it another try. A service that still serves is not restarted for one bad replica. */
+/**
+ * Whether the service fails so that only new tasks give it another try. One that still serves is not restarted for one
+ * bad replica.
+ */
 function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
   if (isJob(service) || isStopped(service)) return false;
   const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
@@ -122,11 +126,14 @@ function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
   return newest.length > 0 && newest.every((task) => hasEndedItself(task) && isComplete(task));
 }
 
-function forced(spec: ServiceSpec, forceUpdate: bigint): ServiceSpec {
+function withForceUpdate(spec: ServiceSpec, forceUpdate: bigint): ServiceSpec {
   return spec.task === undefined ? spec : { ...spec, task: { ...spec.task, forceUpdate } };
 }
 
-/** The client cannot know the ids of what the same deployment creates. */
+/**
+ * Resolves the names of networks, secrets and configs. The client cannot know the ids of what the same deployment
+ * creates.
+ */
 function withIds(tx: ReadTransaction, declared: ServiceSpec): ServiceSpec {
   const spec = withReferences(declared, (table, reference) => {
     const [found] = tx.find(table, by.name(reference.name));

@@ -2,11 +2,11 @@ import { nameOf, type PlannedSlot, type Service, type StoreSnapshot, type Task }
 import type { ReadTransaction } from '../../../../store/index.js';
 
 /** How services are changed. An update is also the creation, scaling or restart of one service. */
-export type Way = 'deployment' | 'stack rollback' | 'update' | 'rollback';
+export type ChangeKind = 'deployment' | 'stack rollback' | 'update' | 'rollback';
 
-/** What runs now, and what will run. */
+/** A change of services as the checks see it: what runs now, and what will run. */
 export interface Change {
-  readonly way: Way;
+  readonly kind: ChangeKind;
   /** Undefined for a service that is in no stack. */
   readonly stack: string | undefined;
   /** All services of the swarm. */
@@ -28,8 +28,8 @@ interface Forecast {
   readonly placedLate: number;
 }
 
-/** What a check has found. */
-export interface Objection {
+/** A problem that a check has found. */
+export interface Problem {
   /** The name of the service that it is about. */
   readonly service: string;
   /** What would happen, and the remedy. It names the service, and quotes no value. */
@@ -40,6 +40,7 @@ export interface Objection {
   readonly stranded?: number;
 }
 
+/** A service that a change declares, before and after it. */
 export interface WrittenService {
   readonly name: string;
   /** Undefined for a new service. */
@@ -57,7 +58,10 @@ export function writtenServices({
     .map((next) => ({ name: nameOf(next), old: before.find(({ id }) => id === next.id), next }));
 }
 
-/** @param late the tasks that find a node once all services are changed. */
+/**
+ * Combines the planned slots of each service with its tasks that were placed late.
+ * @param late the tasks that find a node once all services are changed.
+ */
 export function forecastsOf(
   slots: ReadonlyMap<string, readonly PlannedSlot[]>,
   late: readonly Task[],
@@ -68,6 +72,6 @@ export function forecastsOf(
   );
 }
 
-export function isRollback(way: Way): boolean {
-  return way === 'stack rollback' || way === 'rollback';
+export function isRollback(kind: ChangeKind): boolean {
+  return kind === 'stack rollback' || kind === 'rollback';
 }

@@ -1,5 +1,5 @@
 import { fullNetworks } from '../full-networks.js';
-import type { Change, Objection, Way } from './change.js';
+import type { Change, Problem, ChangeKind } from './change.js';
 import { firstStartVariables } from './first-start-variables.js';
 import { losses } from './losses.js';
 import { weakGroups } from './members.js';
@@ -12,12 +12,12 @@ import { traefikClashes } from './traefik-names.js';
 import { changedVolumes } from './volumes.js';
 
 interface Check {
-  readonly find: (change: Change) => readonly Objection[];
+  readonly find: (change: Change) => readonly Problem[];
   /**
-   * The ways that are refused if the objection is certain. The others warn: a rollback or a scaling is often the way
-   * out of an outage, and scripts rely on them.
+   * The kinds of change that are refused if the problem is certain. The others get a warning: a rollback or a scaling
+   * often ends an outage, and scripts rely on them.
    */
-  readonly refuses: readonly Way[];
+  readonly refuses: readonly ChangeKind[];
 }
 
 /** The checks that every change of a service passes. What must never be stored is refused by the admission instead. */
@@ -39,17 +39,18 @@ export const CHECKS = {
 
 export type CheckName = keyof typeof CHECKS;
 
-export interface CheckResult extends Objection {
+export interface CheckResult extends Problem {
   readonly check: CheckName;
   readonly refuses: boolean;
 }
 
+/** Runs all checks, and says of each problem whether it refuses the change. */
 export function checkChange(change: Change): readonly CheckResult[] {
   return (Object.entries(CHECKS) as [CheckName, Check][]).flatMap(([check, { find, refuses }]) =>
-    find(change).map((objection) => ({
-      ...objection,
+    find(change).map((problem) => ({
+      ...problem,
       check,
-      refuses: objection.isCertain === true && refuses.includes(change.way),
+      refuses: problem.isCertain === true && refuses.includes(change.kind),
     })),
   );
 }
@@ -63,7 +64,7 @@ export function verdictOf(results: readonly CheckResult[]): { obstacles: string[
   };
 }
 
-function overfilledNetworks({ tx, before, after, written }: Change): readonly Objection[] {
+function overfilledNetworks({ tx, before, after, written }: Change): readonly Problem[] {
   const [service = ''] = written;
   return fullNetworks(tx, before, after).map((text) => ({ service, text, isCertain: true }));
 }

@@ -13,16 +13,19 @@ import { by, type ReadTransaction } from '../../../../store/index.js';
 import { dataRecord, lastServer, servedFiles } from '../../../data/model/index.js';
 import { firstStartVariablesOf } from '../../../data/model/passwords.js';
 import { revisionsOf, servicesIn, stackSettings } from '../../../stacks/model/index.js';
-import { isRollback, writtenServices, type Change, type Objection, type WrittenService } from './change.js';
+import { isRollback, writtenServices, type Change, type Problem, type WrittenService } from './change.js';
 
 /** Warns of variables that a database's image reads only while its directory is empty, if they may not fit its files. */
-export function firstStartVariables(change: Change): readonly Objection[] {
+export function firstStartVariables(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap((written) =>
     warningsFor(written, change).map((text) => ({ service: written.name, text })),
   );
 }
 
-/** The same for new data of a secret, which the swarm gives to these services by itself. */
+/**
+ * Warns if databases read a secret only at their first start. The swarm gives a secret's new data to its services
+ * automatically.
+ */
 export function firstStartSecretWarnings(services: readonly Service[], secretId: string): readonly string[] {
   return services.flatMap(({ spec }) => {
     const names = [...firstStartVariablesOf(spec)].flatMap(([name, value]) => (value === secretId ? name : []));
@@ -60,7 +63,10 @@ function warningOf(spec: ServiceSpec | undefined, variables: readonly string[]):
   );
 }
 
-/** A server that has only failed, as for lack of a password, has no database yet. One without tasks may well have one. */
+/**
+ * Whether all tasks of a database server have failed, as for lack of a password, so that it has no database yet. A
+ * server without tasks may well have one.
+ */
 function hasOnlyFailed(tx: ReadTransaction, server: Service, volume: string): boolean {
   const tasks = tx.find('task', by.service(server.id));
   const hasServed = (task: Task): boolean => [TaskState.RUNNING, TaskState.SHUTDOWN].includes(taskState(task));
@@ -70,8 +76,8 @@ function hasOnlyFailed(tx: ReadTransaction, server: Service, volume: string): bo
   );
 }
 
-function rollsBackByItself({ spec }: Service, { way, stack, after }: Change): boolean {
-  if (isRollback(way)) return false;
+function rollsBackByItself({ spec }: Service, { kind, stack, after }: Change): boolean {
+  if (isRollback(kind)) return false;
   if (spec?.update?.failureAction === UpdateConfig_FailureAction.ROLLBACK) return true;
   return stackSettings(after.filter((service) => stackOf(service.spec) === stack))?.goesBack === true;
 }

@@ -4,22 +4,25 @@ import { CRON_LABEL } from '../../../../specs/labels.js';
 import { BACKUP_OF_LABEL } from '../../../backups/model/index.js';
 import { isPasswordVariable } from '../../../data/model/passwords.js';
 import { AUTH_LABEL, hostsOf } from '../../../proxy/model/labels.js';
-import { isRollback, type Change, type Objection } from './change.js';
+import { isRollback, type Change, type Problem } from './change.js';
 
 /** Warns of the passwords, domains and backup schedules that a stack or service has before a change, and lacks after it. */
-export function losses({ way, stack, before, after, written }: Change): readonly Objection[] {
+export function losses({ kind, stack, before, after, written }: Change): readonly Problem[] {
   const specsOf = (services: readonly Service[]): readonly ServiceSpec[] =>
     services
       .filter((service) => written.has(nameOf(service)) || (stack !== undefined && stackOf(service.spec) === stack))
       .flatMap(({ spec }) => spec ?? []);
   const [service = ''] = written;
-  return lossWarnings(specsOf(before), specsOf(after), isRollback(way) ? 'rollback' : way).map((text) => ({
+  return lossWarnings(specsOf(before), specsOf(after), isRollback(kind) ? 'rollback' : kind).map((text) => ({
     service,
     text,
   }));
 }
 
-/** @param subject what makes the change, such as "deployment". */
+/**
+ * One warning for each password, domain and backup schedule that `before` has and `after` lacks.
+ * @param subject what makes the change, such as "deployment".
+ */
 export function lossWarnings(
   before: readonly ServiceSpec[],
   after: readonly ServiceSpec[],
@@ -28,10 +31,10 @@ export function lossWarnings(
   const lost = (of: (spec: ServiceSpec) => readonly string[]) => [
     ...new Set(before.flatMap(of)).difference(new Set(after.flatMap(of))),
   ];
-  const opened = lost(guardedDomains).filter((domain) => after.flatMap(domainsOf).includes(domain));
+  const unprotected = lost(passwordProtectedDomains).filter((domain) => after.flatMap(domainsOf).includes(domain));
   const successors = new Map(after.map((spec) => [nameOf({ spec }), spec]));
   return [
-    ...opened.map((domain) => `the password of ${domain}, which is then open to everybody`),
+    ...unprotected.map((domain) => `the password of ${domain}, which is then open to everybody`),
     ...before.flatMap((spec) => lostPasswords(spec, successors.get(nameOf({ spec })) ?? spec)),
     ...lost(domainsOf).map((domain) => `the domain ${domain}`),
     ...lost(scheduledVolumes).map((volume) => `the backup schedule of the volume ${volume}`),
@@ -42,7 +45,7 @@ function domainsOf(spec: ServiceSpec): readonly string[] {
   return hostsOf(spec).map(({ name, path }) => name + path);
 }
 
-function guardedDomains(spec: ServiceSpec): readonly string[] {
+function passwordProtectedDomains(spec: ServiceSpec): readonly string[] {
   return spec.annotations?.labels[AUTH_LABEL]?.trim() ? domainsOf(spec) : [];
 }
 

@@ -1,10 +1,10 @@
 import { hasHealthCheck, type Service } from '../../../../api/index.js';
 import { MEMBER_OF_LABEL } from '../../../../specs/labels.js';
 import { fellowMembers, memberCount, memberOf } from '../../../../specs/members.js';
-import { writtenServices, type Change, type Objection } from './change.js';
+import { writtenServices, type Change, type Problem } from './change.js';
 
 /** Warns of a replicated group that cannot give what its label promises, when the group is made or changes its size. */
-export function weakGroups(change: Change): readonly Objection[] {
+export function weakGroups(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap(({ name, old, next }) => {
     const group = memberOf(next);
     const size = sizeOf(next, change.after);

@@ -1,10 +1,10 @@
 import { serviceNetworks } from '../../../../api/index.js';
 import { listOf } from '../../../../base/index.js';
 import { referencesOf } from '../../../secret-versions/manager/index.js';
-import { writtenServices, type Change, type Objection } from './change.js';
+import { writtenServices, type Change, type Problem } from './change.js';
 
 /** Finds secrets, configs and networks that were removed. The admission checks them in all specs but a previous one. */
-export function missingObjects(change: Change): readonly Objection[] {
+export function missingObjects(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap(({ name, next }) => {
     const networks = serviceNetworks(next.spec).map(({ target }) => ({
       table: 'network' as const,

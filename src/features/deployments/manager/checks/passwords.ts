@@ -3,7 +3,7 @@ import { argv, commandLine, listOf } from '../../../../base/index.js';
 import { isCronJob, isDeclared } from '../../../../specs/job-kinds.js';
 import { firstStartVariablesOf, isForDatabase, passwordsOf } from '../../../data/model/passwords.js';
 import { storedVariables } from '../../../variables/model/records.js';
-import { isRollback, writtenServices, type Change, type Objection, type WrittenService } from './change.js';
+import { isRollback, writtenServices, type Change, type Problem, type WrittenService } from './change.js';
 
 interface ChangedPassword {
   readonly variable: string;
@@ -12,24 +12,24 @@ interface ChangedPassword {
 }
 
 /** Warns if a service gives up a password that another service of its stack keeps. */
-export function sharedPasswords(change: Change): readonly Objection[] {
+export function sharedPasswords(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap((written) => {
     const { name, next } = written;
-    const dropped = changedPasswords(written).filter(({ before }) => !holds(next, before));
+    const dropped = changedPasswords(written).filter(({ before }) => !hasPassword(next, before));
     if (dropped.length === 0) return [];
     const peers = change.after.filter((other) => stackOf(other.spec) === change.stack && runsAgain(other));
-    const shared = dropped.filter(({ before }) => peers.some((other) => holds(other, before)));
+    const shared = dropped.filter(({ before }) => peers.some((other) => hasPassword(other, before)));
     if (shared.length === 0) return [];
-    const keepers = peers.filter((other) => shared.some(({ before }) => holds(other, before))).map(nameOf);
+    const stillUsing = peers.filter((other) => shared.some(({ before }) => hasPassword(other, before))).map(nameOf);
     const text =
       `${name} gets another password in ${listOf(shared.map(({ variable }) => variable))}, ` +
-      `but the old one stays in ${listOf(keepers)}: if they must match, change them together`;
+      `but the old one stays in ${listOf(stillUsing)}: if they must match, change them together`;
     return { service: name, text };
   });
 }
 
 /** Warns if only the client of a database gets another password. Whatever the database's variables say, it may reject it. */
-export function clientPasswords(change: Change): readonly Objection[] {
+export function clientPasswords(change: Change): readonly Problem[] {
   const changed = writtenServices(change).flatMap((written) =>
     changedPasswords(written).map((password) => ({ ...password, client: written.next })),
   );
@@ -40,23 +40,23 @@ export function clientPasswords(change: Change): readonly Objection[] {
   // If a database's password changes too, or is the one that the client gives up, another check says so.
   const unchanged = databases.filter((database) => !changed.some(({ client }) => client === database));
   return changed.flatMap(({ client, variable, before, after }) => {
-    if (databases.includes(client) || databases.some((database) => holds(database, before))) return [];
-    const holder = databases.find((database) => holds(database, after));
-    const meant = unchanged.filter((database) =>
+    if (databases.includes(client) || databases.some((database) => hasPassword(database, before))) return [];
+    const holder = databases.find((database) => hasPassword(database, after));
+    const affected = unchanged.filter((database) =>
       holder === undefined ? isForDatabase(variable) : database === holder,
     );
-    if (meant.length === 0) return [];
+    if (affected.length === 0) return [];
     const text =
       `${nameOf(client)} gets another password in ${variable}: ` +
-      `unless it is set already, set it in the database of ${meant.map(nameOf).join(' or ')}, with swarmctl task exec`;
+      `unless it is set already, set it in the database of ${affected.map(nameOf).join(' or ')}, with swarmctl task exec`;
     return { service: nameOf(client), text };
   });
 }
 
 /** Warns if a password no longer is the one that a deployment takes from the stored variables or from `.env`. */
-export function unsavedPasswords(change: Change): readonly Objection[] {
-  const { way, stack, tx } = change;
-  if (way === 'deployment' || stack === undefined) return [];
+export function unsavedPasswords(change: Change): readonly Problem[] {
+  const { kind, stack, tx } = change;
+  if (kind === 'deployment' || stack === undefined) return [];
   const changed = writtenServices(change).flatMap((written) =>
     changedPasswords(written).map((password) => ({ ...password, service: written.name })),
   );
@@ -64,7 +64,7 @@ export function unsavedPasswords(change: Change): readonly Objection[] {
   const unsaved = changed.filter(({ after }) => !stored.some(({ value }) => value === after));
   const service = unsaved[0]?.service;
   if (service === undefined) return [];
-  const subject = `this ${way} changes the password in ${listOf([...new Set(unsaved.map(({ variable }) => variable))])}`;
+  const subject = `this ${kind} changes the password in ${listOf([...new Set(unsaved.map(({ variable }) => variable))])}`;
   const outdated = stored.filter(({ value }) => unsaved.some(({ before }) => before === value)).map(({ name }) => name);
   if (outdated.length > 0) {
     const set = commandLine(argv`swarmctl stack env set ${stack} ${outdated[0] ?? ''}`);
@@ -72,7 +72,7 @@ export function unsavedPasswords(change: Change): readonly Objection[] {
     return [{ service, text }];
   }
   // An update may be a part of `docker stack deploy`, which has just read the files.
-  if (!isRollback(way)) return [];
+  if (!isRollback(kind)) return [];
   return [{ service, text: `${subject}, but not your files, such as .env, nor the password that a database expects` }];
 }
 
@@ -84,11 +84,11 @@ function changedPasswords({ old, next }: WrittenService): readonly ChangedPasswo
   });
 }
 
-function holds({ spec }: Service, password: string): boolean {
+function hasPassword({ spec }: Service, password: string): boolean {
   return [...passwordsOf(spec).values()].includes(password);
 }
 
-/** A plain job runs again only when it is deployed again. */
+/** Whether the service will start tasks again by itself. A plain job runs only when it is deployed. */
 function runsAgain(service: Service): boolean {
   return isDeclared(service) && (!isJob(service) || isCronJob(service));
 }

@@ -5,10 +5,10 @@ import { isStopped } from '../../../../specs/stops.js';
 import { sameTaskSpec } from '../../../../specs/task-dirty.js';
 import { by } from '../../../../store/index.js';
 import { isCleared, upstreamOf } from '../../../start-order/model/index.js';
-import { writtenServices, type Change, type Objection, type WrittenService } from './change.js';
+import { writtenServices, type Change, type Problem, type WrittenService } from './change.js';
 
 /** Finds services that get new tasks, while a service that they depend on stays stopped. */
-export function stoppedDependencies(change: Change): readonly Objection[] {
+export function stoppedDependencies(change: Change): readonly Problem[] {
   if (!change.after.some(isStopped)) return [];
   // A deployment starts all that it declares, unless the plan has refused one for another reason.
   const staysStopped = (service: Service): boolean => isStopped(service) && !change.written.has(nameOf(service));

@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { containerOfSpec, NodeStatus_State, taskState, TaskState, type Service } from '../../../../api/index.js';
-import type { Change, Objection } from './change.js';
+import type { Change, Problem } from './change.js';
 
 /**
  * Finds the services with running tasks whose replacements find no node. Tasks that wait already
  * do not count, and it does not matter which slots get the capacity that there is.
  */
-export function strandedTasks({ facts: { tasks, nodes }, forecasts }: Change): readonly Objection[] {
+export function strandedTasks({ facts: { tasks, nodes }, forecasts }: Change): readonly Problem[] {
   const ready = new Set(nodes.flatMap(({ id, status }) => (status?.state === NodeStatus_State.READY ? id : [])));
   const running = new Set(
     tasks.flatMap((task) => (taskState(task) === TaskState.RUNNING && ready.has(task.nodeId) ? task.id : [])),
@@ -26,7 +26,10 @@ export function strandedTasks({ facts: { tasks, nodes }, forecasts }: Change): r
   });
 }
 
-/** Whether the service asks something else of its nodes. A forecast takes a copy of the scheduler, so others get none. */
+/**
+ * Whether a change alters what the service needs of its nodes. Only then are its tasks placed on trial, which takes a
+ * copy of the scheduler.
+ */
 export function needsForecast(old: Service | undefined, next: Service): boolean {
   const needsOf = ({ spec }: Service): unknown => [
     spec?.task?.placement,

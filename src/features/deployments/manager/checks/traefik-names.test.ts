@@ -21,14 +21,15 @@ const site = (host: string, router = 'web', service = router) => ({
 });
 const traefik = (...args: string[]) => serviceOf('edge_traefik', {}, { args });
 
-const [TRAEFIK, SHOP] = [traefik('--providers.swarm'), serviceOf('shop_web', site('shop'))];
+const TRAEFIK = traefik('--providers.swarm');
+const SHOP = serviceOf('shop_web', site('shop'));
 const COPY = serviceOf('staging_web', site('staging'));
 
 async function judge(before: readonly Service[], written: Service) {
   const store = new MemoryStore({}, { clock: new SimClock() });
   for (const service of new Set([...before, written])) await store.update((tx) => tx.create('service', service));
   const after = [...new Set([...before, written])];
-  const clashes = traefikClashes({ way: 'deployment', before, after, written: new Set([written.id]) });
+  const clashes = traefikClashes({ kind: 'deployment', before, after, written: new Set([written.id]) });
   const obstacles = clashes.filter(({ isCertain }) => isCertain).map(({ text }) => text);
   const warnings = clashes.filter(({ isCertain }) => !isCertain).map(({ text }) => text);
   const found = store.view((tx) => traefikFindings(tx, 0)).map(({ severity }) => severity);

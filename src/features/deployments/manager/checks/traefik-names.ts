@@ -15,7 +15,7 @@ import {
 import { remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../../proxy/model/own-traefik.js';
-import type { Change, Objection } from './change.js';
+import type { Change, Problem } from './change.js';
 
 const DEFINITION = /^traefik\.(http|tcp|udp)\.(router|middleware|service)s\.([^.]+)\.(.+)$/i;
 const REMEDY =
@@ -39,21 +39,21 @@ interface Clash {
   readonly services: readonly string[];
   readonly what: string;
   readonly effect: string;
-  /** Otherwise it may be meant, or the two may be for different Traefiks. */
+  /** False if the clash may be intended, or the two services may be for different Traefiks. */
   readonly isCertain: boolean;
 }
 
 /** Finds the clashes of the written services. A deployment also repeats those that the swarm has already. */
 export function traefikClashes({
-  way,
+  kind,
   before,
   after,
   written,
-}: Pick<Change, 'way' | 'before' | 'after' | 'written'>): readonly Objection[] {
+}: Pick<Change, 'kind' | 'before' | 'after' | 'written'>): readonly Problem[] {
   const clashes = clashesIn(after);
   const known = new Set(clashes.length === 0 ? [] : clashesIn(before).map(({ id }) => id));
   return clashes
-    .filter(({ id }) => way === 'deployment' || !known.has(id))
+    .filter(({ id }) => kind === 'deployment' || !known.has(id))
     .flatMap(({ id, services, what, effect, isCertain }) =>
       services
         .filter((service) => written.has(service))
@@ -65,6 +65,7 @@ export function traefikClashes({
     );
 }
 
+/** One finding for each pair of services whose labels define the same Traefik name. */
 export function traefikFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   return clashesIn(tx.find('service', by.all())).map(({ id, services, what, effect, isCertain }) => ({
     id: `traefik:${id}`,
@@ -106,8 +107,8 @@ function clashOf(a: Definition, b: Definition, traefiks: readonly Service[]): Om
     ? stackOf(a.owner.spec) === stackOf(b.owner.spec) || a.rules.every((rule) => b.rules.includes(rule))
     : isDeepStrictEqual(a.settings, b.settings);
   if (isHarmless) return undefined;
-  const readers = traefiks.filter((traefik) => meet(traefik, a.owner) && meet(traefik, b.owner));
-  if (readers.length === 0 && !meet(a.owner, b.owner)) return undefined;
+  const readers = traefiks.filter((traefik) => shareNetwork(traefik, a.owner) && shareNetwork(traefik, b.owner));
+  if (readers.length === 0 && !shareNetwork(a.owner, b.owner)) return undefined;
   const services = [nameOf(a.owner), nameOf(b.owner)];
   return {
     services,
@@ -140,22 +141,25 @@ function definitionsOf(owner: Service, provider: Definition['provider']): readon
 }
 
 function isTraefik({ spec }: Service): boolean {
-  return TRAEFIK_IMAGE.test(imageOfSpec(spec?.task)) || wordsOf(spec).some((word) => word.startsWith('--providers.'));
+  return (
+    TRAEFIK_IMAGE.test(imageOfSpec(spec?.task)) ||
+    flagsAndVariables(spec).some((word) => word.startsWith('--providers.'))
+  );
 }
 
 /** Whether its flags or variables show that it reads these labels of all services. A file may say anything. */
 function readsAll({ spec }: Service, provider: Definition['provider']): boolean {
-  const words = wordsOf(spec).filter((word) => /providers[._](swarm|docker)/i.test(word));
+  const words = flagsAndVariables(spec).filter((word) => /providers[._](swarm|docker)/i.test(word));
   if (words.length === 0 || words.some((word) => /constraints/i.test(word))) return false;
   const readsSwarm = words.some((word) => SWARM_PROVIDER.test(word));
   return provider === 'swarm' ? readsSwarm : !readsSwarm && spec?.mode.case !== 'global';
 }
 
-function wordsOf(spec: Service['spec']): readonly string[] {
+function flagsAndVariables(spec: Service['spec']): readonly string[] {
   const { command = [], args = [], env = [] } = containerOfSpec(spec?.task) ?? {};
   return [...command, ...args, ...env];
 }
 
-function meet(a: Service, b: Service): boolean {
+function shareNetwork(a: Service, b: Service): boolean {
   return serviceNetworks(a.spec).some(({ target }) => serviceNetworks(b.spec).some((one) => one.target === target));
 }

@@ -6,19 +6,19 @@ import {
   VolumeUsers,
   withUses,
 } from '../../../data/model/index.js';
-import { writtenServices, type Change, type Objection } from './change.js';
+import { writtenServices, type Change, type Problem } from './change.js';
 
 /** Warns of each volume that takes the place of another, and of each database that is left without such a volume. */
-export function changedVolumes(change: Change): readonly Objection[] {
+export function changedVolumes(change: Change): readonly Problem[] {
   const switches = writtenServices(change).flatMap(({ name, old, next }) =>
     old === undefined ? [] : volumeSwitches(old, next.spec, change.facts).map(({ text }) => ({ service: name, text })),
   );
-  const left = leftDatabases(change).filter(({ service }) => !switches.some((one) => one.service === service));
+  const left = abandonedDatabases(change).filter(({ service }) => !switches.some((one) => one.service === service));
   return [...switches, ...left];
 }
 
-/** As when the mount is removed, or its path is mistyped. */
-function leftDatabases({ tx, before, after }: Change): readonly Objection[] {
+/** Finds databases whose volume no service uses any more, as when the mount is removed or its path is mistyped. */
+function abandonedDatabases({ tx, before, after }: Change): readonly Problem[] {
   const unchanged = new Set(after);
   if (!before.some((service) => !unchanged.has(service) && mountsLocalVolumes(service))) return [];
   const earlier = new VolumeUsers(before);

@@ -13,9 +13,9 @@ import type { Random } from '../../../../base/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../../store/index.js';
 import { deploymentsOf, putDeployment, removeDeployment, revisionsOf } from '../../../stacks/model/index.js';
 import { oldRecordOf, withOldRecord } from './old-record.js';
-import type { Latest } from './stack-deployments.js';
+import type { LatestDeployment } from './stack-deployments.js';
 
-/** Records that stay besides the last one of each revision. */
+/** How many of the newest records are kept, besides the last one of each revision. */
 const NEWEST_KEPT = 10;
 
 /** Old records to remove in one transaction, which has other changes too. */
@@ -27,20 +27,23 @@ export function historyOf(tx: ReadTransaction, stack: string, old: Resource | un
   return (old && withOldRecord(tx, stored, latestIn(stored, stack), old)) ?? stored;
 }
 
-/** It has the number 0 if the stack has no history yet. */
-export function latestOf(tx: ReadTransaction, stack: string): Latest {
+/** The newest deployment of a stack. It has the number 0 if the stack has no history yet. */
+export function latestOf(tx: ReadTransaction, stack: string): LatestDeployment {
   return latestIn(historyOf(tx, stack, oldRecordOf(tx, stack)), stack);
 }
 
-/** A deployment gets the status only when it is written completely. */
-export function latestIn(history: readonly Deployment[], stack: string): Latest {
+/**
+ * The newest deployment of a history, with the stack's status. One that is still being written has none, and borrows
+ * the last one.
+ */
+export function latestIn(history: readonly Deployment[], stack: string): LatestDeployment {
   const newest = history.at(-1) ?? create(DeploymentSchema, { stack });
   const earlier = history.findLast((one) => one.stackStatus)?.stackStatus ?? create(StackStatusSchema);
   return { ...newest, stackStatus: newest.stackStatus ?? { ...earlier, changedMs: 0 } };
 }
 
 /** Stores the newest deployment, and what was imported with it. Writes only what has changed. */
-export function storeLatest(tx: WriteTransaction, random: Random, latest: Latest): void {
+export function storeLatest(tx: WriteTransaction, random: Random, latest: LatestDeployment): void {
   const { stack, number } = latest;
   if (number === 0) return;
   const old = oldRecordOf(tx, stack);
@@ -57,11 +60,13 @@ export function storeLatest(tx: WriteTransaction, random: Random, latest: Latest
   tx.remove('resource', old.id);
 }
 
-/** The records of an older release stay as they are until there is more to store than its own status. */
+/**
+ * Whether there is nothing to store but what was imported from an older release's record, which then stays as it is.
+ */
 function isOnlyImported(
   history: readonly Deployment[],
   stored: ReadonlyMap<number, Deployment>,
-  latest: Latest,
+  latest: LatestDeployment,
 ): boolean {
   const isSame = (one: Deployment, other: Deployment | undefined): boolean =>
     other !== undefined && equals(DeploymentSchema, one, other);
@@ -69,19 +74,25 @@ function isOnlyImported(
   return history.length === stored.size && isSame(latest, history.at(-1)) && history.every(isStored);
 }
 
-/** The last automatic rollback, until somebody deploys again. New data count as that if only data went back. */
+/**
+ * The last automatic rollback, unless somebody has deployed since. If only secrets and configs were rolled back, new
+ * data count as a deployment.
+ */
 export function standingRollback(history: readonly Deployment[]): WentBack | undefined {
   const newest = history.slice(-NEWEST_KEPT);
   const at = newest.findLastIndex(({ wentBack }) => wentBack !== undefined);
   const wentBack = newest[at]?.wentBack;
-  const isNext = ({ origin, order }: Deployment): boolean =>
+  const supersedesRollback = ({ origin, order }: Deployment): boolean =>
     origin === Deployment_Origin.NEW_DATA
       ? wentBack?.isData === true
       : origin === Deployment_Origin.UPDATES || order !== undefined;
-  return newest.slice(at + 1).some(isNext) ? undefined : wentBack;
+  return newest.slice(at + 1).some(supersedesRollback) ? undefined : wentBack;
 }
 
-/** The last deployment by swarmctl always stays: because of it, the stack has revisions without a label. */
+/**
+ * Removes old records, and the status from all but the newest. The last deployment by swarmctl always stays: it is why
+ * a stack without a label has revisions.
+ */
 export function trimDeployments(tx: WriteTransaction, random: Random, stack: string): void {
   const deployments = deploymentsOf(tx, stack);
   const kept = new Set([

@@ -16,7 +16,14 @@ import {
 } from '../../../../api/index.js';
 import { cached } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { CRASHES_MAX, entryOf, isSameVersion, nextDeployment, updateOf, type Latest } from './stack-deployments.js';
+import {
+  CRASHES_MAX,
+  entryOf,
+  isSameVersion,
+  nextDeployment,
+  updateOf,
+  type LatestDeployment,
+} from './stack-deployments.js';
 
 /** Kind of the resources in which releases 0.9.0 and 0.10.0 keep the status of a stack, as deflated JSON. */
 export const OLD_RECORD_KIND = 'com.swarmkit.stack.record';
@@ -27,26 +34,28 @@ const UNPACKED_BYTES_MAX = 16 * 2 ** 20;
 const { UPDATES, NEW_DATA, ROLLBACK, AUTOMATIC_ROLLBACK } = Deployment_Origin;
 const ORIGINS = { person: UPDATES, data: NEW_DATA, rollback: ROLLBACK } as const;
 
-interface Series {
+/** A deployment as the old record names it. */
+interface OldDeployment {
   readonly number: number;
   readonly by: keyof typeof ORIGINS;
 }
 
 /** The stored JSON. A `version` is a service's id and spec version. */
 interface OldRecord<Member = TrackedService> {
-  readonly last: Series;
+  readonly last: OldDeployment;
   readonly lastMs: number;
   readonly members: readonly Member[];
   readonly wentBack?: { revision: number; deployment?: number; why: string; atMs: number; isData: boolean };
   readonly tooLargeSinceMs?: number;
 }
 
-type OldMember = Omit<TrackedService, 'changedIn'> & { version: string; changedIn: Series; updatedIn: number };
+type OldMember = Omit<TrackedService, 'changedIn'> & { version: string; changedIn: OldDeployment; updatedIn: number };
 
 type Unpacked = OldRecord & { readonly updatedLast: readonly TrackedService[] };
 
 const unpackedOnce = cached(unpacked);
 
+/** Finds the stack's record from release 0.9.0 or 0.10.0. */
 export function oldRecordOf(tx: ReadTransaction, stack: string): Resource | undefined {
   return tx.find('resource', by.resourceKind(OLD_RECORD_KIND)).find((resource) => stackOf(resource) === stack);
 }
@@ -59,32 +68,36 @@ export function oldRecordOf(tx: ReadTransaction, stack: string): Resource | unde
 export function withOldRecord(
   tx: ReadTransaction,
   stored: readonly Deployment[],
-  known: Latest,
+  known: LatestDeployment,
   resource: Resource,
 ): readonly Deployment[] | undefined {
   const old = unpackedOnce(resource);
   if (old === undefined) return undefined;
-  const ours = stored.findLast(({ stackStatus }) => stackStatus !== undefined);
+  const lastWithStatus = stored.findLast(({ stackStatus }) => stackStatus !== undefined);
   const tracked = new Map(known.stackStatus.services.map((one) => [one.name, one]));
-  const theirs = stored.filter(({ number }) => number > (ours?.number ?? 0));
-  const news = old.members.filter((member) => isNews(tx, member, tracked.get(member.name)));
-  const repeated = [theirs[0]].find((first) => ours && first && isRepetition(first, tracked, news));
+  const byOlderLeader = stored.filter(({ number }) => number > (lastWithStatus?.number ?? 0));
+  const missedUpdates = old.members.filter((member) => isMissedUpdate(tx, member, tracked.get(member.name)));
+  const [first] = byOlderLeader;
+  const isRepeated = lastWithStatus !== undefined && first !== undefined && isRepetition(first, tracked, missedUpdates);
+  const repeated = isRepeated ? first : undefined;
   const history = stored.filter((one) => one !== repeated);
   const removedNumber = repeated?.number ?? known.stackStatus.removedNumber;
   // Release 0.9.0 stores no deployments, and counts from 1 if it finds no record.
-  const isListed = news.length === 0 || (theirs.at(-1)?.number ?? 0) >= old.last.number;
+  const isListed = missedUpdates.length === 0 || (byOlderLeader.at(-1)?.number ?? 0) >= old.last.number;
   const next = nextDeployment(known, ORIGINS[old.last.by], old.lastMs);
-  const shift = isListed || !ours ? 0 : Math.max(0, ...news.map(({ changedIn }) => next.number - changedIn));
-  for (const { name, change } of theirs.flatMap(({ services }) => services)) {
+  const shift =
+    isListed || !lastWithStatus ? 0 : Math.max(0, ...missedUpdates.map(({ changedIn }) => next.number - changedIn));
+  for (const { name, change } of byOlderLeader.flatMap(({ services }) => services)) {
     if (change === DeployedService_Change.REMOVED && tracked.get(name)?.serviceId !== '') tracked.delete(name);
   }
-  const isNew = new Set(news);
+  const isNew = new Set(missedUpdates);
   for (const member of old.members)
-    tracked.set(member.name, merged(member, tracked.get(member.name), isNew.has(member), shift));
-  if (!isListed) history.push(lastSeries(tx, old, { ...next, number: Math.max(next.number, old.last.number + shift) }));
+    tracked.set(member.name, mergeTracked(member, tracked.get(member.name), isNew.has(member), shift));
+  if (!isListed)
+    history.push(lastOldDeployment(tx, old, { ...next, number: Math.max(next.number, old.last.number + shift) }));
   const newest = history.pop() ?? known;
-  const changedMs = news.length > 0 ? old.lastMs : (newest.stackStatus?.changedMs ?? 0);
-  const { tooLargeSinceMs = 0 } = ours?.stackStatus ?? old;
+  const changedMs = missedUpdates.length > 0 ? old.lastMs : (newest.stackStatus?.changedMs ?? 0);
+  const { tooLargeSinceMs = 0 } = lastWithStatus?.stackStatus ?? old;
   const stackStatus = {
     ...known.stackStatus,
     services: [...tracked.values()],
@@ -95,21 +108,27 @@ export function withOldRecord(
   return withWentBack([...history, { ...newest, stackStatus }], old);
 }
 
-/** An older leader that finds no record takes every service for just updated. Only what ours have missed is news. */
-function isNews(tx: ReadTransaction, member: TrackedService, own: TrackedService | undefined): boolean {
+/**
+ * Whether the old record tells of an update that the history lacks. An older leader that finds no record regards every
+ * service as just updated.
+ */
+function isMissedUpdate(tx: ReadTransaction, member: TrackedService, own: TrackedService | undefined): boolean {
   if (own === undefined) return true;
   if (isSameVersion(member, own) && (member.failure ?? own.failure)?.startedMs === own.failure?.startedMs) return false;
   const service = tx.get('service', member.serviceId);
   return service === undefined || updateOf(service, own) !== undefined;
 }
 
-/** For the same reason, release 0.10.0 first stores the last changes once more. */
+/**
+ * Whether a deployment only repeats known changes. A leader of 0.10.0 that finds no record stores the last changes once
+ * more.
+ */
 function isRepetition(
   { order, state, services }: Deployment,
   tracked: ReadonlyMap<string, TrackedService>,
-  news: readonly TrackedService[],
+  missedUpdates: readonly TrackedService[],
 ): boolean {
-  const names = new Set(news.map(({ name }) => name));
+  const names = new Set(missedUpdates.map(({ name }) => name));
   const isKnown = (one: Deployment['services'][number]): boolean =>
     one.change !== DeployedService_Change.REMOVED &&
     tracked.has(one.name) &&
@@ -117,7 +136,7 @@ function isRepetition(
   return order === undefined && state !== Deployment_State.WRITING && services.every(isKnown);
 }
 
-function merged(
+function mergeTracked(
   member: TrackedService,
   own: TrackedService | undefined,
   isNew: boolean,
@@ -132,7 +151,11 @@ function merged(
   return { ...member, changedIn, changedBy, crashes };
 }
 
-function lastSeries(tx: ReadTransaction, { last, updatedLast, wentBack }: Unpacked, next: Deployment): Deployment {
+function lastOldDeployment(
+  tx: ReadTransaction,
+  { last, updatedLast, wentBack }: Unpacked,
+  next: Deployment,
+): Deployment {
   const services = updatedLast.map((one) =>
     entryOf(one, tx.get('service', one.serviceId), one.changedIn === last.number),
   );
@@ -149,7 +172,7 @@ function withWentBack(history: readonly Deployment[], { wentBack }: OldRecord): 
   );
 }
 
-/** Users may change any resource, so the payload may be something else. */
+/** Decodes an old record. Returns undefined if the payload is something else, since users may change any resource. */
 function unpacked({ payload }: Resource): Unpacked | undefined {
   try {
     const text = inflateRawSync(payload?.value ?? new Uint8Array(), { maxOutputLength: UNPACKED_BYTES_MAX }).toString();

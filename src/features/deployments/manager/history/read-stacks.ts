@@ -22,7 +22,7 @@ import {
 } from '../../../stacks/model/index.js';
 import { withLocalVolumes, type VolumeFacts } from './rollback-checks.js';
 import { defaultTarget } from './stack-rollback.js';
-import { isPresent, type RollbackChanges } from './stack-revision.js';
+import { matchesServices, type RollbackChanges } from './stack-revision.js';
 
 /** A stack, put together from its services and revisions. */
 interface ListedStack {
@@ -33,6 +33,7 @@ interface ListedStack {
   readonly deployments: readonly Deployment[];
 }
 
+/** A stack with the names of the networks, secrets and configs that it and its revisions refer to. */
 export interface Stack extends ListedStack {
   readonly names: Names;
 }
@@ -83,23 +84,26 @@ export async function readStacks(
 export function wholeHistory({ deployments, revisions }: Stack): readonly Deployment[] {
   const { SUCCEEDED, FAILED, RUNNING, OVERTAKEN } = Deployment_State;
   const recorded = new Set(deployments.map(({ revision }) => revision));
-  const bare = revisions.flatMap(({ number, state, hasRun, resource }, at) => {
+  const withoutRecord = revisions.flatMap(({ number, state, hasRun, resource }, at) => {
     const unproven = at === revisions.length - 1 ? RUNNING : OVERTAKEN;
-    const ended = hasRun ? SUCCEEDED : state === 'failed' ? FAILED : unproven;
+    const withoutRun = state === 'failed' ? FAILED : unproven;
+    const ended = hasRun ? SUCCEEDED : withoutRun;
     const fields = { revision: number, state: ended, startedAt: resource.meta?.createdAt };
     return recorded.has(number) ? [] : create(DeploymentSchema, fields);
   });
-  return [...bare, ...deployments].sort((a, b) => msFromTimestamp(a.startedAt) - msFromTimestamp(b.startedAt));
+  return [...withoutRecord, ...deployments].sort((a, b) => msFromTimestamp(a.startedAt) - msFromTimestamp(b.startedAt));
 }
 
+/** The error for a stack that has no revisions. */
 export function noRevisions(name: string): SwarmError {
   const label = 'com.swarmkit.stack.revisions="10"';
   const text = `stack ${name} has no revisions: roll its services back one by one with swarmctl service rollback NAME. To get revisions, deploy it with swarmctl stack deploy, or give one of its services the label ${label}`;
   return new SwarmError(Code.NOT_FOUND, text);
 }
 
+/** The newest revision that equals the stack's current services. */
 export function presentRevision({ revisions, services }: ListedStack): StackRevision | undefined {
-  return revisions.findLast((revision) => isPresent(revision, services));
+  return revisions.findLast((revision) => matchesServices(revision, services));
 }
 
 /**
@@ -119,6 +123,7 @@ export function rollbackTarget({ name, services, revisions }: Stack, number: num
   return target;
 }
 
+/** Reads what `checkRollback` needs to know about volumes. */
 export async function readVolumeFacts({ control, call }: ControlAccess, plan: RollbackChanges): Promise<VolumeFacts> {
   const serviceIds = withLocalVolumes(plan).map(({ now }) => now.id);
   if (serviceIds.length === 0) return { resources: [], tasks: [], nodes: [] };

@@ -2,7 +2,7 @@ import { nameOf, type Service } from '../../../../api/index.js';
 import { specChanges, type Change } from '../../../explain/manager/index.js';
 import type { Names } from '../../../secret-versions/manager/index.js';
 import { servicesIn, type StackRevision } from '../../../stacks/model/index.js';
-import { asRemembered } from './stack-revision.js';
+import { asInRevision } from './stack-revision.js';
 
 /** A service in two revisions. One of them may lack it. */
 export interface ServicePair {
@@ -13,7 +13,8 @@ export interface ServicePair {
 
 /** The services of both revisions. Removed ones come last. */
 export function servicePairs(before: StackRevision, after: StackRevision): readonly ServicePair[] {
-  const [old, now] = [byName(before), byName(after)];
+  const old = byName(before);
+  const now = byName(after);
   const names = new Set([...now.keys(), ...old.keys()]);
   return [...names].map((name) => ({ name, before: old.get(name), after: now.get(name) }));
 }
@@ -21,7 +22,7 @@ export function servicePairs(before: StackRevision, after: StackRevision): reado
 /** The differences in what a revision keeps of a service. */
 export function serviceChanges(names: Names, before: Service, after: Service, showValues = false): readonly Change[] {
   const networkName = (id: string): string => names.get('network', id)?.spec?.annotations?.name ?? '(removed)';
-  return specChanges(asRemembered(names, before).spec, asRemembered(names, after).spec, { showValues, networkName });
+  return specChanges(asInRevision(names, before).spec, asInRevision(names, after).spec, { showValues, networkName });
 }
 
 function byName(revision: StackRevision): ReadonlyMap<string, Service> {

@@ -14,7 +14,7 @@ import type { RollbackChanges } from './stack-revision.js';
 /** Services that one rollback may change or create. Its transaction needs three more changes for the stack's records. */
 const SERVICES_MAX = TRANSACTION_CHANGES_MAX - 3;
 
-/** The way on for a rollback that does not fit into one transaction. */
+/** The advice for a rollback that does not fit into one transaction. */
 export const TOO_LARGE_REMEDY = 'deploy the files of that version with swarmctl stack deploy, which has no such limit';
 
 /** The records of volumes, the nodes, and the tasks of the services that change. */
@@ -43,8 +43,8 @@ export function checkRollback(plan: RollbackChanges, facts: VolumeFacts, isAutom
     switches: switches.map(({ text }) => text),
     obstacle:
       tooMany(plan) ??
-      leftFolder(plan, facts) ??
-      (isAutomatic ? leftVolumes(plan) : undefined) ??
+      abandonedFolder(plan, facts) ??
+      (isAutomatic ? abandonedVolumes(plan) : undefined) ??
       (lost && lostVolume(lost)),
   };
 }
@@ -53,6 +53,7 @@ export function withLocalVolumes({ changed }: RollbackChanges): RollbackChanges[
   return changed.filter(({ now }) => mountsLocalVolumes(now));
 }
 
+/** Collects from the store what `checkRollback` needs to know about volumes. */
 export function volumeFactsIn(tx: ReadTransaction, plan: RollbackChanges): VolumeFacts {
   return {
     resources: [...tx.find('resource', by.resourceKind(DATA_KIND))],
@@ -68,7 +69,7 @@ function tooMany({ changed, created }: RollbackChanges): string | undefined {
     : undefined;
 }
 
-function leftFolder(plan: RollbackChanges, facts: VolumeFacts): string | undefined {
+function abandonedFolder(plan: RollbackChanges, facts: VolumeFacts): string | undefined {
   const [first] = withLocalVolumes(plan).flatMap(({ now, earlier }) => outdatedFolder(now, earlier.spec, facts) ?? []);
   return first && `${first}: choose a later revision, or deploy the files of that version with swarmctl stack deploy`;
 }
@@ -78,8 +79,11 @@ function lostVolume({ text, volume }: { readonly text: string; readonly volume: 
   return `${text}, so its running tasks would stop and none could start: ${remedy}`;
 }
 
-/** Volumes that a service had neither before its last update nor after it. A restore may have replaced them. */
-function leftVolumes({ changed }: RollbackChanges): string | undefined {
+/**
+ * Refuses to return to a volume that a service had neither before its last update nor after it. A restore may have
+ * replaced that volume.
+ */
+function abandonedVolumes({ changed }: RollbackChanges): string | undefined {
   const [first] = changed.flatMap(({ earlier, now }) => {
     const recent = [now.spec, now.previousSpec].flatMap((spec) => sourcesWith(spec?.task, 'plain'));
     const left = sourcesWith(earlier.spec?.task, 'plain').filter((volume) => !recent.includes(volume));

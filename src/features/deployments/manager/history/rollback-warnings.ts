@@ -15,7 +15,8 @@ export async function rollbackWarnings(
   spec: ServiceSpec,
   before: Service,
 ): Promise<readonly string[]> {
-  const [toRevision, name] = [requestedRollback(spec, before), stackOf(spec)];
+  const toRevision = requestedRollback(spec, before);
+  const name = stackOf(spec);
   if (toRevision === undefined || name === undefined) return [];
   try {
     const stack = await readStack(access, name);

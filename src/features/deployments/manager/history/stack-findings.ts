@@ -14,15 +14,19 @@ export function stackFindings(tx: ReadTransaction, nowMs: number): readonly Find
   return [...new Set([...allDeployments(tx).map(({ stack }) => stack), ...old.keys()])].flatMap((stack) => {
     const history = historyOf(tx, stack, old.get(stack));
     const { stackStatus } = latestIn(history, stack);
-    const [stuck] = stackStatus.services.flatMap((tracked) => cannotGoBack(tx, stack, tracked) ?? []);
-    const problem = stuck ?? wentBack(stack, standingRollback(history)) ?? tooLarge(stack, stackStatus);
+    const [stuck] = stackStatus.services.flatMap((tracked) => refusedRollbackFinding(tx, stack, tracked) ?? []);
+    const problem = stuck ?? wentBack(stack, standingRollback(history)) ?? tooLargeFinding(stack, stackStatus);
     if (problem === undefined) return [];
     const sinceMs = Math.min(problem.sinceMs, nowMs);
     return [{ ...problem, id: `stack:${stack}`, severity: 'warning', subject: stack, stack, sinceMs }];
   });
 }
 
-function cannotGoBack(tx: ReadTransaction, stack: string, { name, failure }: TrackedService): StackFinding | undefined {
+function refusedRollbackFinding(
+  tx: ReadTransaction,
+  stack: string,
+  { name, failure }: TrackedService,
+): StackFinding | undefined {
   if (!failure?.refusal) return undefined;
   const [service] = tx.find('service', by.name(name));
   if (service === undefined || failedUpdateMs(service) !== failure.startedMs) return undefined;
@@ -48,7 +52,7 @@ function wentBack(stack: string, back: WentBack | undefined): StackFinding | und
   };
 }
 
-function tooLarge(stack: string, { tooLargeSinceMs }: StackStatus): StackFinding | undefined {
+function tooLargeFinding(stack: string, { tooLargeSinceMs }: StackStatus): StackFinding | undefined {
   if (tooLargeSinceMs === 0) return undefined;
   return {
     code: 'stack-too-large',

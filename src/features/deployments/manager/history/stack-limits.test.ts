@@ -38,9 +38,9 @@ async function revisionsAfter(sizes: readonly number[]): Promise<readonly (numbe
     const text = Buffer.from(random.bytes(bytes)).toString('latin1');
     await store.update((tx) => {
       const wanted = service('web', `web:${at}`, text);
-      const present = tx.get('service', 'web');
-      if (present === undefined) tx.create('service', wanted);
-      else tx.update('service', { ...present, ...(wanted.spec === undefined ? {} : { spec: wanted.spec }) });
+      const current = tx.get('service', 'web');
+      if (current === undefined) tx.create('service', wanted);
+      else tx.update('service', { ...current, ...(wanted.spec === undefined ? {} : { spec: wanted.spec }) });
     });
     await clock.advance(30_000);
   }
@@ -64,7 +64,7 @@ it('keeps no revision of a stack that alone needs more than 256 KiB', async () =
 });
 
 it('takes back as many services as one transaction holds, and changes nothing if there are more', async () => {
-  const goBack = async (count: number) => {
+  const rollBackTo = async (count: number) => {
     const clock = new SimClock();
     const random = new SeededRandom(1);
     const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER };
@@ -88,8 +88,8 @@ it('takes back as many services as one transaction holds, and changes nothing if
       });
     return { error: error?.message, images: new Set(images) };
   };
-  expect(await goBack(197)).toEqual({ error: undefined, images: new Set(['web:1']) });
-  expect(await goBack(198)).toEqual({
+  expect(await rollBackTo(197)).toEqual({ error: undefined, images: new Set(['web:1']) });
+  expect(await rollBackTo(198)).toEqual({
     error: expect.stringContaining(
       'stack shop cannot roll back to revision 1: 198 services would change, and 197 may: deploy',
     ),

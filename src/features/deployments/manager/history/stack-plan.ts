@@ -23,9 +23,9 @@ import {
   servicesIn,
   type StackRevision,
 } from '../../../stacks/model/index.js';
-import { isCrashing, isOpen, type Latest } from './stack-deployments.js';
+import { isCrashing, hasUnhandledFailure, type LatestDeployment } from './stack-deployments.js';
 import { rollbackChanges } from './stack-rollback.js';
-import { asRemembered, isSameService, type RollbackChanges, type RevisionMark } from './stack-revision.js';
+import { asInRevision, isSameService, type RollbackChanges, type RevisionMark } from './stack-revision.js';
 
 /** A stack at one moment. */
 export interface StackView {
@@ -33,9 +33,9 @@ export interface StackView {
   readonly services: readonly Service[];
   readonly revisions: readonly StackRevision[];
   /** The newest revision, if the services are as in it. */
-  readonly present: StackRevision | undefined;
-  /** Up to date, so it may not be stored yet. */
-  readonly latest: Latest;
+  readonly current: StackRevision | undefined;
+  /** The newest deployment with all updates so far, which may not be stored yet. */
+  readonly latest: LatestDeployment;
   /** Whether a service was updated since the newest deployment was stored. */
   readonly isUpdated: boolean;
   readonly nowMs: number;
@@ -47,6 +47,10 @@ export type Remedy =
   | { readonly kind: 'refuse'; readonly why: string }
   | { readonly kind: 'go-back'; readonly target: StackRevision; readonly plan: RollbackChanges };
 
+/**
+ * Decides whether to roll back a failed update, together with the services that were changed with it, and to which
+ * revision.
+ */
 export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   const { tx, latest, nowMs } = view;
   const changedWith = latest.stackStatus.services.filter(({ changedIn }) => changedIn === failed.changedIn);
@@ -55,17 +59,18 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   const service = services.find((each) => nameOf(each) === failed.name);
   if (service?.spec === undefined) return { kind: 'none' };
   if (isRollback(failed.changedBy)) return { kind: 'refuse', why: 'that update was already a rollback of the stack' };
-  // Somebody has chosen a revision since.
-  if (view.present?.from !== undefined && isRollback(latest.origin)) return { kind: 'none' };
+  // A rollback has followed the failure already.
+  if (view.current?.from !== undefined && isRollback(latest.origin)) return { kind: 'none' };
   if (withDueData(tx, service.spec) !== service.spec) return { kind: 'wait' };
-  if (services.length === names.size && services.every((each) => hasRolledItselfBack(each) && !isBroken(view, each))) {
-    return {
-      kind: services.every((each) => runningMs(tx, each, nowMs) >= THRESHOLDS.revision.steadyMs) ? 'none' : 'wait',
-    };
+  const areAllRolledBack =
+    services.length === names.size && services.every((each) => hasRolledItselfBack(each) && !isBroken(view, each));
+  if (areAllRolledBack) {
+    const isSteady = services.every((each) => runningMs(tx, each, nowMs) >= THRESHOLDS.revision.steadyMs);
+    return { kind: isSteady ? 'none' : 'wait' };
   }
-  for (const target of candidates(view.revisions)) {
-    const plan = partOf(view, target, names, failed.changedBy === Deployment_Origin.NEW_DATA);
-    // A service that is back already may only crash because another one is broken.
+  for (const target of rollbackCandidates(view.revisions)) {
+    const plan = rollbackLimitedTo(view, target, names, failed.changedBy === Deployment_Origin.NEW_DATA);
+    // A service that has rolled itself back may be crashing only because another one is broken.
     const fixesCause = plan.changed.some(({ now }) => isBroken(view, now));
     const changed = new Set([...plan.changed.map(({ now }) => now), ...plan.created].map(nameOf));
     const restored = servicesIn(target).filter((each) => (fixesCause ? changed : names).has(nameOf(each)));
@@ -78,14 +83,14 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
 }
 
 /** Good revisions, newest first, without those that a rollback has left behind. */
-function candidates(revisions: readonly StackRevision[]): readonly StackRevision[] {
-  const isLeft = ({ number }: StackRevision): boolean =>
+function rollbackCandidates(revisions: readonly StackRevision[]): readonly StackRevision[] {
+  const isAbandoned = ({ number }: StackRevision): boolean =>
     revisions.some((later) => later.number > number && (later.from ?? Infinity) < number);
-  return revisions.filter((revision) => revision.state === 'good' && !isLeft(revision)).reverse();
+  return revisions.filter((revision) => revision.state === 'good' && !isAbandoned(revision)).reverse();
 }
 
 /** The part of a rollback that concerns these services, or only their secrets and configs. */
-function partOf(
+function rollbackLimitedTo(
   { tx, services }: StackView,
   target: StackRevision,
   names: ReadonlySet<string>,
@@ -99,7 +104,7 @@ function partOf(
   return {
     changed: changed
       .filter(({ now }) => names.has(nameOf(now)))
-      .map(({ earlier, now }) => ({ earlier: isData ? asRemembered(tx, onlyData(earlier, now)) : earlier, now }))
+      .map(({ earlier, now }) => ({ earlier: isData ? asInRevision(tx, onlyData(earlier, now)) : earlier, now }))
       .filter(({ earlier, now }) => !isSameService(earlier, now)),
     created: created.filter((service) => names.has(nameOf(service))),
     kept,
@@ -113,39 +118,44 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackCh
   return created.length === 0 && changed.every(isSameOtherwise);
 }
 
-/** The mark that the current revision deserves; undefined if it keeps the one it has. */
+/** The mark that the current revision should get; undefined if it keeps the one it has. */
 export function markFor(view: StackView): RevisionMark | undefined {
-  const { tx, services, latest, present, nowMs } = view;
+  const { tx, services, latest, current, nowMs } = view;
   if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';
   const urlFailure = urlFailureOf(tx, services);
   if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
   // Tasks that are missing without a crash have lost their node, which is not the revision's fault.
-  if (present?.state === 'good' || latest.stackStatus.services.some(isOpen)) return undefined;
+  if (current?.state === 'good' || latest.stackStatus.services.some(hasUnhandledFailure)) return undefined;
   const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
   if (leastMs < 0) return undefined;
   if (urlFailure === 'never-worked') return 'ran';
   const awaitsUrls = cameWhole(latest) && !isFinished(latest) && services.some(({ spec }) => hasHostLabel(spec));
   if (awaitsUrls) return 'ran';
-  return leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service))
-    ? 'good'
-    : 'ran';
+  const isGood = leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service));
+  return isGood ? 'good' : 'ran';
 }
 
 function isRollback(origin: Deployment_Origin): boolean {
   return origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
 }
 
+/** Whether the service's update is paused, or its spec was last seen crashing. */
 function isBroken({ latest }: StackView, service: Service): boolean {
   return isPaused(service) || isCrashing(latest, service);
 }
 
-/** A service may roll itself back to a port that another one has taken. No rollback could restore that state. */
+/**
+ * Whether two services publish the same ingress port. A service may roll itself back to a port that another one has
+ * taken. No rollback could restore that state.
+ */
 function shareAPort(services: readonly Service[]): boolean {
   const keys = services.flatMap(({ spec }) => (spec ? [...publishedPorts(spec, PortConfig_PublishMode.INGRESS)] : []));
   return new Set(keys).size < keys.length;
 }
 
-/** A global service that was changed and now fits no node has no task that could show the mistake. */
+/**
+ * Whether a global service fits no node since its constraints changed. It then has no task that could show the mistake.
+ */
 function hasLostAllNodes({ tx, revisions, nowMs }: StackView, service: Service): boolean {
   if (service.spec?.mode.case !== 'global' || runningMs(tx, service, nowMs) !== Infinity) return false;
   const good = revisions.findLast(({ state }) => state === 'good');

@@ -28,7 +28,8 @@ it.each([
 ])(
   '%s=%s that a stock manager stored means nothing in an update begun before the stack went back',
   async (label, value) => {
-    const [clock, random] = [new SimClock(), new SeededRandom(1)];
+    const clock = new SimClock();
+    const random = new SeededRandom(1);
     const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER };
     const { control, store } = fixture({ automation: new Automation(deps) });
     const { service: created } = await control.createService({ spec: specOf('web:1') }, CALL);

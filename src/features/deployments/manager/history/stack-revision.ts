@@ -42,6 +42,7 @@ import {
 /** Maximum size of all revisions of one stack: they are part of snapshots, and every manager keeps them in memory. */
 export const REVISIONS_BYTES_MAX = 256 * 2 ** 10;
 
+/** What is known of a revision: its services have all run, have stayed healthy, or have failed. */
 export type RevisionMark = 'ran' | 'good' | 'failed';
 
 /** What a rollback to a revision changes. */
@@ -53,21 +54,21 @@ export interface RollbackChanges {
 }
 
 /** Labels that say nothing about the service: notes of managers, and requests that a manager without support for them has stored. */
-const NOT_REMEMBERED = Object.fromEntries(
+const LABELS_LEFT_OUT = Object.fromEntries(
   [CRON_SINCE_LABEL, FALLBACK_LABEL, ...REQUEST_LABELS].map((label) => [label, undefined]),
 );
 
 /** The service as a revision stores it, without registry credentials: they expire, and are confidential. */
-export function asRemembered(tx: Names, service: Service): Service {
+export function asInRevision(tx: Names, service: Service): Service {
   return {
     ...create(ServiceSchema, { id: service.id }),
-    spec: withPresentNames(tx, rememberedSpec(service)),
+    spec: withPresentNames(tx, revisionSpec(service)),
     ...(service.updateStatus === undefined ? {} : { updateStatus: service.updateStatus }),
   };
 }
 
-function rememberedSpec({ spec = create(ServiceSpecSchema) }: Service): ServiceSpec {
-  return withLabels(asByPerson(withoutCredentials(unpinned(withoutKeptMounts(spec)))), NOT_REMEMBERED);
+function revisionSpec({ spec = create(ServiceSpecSchema) }: Service): ServiceSpec {
+  return withLabels(asByPerson(withoutCredentials(unpinned(withoutKeptMounts(spec)))), LABELS_LEFT_OUT);
 }
 
 function withoutCredentials(spec: ServiceSpec): ServiceSpec {
@@ -77,20 +78,23 @@ function withoutCredentials(spec: ServiceSpec): ServiceSpec {
 }
 
 /** Whether the stack is currently as in the revision. */
-export function isPresent(revision: StackRevision, services: readonly Service[]): boolean {
-  const then = servicesIn(revision);
-  if (then.length !== services.length) return false;
+export function matchesServices(revision: StackRevision, services: readonly Service[]): boolean {
+  const recorded = servicesIn(revision);
+  if (recorded.length !== services.length) return false;
   const now = new Map(services.map((service) => [nameOf(service), service]));
-  return then.every((service) => {
-    const present = now.get(nameOf(service));
-    return present !== undefined && isSameService(service, present);
+  return recorded.every((service) => {
+    const current = now.get(nameOf(service));
+    return current !== undefined && isSameService(service, current);
   });
 }
 
-/** Whether a remembered service equals a current one. Old data may have been renamed in between, so only ids count. */
-export function isSameService(then: Service, now: Service): boolean {
-  if (then.spec === undefined) return false;
-  return equals(ServiceSpecSchema, withoutNames(then.spec), withoutNames(rememberedSpec(now)));
+/**
+ * Whether a service of a revision equals a current one. Secrets and configs are compared by id, because old versions
+ * get renamed.
+ */
+export function isSameService(recorded: Service, now: Service): boolean {
+  if (recorded.spec === undefined) return false;
+  return equals(ServiceSpecSchema, withoutNames(recorded.spec), withoutNames(revisionSpec(now)));
 }
 
 function withoutNames(spec: ServiceSpec): ServiceSpec {
@@ -111,10 +115,8 @@ export function recordRevision(
   const { stack, services, state = 'new', from } = wanted;
   declareKind(tx, random, REVISION_KIND, 'Earlier states of stacks, for swarmctl stack');
   const number = (revisionsOf(tx, stack).at(-1)?.number ?? 0) + 1;
-  const remembered = services
-    .map((service) => asRemembered(tx, service))
-    .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
-  const value = deflateRawSync(toBinary(StoreSnapshotSchema, { ...create(StoreSnapshotSchema), services: remembered }));
+  const stored = services.map((service) => asInRevision(tx, service)).sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+  const value = deflateRawSync(toBinary(StoreSnapshotSchema, { ...create(StoreSnapshotSchema), services: stored }));
   const resource = create(ResourceSchema, {
     id: newId(random),
     kind: REVISION_KIND,
@@ -134,13 +136,15 @@ export function recordRevision(
   return revisionFrom(tx.get('resource', resource.id) ?? resource);
 }
 
+/** Stores the mark in the revision's labels, if it differs. */
 export function markRevision(tx: WriteTransaction, { resource }: StackRevision, mark: RevisionMark): void {
   const annotations = resource.annotations ?? create(AnnotationsSchema);
   const { [STACK_UNPROVEN_LABEL]: unproven, ...labels } = annotations.labels;
   // Stored as `good`, so that earlier releases can choose the revision.
   labels[STACK_STATE_LABEL] = mark === 'ran' ? 'good' : mark;
   if (mark === 'ran') labels[STACK_UNPROVEN_LABEL] = 'true';
-  if (labels[STACK_STATE_LABEL] === annotations.labels[STACK_STATE_LABEL] && labels[STACK_UNPROVEN_LABEL] === unproven)
-    return;
+  const isUnchanged =
+    labels[STACK_STATE_LABEL] === annotations.labels[STACK_STATE_LABEL] && labels[STACK_UNPROVEN_LABEL] === unproven;
+  if (isUnchanged) return;
   tx.update('resource', { ...resource, annotations: { ...annotations, labels } });
 }

@@ -30,8 +30,14 @@ import { keepingWayBack } from '../../../start-order/model/index.js';
 import { changedByItself } from '../../../automation/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { checkRollback, volumeFactsIn } from './rollback-checks.js';
-import { causeFor, withCause } from './stack-order.js';
-import { isPresent, isSameService, markRevision, recordRevision, type RollbackChanges } from './stack-revision.js';
+import { causeFor, withCause } from './start-order.js';
+import {
+  matchesServices,
+  isSameService,
+  markRevision,
+  recordRevision,
+  type RollbackChanges,
+} from './stack-revision.js';
 
 /** Compares a revision with the current services. Jobs are left unchanged, because a changed job would run again. */
 export function rollbackChanges(revision: StackRevision, services: readonly Service[]): RollbackChanges {
@@ -40,8 +46,8 @@ export function rollbackChanges(revision: StackRevision, services: readonly Serv
   const names = new Set(servicesIn(revision).map(nameOf));
   return {
     changed: wanted.flatMap((service) => {
-      const present = now.get(nameOf(service));
-      return present === undefined || isSameService(service, present) ? [] : [{ earlier: service, now: present }];
+      const current = now.get(nameOf(service));
+      return current === undefined || isSameService(service, current) ? [] : [{ earlier: service, now: current }];
     }),
     created: wanted.filter((service) => !now.has(nameOf(service))),
     kept: services.filter((service) => !names.has(nameOf(service))),
@@ -54,7 +60,7 @@ export function defaultTarget(
   services: readonly Service[],
 ): StackRevision | undefined {
   const newest = revisions.at(-1);
-  let before = newest === undefined || !isPresent(newest, services) ? Infinity : newest.number;
+  let before = newest === undefined || !matchesServices(newest, services) ? Infinity : newest.number;
   // After a rollback from 5 to 3, the next rollback leads to 2.
   for (let at = newest; at !== undefined && at.number === before && at.from !== undefined; ) {
     const { from } = at;
@@ -62,31 +68,34 @@ export function defaultTarget(
     at = revisions.find(({ number }) => number === from);
   }
   return revisions.findLast(
-    (revision) => revision.number < before && revision.hasRun && !isPresent(revision, services),
+    (revision) => revision.number < before && revision.hasRun && !matchesServices(revision, services),
   );
 }
 
-/** What a rollback needs to undo the last deployment. A service that stayed could hold a port or a volume of the old one. */
-export function wayBackTarget(
+/**
+ * The revision that undoes the last deployment, and whether that rollback needs `--prune`: a service that stayed could
+ * hold a port or a volume of the old one.
+ */
+export function undoTarget(
   revisions: readonly StackRevision[],
   services: readonly Service[],
 ): Pick<Deployment, 'wayBack' | 'wayBackPrunes'> {
   const newest = revisions.at(-1);
   // A rollback is undone by the revision that ran last. Its default target would lead even further back.
-  const isRollback = newest?.from !== undefined && isPresent(newest, services);
+  const isRollback = newest?.from !== undefined && matchesServices(newest, services);
   const last = isRollback
     ? revisions.slice(0, -1).findLast(({ hasRun }) => hasRun)
     : defaultTarget(revisions, services);
-  const target = last === undefined || isPresent(last, services) ? undefined : last;
+  const target = last === undefined || matchesServices(last, services) ? undefined : last;
   const kept = target === undefined ? [] : rollbackChanges(target, services).kept;
-  const prunes =
+  const needsPrune =
     target !== undefined && kept.some((service) => !isJob(service)) && !losesDatabase(kept, target, revisions);
-  return { wayBack: target?.number ?? 0, wayBackPrunes: prunes };
+  return { wayBack: target?.number ?? 0, wayBackPrunes: needsPrune };
 }
 
 /**
- * The last revision that ran may be older than a database. Advice must not remove that, unless it was only renamed.
- * A wrong command or mount may be the very mistake, so a service's earlier versions count too.
+ * Whether pruning would remove a database that is newer than the target, and not just renamed. Earlier versions of a
+ * service count too, because a wrong command or mount may be the very mistake.
  */
 function losesDatabase(kept: readonly Service[], target: StackRevision, revisions: readonly StackRevision[]): boolean {
   const names = new Set(kept.map(nameOf));
@@ -97,20 +106,21 @@ function losesDatabase(kept: readonly Service[], target: StackRevision, revision
   });
 }
 
-/** A refusal that trying again does not change. */
-export class CannotGoBack extends SwarmError {
+/** The refusal of a rollback. Trying again does not change it. */
+export class RollbackRefused extends SwarmError {
   constructor(message: string) {
     super(Code.FAILED_PRECONDITION, message);
   }
 }
 
+/** A request to roll a stack back to a revision. */
 export interface Rollback {
   readonly stack: string;
   readonly target: StackRevision;
   readonly reason: string;
   /** The service whose update asks for this, as it was before that update. */
   readonly before?: Service | undefined;
-  /** What takes a failed deployment back. Without it, the whole stack goes back. */
+  /** The changes that undo a failed deployment. Without them, the whole stack is rolled back. */
   readonly failure?: RollbackChanges;
   /** Removes services, before those of the revision need their ports and volumes. */
   readonly removeConflicting?: ((target: StackRevision) => void) | undefined;
@@ -121,57 +131,75 @@ export interface Rollback {
  * @throws CannotGoBack if it cannot be restored completely.
  */
 export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: RollbackDeps): readonly string[] {
-  const { stack, target, before, failure } = wanted;
+  const { stack, target, failure } = wanted;
   const services = servicesOfStack(tx, stack);
   const plan = failure ?? rollbackChanges(target, services);
   const { changed, created } = plan;
   const { switches, obstacle } = checkRollback(plan, volumeFactsIn(tx, plan), failure !== undefined);
   if (obstacle !== undefined) throw cannotGoBack(stack, target, obstacle);
   const newest = revisionsOf(tx, stack).at(-1);
-  if (newest === undefined || !isPresent(newest, services)) {
+  if (newest === undefined || !matchesServices(newest, services)) {
     recordRevision(tx, deps.random, { stack, services, state: failure === undefined ? 'new' : 'failed' });
   } else if (failure !== undefined) markRevision(tx, newest, 'failed');
   wanted.removeConflicting?.(target);
-  const specOf = ({ spec }: Service, now?: Service): ServiceSpec =>
-    failure === undefined
-      ? withPresentNames(tx, spec as ServiceSpec)
-      : asFallback(tx, spec as ServiceSpec, now?.spec, {
-          innocent: referencedIds(now?.previousSpec ?? now?.spec),
-          isCause: now !== undefined && failedUpdateMs(now) !== undefined,
-        });
-  const updates = changed.map(({ earlier, now }) => {
-    if (earlier.spec?.mode.case !== now.spec?.mode.case) {
-      throw cannotGoBack(stack, target, `service ${nameOf(now)} has a different mode now: remove it first`);
-    }
-    const prepared = deps.prepare(withProxyNetwork(tx, withPullOptions(specOf(earlier, now), credentialsOf(now))), now);
-    const spec = withStoredRequests(withKeptVolumes(tx, prepared, now.spec), now);
-    // An object that is written twice in a transaction already has its new version, which the next change uses for its
-    // own spec. Two specs with the same version would count as one.
-    const old = before?.id === now.id ? before : now;
-    const next = changedByItself(
-      old,
-      spec,
-      causeFor(tx, old, spec, wanted),
-      old.spec && asFallback(tx, old.spec, spec),
-    );
-    const restored = keepingWayBack(old, next, () => tx.find('task', by.service(old.id)));
-    return { before: now, after: { ...restored, meta: now.meta }, spec, isRollback: true };
-  });
-  const made = created.map((earlier) => {
-    if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
-      throw cannotGoBack(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
-    }
-    const spec = deps.prepare(withProxyNetwork(tx, withKeptVolumes(tx, specOf(earlier), undefined)), undefined);
-    const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
-    return { before: undefined, after: withCause(service, wanted), spec, isRollback: true };
-  });
-  storeRestored(tx, [...updates, ...made], services, wanted);
+  const updates = changed.map((change) => draftUpdate(tx, change, wanted, deps));
+  const creations = created.map((earlier) => draftCreation(tx, earlier, wanted, deps));
+  storeRestored(tx, [...updates, ...creations], services, wanted);
   const after = servicesOfStack(tx, stack);
-  checkNoTwins(tx, made, after, wanted);
-  const left = failure && rollbackChanges(target, after);
-  const isWhole = left === undefined || left.changed.length + left.created.length === 0;
-  recordRevision(tx, deps.random, { stack, services: after, ...(isWhole && { from: target.number }) });
+  checkNoSecondWriter(tx, creations, after, wanted);
+  const remaining = failure && rollbackChanges(target, after);
+  const isComplete = remaining === undefined || remaining.changed.length + remaining.created.length === 0;
+  recordRevision(tx, deps.random, { stack, services: after, ...(isComplete && { from: target.number }) });
   return switches;
+}
+
+/** The spec of a revision's service, with the secrets and configs that it refers to now. */
+function restoredSpec(
+  tx: WriteTransaction,
+  earlier: Service,
+  now: Service | undefined,
+  { failure }: Rollback,
+): ServiceSpec {
+  const spec = earlier.spec as ServiceSpec;
+  if (failure === undefined) return withPresentNames(tx, spec);
+  return asFallback(tx, spec, now?.spec, {
+    innocent: referencedIds(now?.previousSpec ?? now?.spec),
+    isCause: now !== undefined && failedUpdateMs(now) !== undefined,
+  });
+}
+
+/** Prepares the update that gives an existing service its earlier spec. */
+function draftUpdate(
+  tx: WriteTransaction,
+  { earlier, now }: RollbackChanges['changed'][number],
+  wanted: Rollback,
+  deps: RollbackDeps,
+): ServiceDraft {
+  const { stack, target, before } = wanted;
+  if (earlier.spec?.mode.case !== now.spec?.mode.case) {
+    throw cannotGoBack(stack, target, `service ${nameOf(now)} has a different mode now: remove it first`);
+  }
+  const withCredentials = withPullOptions(restoredSpec(tx, earlier, now, wanted), credentialsOf(now));
+  const prepared = deps.prepare(withProxyNetwork(tx, withCredentials), now);
+  const spec = withStoredRequests(withKeptVolumes(tx, prepared, now.spec), now);
+  // An object that is written twice in a transaction already has its new version, which the next change uses for its
+  // own spec. Two specs with the same version would count as one.
+  const old = before?.id === now.id ? before : now;
+  const cause = causeFor(tx, old, spec, wanted);
+  const next = changedByItself(old, spec, cause, old.spec && asFallback(tx, old.spec, spec));
+  const restored = keepingWayBack(old, next, () => tx.find('task', by.service(old.id)));
+  return { before: now, after: { ...restored, meta: now.meta }, spec, isRollback: true };
+}
+
+/** Prepares the creation of a service that was removed after the revision. */
+function draftCreation(tx: WriteTransaction, earlier: Service, wanted: Rollback, deps: RollbackDeps): ServiceDraft {
+  if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
+    throw cannotGoBack(wanted.stack, wanted.target, `service ${nameOf(earlier)} belongs to something else now`);
+  }
+  const withVolumes = withKeptVolumes(tx, restoredSpec(tx, earlier, undefined, wanted), undefined);
+  const spec = deps.prepare(withProxyNetwork(tx, withVolumes), undefined);
+  const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
+  return { before: undefined, after: withCause(service, wanted), spec, isRollback: true };
 }
 
 function storeRestored(
@@ -194,37 +222,38 @@ function storeRestored(
   }
 }
 
-/** A database that comes back under its old name must not write beside the one with the new name. */
-function checkNoTwins(
+/** Refuses to restore a database under its old name while the renamed service writes to the same volume. */
+function checkNoSecondWriter(
   tx: ReadTransaction,
-  made: readonly ServiceDraft[],
+  creations: readonly ServiceDraft[],
   services: readonly Service[],
   { stack, target }: Rollback,
 ): void {
-  if (made.length === 0) return;
+  if (creations.length === 0) return;
   const names = new Set(servicesIn(target).map(nameOf));
   const kept = services.filter((service) => !names.has(nameOf(service)));
   for (const { volume } of tx.find('resource', by.resourceKind(DATA_KIND)).map(dataRecordIn)) {
-    for (const { after: service } of made) {
-      const twin = kept.find((other) => areTwins(service, other, volume));
-      if (twin === undefined) continue;
-      const remedy = `${commandLine(argv`swarmctl stack rollback ${stack} --to ${target.number} --prune`)} removes ${nameOf(twin)} first`;
+    for (const { after: service } of creations) {
+      const otherWriter = kept.find((other) => areTwins(service, other, volume));
+      if (otherWriter === undefined) continue;
+      const remedy = `${commandLine(argv`swarmctl stack rollback ${stack} --to ${target.number} --prune`)} removes ${nameOf(otherWriter)} first`;
       throw cannotGoBack(
         stack,
         target,
-        `${nameOf(service)} would write to volume ${volume} beside ${nameOf(twin)}: ${remedy}`,
+        `${nameOf(service)} would write to volume ${volume} beside ${nameOf(otherWriter)}: ${remedy}`,
       );
     }
   }
 }
 
+/** The error for a rollback that is refused for good. */
 export function cannotGoBack(stack: string, { number }: StackRevision, why: string): SwarmError {
-  return new CannotGoBack(`stack ${stack} cannot roll back to revision ${number}: ${why}`);
+  return new RollbackRefused(`stack ${stack} cannot roll back to revision ${number}: ${why}`);
 }
 
 /**
- * Somebody who has read the service may still update it after this change. Labels that they have read must not become
- * requests then.
+ * Keeps the request labels that are stored on the service. A client that has read them may send them back in a later
+ * update, where they would otherwise count as new requests.
  */
 function withStoredRequests(spec: ServiceSpec, now: Service): ServiceSpec {
   const labels = now.spec?.annotations?.labels ?? {};

@@ -6,10 +6,10 @@ import { answerText, failedUrls } from '../../../proxy/model/url-checks.js';
 import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
-import { followed, handled, isOpen, nextDeployment } from './stack-deployments.js';
+import { withServiceUpdates, withFailuresHandled, hasUnhandledFailure, nextDeployment } from './stack-deployments.js';
 import { isOnlyData, markFor, remedyFor, type StackView } from './stack-plan.js';
-import { CannotGoBack, writeRollback, wayBackTarget } from './stack-rollback.js';
-import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
+import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
+import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 
 /** One pass over one stack. Each step below is one transaction, and decides from what that reads. */
 export interface StackPass {
@@ -19,42 +19,50 @@ export interface StackPass {
   readonly deps: RollbackDeps;
 }
 
+/** Reads a stack, and brings its newest deployment up to date in memory. */
 export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<StackPass, 'stack' | 'nowMs'>): StackView {
   const services = servicesOfStack(tx, stack);
   const revisions = revisionsOf(tx, stack);
   const newest = revisions.at(-1);
-  const present = newest !== undefined && isPresent(newest, services) ? newest : undefined;
+  const current = newest !== undefined && matchesServices(newest, services) ? newest : undefined;
   const known = latestOf(tx, stack);
-  const next = followed(tx, known, { services, nowMs });
+  const next = withServiceUpdates(tx, known, { services, nowMs });
   const isUpdated = next.number !== known.number || next.services.length !== known.services.length;
   const isStored = deploymentsOf(tx, stack).some(({ number }) => number === next.number);
-  const latest = isStored ? next : { ...next, ...wayBackTarget(revisions, services) };
-  return { tx, services, revisions, present, latest, isUpdated, nowMs };
+  const latest = isStored ? next : { ...next, ...undoTarget(revisions, services) };
+  return { tx, services, revisions, current, latest, isUpdated, nowMs };
 }
 
 /** Notes deployments and crashes. Returns the services whose failed updates need a decision. */
-export function note(
+export function recordUpdates(
   tx: WriteTransaction,
   pass: StackPass,
 ): { readonly failed: readonly string[]; readonly isUpdated: boolean } {
   const view = viewOf(tx, pass);
-  const latest = pass.settings.goesBack ? view.latest : handled(view.latest, isOpen);
+  const latest = pass.settings.goesBack ? view.latest : withFailuresHandled(view.latest, hasUnhandledFailure);
   storeLatest(tx, pass.deps.random, latest);
-  if (view.present !== undefined && markFor(view) === 'failed') markRevision(tx, view.present, 'failed');
-  return { failed: latest.stackStatus.services.filter(isOpen).map(({ name }) => name), isUpdated: view.isUpdated };
+  if (view.current !== undefined && markFor(view) === 'failed') markRevision(tx, view.current, 'failed');
+  return {
+    failed: latest.stackStatus.services.filter(hasUnhandledFailure).map(({ name }) => name),
+    isUpdated: view.isUpdated,
+  };
 }
 
 /** Records the stack if it has changed, and removes the oldest revisions above the limits. */
-export function remember(tx: WriteTransaction, pass: StackPass): 'known' | 'new' | 'too large' {
+export function updateRevisions(tx: WriteTransaction, pass: StackPass): 'known' | 'new' | 'too large' {
   const { stack, settings, deps, nowMs } = pass;
-  const { services, present, latest } = viewOf(tx, pass);
-  const made = present ?? recordRevision(tx, deps.random, { stack, services });
-  const fits = made.bytes <= REVISIONS_BYTES_MAX;
+  const { services, current, latest } = viewOf(tx, pass);
+  const revisionNow = current ?? recordRevision(tx, deps.random, { stack, services });
+  const fits = revisionNow.bytes <= REVISIONS_BYTES_MAX;
   const stackStatus = {
     ...latest.stackStatus,
     tooLargeSinceMs: fits ? 0 : latest.stackStatus.tooLargeSinceMs || nowMs,
   };
-  storeLatest(tx, deps.random, { ...latest, stackStatus, revision: latest.revision || (fits ? made.number : 0) });
+  storeLatest(tx, deps.random, {
+    ...latest,
+    stackStatus,
+    revision: latest.revision || (fits ? revisionNow.number : 0),
+  });
   trimDeployments(tx, deps.random, stack);
   if (!fits) return 'too large';
   const revisions = revisionsOf(tx, stack);
@@ -64,25 +72,28 @@ export function remember(tx: WriteTransaction, pass: StackPass): 'known' | 'new'
   for (const revision of revisions) {
     if (count <= settings.kept && bytes <= REVISIONS_BYTES_MAX) break;
     const isNeeded = revision === lastGood || revision.number === latest.wayBack;
-    if (revision.number === made.number || (isNeeded && bytes <= REVISIONS_BYTES_MAX)) continue;
+    if (revision.number === revisionNow.number || (isNeeded && bytes <= REVISIONS_BYTES_MAX)) continue;
     tx.remove('resource', revision.resource.id);
     count--;
     bytes -= revision.bytes;
   }
-  return present === undefined ? 'new' : 'known';
+  return current === undefined ? 'new' : 'known';
 }
 
-/** Marks the current revision. Returns whether only a change or a crash can alter anything now. */
-export function judge(tx: WriteTransaction, pass: StackPass): boolean {
+/**
+ * Marks the current revision. Returns true if it is good, so that the stack needs no polling until a change or a crash.
+ */
+export function judgeRevision(tx: WriteTransaction, pass: StackPass): boolean {
   const view = viewOf(tx, pass);
   const mark = markFor(view);
-  if (view.present !== undefined && mark !== undefined) markRevision(tx, view.present, mark);
-  if ((mark ?? view.present?.state) !== 'good' || view.latest.stackStatus.services.some(isOpen)) return false;
+  if (view.current !== undefined && mark !== undefined) markRevision(tx, view.current, mark);
+  if ((mark ?? view.current?.state) !== 'good' || view.latest.stackStatus.services.some(hasUnhandledFailure))
+    return false;
   // A good stack no longer needs to go back.
   storeLatest(
     tx,
     pass.deps.random,
-    handled(view.latest, () => true),
+    withFailuresHandled(view.latest, () => true),
   );
   return true;
 }
@@ -91,16 +102,19 @@ export function judge(tx: WriteTransaction, pass: StackPass): boolean {
  * Deals with the failed update of a service. Returns the revision that its deployment went back to, if it did.
  * @throws CannotGoBack
  */
-export function takeBack(tx: WriteTransaction, pass: StackPass, name: string): number | undefined {
+export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name: string): number | undefined {
   const { stack, deps, nowMs } = pass;
   const view = viewOf(tx, pass);
-  const failed = view.latest.stackStatus.services.find((one) => one.name === name && isOpen(one));
+  const failed = view.latest.stackStatus.services.find((one) => one.name === name && hasUnhandledFailure(one));
   // A user may have begun to correct it since the stack was found quiet.
   if (failed === undefined || view.isUpdated) return undefined;
   const remedy = remedyFor(view, failed);
   if (remedy.kind === 'wait') return undefined;
-  if (remedy.kind === 'refuse') throw new CannotGoBack(remedy.why);
-  const latest = handled(view.latest, (one) => isOpen(one) && one.changedIn === failed.changedIn);
+  if (remedy.kind === 'refuse') throw new RollbackRefused(remedy.why);
+  const latest = withFailuresHandled(
+    view.latest,
+    (one) => hasUnhandledFailure(one) && one.changedIn === failed.changedIn,
+  );
   if (remedy.kind !== 'go-back') {
     storeLatest(tx, deps.random, latest);
     return undefined;
@@ -112,19 +126,19 @@ export function takeBack(tx: WriteTransaction, pass: StackPass, name: string): n
   const opened = nextDeployment(latest, Deployment_Origin.AUTOMATIC_ROLLBACK, nowMs);
   const why = [whyFailed(view, name), ...switches].join('; ');
   storeLatest(tx, deps.random, {
-    ...followed(tx, opened, { services, nowMs, isWhole: true }),
-    ...wayBackTarget(revisionsOf(tx, stack), services),
+    ...withServiceUpdates(tx, opened, { services, nowMs, isSingleRequest: true }),
+    ...undoTarget(revisionsOf(tx, stack), services),
     wentBack: create(WentBackSchema, { revision: target.number, why, atMs: nowMs, isData: isOnlyData(tx, plan) }),
   });
   return target.number;
 }
 
-/** Notes why the failed update of a service cannot be taken back. It is not tried again. */
-export function giveUp(tx: WriteTransaction, { stack, deps }: StackPass, name: string, why: string): void {
+/** Records why the failed update of a service cannot be rolled back. It is not tried again. */
+export function recordRefusal(tx: WriteTransaction, { stack, deps }: StackPass, name: string, why: string): void {
   storeLatest(
     tx,
     deps.random,
-    handled(latestOf(tx, stack), (one) => isOpen(one) && one.name === name, why),
+    withFailuresHandled(latestOf(tx, stack), (one) => hasUnhandledFailure(one) && one.name === name, why),
   );
 }
 

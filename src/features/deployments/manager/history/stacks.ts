@@ -6,7 +6,7 @@ import {
   TaskState,
   taskState,
 } from '../../../../api/index.js';
-import { errorText, type Component, type Isolation, type Pace } from '../../../../base/index.js';
+import { errorText, MINUTE_MS, SECOND_MS, type Component, type Isolation, type Pace } from '../../../../base/index.js';
 import {
   by,
   isTooLarge,
@@ -35,18 +35,25 @@ import type { Acts, AutomationDeps } from '../../../automation/manager/index.js'
 import { isHeld } from '../../../automation/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { OLD_RECORD_KIND, oldRecordOf } from './old-record.js';
-import { CannotGoBack } from './stack-rollback.js';
-import { giveUp, judge, note, remember, takeBack, type StackPass } from './stack-steps.js';
+import { RollbackRefused } from './stack-rollback.js';
+import {
+  recordRefusal,
+  judgeRevision,
+  recordUpdates,
+  updateRevisions,
+  rollBackFailedUpdate,
+  type StackPass,
+} from './stack-steps.js';
 
 /** How often to look at the tasks of a stack that is not good. Less often in a large swarm, where looks cost more. */
-const POLL_MS = 5_000;
+const POLL_MS = 5 * SECOND_MS;
 const POLL_MS_PER_TASK = 0.5;
-const POLL_MS_MAX = 60_000;
+const POLL_MS_MAX = MINUTE_MS;
 
 /** Failed tasks are looked at together, as thousands may fail at a time. */
-const CRASH_POLL_MS = 1_000;
+const CRASH_POLL_MS = SECOND_MS;
 
-/** Records revisions of stacks, determines which ones are good, and takes failed deployments back. */
+/** Records revisions of stacks, determines which ones are good, and rolls failed deployments back. */
 export class StackRevisions implements Component {
   constructor(
     private readonly deps: AutomationDeps & RollbackDeps,
@@ -54,11 +61,11 @@ export class StackRevisions implements Component {
   ) {}
 
   run(signal: AbortSignal): Promise<void> {
-    return runReconciler((tx) => new StackWork(this.deps, this.acts, tx), this.deps, signal);
+    return runReconciler((tx) => new StackReconciler(this.deps, this.acts, tx), this.deps, signal);
   }
 }
 
-class StackWork implements Reconciler {
+class StackReconciler implements Reconciler {
   readonly tables: readonly TableName[] = ['service', 'task', 'secret', 'config', 'cluster', 'resource'];
   /** When to look at each stack that has or wants revisions. Infinity: when something happens to it. */
   readonly #dueMs = new Map<string, number>();
@@ -71,13 +78,14 @@ class StackWork implements Reconciler {
   ) {
     this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.deployment);
     for (const { spec } of tx.find('service', by.all()))
-      this.#reconcileOne(stackOf(spec), 0, hasOwnLabels(spec?.annotations));
+      this.#schedule(stackOf(spec), 0, hasOwnLabels(spec?.annotations));
     for (const kind of [REVISION_KIND, OLD_RECORD_KIND, DEPLOYMENT_KIND]) {
-      for (const resource of tx.find('resource', by.resourceKind(kind))) this.#reconcileOne(stackOf(resource), 0, true);
+      for (const resource of tx.find('resource', by.resourceKind(kind))) this.#schedule(stackOf(resource), 0, true);
     }
   }
 
-  #reconcileOne(stack: string | undefined, atMs: number, mayBeNew = false): void {
+  /** Schedules a look at a stack. Unless `mayBeNew` is set, it ignores stacks that it does not know. */
+  #schedule(stack: string | undefined, atMs: number, mayBeNew = false): void {
     if (stack === undefined || !(mayBeNew || this.#dueMs.has(stack))) return;
     this.#dueMs.set(stack, Math.min(atMs, this.#dueMs.get(stack) ?? Infinity));
   }
@@ -97,14 +105,14 @@ class StackWork implements Reconciler {
     const monotonicMs = this.deps.clock.monotonicMs();
     this.#quiet.observe(event, monotonicMs);
     if (event.table === 'cluster') {
-      for (const stack of this.#dueMs.keys()) this.#reconcileOne(stack, 0);
+      for (const stack of this.#dueMs.keys()) this.#schedule(stack, 0);
     } else if (event.table === 'resource') {
-      this.#reconcileOne(stackOf(event.object), 0, true);
+      this.#schedule(stackOf(event.object), 0, true);
     } else if (event.table === 'task') {
-      this.#reconcileOne(stackOf({ annotations: event.object.serviceAnnotations }), monotonicMs + CRASH_POLL_MS);
+      this.#schedule(stackOf({ annotations: event.object.serviceAnnotations }), monotonicMs + CRASH_POLL_MS);
     } else if (event.table === 'service') {
-      this.#reconcileOne(stackOf(event.object.spec), 0, hasOwnLabels(event.object.spec?.annotations));
-      if (event.kind === 'update') this.#reconcileOne(stackOf(event.oldObject.spec), 0);
+      this.#schedule(stackOf(event.object.spec), 0, hasOwnLabels(event.object.spec?.annotations));
+      if (event.kind === 'update') this.#schedule(stackOf(event.oldObject.spec), 0);
     }
   }
 
@@ -112,7 +120,7 @@ class StackWork implements Reconciler {
     for (const [stack, dueMs] of this.#dueMs) {
       if (dueMs > this.deps.clock.monotonicMs()) continue;
       await isolation.run(stack, async () => {
-        const nextMs = await this.#follow(stack);
+        const nextMs = await this.#reconcile(stack);
         if (nextMs === undefined) this.#dueMs.delete(stack);
         else this.#dueMs.set(stack, nextMs);
       });
@@ -123,7 +131,7 @@ class StackWork implements Reconciler {
   }
 
   /** Does what is due for a stack. Returns when to look again; undefined if nothing is kept about it. */
-  async #follow(stack: string): Promise<number | undefined> {
+  async #reconcile(stack: string): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     const services = store.view((tx) => servicesOfStack(tx, stack));
     const deployments = store.view((tx) => deploymentsOf(tx, stack));
@@ -131,32 +139,32 @@ class StackWork implements Reconciler {
     const isDeployed = services.length > 0 && deployments.some(({ origin }) => origin === Deployment_Origin.DEPLOY);
     const settings = stackSettings(services) ?? (isDeployed ? DEPLOYED_SETTINGS : undefined);
     const pass = settings && { stack, settings, nowMs: clock.nowMs(), deps: this.deps };
-    const noted = pass && (await store.update((tx) => note(tx, pass)));
+    const noted = pass && (await store.update((tx) => recordUpdates(tx, pass)));
     const tasks = store.view((tx) => tx.count('task'));
-    const soonMs = clock.monotonicMs() + Math.min(POLL_MS_MAX, Math.max(POLL_MS, tasks * POLL_MS_PER_TASK));
-    if (store.view((tx) => isHeld(tx.find('cluster', by.all())[0]))) return soonMs;
+    const nextPollMs = clock.monotonicMs() + Math.min(POLL_MS_MAX, Math.max(POLL_MS, tasks * POLL_MS_PER_TASK));
+    if (store.view((tx) => isHeld(tx.find('cluster', by.all())[0]))) return nextPollMs;
     const newest = store.view((tx) => deploymentsOf(tx, stack).at(-1));
-    const whole = pass !== undefined && newest !== undefined && cameWhole(newest) ? newest : undefined;
-    // Its verdict comes first, and names the cause.
-    if (whole?.origin === Deployment_Origin.DEPLOY && !isFinished(whole)) return soonMs;
-    const quietAtMs = whole === undefined ? this.#quiet.untilStackMs(stack) : 0;
-    if (quietAtMs > clock.monotonicMs()) return Math.min(quietAtMs, soonMs);
+    const wholeDeployment = pass !== undefined && newest !== undefined && cameWhole(newest) ? newest : undefined;
+    // Wait for the deployment's verdict, which names the cause of a failure.
+    if (wholeDeployment?.origin === Deployment_Origin.DEPLOY && !isFinished(wholeDeployment)) return nextPollMs;
+    const quietAtMs = wholeDeployment === undefined ? this.#quiet.untilStackMs(stack) : 0;
+    if (quietAtMs > clock.monotonicMs()) return Math.min(quietAtMs, nextPollMs);
     if (pass === undefined || noted === undefined) return this.#forget(stack, services.length === 0);
     // The event of this update is still on its way, and will end the quiet time.
-    if (noted.isUpdated) return soonMs;
+    if (noted.isUpdated) return nextPollMs;
     let wentBack = false;
-    for (const name of noted.failed) if (await this.#goBack(pass, name)) wentBack = true;
-    if (wentBack) return soonMs;
-    const recorded = await store.update((tx) => remember(tx, pass));
+    for (const name of noted.failed) if (await this.#rollBackTo(pass, name)) wentBack = true;
+    if (wentBack) return nextPollMs;
+    const recorded = await store.update((tx) => updateRevisions(tx, pass));
     if (recorded === 'too large') {
       log.warn({ stack }, 'a stack has no revisions: even one is too large');
-      return noted.failed.length === 0 ? Infinity : soonMs;
+      return noted.failed.length === 0 ? Infinity : nextPollMs;
     }
     if (recorded === 'new') this.acts.done('stack-revision', { stack });
-    return (await store.update((tx) => judge(tx, pass))) ? Infinity : soonMs;
+    return (await store.update((tx) => judgeRevision(tx, pass))) ? Infinity : nextPollMs;
   }
 
-  /** A stack that only lost its labels keeps its revisions. */
+  /** Removes the history of a stack that no longer wants one. Its revisions stay as long as it has services. */
   async #forget(stack: string, isGone: boolean): Promise<number | undefined> {
     const { store } = this.deps;
     const [record, revisions] = store.view((tx) => [oldRecordOf(tx, stack), revisionsOf(tx, stack)] as const);
@@ -171,16 +179,16 @@ class StackWork implements Reconciler {
     return isGone || revisions.length === 0 ? undefined : Infinity;
   }
 
-  async #goBack(pass: StackPass, name: string): Promise<boolean> {
+  async #rollBackTo(pass: StackPass, name: string): Promise<boolean> {
     const { store, log } = this.deps;
     try {
-      const revision = await store.update((tx) => takeBack(tx, pass, name));
+      const revision = await store.update((tx) => rollBackFailedUpdate(tx, pass, name));
       if (revision !== undefined) this.acts.done('stack-rollback', { stack: pass.stack, revision });
       return revision !== undefined;
     } catch (error) {
-      if (!(error instanceof CannotGoBack) && !isTooLarge(error)) throw error;
+      if (!(error instanceof RollbackRefused) && !isTooLarge(error)) throw error;
       const reason = errorText(error);
-      await store.update((tx) => giveUp(tx, pass, name, reason));
+      await store.update((tx) => recordRefusal(tx, pass, name, reason));
       log.warn({ stack: pass.stack, reason }, 'a failed stack cannot roll back automatically');
       return false;
     }

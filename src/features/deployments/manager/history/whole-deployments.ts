@@ -11,10 +11,10 @@ import {
 } from '../../../stacks/model/index.js';
 import { judgeIn } from '../judge.js';
 import { latestOf, storeLatest } from './deployment-records.js';
-import { followed, nextDeployment } from './stack-deployments.js';
+import { withServiceUpdates, nextDeployment } from './stack-deployments.js';
 import { markFor } from './stack-plan.js';
-import { wayBackTarget } from './stack-rollback.js';
-import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
+import { undoTarget } from './stack-rollback.js';
+import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import { viewOf } from './stack-steps.js';
 
 interface Moment {
@@ -23,8 +23,8 @@ interface Moment {
 }
 
 /**
- * Begins a deployment that comes whole, before its first change. Deployments that still run are overtaken. The caller
- * stores the result.
+ * Begins a deployment that comes as one request, before its first change. Deployments that still run are overtaken. The
+ * caller stores the result.
  */
 export function startWriting(
   tx: WriteTransaction,
@@ -32,7 +32,7 @@ export function startWriting(
   { random, nowMs }: Moment,
 ): Deployment {
   const { stack } = begun;
-  rememberPresent(tx, stack, { random, nowMs });
+  recordCurrentRevision(tx, stack, { random, nowMs });
   const next = nextDeployment(latestOf(tx, stack), begun.origin, nowMs);
   const deployment = { ...next, ...begun, state: Deployment_State.WRITING, stackStatus: undefined };
   const what = begun.origin === Deployment_Origin.ROLLBACK ? 'a rollback' : 'another deployment';
@@ -43,25 +43,25 @@ export function startWriting(
   return deployment;
 }
 
-/** Makes a revision of what the stack is now, so that there is a way back. */
-export function rememberPresent(tx: WriteTransaction, stack: string, { random, nowMs }: Moment): void {
+/** Makes a revision of the current services, so that the coming deployment can be rolled back. */
+export function recordCurrentRevision(tx: WriteTransaction, stack: string, { random, nowMs }: Moment): void {
   const view = viewOf(tx, { stack, nowMs });
   const { services, latest } = view;
   if (services.length === 0 || latest.state === Deployment_State.WRITING) return;
-  const present = view.present ?? recordRevision(tx, random, { stack, services });
-  const fits = present.bytes <= REVISIONS_BYTES_MAX;
-  const mark = markFor({ ...view, present });
+  const current = view.current ?? recordRevision(tx, random, { stack, services });
+  const fits = current.bytes <= REVISIONS_BYTES_MAX;
+  const mark = markFor({ ...view, current });
   // The tasks of a deployment without a verdict may be about to crash.
   const isEarly =
     mark === 'ran' &&
     deploymentsOf(tx, stack).some((one) => one.origin === Deployment_Origin.DEPLOY && !isFinished(one));
-  if (mark !== undefined && !isEarly && fits) markRevision(tx, present, mark);
+  if (mark !== undefined && !isEarly && fits) markRevision(tx, current, mark);
   // Changes of a stack that had no history are noted only now, and may have ended long ago.
   const judged = view.isUpdated ? judgeIn(tx, latest, nowMs) : latest;
   storeLatest(tx, random, {
     ...judged,
     stackStatus: latest.stackStatus,
-    revision: latest.revision || (fits ? present.number : 0),
+    revision: latest.revision || (fits ? current.number : 0),
   });
 }
 
@@ -71,15 +71,15 @@ export function finishWriting(tx: WriteTransaction, written: Deployment, { rando
   const services = servicesOfStack(tx, stack);
   const stackStatus = { ...latestOf(tx, stack).stackStatus, changedMs: 0 };
   const newest = revisionsOf(tx, stack).at(-1);
-  const isKnown = newest !== undefined && isPresent(newest, services);
+  const isKnown = newest !== undefined && matchesServices(newest, services);
   const revision = isKnown ? newest : recordRevision(tx, random, { stack, services });
   const deployment = {
-    ...followed(tx, { ...written, stackStatus }, { services, nowMs, isWhole: true }),
+    ...withServiceUpdates(tx, { ...written, stackStatus }, { services, nowMs, isSingleRequest: true }),
     state: Deployment_State.RUNNING,
     services: written.services.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
     revision: revision.bytes > REVISIONS_BYTES_MAX ? 0 : revision.number,
     // If it has changed nothing in a stack that ran, there is nothing to undo.
-    ...(!revision.hasRun && wayBackTarget(revisionsOf(tx, stack), services)),
+    ...(!revision.hasRun && undoTarget(revisionsOf(tx, stack), services)),
   };
   storeLatest(tx, random, deployment);
   return deployment;

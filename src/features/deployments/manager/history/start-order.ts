@@ -5,7 +5,7 @@ import { withDataOf } from '../../../secret-versions/manager/index.js';
 import { afterNames, isCleared } from '../../../start-order/model/index.js';
 import { madeByItself, type AutomaticCause } from '../../../automation/model/index.js';
 
-/** Ends the reason if the service has to wait anyway. A leader of 0.9.0 goes by these words. */
+/** Ends the reason if the service is not exempt from its start order. A leader of 0.9.0 looks for these words. */
 const NOT_EXEMPT = '; the start order applies';
 
 interface Rollback {
@@ -13,11 +13,15 @@ interface Rollback {
   readonly target: { readonly hasRun: boolean };
 }
 
+/** Whether the service still waits for the services that it starts after. */
 export function isWaiting(tx: ReadTransaction, service: Service): boolean {
   return !isCleared(service, () => tx.find('task', by.service(service.id)));
 }
 
-/** A rollback exempts a service from its start order. That must not start code that has never run. */
+/**
+ * The cause to note on a service that is rolled back. It exempts the service from its start order, unless that would
+ * start code that has never run.
+ */
 export function causeFor(
   tx: ReadTransaction,
   now: Service,
@@ -30,7 +34,7 @@ export function causeFor(
   return { kind: 'rollback', isExempt, reason: isExempt ? reason : reason + NOT_EXEMPT };
 }
 
-/** The same for a service that the rollback creates. */
+/** Notes the cause on a service that the rollback creates, if that exempts it from its start order. */
 export function withCause(service: Service, { reason, target }: Rollback): Service {
   const isExempt = afterNames(service.spec).length > 0 && target.hasRun;
   return isExempt ? madeByItself(service, { kind: 'rollback', isExempt, reason }) : service;
