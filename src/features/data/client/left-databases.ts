@@ -3,7 +3,7 @@ import { errorText, isSwarmError } from '../../../base/index.js';
 import { withRetries, type Connection } from '../../connection.js';
 import { recordedVolumes } from './node-volumes.js';
 
-/** Whose databases are meant. */
+/** The stack or the service whose databases are meant. */
 export type Subject = Pick<LeftDatabase, 'stack'> | Pick<LeftDatabase, 'service'>;
 
 /** A line for each database that the stack or service has left in a volume. Warnings come last. */
@@ -15,7 +15,9 @@ export function leftDatabaseNotes(volumes: readonly DataVolume[], subject: Subje
     .map(({ text, isMeant }) => `${isMeant ? 'note' : 'warning'}: ${text}`);
 }
 
-/** A change that was made does not fail because this check does. */
+/**
+ * Asks the leader for {@link leftDatabaseNotes}. An error becomes a note, because the change before it has succeeded.
+ */
 export async function readLeftDatabaseNotes(connection: Connection, subject: Subject): Promise<readonly string[]> {
   try {
     return leftDatabaseNotes(await withRetries(connection, () => recordedVolumes(connection)), subject);

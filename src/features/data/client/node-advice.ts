@@ -3,6 +3,7 @@ import { argv, commandLine, listOf } from '../../../base/index.js';
 import { DATA_LABEL, nodeTrouble } from '../model/index.js';
 import type { NodeVolumes } from './node-volumes.js';
 
+/** What a drain means for the node's volumes, and the commands that let their tasks run again. */
 export function drainAdvice(volumes: NodeVolumes) {
   const { node, recorded } = volumes;
   const name = shownNodeName(node);
@@ -18,16 +19,18 @@ export function drainAdvice(volumes: NodeVolumes) {
   return { lines: [...unrecordedLines(volumes), ...lines], remedies: recorded.length > 0 ? remedies : [] };
 }
 
-/** The user may try `--force` next. */
+/** The warning after a refused removal of a node, because the user may try `--force` next. */
 export function refusedRemovalAdvice({ node, recorded }: NodeVolumes): readonly string[] {
   if (recorded.length === 0) return [];
-  const [name, volumes] = [shownNodeName(node), listOf(recorded.map(withServices), Infinity)];
+  const name = shownNodeName(node);
+  const volumes = listOf(recorded.map(withServices), Infinity);
   const first = nodeTrouble(node) === 'down' ? 'bring it back, and run' : 'run';
   return [
     `warning: a removal of ${name} would take the files of ${volumes} out of the swarm: first ${first} ${moveCommand(recorded)}`,
   ];
 }
 
+/** What the removal of a node has meant for its volumes, and how to get the files back. */
 export function removalAdvice(volumes: NodeVolumes): readonly string[] {
   const { node, recorded } = volumes;
   const name = shownNodeName(node);

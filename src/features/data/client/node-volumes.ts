@@ -7,11 +7,11 @@ import { localVolumesOf, sourcesWith } from '../model/index.js';
 export interface NodeVolumes {
   readonly node: Node;
   readonly recorded: readonly DataVolume[];
-  /** Those of replicas that do not stay with their volumes. */
+  /** The volumes without a record. Their replicas start elsewhere, without the files. */
   readonly unrecorded: readonly string[];
 }
 
-/** Call it before the change, which takes the tasks off the node. */
+/** The local volumes on a node. Call it before a drain or removal, which takes the tasks off the node. */
 export async function volumesOn(connection: Connection, node: Node): Promise<NodeVolumes> {
   const [all, { tasks }] = await Promise.all([
     recordedVolumes(connection),
@@ -28,7 +28,7 @@ export async function volumesOn(connection: Connection, node: Node): Promise<Nod
   };
 }
 
-/** A stock leader has no records, and not every role may read them. */
+/** The volumes that have records. Empty under a stock leader, and for a role that may not read them. */
 export async function recordedVolumes({ data, call }: Connection): Promise<readonly DataVolume[]> {
   try {
     return (await data.listData({}, call)).volumes;

@@ -3,7 +3,10 @@ import { Code, isSwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { DATA_LABEL } from '../model/index.js';
 
-/** Earlier releases refuse the label for local data if all volumes of a service have options. A plan asks, and changes nothing. */
+/**
+ * Whether the leader accepts `com.swarmkit.data` on a service whose volumes all have driver options, as earlier
+ * releases do not. It finds out by planning such a service, which changes nothing.
+ */
 export async function leaderTiesVolumesWithOptions({
   explain,
   call,

@@ -11,7 +11,7 @@ import {
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import type { Connection, Report } from '../../connection.js';
 
-/** After a move that has not told how it ended. */
+/** What to tell the user if a move was interrupted, and its outcome is unknown. */
 export const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
 
 const OLDER_LEADER = 'warning: the leader runs an earlier swarmd, so the tasks are stopped for the whole copy';
@@ -34,7 +34,7 @@ export async function listVolumes({ data, call }: Connection, measures: boolean)
   return (await data.listData(measures ? { ageMsMax: 0 } : {}, call).catch(explain)).volumes;
 }
 
-/** The same with sizes, and with the old copies on all nodes. An older leader leaves those unset. */
+/** Lists the volumes with their sizes, and the old copies on all nodes. An older leader leaves the copies unset. */
 export function listVolumesAndCopies({ data, call }: Connection): Promise<ListDataResponse> {
   return data.listData({ ageMsMax: 0, withOldCopies: true }, call).catch(explain);
 }
@@ -81,7 +81,7 @@ export async function outageMsOf(
   return delaysMs.length === 0 ? undefined : Math.max(0, ...delaysMs);
 }
 
-/** Says which node has volumes. Returns the consequences, which a dry run only foresees. */
+/** Declares which node has the volumes. Returns the consequences as sentences; a dry run only predicts them. */
 export async function assignVolumes(
   { data, stream }: Connection,
   request: Fields<AssignDataRequest>,

@@ -1,7 +1,7 @@
 import { create, DataRecordSchema, type AssignDataRequest, type VolumeSight } from '../../../api/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
 import { byLastUse, dataRecord, homeName, tasksOfVolume } from '../model/index.js';
-import { judged } from './checks.js';
+import { withCheckResult } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { assigned, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
@@ -27,14 +27,16 @@ export async function assign(request: AssignDataRequest, deps: DataDeps, signal:
     const records = batch.update((tx) => {
       checkAssignment(tx, request);
       return volumes.map((volume) => {
-        const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
-        const record = assigned(dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }), nodeId, used);
+        const usedNodeIds = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
+        const record = assigned(dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }), nodeId, usedNodeIds);
         const restoredFrom = request.restoredFrom || record.restoredFrom;
-        const [accepted, sight] = [{ ...record, isNew: true, restoredFrom }, sights.get(volume)];
-        return sight === undefined ? accepted : judged(accepted, sight);
+        const accepted = { ...record, isNew: true, restoredFrom };
+        const sight = sights.get(volume);
+        return sight === undefined ? accepted : withCheckResult(accepted, sight);
       });
     });
-    // First, so that the successors get the new pin. No scheduler decides in between.
+    // The tasks are replaced before the records are written, so that their successors get the new pin. No scheduler
+    // decides in between.
     evict(batch, volumes, nodeId, deps);
     writeRecords(batch, records, deps);
   });
@@ -42,7 +44,10 @@ export async function assign(request: AssignDataRequest, deps: DataDeps, signal:
   return consequences;
 }
 
-/** Also has the node remove a half copy. It may have one that no record knows of, if it has joined again. */
+/**
+ * Says in a sentence which files the tasks will get on the target. It also has that node remove a half copy, of which
+ * no record may know if the node has joined again.
+ */
 async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise<string> {
   const { volume, nodeId, nodeName } = target;
   const record = store.view((tx) => dataRecord(tx, volume));
@@ -53,18 +58,15 @@ async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise
       throw error;
     },
   );
-  const home =
-    record &&
-    homeName(
-      record,
-      store.view((tx) => tx.get('node', record.nodeId)),
-    );
-  const left = home === undefined || home === nodeName ? '' : ` Nothing is copied from ${home}.`;
-  if (!canInspect) return `Tasks will use the volume ${volume} of ${nodeName}, or an EMPTY one if it has none.${left}`;
+  const homeNode = record && store.view((tx) => tx.get('node', record.nodeId));
+  const home = record && homeName(record, homeNode);
+  const nothingCopied = home === undefined || home === nodeName ? '' : ` Nothing is copied from ${home}.`;
+  if (!canInspect)
+    return `Tasks will use the volume ${volume} of ${nodeName}, or an EMPTY one if it has none.${nothingCopied}`;
   const state = await target.settle(record);
   store.view((tx) => checkNoStrayTask(tx, target, state));
-  if (!state.exists) return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${left}`;
-  const isGivenUp = Boolean((await target.stampIfAble())?.stamp?.movedTo);
-  const which = isGivenUp || record?.earlierNodeIds.includes(nodeId) === true ? 'OLDER copy of' : 'volume';
-  return `Tasks will use the ${which} ${volume} that ${nodeName} has.${left}`;
+  if (!state.exists) return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${nothingCopied}`;
+  const isOutdated = Boolean((await target.stampIfAble())?.stamp?.movedTo);
+  const which = isOutdated || record?.earlierNodeIds.includes(nodeId) === true ? 'OLDER copy of' : 'volume';
+  return `Tasks will use the ${which} ${volume} that ${nodeName} has.${nothingCopied}`;
 }

@@ -24,7 +24,7 @@ import { RemoteVolume } from './remote-volume.js';
 import { claimDatabase } from './server-claims.js';
 import { troubleText } from './troubles.js';
 
-/** Nodes choose both, and users paste the second into their shell. */
+/** Limits on what a node reports in a stamp: its id is stored, and users paste its host name into their shell. */
 const STAMP_ID_LENGTH_MAX = 64;
 const HOSTNAME = /^\w[\w.-]{0,252}$/;
 
@@ -63,23 +63,28 @@ export function volumeChecksService(deps: DataDeps): BoundService {
   });
 }
 
-/** The record after its node has seen this. Until a record has a stamp, it adopts the volume that is there. */
-export function judged(record: DataRecord, { exists, stamp }: VolumeSight): DataRecord {
+/**
+ * The record with the result of a check: whether the node's volume is the recorded one, or is missing, outdated or
+ * recreated. A record that knows no stamp yet adopts the volume that is there.
+ */
+export function withCheckResult(record: DataRecord, { exists, stamp }: VolumeSight): DataRecord {
   if (!exists && record.isNew) return record;
   const { nodeId, moveId } = record;
   const before = checkOf(record);
-  const [known, seen] = [before?.stampId ?? '', stamp?.id.slice(0, STAMP_ID_LENGTH_MAX)];
-  const noted = (trouble: VolumeTrouble, stampId: string, movedTo = ''): DataRecord => ({
+  const recordedStampId = before?.stampId ?? '';
+  const seenStampId = stamp?.id.slice(0, STAMP_ID_LENGTH_MAX);
+  const withCheck = (trouble: VolumeTrouble, stampId: string, movedTo = ''): DataRecord => ({
     ...record,
     isNew: false,
     check: create(VolumeCheckSchema, { nodeId, moveId, stampId, trouble, movedTo }),
   });
-  if (!exists) return noted(VolumeTrouble.MISSING, known);
+  if (!exists) return withCheck(VolumeTrouble.MISSING, recordedStampId);
   if (stamp?.movedTo)
-    return noted(VolumeTrouble.OUTDATED, known, HOSTNAME.test(stamp.movedTo) ? stamp.movedTo : 'NODE');
-  const isOther = known === '' || seen === undefined ? wasRemoved(record) : seen !== known;
-  if (isOther) return noted(VolumeTrouble.MADE_ANEW, known);
-  const adopted = noted(VolumeTrouble.NONE, known || (seen ?? ''));
+    return withCheck(VolumeTrouble.OUTDATED, recordedStampId, HOSTNAME.test(stamp.movedTo) ? stamp.movedTo : 'NODE');
+  const lacksStamp = recordedStampId === '' || seenStampId === undefined;
+  const isRecreated = lacksStamp ? wasRemoved(record) : seenStampId !== recordedStampId;
+  if (isRecreated) return withCheck(VolumeTrouble.MADE_ANEW, recordedStampId);
+  const adopted = withCheck(VolumeTrouble.NONE, recordedStampId || (seenStampId ?? ''));
   return before === undefined ? { ...adopted, untoldNodeIds: record.earlierNodeIds } : adopted;
 }
 
@@ -89,20 +94,29 @@ export async function checkHome(record: DataRecord, deps: DataDeps, signal: Abor
   return (await recordInspection(record, sight, deps)) ?? record;
 }
 
-/** Refuses to copy a volume that is not the recorded one. Elsewhere it would pass for that, and may even replace it. */
+/**
+ * Refuses to move a volume that is not the recorded one. On the target its copy would pass for the recorded one, and
+ * might even replace it.
+ */
 export async function checkSourceOfMove(record: DataRecord, deps: DataDeps, signal: AbortSignal): Promise<void> {
-  const present = await checkHome(record, deps, signal);
-  const text = deps.store.view((tx) => troubleText(tx, present, deps.lastBackups(tx)));
+  const current = await checkHome(record, deps, signal);
+  const text = deps.store.view((tx) => troubleText(tx, current, deps.lastBackups(tx)));
   if (text !== undefined) throw refusal(text);
 }
 
-/** Without stamps, only a volume that was once seen to be missing is known to be another one. */
+/**
+ * Whether the last check has found the volume missing or recreated. Without stamps, nothing else shows that it is
+ * another one.
+ */
 export function wasRemoved(record: DataRecord): boolean {
   const trouble = checkOf(record)?.trouble;
   return trouble === VolumeTrouble.MISSING || trouble === VolumeTrouble.MADE_ANEW;
 }
 
-/** Returns the current record, or undefined if the volume has changed its node since `record` was read. */
+/**
+ * Stores what the node has seen. Returns the current record, or undefined if the volume is moving or has moved since
+ * `record` was read.
+ */
 async function recordInspection(
   record: DataRecord,
   sight: VolumeSight,
@@ -110,11 +124,11 @@ async function recordInspection(
 ): Promise<DataRecord | undefined> {
   let next: DataRecord | undefined;
   await deps.store.update((tx) => {
-    const present = dataRecord(tx, record.volume);
-    if (present === undefined || !isSamePlace(present, record)) return;
+    const current = dataRecord(tx, record.volume);
+    if (current === undefined || !isSamePlace(current, record)) return;
     // An inspection from before the volume was made or accepted may arrive after a later one.
-    next = isDeepStrictEqual(present.check, record.check) ? judged(present, sight) : present;
-    if (!isDeepStrictEqual(next, present)) putDataRecord(tx, deps.random, next);
+    next = isDeepStrictEqual(current.check, record.check) ? withCheckResult(current, sight) : current;
+    if (!isDeepStrictEqual(next, current)) putDataRecord(tx, deps.random, next);
   });
   return next;
 }
@@ -123,15 +137,19 @@ function isSamePlace(a: DataRecord, b: DataRecord): boolean {
   return a.nodeId === b.nodeId && a.moveId === b.moveId && !isMoving(a);
 }
 
+/** Why the task may not start on what its node has seen; undefined if it may. */
 async function obstacleIn(task: Task, record: DataRecord, sight: VolumeSight, deps: DataDeps) {
-  // Its agent has restarted while it waited for the container's health.
+  // The task runs already: its agent has restarted while it waited for the container's health.
   if (sight.runningTasks.some((name) => taskIdIn(name) === task.id)) return undefined;
-  const present = await recordInspection(record, sight, deps);
-  if (present === undefined) return `its volume ${record.volume} is being moved`;
-  return deps.store.view((tx) => troubleText(tx, present, deps.lastBackups(tx)) ?? holderText(tx, task, sight));
+  const current = await recordInspection(record, sight, deps);
+  if (current === undefined) return `its volume ${record.volume} is being moved`;
+  return deps.store.view((tx) => troubleText(tx, current, deps.lastBackups(tx)) ?? holderText(tx, task, sight));
 }
 
-/** The scheduler waits for tasks that stop, but knows nothing of those that the leader has given up or forgotten. */
+/**
+ * Says which container on the node has to leave the volume first. The scheduler waits for tasks that stop, but knows
+ * nothing of those that the leader has given up or forgotten.
+ */
 function holderText(tx: ReadTransaction, next: Task, { volume, runningTasks }: VolumeSight): string | undefined {
   for (const name of runningTasks) {
     const holder = tx.get('task', taskIdIn(name));

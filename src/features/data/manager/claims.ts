@@ -1,6 +1,6 @@
 import { LinkedController, refusal, WakeUp, type SwarmError } from '../../../base/index.js';
 
-/** Gives a volume to one command at a time, and keeps the leader's own work on it out of that command's way. */
+/** Locks volumes: one command at a time has a volume, and the leader's background work on it is aborted meanwhile. */
 export class VolumeClaims {
   /** Notified when a claim ends. */
   readonly released = new WakeUp();
@@ -12,6 +12,7 @@ export class VolumeClaims {
     return this.#claimed.has(volume);
   }
 
+  /** Locks the volumes until the result is disposed. Throws if a command has one of them. */
   claim(volumes: readonly string[]): Disposable {
     const taken = volumes.find((volume) => this.has(volume));
     if (taken !== undefined) throw beingClaimed(taken);
@@ -26,17 +27,17 @@ export class VolumeClaims {
   }
 
   /**
-   * Fails if the volume is claimed before the work has ended. A request that waits for its node to connect could
-   * otherwise arrive after those of the command, and undo them.
+   * Runs background work on a volume, and aborts it if a command claims the volume. Otherwise a request that waits for
+   * its node to connect could arrive after those of the command, and undo them.
    */
   async whileFree(volume: string, signal: AbortSignal, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     if (this.has(volume)) throw beingClaimed(volume);
-    using life = new LinkedController(signal);
-    this.#working.set(life, volume);
+    using lifetime = new LinkedController(signal);
+    this.#working.set(lifetime, volume);
     try {
-      await work(life.signal);
+      await work(lifetime.signal);
     } finally {
-      this.#working.delete(life);
+      this.#working.delete(lifetime);
     }
   }
 }

@@ -27,8 +27,8 @@ import { planDrain } from './drain-plan.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move, type MoveResult } from './move.js';
-import { BRIEFLY, OldCopyService, UNTIL_KNOWN } from './old-copies.js';
-import type { Tell } from './remote-volume.js';
+import { QUICK_LISTING, OldCopyService, FULL_LISTING } from './old-copies.js';
+import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
 import { afterForgetting, planMove } from './rules.js';
 import { listStackVolumes, removeStackVolume } from './stack-volumes.js';
@@ -43,7 +43,7 @@ const CONNECT_MS = 15_000;
 
 /** The Data service, and the keeper of its records. */
 export class DataServer implements Component {
-  /** For restores. */
+  /** Replaces the files of volumes, for the restores of backups. */
   readonly replacer: Replacer;
   readonly #deps: DataDeps;
   readonly #claims = new VolumeClaims();
@@ -73,12 +73,12 @@ export class DataServer implements Component {
     }
   }
 
-  /** For the way back to Compose. */
+  /** What the adoption feature needs to hand a stack's volumes back to Compose. */
   get shared(): { readonly deps: DataDeps; readonly claims: VolumeClaims } {
     return { deps: this.#deps, claims: this.#claims };
   }
 
-  /** For agents. */
+  /** The VolumeChecks service, which agents call. */
   checks(): BoundService {
     return volumeChecksService(this.#deps);
   }
@@ -89,16 +89,16 @@ export class DataServer implements Component {
       listData: async (request, { signal }) => {
         const [volumes, oldCopies] = await Promise.all([
           this.#listing.list(request, signal),
-          request.withOldCopies ? this.#oldCopies.list('', BRIEFLY, signal) : undefined,
+          request.withOldCopies ? this.#oldCopies.list('', QUICK_LISTING, signal) : undefined,
         ]);
         return { volumes, oldCopies };
       },
-      listOldCopies: ({ nodeId }, { signal }) => this.#oldCopies.list(nodeId, UNTIL_KNOWN, signal),
+      listOldCopies: ({ nodeId }, { signal }) => this.#oldCopies.list(nodeId, FULL_LISTING, signal),
       pruneData: async (request, { signal }) => {
         await this.#oldCopies.delete(request, signal);
         return {};
       },
-      moveData: (request, { signal }) => this.#follow(request, signal),
+      moveData: (request, { signal }) => this.#streamMove(request, signal),
       assignData: async (request, { signal }) => {
         using _ = this.#claims.claim(request.volumes);
         return { consequences: await assign(request, this.#deps, signal) };
@@ -121,27 +121,30 @@ export class DataServer implements Component {
     });
   }
 
-  /** The move does not wait for a caller who stops reading, because its services are down meanwhile. */
-  async *#follow(request: MoveDataRequest, signal: AbortSignal): AsyncGenerator<MoveDataResponse, void, undefined> {
+  /**
+   * Runs a move and streams its progress. The move does not wait for a caller who stops reading, because its services
+   * are down meanwhile.
+   */
+  async *#streamMove(request: MoveDataRequest, signal: AbortSignal): AsyncGenerator<MoveDataResponse, void, undefined> {
     const { clock, store } = this.#deps;
-    using life = new LinkedController(signal);
+    using lifetime = new LinkedController(signal);
     const wakeUp = new WakeUp();
-    const untold = new Map<string, Pick<MoveDataResponse, 'bytes' | 'totalBytes'>>();
-    const state = { step: '', isOver: false };
-    const moving = this.#move(request, life, (step, bytes = 0n, totalBytes = 0n) => {
-      untold.set(step, { bytes, totalBytes });
-      if (step !== state.step) wakeUp.notify();
-      state.step = step;
+    const unsent = new Map<string, Pick<MoveDataResponse, 'bytes' | 'totalBytes'>>();
+    const progressState = { step: '', isOver: false };
+    const moving = this.#move(request, lifetime, (step, bytes = 0n, totalBytes = 0n) => {
+      unsent.set(step, { bytes, totalBytes });
+      if (step !== progressState.step) wakeUp.notify();
+      progressState.step = step;
     });
-    const over = Promise.allSettled([moving]).then(() => {
-      state.isOver = true;
+    const ended = Promise.allSettled([moving]).then(() => {
+      progressState.isOver = true;
       wakeUp.notify();
     });
     try {
-      while (!state.isOver) {
+      while (!progressState.isOver) {
         await wakeUp.waitUntil(clock, clock.monotonicMs() + PROGRESS_PERIOD_MS, signal);
-        const steps = [...untold];
-        untold.clear();
+        const steps = [...unsent];
+        unsent.clear();
         for (const [step, progress] of steps) {
           yield create(MoveDataResponseSchema, { step, ...progress, canCopyLive: true });
         }
@@ -153,8 +156,8 @@ export class DataServer implements Component {
       const outage = ms !== undefined && { stoppedMs: BigInt(ms), stoppedAt: timestampFromMs(clock.nowMs() - ms) };
       yield create(MoveDataResponseSchema, { volumes, serviceIds, asides: [...asides], ...outage });
     } finally {
-      life.abort(canceled('the move'));
-      await over;
+      lifetime.abort(canceled('the move'));
+      await ended;
     }
   }
 
@@ -168,22 +171,25 @@ export class DataServer implements Component {
 
   async #move(
     request: MoveDataRequest,
-    life: LinkedController,
-    tell: Tell,
+    lifetime: LinkedController,
+    reportProgress: ReportProgress,
   ): Promise<MoveResult & { readonly copied: readonly string[] }> {
-    await this.#deps.beforeMove?.(life.signal);
-    await this.#untilConnected(request.nodeId, life.signal);
+    await this.#deps.beforeMove?.(lifetime.signal);
+    await this.#untilConnected(request.nodeId, lifetime.signal);
     const records = this.#deps.store.view((tx) => planMove(tx, request, this.#deps.obstacleOn));
     const volumes = records.map(({ volume }) => volume);
     const { store, adopted } = this.#deps;
     for (const volume of volumes) store.view((tx) => adopted?.checkMayLeave(tx, volume, request.nodeId));
     using _ = this.#claims.claim(volumes);
-    this.#moves.add(life);
+    this.#moves.add(lifetime);
     try {
       if (records.length === 0) return { copied: [], stoppedAtMs: undefined, asides: [] };
-      return { copied: volumes, ...(await new Move(request, records, { ...this.#deps, tell }, life).run()) };
+      return {
+        copied: volumes,
+        ...(await new Move(request, records, { ...this.#deps, reportProgress }, lifetime).run()),
+      };
     } finally {
-      this.#moves.delete(life);
+      this.#moves.delete(lifetime);
     }
   }
 }

@@ -17,10 +17,11 @@ export interface AdoptedVolumes {
   nodeOf(tx: ReadTransaction, stack: string, volume: NodeVolume): string | undefined;
   /** Refuses to take a volume to another node while a takeover may still start Compose on its files. */
   checkMayLeave(tx: ReadTransaction, volume: string, nodeId: string): void;
-  /** After the volume was deleted. */
+  /** Drops what the takeover has stored about a volume, after the volume was deleted. */
   forget(tx: WriteTransaction, random: Random, stack: string, volume: string): void;
 }
 
+/** What the leader's parts of this feature need from the manager and from other features. */
 export interface DataDeps {
   readonly store: Store;
   readonly clock: Clock;
@@ -31,6 +32,7 @@ export interface DataDeps {
   readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
   readonly lastBackups: (tx: ReadTransaction) => BackupOf;
   readonly adopted?: AdoptedVolumes;
+  /** Makes a scheduler on which a drain's moves can be tried out. */
   readonly trial: (signal: AbortSignal) => Promise<TrialScheduler>;
   /** Frees the disk space that the leader's own work takes. */
   readonly beforeMove?: (signal: AbortSignal) => Promise<void>;

@@ -21,23 +21,23 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords, isMoving, nodeTrouble, servicesOf } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps, TrialScheduler } from './deps.js';
-import { checkCopying, checkFreeSpace, measured, type Way } from './readiness.js';
+import { checkCopying, checkFreeSpace, measured, type CopyPair } from './readiness.js';
 import { nodesWithLeftovers } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { checkEnds, checkReplacement, nodeName, planMove, whatMovesWith, withCompanions } from './rules.js';
+import { checkSourceAndTarget, checkReplacement, nodeName, planMove, whatMovesWith, withCompanions } from './rules.js';
 import {
   isDeclaredAs,
-  isFollower,
+  movesWithoutCopy,
   servicesRestartedWith,
   servicesTiedTo,
   tasksTiedTo,
-  withPresentPlacement,
+  withCurrentPlacement,
 } from './users.js';
 
 /** How long a plan waits for nodes to reconnect, and for the clean-up after an interrupted move. */
 const SETTLING = { periodMs: 250, timeoutMs: 20_000 };
 
-type Source = Pick<Way, 'from' | 'source'>;
+type Source = Pick<CopyPair, 'from' | 'source'>;
 
 /** Chooses a node for each volume of a node, by the checks of a move. It changes nothing. */
 export async function planDrain(
@@ -52,12 +52,13 @@ export async function planDrain(
   await pollUntil(poll, { ...SETTLING, clock, signal });
   const groups: (readonly Source[])[] = [];
   for (const volumes of store.view((tx) => groupsOn(tx, nodeId))) {
-    const ends = volumes.map((volume) => new RemoteVolume(volume, nodeId, deps, signal));
-    groups.push(await Promise.all(ends.map(async (from) => ({ from, source: await examine(from) }))));
+    const remotes = volumes.map((volume) => new RemoteVolume(volume, nodeId, deps, signal));
+    groups.push(await Promise.all(remotes.map(async (from) => ({ from, source: await examine(from) }))));
   }
   const plan = new DrainPlan(request, await deps.trial(signal), deps, signal);
   // Small volumes fit into the gaps that large ones leave.
-  for (const group of groups.sort((a, b) => Number((sizeOf(b) ?? 0n) - (sizeOf(a) ?? 0n)))) await plan.add(group);
+  const largestFirst = groups.sort((a, b) => Number((sizeOf(b) ?? 0n) - (sizeOf(a) ?? 0n)));
+  for (const group of largestFirst) await plan.add(group);
   const movedServiceIds = store.view((tx) => {
     const moved = dataRecords(tx).flatMap(({ volume, earlierNodeIds }) => (earlierNodeIds[0] === nodeId ? volume : []));
     return servicesRestartedWith(tx, moved);
@@ -65,10 +66,10 @@ export async function planDrain(
   return create(PlanDrainResponseSchema, { moves: plan.moves, movedServiceIds });
 }
 
-/** Each move counts the disk space and the reservations of those before it. */
+/** The moves of a drain, as they are chosen. Each counts the disk space and the reservations of those before it. */
 class DrainPlan {
   readonly moves: VolumeMove[] = [];
-  readonly #ways: Way[] = [];
+  readonly #pairs: CopyPair[] = [];
 
   constructor(
     private readonly request: PlanDrainRequest,
@@ -77,6 +78,7 @@ class DrainPlan {
     private readonly signal: AbortSignal,
   ) {}
 
+  /** Chooses a node for volumes that move together, or notes why each node refuses them. */
   async add(sources: readonly Source[]): Promise<void> {
     const { store } = this.deps;
     const volumes = sources.map(({ from }) => from.volume);
@@ -86,7 +88,8 @@ class DrainPlan {
     for (const { nodeId, hostname } of store.view((tx) => this.#candidates(tx, move))) {
       try {
         await this.#reserve(sources, nodeId, hostname);
-        return void this.moves.push({ ...move, nodeId, hostname });
+        this.moves.push({ ...move, nodeId, hostname });
+        return;
       } catch (error) {
         if (this.signal.aborted || !(error instanceof SwarmError)) throw error;
         refusals.add(error.message);
@@ -95,7 +98,7 @@ class DrainPlan {
     this.moves.push({ ...move, refusals: [...refusals] });
   }
 
-  /** The best node comes first. Replicas with volumes of their own are kept apart. */
+  /** The possible targets, the best first. Replicas with volumes of their own are kept apart. */
   #candidates(tx: ReadTransaction, { services }: VolumeMove) {
     const { nodeId: sourceId, targetIds } = this.request;
     const records = dataRecords(tx);
@@ -121,7 +124,10 @@ class DrainPlan {
       );
   }
 
-  /** @throws why the node does not fit. */
+  /**
+   * Reserves the node's disk space and resources for the volumes and their tasks.
+   * @throws why the node does not fit.
+   */
   async #reserve(sources: readonly Source[], nodeId: string, hostname: string): Promise<void> {
     const { store } = this.deps;
     const volumes = sources.map(({ from }) => from.volume);
@@ -131,26 +137,27 @@ class DrainPlan {
       planMove(tx, { volumes, nodeId }, (id, task) => this.trial.obstacleOn(id, task));
       checkNoHostDirectory(tx, volumes);
     });
-    const ways: Way[] = [];
+    const pairs: CopyPair[] = [];
     for (const { from, source } of sources) {
       const to = new RemoteVolume(from.volume, nodeId, this.deps, this.signal);
-      const way = { from, source, to, target: await examine(to) };
-      ways.push(way);
-      checkEnds(from.volume, { name: from.nodeName, state: source }, { name: hostname, state: way.target });
-      checkCopying(way);
+      const pair = { from, source, to, target: await examine(to) };
+      pairs.push(pair);
+      checkSourceAndTarget(from.volume, { name: from.nodeName, state: source }, { name: hostname, state: pair.target });
+      checkCopying(pair);
     }
-    const existing = ways.flatMap(({ to, target }) => (target.exists ? to.volume : []));
+    const existing = pairs.flatMap(({ to, target }) => (target.exists ? to.volume : []));
     checkReplacement({ volumes, replace: false }, existing, hostname);
-    const earlier = this.#ways.filter(({ to }) => to.nodeId === nodeId);
-    for (const last of ways.slice(-1)) checkFreeSpace([...earlier, ...ways], last);
+    const earlier = this.#pairs.filter(({ to }) => to.nodeId === nodeId);
+    const last = pairs.at(-1);
+    if (last !== undefined) checkFreeSpace([...earlier, ...pairs], last);
     store.view((tx) => this.#placeTasks(tx, volumes, nodeId));
-    this.#ways.push(...ways);
+    this.#pairs.push(...pairs);
   }
 
   #placeTasks(tx: ReadTransaction, volumes: readonly string[], nodeId: string): void {
     const running = tasksTiedTo(tx, volumes).filter(isRunnable);
     // A stopped service or a cron job must be able to start there later.
-    const later = servicesTiedTo(tx, volumes)
+    const futureTasks = servicesTiedTo(tx, volumes)
       .filter(({ id }) => !running.some(({ serviceId }) => serviceId === id))
       .map(({ id, spec }) => ({
         ...create(TaskSchema, { id, serviceId: id }),
@@ -159,8 +166,8 @@ class DrainPlan {
       }));
     const status = create(TaskStatusSchema, { state: TaskState.ASSIGNED });
     const plannedId = ({ id }: Task): string => `${id}.planned`;
-    for (const task of [...later, ...running.filter((one) => one.nodeId !== nodeId)]) {
-      const obstacle = this.trial.obstacleOn(nodeId, withPresentPlacement(tx, task));
+    for (const task of [...futureTasks, ...running.filter((one) => one.nodeId !== nodeId)]) {
+      const obstacle = this.trial.obstacleOn(nodeId, withCurrentPlacement(tx, task));
       if (obstacle !== undefined) {
         for (const placed of running) this.trial.remove(plannedId(placed));
         throw refusal(`service ${serviceNameOf(task)} could not run on ${nodeName(tx, nodeId)}: ${obstacle}`);
@@ -170,13 +177,13 @@ class DrainPlan {
   }
 }
 
+/** Whether no node is still connecting, and no move or restore is at work on this node's volumes. */
 function isSettled(tx: ReadTransaction, nodeId: string, claims: VolumeClaims): boolean {
-  return (
-    tx.find('node', by.all()).every((node) => nodeTrouble(node) !== 'not connected') &&
-    dataRecords(tx)
-      .filter((record) => record.nodeId === nodeId)
-      .every((record) => !isMoving(record) && !claims.has(record.volume) && nodesWithLeftovers(record).length === 0)
-  );
+  const isConnecting = tx.find('node', by.all()).some((node) => nodeTrouble(node) === 'not connected');
+  if (isConnecting) return false;
+  return dataRecords(tx)
+    .filter((record) => record.nodeId === nodeId)
+    .every((record) => !isMoving(record) && !claims.has(record.volume) && nodesWithLeftovers(record).length === 0);
 }
 
 /** The node's volumes, in groups that must move together. */
@@ -188,17 +195,22 @@ function groupsOn(tx: ReadTransaction, nodeId: string): readonly (readonly strin
       `node ${nodeName(tx, nodeId)} is down, so its volumes cannot be copied: start it, or restore their backups with swarmctl data restore`,
     );
   }
-  const left = new Set(own.sort((a, b) => Number(isFollower(tx, a)) - Number(isFollower(tx, b)) || compareTexts(a, b)));
+  const ungrouped = new Set(
+    own.sort((a, b) => Number(movesWithoutCopy(tx, a)) - Number(movesWithoutCopy(tx, b)) || compareTexts(a, b)),
+  );
   const groups: string[][] = [];
-  for (const volume of left) {
+  for (const volume of ungrouped) {
     const together = withFormerCompanions(tx, volume, records);
-    groups.push(together.filter((other) => left.has(other)));
-    for (const companion of withCompanions(tx, together)) left.delete(companion);
+    groups.push(together.filter((other) => ungrouped.has(other)));
+    for (const companion of withCompanions(tx, together)) ungrouped.delete(companion);
   }
   return groups;
 }
 
-/** A rollback, or a stack that is deployed again, needs the volumes that a service had on one node. */
+/**
+ * The volumes that move with `first`, and those that a service once mounted together with them. A rollback, or a stack
+ * that is deployed again, needs them on one node.
+ */
 function withFormerCompanions(tx: ReadTransaction, first: string, records: readonly DataRecord[]): readonly string[] {
   const isUnused = ({ volume }: DataRecord): boolean => servicesOf(tx, [volume]).length === 0;
   const group = new Set(whatMovesWith(tx, [first]));
@@ -208,7 +220,7 @@ function withFormerCompanions(tx: ReadTransaction, first: string, records: reado
     const former = records
       .filter((other) => mayHaveSharedTask(record, other) && [record, other].some(isUnused))
       .map((other) => other.volume)
-      .filter((other) => !group.has(other) && !isFollower(tx, other));
+      .filter((other) => !group.has(other) && !movesWithoutCopy(tx, other));
     for (const other of whatMovesWith(tx, former)) group.add(other);
   }
   return [...group];
@@ -218,7 +230,10 @@ function mayHaveSharedTask(a: DataRecord, b: DataRecord): boolean {
   return a.uses.some((one) => b.uses.some(({ service, target }) => service === one.service && target !== one.target));
 }
 
-/** Only the user knows which node has a copy of such a directory. */
+/**
+ * Refuses volumes that are mounted together with a directory of the host. Only the user knows which node has a copy of
+ * it.
+ */
 function checkNoHostDirectory(tx: ReadTransaction, volumes: readonly string[]): void {
   const bound = withCompanions(tx, volumes).find(
     (other) => !volumes.includes(other) && isDeclaredAs(tx, other, 'bound'),
@@ -228,8 +243,8 @@ function checkNoHostDirectory(tx: ReadTransaction, volumes: readonly string[]): 
   throw refusal(`volume ${bound} is a directory of the host: copy it to another node yourself, then run ${command}`);
 }
 
-async function examine(end: RemoteVolume): Promise<VolumeReport> {
-  return measured(end, await end.ask({ case: 'inspect', value: true }));
+async function examine(remote: RemoteVolume): Promise<VolumeReport> {
+  return measured(remote, await remote.ask({ case: 'inspect', value: true }));
 }
 
 function sizeOf(sources: readonly Source[]): bigint | undefined {

@@ -3,58 +3,66 @@ import {
   isOnNode,
   isRunnable,
   nameOf,
+  taskName,
   updatedMs,
   type DataRecord,
   type Finding,
   type Service,
   type Task,
 } from '../../../api/index.js';
-import { argv, remedy } from '../../../base/index.js';
+import { argv, humanSize, listOf, remedy } from '../../../base/index.js';
 import { pinOf } from '../../../specs/data-pin.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   byLastUse,
+  copiesOn,
   DATA_LABEL,
   dataOfTask,
   dataRecord,
   dataRecords,
   homeName,
+  keepsImageVolumes,
   localVolumesOf,
   mountsLocalVolumes,
   mountsVolume,
+  nodeTrouble,
   OVERLAP_REMEDY,
   overlapOf,
+  ownVolumeAdvice,
   pinFor,
+  rejoinedAs,
   volumePatterns,
   volumeUsers,
+  type VolumeUsers,
 } from '../model/index.js';
 import type { BackupOf } from '../model/last-backup.js';
-import { collectedFindings } from './collected-files.js';
 import { leftFinding } from './left-databases.js';
-import { copyFinding } from './owner-findings.js';
 import { plainServerFindings } from './plain-servers.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { serverFindings } from './server-findings.js';
-import { strandedFindings } from './stranded-volumes.js';
 import { troubleFinding } from './troubles.js';
 import { isDeclaredAs } from './users.js';
 
-/** Our leader restores a pin at once. One that is missing for this long has another leader. */
+/**
+ * How long a pin may be missing before that is reported. Our leader restores it at once, so after this time the leader
+ * is a stock or older one.
+ */
 const UNPINNED_MS = 10_000;
 
 /** What is wrong with local volumes. A service that waits for the node of its volume has its usual finding. */
 export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: BackupOf): readonly Finding[] {
   const services = tx.find('service', by.all()).filter(mountsLocalVolumes);
-  const [records, users] = [dataRecords(tx), volumeUsers(tx)];
+  const records = dataRecords(tx);
+  const users = volumeUsers(tx);
   return [
     ...services.flatMap((service) => {
       const tasks = tx.find('task', by.service(service.id));
       const found =
-        elsewhere(tx, service, tasks) ??
-        unpinned(tx, service, nowMs) ??
-        leftBehind(tx, service, tasks) ??
-        overlapping(tx, service);
+        elsewhereFinding(tx, service, tasks) ??
+        unpinnedFinding(tx, service, nowMs) ??
+        leftBehindFinding(tx, service, tasks) ??
+        overlapFinding(tx, service);
       const subject = nameOf(service);
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
     }),
@@ -65,7 +73,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: Backu
         troubleFinding(tx, record, { users, backupOf }, nowMs),
         copyFinding(record, users),
         leftFinding(tx, record, users, nowMs),
-        unsettled(tx, record, nowMs),
+        unsettledFinding(tx, record, nowMs),
       ])
       .filter((finding) => finding !== undefined),
     ...collectedFindings(tx),
@@ -73,9 +81,10 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: Backu
   ];
 }
 
-type OfService = Omit<Finding, 'id' | 'subject'> | undefined;
+type ServiceFinding = Omit<Finding, 'id' | 'subject'> | undefined;
 
-function elsewhere(tx: ReadTransaction, service: Service, tasks: readonly Task[]): OfService {
+/** Finds a task that runs on another node than its volume's record names. */
+function elsewhereFinding(tx: ReadTransaction, service: Service, tasks: readonly Task[]): ServiceFinding {
   for (const task of tasks.filter(isOnNode).filter(isRunnable)) {
     const record = dataOfTask(tx, task).find(({ nodeId }) => nodeId !== task.nodeId);
     if (record === undefined) continue;
@@ -92,7 +101,8 @@ function elsewhere(tx: ReadTransaction, service: Service, tasks: readonly Task[]
   return undefined;
 }
 
-function unpinned(tx: ReadTransaction, service: Service, nowMs: number): OfService {
+/** Finds that the service lacks the pin that its records ask for. */
+function unpinnedFinding(tx: ReadTransaction, service: Service, nowMs: number): ServiceFinding {
   const nodeId = pinFor(tx, service);
   const sinceMs = updatedMs(service);
   if (nodeId === '' || pinOf(service.spec?.task) === nodeId || nowMs - sinceMs < UNPINNED_MS) return undefined;
@@ -106,8 +116,11 @@ function unpinned(tx: ReadTransaction, service: Service, nowMs: number): OfServi
   };
 }
 
-/** Lasts for as long as the history has a task on the earlier node. */
-function leftBehind(tx: ReadTransaction, service: Service, tasks: readonly Task[]): OfService {
+/**
+ * Finds a single replica that has changed its node without its volumes. The finding lasts for as long as the history
+ * has a task on the earlier node.
+ */
+function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonly Task[]): ServiceFinding {
   const mode = service.spec?.mode;
   if (mode?.case !== 'replicated' || mode.value.replicas !== 1n) return undefined;
   const [last, ...others] = byLastUse(tasks);
@@ -119,7 +132,8 @@ function leftBehind(tx: ReadTransaction, service: Service, tasks: readonly Task[
     return mountsVolume(service, volume) && !isDecided && !isDeclaredAs(tx, volume, 'memory');
   });
   if (volumes.length === 0) return undefined;
-  const [from, to] = [nodeName(tx, earlier.nodeId), nodeName(tx, last.nodeId)];
+  const from = nodeName(tx, earlier.nodeId);
+  const to = nodeName(tx, last.nodeId);
   return {
     severity: 'warning',
     code: 'data-left-behind',
@@ -131,7 +145,7 @@ function leftBehind(tx: ReadTransaction, service: Service, tasks: readonly Task[
   };
 }
 
-function overlapping(tx: ReadTransaction, service: Service): OfService {
+function overlapFinding(tx: ReadTransaction, service: Service): ServiceFinding {
   const why = overlapOf(service.spec);
   // The old server of a database is stopped first.
   if (why === undefined || volumePatterns(service).some((volume) => dataRecord(tx, volume)?.database)) return undefined;
@@ -146,7 +160,8 @@ function overlapping(tx: ReadTransaction, service: Service): OfService {
   };
 }
 
-function unsettled(tx: ReadTransaction, record: DataRecord, nowMs: number): Finding | undefined {
+/** Finds a node that has yet to keep or undo the copy of a move. */
+function unsettledFinding(tx: ReadTransaction, record: DataRecord, nowMs: number): Finding | undefined {
   const { volume, settleError, arriving } = record;
   const nodeId = arriving ? record.nodeId : nodesWithLeftovers(record)[0];
   if (nodeId === undefined || (arriving && settleError === '')) return undefined;
@@ -162,4 +177,98 @@ function unsettled(tx: ReadTransaction, record: DataRecord, nowMs: number): Find
     sinceMs: nowMs,
     nodeId,
   };
+}
+
+/**
+ * A note for each single replica that collects files in the container itself. Compose would keep those through a
+ * reboot, and the swarm does not.
+ */
+function collectedFindings(tx: ReadTransaction): readonly Finding[] {
+  const services = tx.find('service', by.all()).filter(({ spec }) => keepsImageVolumes(spec));
+  return services.flatMap((service) => {
+    const task = tx
+      .find('task', by.service(service.id))
+      .find((one) => isOnNode(one) && isRunnable(one) && (one.files?.collectedBytes ?? 0n) > 0n);
+    if (task?.files === undefined) return [];
+    const subject = nameOf(service);
+    return {
+      id: `data-files:${subject}`,
+      severity: 'note',
+      code: 'data-outside-volumes',
+      subject,
+      what: `service ${subject} collects files outside its volumes (${humanSize(task.files.collectedBytes)} when last measured)`,
+      why: 'each task has a new container, so a reboot, a crash or an update discards these files',
+      ...remedy(
+        `if you need them, save them with swarmctl task cp, and mount a volume at their path. To list them, run on ${nodeName(tx, task.nodeId)}:`,
+        argv`docker diff ${taskName(task)}`,
+      ),
+      sinceMs: createdMs(task),
+      serviceId: service.id,
+      event: service.id,
+    };
+  });
+}
+
+/** A second copy of a project that got the volume under a stock or older leader. */
+function copyFinding(record: DataRecord, users: VolumeUsers): Finding | undefined {
+  const [first] = copiesOn(record, users);
+  if (first === undefined) return undefined;
+  const [service, foreign] = first;
+  const { volume, owner, stack, hasDatabase } = foreign;
+  return {
+    id: `data-owner:${volume}`,
+    severity: hasDatabase ? 'critical' : 'warning',
+    code: 'data-two-stacks',
+    subject: volume,
+    what: `stack ${stack} uses volume ${volume}, which belongs to stack ${owner}`,
+    why: `both are copies of one project, so ${stack} works on the data of ${owner}`,
+    ...remedy(`${ownVolumeAdvice(foreign)}; then deploy ${stack}`),
+    sinceMs: createdMs(service),
+    serviceId: service.id,
+  };
+}
+
+/**
+ * A finding for each node that is drained or down and has volumes. It is a warning only if a drain keeps tasks waiting.
+ * Otherwise the node's own finding and those of the waiting services raise the alerts.
+ */
+function strandedFindings(
+  tx: ReadTransaction,
+  records: readonly DataRecord[],
+  users: VolumeUsers,
+  nowMs: number,
+): readonly Finding[] {
+  return [...Map.groupBy(records, ({ nodeId }) => nodeId)].flatMap(([nodeId, own]): Finding | [] => {
+    const node = tx.get('node', nodeId);
+    const trouble = nodeTrouble(node);
+    const first = own[0];
+    if (first === undefined || (trouble !== 'drained' && trouble !== 'down')) return [];
+    if (rejoinedAs(first, node, () => tx.find('node', by.all())) !== undefined) return [];
+    const home = homeName(first, node);
+    const volumes = own.map(({ volume }) => volume);
+    const isNeeded = volumes.some((volume) => users.declaring(volume).length > 0);
+    // This wait cannot end by itself, and the finding of the service comes only after some seconds.
+    const stopsTasks =
+      trouble === 'drained' &&
+      volumes.some((volume) =>
+        users.declaring(volume).some(({ id }) => tx.find('task', by.service(id)).some(isRunnable)),
+      );
+    return {
+      id: `data-node:${nodeId}`,
+      severity: stopsTasks ? 'warning' : 'note',
+      code: 'data-stranded',
+      subject: home,
+      what: `${home} is ${trouble}, and has ${volumes.length === 1 ? 'volume' : 'the volumes'} ${listOf(volumes)}`,
+      why: isNeeded ? 'no task that needs those files can run elsewhere' : 'no service currently uses those files',
+      ...(trouble === 'drained'
+        ? remedy(
+            argv`swarmctl node activate ${home}`,
+            'or before you remove the node:',
+            argv`swarmctl data move ${volumes} --to NODE`,
+          )
+        : remedy(`bring ${home} back`, 'if it is lost, see the last backups:', argv`swarmctl data ls`)),
+      sinceMs: nowMs,
+      nodeId,
+    };
+  });
 }

@@ -40,7 +40,8 @@ const keptIn = (spec: TaskSpec | undefined): string =>
 
 /** @param states of the tasks by id, oldest first. */
 async function begin(states: Record<string, TaskState>, spec = specOf()) {
-  const [clock, random] = [new SimClock(), new SeededRandom(1)];
+  const clock = new SimClock();
+  const random = new SeededRandom(1);
   const store = new MemoryStore({}, { clock });
   await store.update((tx) => {
     tx.create('node', create(NodeSchema, { id: 'w1' }));
@@ -49,7 +50,8 @@ async function begin(states: Record<string, TaskState>, spec = specOf()) {
   for (const [id, state] of Object.entries(states)) {
     await clock.advance(1_000);
     const status = { state, runtimeStatus: { case: 'container' as const, value: { containerId: id } } };
-    const [nodeId, desiredState] = [state === PENDING ? '' : 'w1', state > RUNNING ? SHUTDOWN : RUNNING];
+    const nodeId = state === PENDING ? '' : 'w1';
+    const desiredState = state > RUNNING ? SHUTDOWN : RUNNING;
     const task = create(TaskSchema, { id, serviceId: 'db', slot: 1n, nodeId, desiredState, status });
     await store.update((tx) => tx.create('task', { ...task, spec: spec.task }));
   }
@@ -101,7 +103,8 @@ it.each([
   ['two replicas', specOf(COMPOSE, 2n), ''],
   ['a mount at the path', specOf(COMPOSE, 1n, [{ type: Mount_Type.TMPFS, target: '/data/' }]), ''],
 ])('records nothing for a spec with %s, and drops a kept volume only on purpose', async (_what, spec, afterUpdate) => {
-  const [fresh, running] = [await begin({ a: RUNNING }, spec), await begin({ a: RUNNING })];
+  const fresh = await begin({ a: RUNNING }, spec);
+  const running = await begin({ a: RUNNING });
   for (const { report } of [fresh, running]) await report('a');
   expect(fresh.store.view(dataRecords)).toEqual([]);
   expect(keptIn(running.store.view((tx) => withKeptVolumes(tx, spec, running.service().spec)).task)).toBe(afterUpdate);

@@ -28,13 +28,13 @@ import {
   declaresMountAt,
   keepsImageVolumes,
   keptRecords,
-  mounting,
+  withRecordedMounts,
   putDataRecord,
   withKeptVolumes,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 
-/** The records of one task's volumes must fit into one transaction. */
+/** The most volumes that a task may report, because their records must fit into one transaction. */
 const VOLUMES_MAX = 64;
 
 /** Source: PATH_MAX of Linux. */
@@ -54,26 +54,29 @@ export function noteFiles(
   if (reported === undefined || reported.nodeId !== nodeId)
     throw refusal('the leader has not given the task to this node');
   const volumes = Object.entries(files.imageVolumes);
-  if (
-    volumes.length > VOLUMES_MAX ||
-    !volumes.every(([target, name]) => TARGET.test(target) && isAnonymousName(name))
-  ) {
+  const isWellFormed = volumes.every(([target, name]) => TARGET.test(target) && isAnonymousName(name));
+  if (volumes.length > VOLUMES_MAX || !isWellFormed) {
     throw invalid(`image_volumes: must be at most ${VOLUMES_MAX} absolute paths, each with an anonymous volume`);
   }
-  // The files of the task before it come first.
+  // The volumes of the previous task are recorded first, so that they take precedence over this one's.
   if (isStarting) keepImageVolumes(tx, reported.serviceId, random);
   const kept = isStarting ? keptMountsOf(tx.get('service', reported.serviceId)?.spec?.task) : [];
   const missed = kept.find(({ source, target }) => (files.imageVolumes[target] ?? source) !== source);
   const isUnused = files.isUnused || missed !== undefined;
   tx.update('task', { ...(tx.get('task', taskId) ?? reported), files: { ...files, isUnused } });
   keepImageVolumes(tx, reported.serviceId, random);
-  return missed === undefined
-    ? ''
-    : `it would start without the files in ${missed.target}, which the swarm has only just found: the next task gets them`;
+  if (missed === undefined) return '';
+  return `it would start without the files in ${missed.target}, which the swarm has only just found: the next task gets them`;
 }
 
-/** Keeps the volumes of a service that asks for it only after its node has reported them, or is scaled down to one. */
-export function imageVolumeKeeper(tx: ReadTransaction, { store, random }: DataDeps): Reconciler {
+/**
+ * The reconciler that keeps anonymous volumes which were reported before their service asked to keep them, or before it
+ * was scaled down to one replica.
+ */
+export function imageVolumeKeeper(
+  tx: ReadTransaction,
+  { store, random }: Pick<DataDeps, 'store' | 'random'>,
+): Reconciler {
   let dirty = new Set(tx.find('service', by.all()).flatMap(({ id, spec }) => (keepsImageVolumes(spec) ? id : [])));
   return {
     tables: ['service', 'task'],
@@ -111,32 +114,34 @@ function keepImageVolumes(tx: WriteTransaction, serviceId: string, random: Rando
   mountInSpecs(tx, service);
   for (const task of tasks) {
     // A task that has a node may have its container, so its spec gets only what that container has.
-    const own = [
+    const inContainer = [
       ...Object.values(task.files?.imageVolumes ?? {}),
       ...keptMountsOf(task.spec).map(({ source }) => source),
     ];
-    if (task !== last && (task.nodeId !== '' || !isRunnable(task))) continue;
-    const spec =
-      task.spec &&
-      mounting(
-        task.spec,
-        records.filter(({ volume }) => task !== last || own.includes(volume)),
-      );
+    const isWaitingForNode = task.nodeId === '' && isRunnable(task);
+    if (task !== last && !isWaitingForNode) continue;
+    const toMount = records.filter(({ volume }) => task !== last || inContainer.includes(volume));
+    const spec = task.spec && withRecordedMounts(task.spec, toMount);
     if (spec !== task.spec) tx.update('task', { ...task, spec });
   }
 }
 
-/** Undefined while the service is still being scaled down. */
+/** The task whose anonymous volumes have the newest files. Undefined while the service is still being scaled down. */
 function lastToRun(tasks: readonly Task[]): Task | undefined {
   if (new Set(tasks.filter(isRunnable).map(({ slot }) => slot)).size > 1) return undefined;
-  return byLastUse(tasks).find((task) =>
-    task.files === undefined
-      ? taskState(task) >= TaskState.RUNNING && !!task.status?.runtimeStatus.value?.containerId
-      : !task.files.isUnused,
-  );
+  return byLastUse(tasks).find(hasRunContainer);
 }
 
-/** Only a task that runs on other files takes a path from its volume. That volume keeps its record, and so its files. */
+/** The node's report decides. Without one, the task's status has to tell. */
+function hasRunContainer(task: Task): boolean {
+  if (task.files !== undefined) return !task.files.isUnused;
+  return taskState(task) >= TaskState.RUNNING && Boolean(task.status?.runtimeStatus.value?.containerId);
+}
+
+/**
+ * Records the task's anonymous volumes. If a path has a kept volume already, only a task that runs on other files
+ * replaces it. The replaced volume keeps its record, and so its files.
+ */
 function recordVolumes(tx: WriteTransaction, service: Service, task: Task, random: Random): void {
   const stack = stackOf(service.spec) ?? '';
   for (const [target, volume] of Object.entries(task.files?.imageVolumes ?? {})) {

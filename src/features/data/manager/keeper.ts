@@ -39,7 +39,7 @@ import { RemoteVolume } from './remote-volume.js';
 import { hasLocalVolumes, keepsRecords, repin } from './users.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
 
-/** For a node that cannot clean up, such as while a container mounts the half copy. */
+/** The retries for a node that cannot clean up, such as while a container mounts the half copy. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
 
 /**
@@ -57,7 +57,7 @@ export class DataKeeper implements Component {
       ...this.deps,
       claims: this.claims,
       reconcile: (nodeId, volume, inner) => this.#settle(nodeId, volume, inner),
-      complaint: 'cannot clean up, will retry',
+      failureMessage: 'cannot clean up, will retry',
     });
     return runTogether(signal, [
       (inner) =>
@@ -78,7 +78,10 @@ export class DataKeeper implements Component {
       observe: ({ table, kind, object }) => {
         if (table === 'resource') dirty = new Set(all);
         if (table !== 'service') return;
-        for (const ids of [all, dirty]) ids[kind === 'remove' ? 'delete' : 'add'](object.id);
+        for (const ids of [all, dirty]) {
+          if (kind === 'remove') ids.delete(object.id);
+          else ids.add(object.id);
+        }
       },
       act: async (pace, isolation) => {
         const serviceIds = dirty;
@@ -93,6 +96,7 @@ export class DataKeeper implements Component {
     };
   }
 
+  /** One round: abandons the moves that no command drives, and updates the records and pins of these services. */
   async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace, isolation: Isolation): Promise<void> {
     const { random, log } = this.deps;
     for (const record of batch.update(dataRecords)) {
@@ -128,12 +132,13 @@ export class DataKeeper implements Component {
     }
   }
 
+  /** Has a node keep or undo the copy of a move, and notes the outcome in the record. */
   async #settle(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
     const { store, random } = this.deps;
     const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
     if (record?.unsettledNodeIds.includes(nodeId) !== true) return;
     if (node !== undefined && node.status?.state !== NodeStatus_State.READY) return;
-    // Another change of the record leads to another attempt.
+    // If the record has changed meanwhile, nothing is written. That change leads to another attempt.
     const write = (next: typeof record): Promise<void> =>
       store.update((tx) => {
         if (isDeepStrictEqual(dataRecord(tx, volume), record)) putDataRecord(tx, random, next);
@@ -155,6 +160,7 @@ function concerns(event: ObjectEvent): boolean {
   return event.object.status?.state !== event.oldObject.status?.state;
 }
 
+/** The volumes for which the service asks for a record. */
 function stayingVolumes(tx: ReadTransaction, serviceId: string): ReadonlySet<string> {
   const service = tx.get('service', serviceId);
   if (service === undefined || !keepsRecords(tx, service)) return new Set();

@@ -32,10 +32,13 @@ import {
   withUses,
 } from '../model/index.js';
 
-type Words = Pick<Finding, 'what' | 'why' | keyof Remedy> & { readonly isMeant: boolean };
+/**
+ * The texts about an unused database. `isMeant` says that the user has probably intended it, so that it is only a note.
+ */
+type Description = Pick<Finding, 'what' | 'why' | keyof Remedy> & { readonly isMeant: boolean };
 
-/** A database that no server uses any more, and what has become of its last one. */
-interface Leaving {
+/** A database that no server uses any more, and what has become of the service that last did. */
+interface UnusedDatabase {
   readonly record: DataRecord;
   readonly server: VolumeUse;
   /** That service as it is now; undefined if it was removed. */
@@ -45,17 +48,18 @@ interface Leaving {
   readonly users: VolumeUsers;
 }
 
+/** The finding for a volume whose database no server uses any more. */
 export function leftFinding(
   tx: ReadTransaction,
   record: DataRecord,
   users: VolumeUsers,
   nowMs: number,
 ): Finding | undefined {
-  const leaving = leavingOf(tx, record, users);
-  if (leaving === undefined) return undefined;
-  const { isMeant, ...words } = wordsOf(tx, leaving);
+  const unused = unusedDatabaseIn(tx, record, users);
+  if (unused === undefined) return undefined;
+  const { isMeant, ...description } = describe(tx, unused);
   return {
-    ...words,
+    ...description,
     id: `data-left:${record.volume}`,
     severity: isMeant ? 'note' : 'warning',
     code: 'data-left',
@@ -64,15 +68,16 @@ export function leftFinding(
   };
 }
 
+/** The same as {@link leftFinding}, in the form that listings and plans show. */
 export function leftDatabase(tx: ReadTransaction, record: DataRecord, users: VolumeUsers): LeftDatabase | undefined {
-  const leaving = leavingOf(tx, record, users);
-  if (leaving === undefined) return undefined;
-  const { what, why, action, isMeant } = wordsOf(tx, leaving);
-  const { service, stack } = leaving.server;
+  const unused = unusedDatabaseIn(tx, record, users);
+  if (unused === undefined) return undefined;
+  const { what, why, action, isMeant } = describe(tx, unused);
+  const { service, stack } = unused.server;
   return create(LeftDatabaseSchema, { service, stack, isMeant, text: `${what}: ${why}. ${capitalized(action)}` });
 }
 
-/** The databases that a service has left if it is like this. The store need not have that change yet. */
+/** The databases that a service leaves unused with this spec, which the store need not have yet. */
 export function databasesLeftBy(tx: ReadTransaction, service: Service): readonly LeftDatabase[] {
   const users = new VolumeUsers([...tx.find('service', by.all()).filter(({ id }) => id !== service.id), service]);
   return dataRecords(tx)
@@ -80,8 +85,11 @@ export function databasesLeftBy(tx: ReadTransaction, service: Service): readonly
     .flatMap((record) => leftDatabase(tx, record, users) ?? []);
 }
 
-/** A volume that was removed has no files to go back to, and one whose node was removed has its own finding. */
-function leavingOf(tx: ReadTransaction, stored: DataRecord, users: VolumeUsers): Leaving | undefined {
+/**
+ * Undefined if the database is in use. It is also undefined if the volume was removed, which leaves no files to go back
+ * to, or if its node was removed, which has its own finding.
+ */
+function unusedDatabaseIn(tx: ReadTransaction, stored: DataRecord, users: VolumeUsers): UnusedDatabase | undefined {
   const server = lastServer(stored);
   if (server === undefined || tx.get('node', stored.nodeId) === undefined) return undefined;
   const trouble = checkOf(stored)?.trouble;
@@ -92,8 +100,8 @@ function leavingOf(tx: ReadTransaction, stored: DataRecord, users: VolumeUsers):
   return { record, server, service, successor: service && volumeAt(service, server.target, record.volume), users };
 }
 
-function wordsOf(tx: ReadTransaction, leaving: Leaving): Words {
-  const { record, server, service, successor, users } = leaving;
+function describe(tx: ReadTransaction, unused: UnusedDatabase): Description {
+  const { record, server, service, successor, users } = unused;
   const { volume } = record;
   const place = `volume ${volume} on ${homeName(record, tx.get('node', record.nodeId))}`;
   const forget = argv`swarmctl data forget ${volume}`;
@@ -115,12 +123,12 @@ function wordsOf(tx: ReadTransaction, leaving: Leaving): Words {
   if (successor !== undefined && isOlder(tx, successor, volume)) {
     const why = `it is back on ${successor}, and what it wrote meanwhile is only in ${volume}`;
     const copy = `to copy that out, mount ${volume} in a second database service`;
-    return { what, why, ...remedy(copy, wayBack(tx, leaving, 'to use it again'), drop), isMeant: false };
+    return { what, why, ...remedy(copy, goBackAdvice(tx, unused, 'to use it again'), drop), isMeant: false };
   }
-  return { what, why: reasonOf(leaving), ...remedy(wayBack(tx, leaving, 'to go back'), drop), isMeant: false };
+  return { what, why: reasonOf(unused), ...remedy(goBackAdvice(tx, unused, 'to go back'), drop), isMeant: false };
 }
 
-function reasonOf({ record, server, service, successor }: Leaving): string {
+function reasonOf({ record, server, service, successor }: UnusedDatabase): string {
   if (service === undefined) return 'the service was removed, and no other has taken its place';
   const [mount] = mountsOfVolume(service, record.volume);
   if (mount !== undefined && mount.target !== server.target) {
@@ -134,18 +142,19 @@ function reasonOf({ record, server, service, successor }: Leaving): string {
     : 'it no longer mounts the volume, and what it writes now may end with its task';
 }
 
-/** A rollback alone would last only until the next deployment of the stack's file. */
-function wayBack(tx: ReadTransaction, leaving: Leaving, aim: string): Remedy {
-  const { record, server } = leaving;
-  const [mount, command] = [
-    `${aim}, mount ${record.volume} at ${server.target} as before`,
-    rollbackCommand(tx, leaving),
-  ];
+/**
+ * The advice on how to use the database again. For a stack it names the file first, because a rollback alone would last
+ * only until the next deployment.
+ */
+function goBackAdvice(tx: ReadTransaction, unused: UnusedDatabase, aim: string): Remedy {
+  const { record, server } = unused;
+  const mount = `${aim}, mount ${record.volume} at ${server.target} as before`;
+  const command = rollbackCommand(tx, unused);
   if (server.stack === '') return command === undefined ? remedy(mount) : remedy(`${aim}, run`, command);
   return remedy(`${mount} in the file and deploy`, command && remedy('or for now run', command));
 }
 
-function rollbackCommand(tx: ReadTransaction, { record, server, service }: Leaving): Argv | undefined {
+function rollbackCommand(tx: ReadTransaction, { record, server, service }: UnusedDatabase): Argv | undefined {
   const hadIt = (earlier: Pick<Service, 'id' | 'spec'>): boolean =>
     nameOf(earlier) === server.service &&
     mountsOfVolume(earlier, record.volume).some(
@@ -160,7 +169,10 @@ function rollbackCommand(tx: ReadTransaction, { record, server, service }: Leavi
   return isLastChange ? argv`swarmctl service rollback ${server.service}` : undefined;
 }
 
-/** @param sibling a volume of the slot that is meant, if each slot has its own. */
+/**
+ * The volume that the service now mounts at a path.
+ * @param sibling a volume of the slot that is meant, if each slot has its own.
+ */
 function volumeAt(service: Service, path: string, sibling: string): string | undefined {
   const { id, spec, previousSpec } = service;
   const mount = containerOfSpec(spec?.task)?.mounts.find(({ target }) => cleanPath(target) === path);
@@ -170,8 +182,10 @@ function volumeAt(service: Service, path: string, sibling: string): string | und
   return pattern && slot !== undefined ? volumeInSlot(pattern, slot) : pattern;
 }
 
+/** Whether `volume` has had a database server, and was recorded before `other`. */
 function isOlder(tx: ReadTransaction, volume: string, other: string): boolean {
-  const [one, second] = [volume, other].map((name) => tx.find('resource', by.name(dataResourceName(name)))[0]);
+  const [one] = tx.find('resource', by.name(dataResourceName(volume)));
+  const [second] = tx.find('resource', by.name(dataResourceName(other)));
   const hasServed = dataRecord(tx, volume)?.uses.some(({ serverDirectory }) => serverDirectory !== '') === true;
   return hasServed && one !== undefined && second !== undefined && createdMs(one) < createdMs(second);
 }

@@ -42,7 +42,8 @@ export class DataListing {
     const lastReportOf = (record: DataRecord) =>
       ageMsMax === undefined ? { note: '' } : this.#survey.lastReportOf(record);
     return store.view((tx) => {
-      const [users, backupOf] = [volumeUsers(tx), this.deps.lastBackups(tx)];
+      const users = volumeUsers(tx);
+      const backupOf = this.deps.lastBackups(tx);
       return dataRecords(tx).map((record) => listed(tx, record, users, lastReportOf(record), backupOf(record.volume)));
     });
   }
@@ -52,11 +53,11 @@ function listed(
   tx: ReadTransaction,
   record: DataRecord,
   users: VolumeUsers,
-  sight: LastReport,
+  lastReport: LastReport,
   backup: LastBackup | undefined,
 ): DataVolume {
   const { volume, nodeId, earlierNodeIds } = record;
-  const obstacles = obstaclesOf(tx, record, sight);
+  const obstacles = obstaclesOf(tx, record, lastReport);
   const leftovers = record.movingTo === '' ? nodesWithLeftovers(record) : [];
   const copying = record.copyingTo && !record.movingTo ? [`copying to ${nodeName(tx, record.copyingTo)}`] : [];
   const pending = leftovers.map((id) => `clean-up pending on ${nodeName(tx, id)}`);
@@ -72,12 +73,13 @@ function listed(
     stack: ownerOf(volume, record, users) ?? '',
     ...(left && { left }),
     earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
-    ...(sight.size && { sizeBytes: sight.size.bytes, measuredAt: timestampFromMs(sight.size.atMs) }),
-    sizeNote: sight.note,
+    ...(lastReport.size && { sizeBytes: lastReport.size.bytes, measuredAt: timestampFromMs(lastReport.size.atMs) }),
+    sizeNote: lastReport.note,
     ...backupFields(backup),
   });
 }
 
+/** The fields of a listed volume that describe its last backup. */
 export function backupFields(backup: LastBackup | undefined) {
   return {
     backupJob: backup?.job ?? '',
@@ -92,8 +94,9 @@ function obstaclesOf(tx: ReadTransaction, record: DataRecord, { exists }: LastRe
   if (record.movingTo !== '') return [`moving to ${nodeName(tx, record.movingTo)}`];
   if (record.restoreId !== '') return ['being restored'];
   const trouble = nodeTrouble(tx.get('node', record.nodeId));
-  const ofNode = trouble === undefined ? (record.arriving ? ['arriving'] : []) : [`node ${trouble}`];
+  const arriving = record.arriving ? ['arriving'] : [];
+  const ofNode = trouble === undefined ? arriving : [`node ${trouble}`];
   const isGone = exists === false && !record.isNew;
-  const own = TROUBLES[isGone ? VolumeTrouble.MISSING : (checkOf(record)?.trouble ?? VolumeTrouble.NONE)];
-  return own === undefined ? ofNode : [own, ...ofNode];
+  const ofVolume = TROUBLES[isGone ? VolumeTrouble.MISSING : (checkOf(record)?.trouble ?? VolumeTrouble.NONE)];
+  return ofVolume === undefined ? ofNode : [ofVolume, ...ofNode];
 }

@@ -1,10 +1,10 @@
 import type { VolumeCopy } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
-import type { Way } from './readiness.js';
+import type { CopyPair } from './readiness.js';
 import type { StallWatch } from './stall-watch.js';
 
-/** A pass that takes less adds little to the outage. */
+/** A pass that takes less than this adds little to the outage, so no further one is needed. */
 const SHORT_PASS_MS = 500;
 
 /** Another pass is worthwhile while each takes at most this share of the time of the one before. */
@@ -26,27 +26,30 @@ export class LiveCopy implements Disposable {
   #passes = 0;
 
   constructor(
-    private readonly way: Way,
-    private readonly order: VolumeCopy,
+    private readonly pair: CopyPair,
+    private readonly request: VolumeCopy,
   ) {}
 
-  /** Resolves when the changes are on the target's disk. Returns the digests of both nodes. */
+  /**
+   * Copies what has changed since the last pass, and resolves when that is on the target's disk. Returns the digests of
+   * source and target.
+   */
   async pass(isFinal: boolean, watch: StallWatch): Promise<readonly [string, string]> {
-    const { from } = this.way;
+    const { from } = this.pair;
     const step = this.#nextStep(isFinal);
     const source = (this.#source ??= await from.open({ case: 'sendChanges', value: true }));
     const target = this.#target ?? (await this.#openTarget(watch));
-    watch.tell(step);
+    watch.reportProgress(step);
     const send = async (): Promise<string> => {
       await source.startPass({ isFinal });
       for (;;) {
         const part = await from.next(source);
         if (part === undefined) throw endedEarly(from.nodeName);
         watch.noteProgress();
-        // The target's output says why it takes no more.
+        // If the target takes no more data, its own output has the error.
         if (part.case === 'data' && !(await target.write(part.value))) return '';
         if (part.case !== 'volumeReport') continue;
-        watch.tell(step, part.value.bytes, part.value.totalBytes);
+        watch.reportProgress(step, part.value.bytes, part.value.totalBytes);
         if (part.value.digest !== '') return part.value.digest;
       }
     };
@@ -55,7 +58,7 @@ export class LiveCopy implements Disposable {
 
   /** Fails if a container has used the source since the final pass began, or the copy at any time. */
   async finish(): Promise<void> {
-    const { from, to } = this.way;
+    const { from, to } = this.pair;
     await Promise.all([this.#source && from.finish(this.#source), this.#target && to.finish(this.#target)]);
   }
 
@@ -65,28 +68,28 @@ export class LiveCopy implements Disposable {
   }
 
   #nextStep(isFinal: boolean): string {
-    const { from, to } = this.way;
+    const { from, to } = this.pair;
     if (isFinal) return `copying the last changes in ${from.volume}`;
     if (++this.#passes > 1) return `copying the changes in ${from.volume}, pass ${this.#passes}`;
     return `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;
   }
 
   async #openTarget(watch: StallWatch): Promise<Tunnel> {
-    this.#target = await this.way.to.open({ case: 'receiveChanges', value: this.order });
+    this.#target = await this.pair.to.open({ case: 'receiveChanges', value: this.request });
     await this.#untilTargetWaits(this.#target, watch);
     return this.#target;
   }
 
-  /** Returns its digest, which is empty before the first pass. */
+  /** Waits until the target is ready for the next pass. Returns its digest, which is empty before the first one. */
   async #untilTargetWaits(target: Tunnel, watch: StallWatch): Promise<string> {
-    const { to } = this.way;
+    const { to } = this.pair;
     for (;;) {
       const part = await to.next(target);
       if (part?.case !== 'volumeReport') throw endedEarly(to.nodeName);
       const { exists, digest, step, bytes } = part.value;
       if (exists || digest !== '') return digest;
       if (step === '') watch.noteProgress();
-      else watch.tell(`${step} on ${to.nodeName}`, bytes);
+      else watch.reportProgress(`${step} on ${to.nodeName}`, bytes);
     }
   }
 }

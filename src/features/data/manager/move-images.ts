@@ -12,21 +12,22 @@ import { isNodeFailure } from '../../../rpc/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from './deps.js';
 import { withOnlyTag } from '../../images/manager/image-archive.js';
-import { RemoteVolume, type Tell } from './remote-volume.js';
+import { RemoteVolume, type ReportProgress } from './remote-volume.js';
 import { servicesTiedTo, tasksTiedTo } from './users.js';
 
 export type SupplyDeps = Pick<DataDeps, 'store' | 'tunnels' | 'loginFor'>;
 
-type Deps = SupplyDeps & { readonly tell: Tell };
+type Deps = SupplyDeps & { readonly reportProgress: ReportProgress };
 
 /** The two nodes of a volume, and whether the target knows how to pull. */
-interface Ends {
+interface ImagePair {
   readonly from: RemoteVolume;
   readonly to: RemoteVolume;
   readonly target: { readonly canCheck: boolean };
 }
 
-interface Need {
+/** An image that the target of a move needs. */
+interface RequiredImage {
   readonly image: string;
   /** The login that came with the spec. */
   readonly registryAuth: string;
@@ -35,7 +36,7 @@ interface Need {
 }
 
 /** Why the target still lacks an image, and what to do about it. */
-interface Lack {
+interface SupplyFailure {
   readonly reason: string;
   readonly remedy: string;
   /** Whether the target may yet pull it for its task. */
@@ -46,24 +47,25 @@ interface Lack {
  * Gives the target the images of the volumes' tasks, and refuses the move if a task that works now could not start
  * there. Returns whether the target lacked any.
  */
-export async function bringImages(ways: readonly Ends[], deps: Deps, signal: AbortSignal): Promise<boolean> {
+export async function bringImages(pairs: readonly ImagePair[], deps: Deps, signal: AbortSignal): Promise<boolean> {
   const missed = new Set<string>();
   const seen = new Set<string>();
   let hasLacked = false;
-  for (const way of ways) {
-    for (const need of deps.store.view((tx) => needsOf(tx, way.from.volume))) {
+  for (const pair of pairs) {
+    for (const required of deps.store.view((tx) => requiredImages(tx, pair.from.volume))) {
       // All volumes of a group have the same needs.
-      const key = `${need.isInUse} ${need.image}`;
+      const key = `${required.isInUse} ${required.image}`;
       if (seen.has(key)) continue;
       seen.add(key);
-      if ((missed.has(need.image) && !need.isInUse) || (await has(way.to, need.image))) continue;
+      if ((missed.has(required.image) && !required.isInUse) || (await hasImage(pair.to, required.image))) continue;
       hasLacked = true;
-      const lack = await new Supply(need, way, deps, signal).run();
-      if (lack === undefined) continue;
-      const text = `${way.to.nodeName} lacks image ${need.image}, and ${lack.reason}`;
-      if (need.isInUse && lack.isUntried !== true) throw refusal(`${text}: ${lack.remedy}`);
-      missed.add(need.image);
-      deps.tell(`warning: ${text}`);
+      const failure = await new ImageSupplier(required, pair, deps, signal).run();
+      if (failure === undefined) continue;
+      const text = `${pair.to.nodeName} lacks image ${required.image}, and ${failure.reason}`;
+      const wouldStopTask = required.isInUse && failure.isUntried !== true;
+      if (wouldStopTask) throw refusal(`${text}: ${failure.remedy}`);
+      missed.add(required.image);
+      deps.reportProgress(`warning: ${text}`);
     }
   }
   return hasLacked;
@@ -77,65 +79,80 @@ export async function supplyImage(
   signal: AbortSignal,
 ): Promise<void> {
   // Requests about images need the name of a volume, which they do not touch.
-  const [from, to] = [
-    new RemoteVolume('images', sourceId, deps, signal),
-    new RemoteVolume('images', nodeId, deps, signal),
-  ];
-  const needsNothing = await has(to, image).catch((error: unknown) => {
+  const from = new RemoteVolume('images', sourceId, deps, signal);
+  const to = new RemoteVolume('images', nodeId, deps, signal);
+  const needsNothing = await hasImage(to, image).catch((error: unknown) => {
     // A stock node pulls when it gets its task.
     if (isNodeFailure(error, 'unsupported')) return true;
     throw error;
   });
   if (needsNothing) return;
-  const way = { from, to, target: { canCheck: true } };
-  const lack = await new Supply({ image, registryAuth, isInUse: true }, way, { ...deps, tell: () => {} }, signal).run();
-  if (lack !== undefined) throw refusal(`${to.nodeName} lacks image ${image}, and ${lack.reason}: ${lack.remedy}`);
+  const pair = { from, to, target: { canCheck: true } };
+  const failure = await new ImageSupplier(
+    { image, registryAuth, isInUse: true },
+    pair,
+    { ...deps, reportProgress: () => {} },
+    signal,
+  ).run();
+  if (failure !== undefined)
+    throw refusal(`${to.nodeName} lacks image ${image}, and ${failure.reason}: ${failure.remedy}`);
 }
 
-/** The ways of one image to the target, the most trusted first. What the target has is never replaced. */
-class Supply {
+/**
+ * Gets one image to the target, from the most trusted source that has it. An image that the target has is never
+ * replaced.
+ */
+class ImageSupplier {
   constructor(
-    private readonly need: Need,
-    private readonly way: Ends,
+    private readonly required: RequiredImage,
+    private readonly pair: ImagePair,
     private readonly deps: Deps,
     private readonly signal: AbortSignal,
   ) {}
 
-  async run(): Promise<Lack | undefined> {
-    const { image, registryAuth } = this.need;
-    const { to, target } = this.way;
+  async run(): Promise<SupplyFailure | undefined> {
+    const { image, registryAuth } = this.required;
+    const { to, target } = this.pair;
     if (isSwarmImage(image)) return this.#fromManagers();
     if (!target.canCheck) return this.#fromSource('runs an earlier swarmd, which cannot pull it beforehand');
-    this.deps.tell(`pulling image ${image} on ${to.nodeName}`);
+    this.deps.reportProgress(`pulling image ${image} on ${to.nodeName}`);
     const value = (await this.deps.loginFor(image, this.signal)) ?? registryAuth;
     const { exists, pullError } = await to.ask({ case: 'pullImage', value }, image);
     return exists ? undefined : this.#fromSource(pullError ? `cannot pull it (${pullError})` : 'cannot pull it');
   }
 
-  /** Managers pass images of this name on to every node, so a worker is never their source. */
-  async #fromManagers(): Promise<Lack | undefined> {
-    const { to } = this.way;
+  /**
+   * Copies an image that the swarm has built. Managers pass such images on to every node, so a worker is never their
+   * source.
+   */
+  async #fromManagers(): Promise<SupplyFailure | undefined> {
+    const { to } = this.pair;
     const managers = this.deps.store.view((tx) => tx.find('node', by.all())).filter(isManager);
     for (const id of managers.map((node) => node.id).sort()) {
       const manager = new RemoteVolume(to.volume, id, this.deps, this.signal);
       // Another manager may stand in for one that is down, or has no engine.
-      if (await has(manager, this.need.image).catch(() => this.signal.throwIfAborted())) return this.#copy(manager);
+      if (await hasImage(manager, this.required.image).catch(() => this.signal.throwIfAborted()))
+        return this.#copy(manager);
     }
     return { reason: 'no manager has it', remedy: 'run swarmctl stack deploy again' };
   }
 
-  async #fromSource(reason: string): Promise<Lack | undefined> {
-    const { image } = this.need;
-    const { from, to, target } = this.way;
-    const [source, goal] = this.deps.store.view((tx) => [from, to].map(({ nodeId }) => tx.get('node', nodeId)));
+  /** Copies the image from the source of the move, after the target could not pull it for this reason. */
+  async #fromSource(reason: string): Promise<SupplyFailure | undefined> {
+    const { image } = this.required;
+    const { from, to, target } = this.pair;
+    const [source, targetNode] = this.deps.store.view((tx) => [from, to].map(({ nodeId }) => tx.get('node', nodeId)));
     const pull = `pull it on ${to.nodeName}, or store a login with swarmctl registry login`;
     const remedy = `${pull}, or send your own with ${commandLine(argv`swarmctl image push ${image}`)}`;
     // An archive loses the digest of its image.
     if (image.includes('@')) return { reason, remedy: pull, isUntried: !target.canCheck };
-    const [one, other] = [source, goal].map((node) => node?.description?.platform?.architecture);
-    if (one !== other || !(await has(from, image))) return { reason, remedy, isUntried: !target.canCheck };
+    const [sourceArchitecture, targetArchitecture] = [source, targetNode].map(
+      (node) => node?.description?.platform?.architecture,
+    );
+    if (sourceArchitecture !== targetArchitecture || !(await hasImage(from, image)))
+      return { reason, remedy, isUntried: !target.canCheck };
     if (isManager(source)) return this.#copy(from);
-    if (isManager(goal)) return { reason: `${reason}, and a manager takes no image from a worker`, remedy };
+    if (isManager(targetNode)) return { reason: `${reason}, and a manager takes no image from a worker`, remedy };
     const wrong = (reason: string): SwarmError => {
       const text = `node ${from.nodeName} sent no valid archive of image ${image} (${reason}): use swarmctl image push`;
       return new SwarmError(Code.FAILED_PRECONDITION, text, { details: { node: from.nodeName } });
@@ -143,13 +160,17 @@ class Supply {
     return this.#copy(from, (archive) => withOnlyTag(archive, image, { wrong }));
   }
 
-  async #copy(from: RemoteVolume, filter?: (archive: Archive) => Archive): Promise<Lack | undefined> {
-    const { image } = this.need;
-    const { to } = this.way;
+  async #copy(from: RemoteVolume, filter?: (archive: Archive) => Archive): Promise<SupplyFailure | undefined> {
+    const { image } = this.required;
+    const { to } = this.pair;
     using source = await from.open({ case: 'sendImage', value: image });
     const step = `copying image ${image} from ${from.nodeName} to ${to.nodeName}`;
-    await from.pour(source, { to, action: { case: 'receiveImage', value: true }, image, step, filter }, this.deps.tell);
-    if (await has(to, image)) return undefined;
+    await from.streamTo(
+      source,
+      { to, action: { case: 'receiveImage', value: true }, image, step, filter },
+      this.deps.reportProgress,
+    );
+    if (await hasImage(to, image)) return undefined;
     const reason = `its engine knows the copy from ${from.nodeName} by another id`;
     return { reason, remedy: 'give the image a tag, and name that in the service' };
   }
@@ -157,9 +178,9 @@ class Supply {
 
 type Archive = AsyncIterable<Uint8Array>;
 
-function needsOf(tx: ReadTransaction, volume: string): readonly Need[] {
+function requiredImages(tx: ReadTransaction, volume: string): readonly RequiredImage[] {
   const tasks = tasksTiedTo(tx, [volume]).filter(isRunnable);
-  const needOf = (spec: Task['spec'], isInUse: boolean): readonly Need[] => {
+  const requiredBy = (spec: Task['spec'], isInUse: boolean): readonly RequiredImage[] => {
     const name = imageOfSpec(spec);
     if (name === '' || spec?.runtime.case !== 'container') return [];
     // Without a tag, the engine would send every tag of the repository.
@@ -167,12 +188,12 @@ function needsOf(tx: ReadTransaction, volume: string): readonly Need[] {
     return [{ image, registryAuth: spec.runtime.value.pullOptions?.registryAuth ?? '', isInUse }];
   };
   return [
-    ...tasks.flatMap((task) => needOf(task.spec, taskState(task) >= TaskState.READY)),
-    ...servicesTiedTo(tx, [volume]).flatMap(({ spec }) => needOf(spec?.task, false)),
+    ...tasks.flatMap((task) => requiredBy(task.spec, taskState(task) >= TaskState.READY)),
+    ...servicesTiedTo(tx, [volume]).flatMap(({ spec }) => requiredBy(spec?.task, false)),
   ];
 }
 
-async function has(node: RemoteVolume, image: string): Promise<boolean> {
+async function hasImage(node: RemoteVolume, image: string): Promise<boolean> {
   return (await node.ask({ case: 'findImage', value: image })).exists;
 }
 

@@ -8,25 +8,37 @@ import {
   type MoveDataRequest,
   type VolumeCopy,
 } from '../../../api/index.js';
-import { Code, newId, refusal, sleep, SwarmError, toSwarmError, type LinkedController } from '../../../base/index.js';
+import {
+  Code,
+  HOUR_MS,
+  newId,
+  refusal,
+  sleep,
+  SwarmError,
+  toSwarmError,
+  type LinkedController,
+} from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
 import { hasAbility, SINCE_0_14 } from '../../../specs/abilities.js';
 import { asideName, dataRecord, nodeTrouble } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { LiveCopy, needsAnotherPass } from './live-copy.js';
-import { canCopyLive, checkReadiness, type Way } from './readiness.js';
+import { canCopyLive, checkReadiness, type CopyPair } from './readiness.js';
 import { copying, settled, switched, writeRecords } from './records.js';
-import { RemoteVolume, type Tell } from './remote-volume.js';
-import { checkEnds, checkReplacement, jobUsing, planMove, withCompanions } from './rules.js';
+import { RemoteVolume, type ReportProgress } from './remote-volume.js';
+import { checkSourceAndTarget, checkReplacement, jobUsing, planMove, withCompanions } from './rules.js';
 import { StallWatch } from './stall-watch.js';
 import { evict, isDeclaredAs, liveTasksOf } from './users.js';
 
 /** Time between two checks of the tasks that stop. It adds to the outage. */
 const POLL_PERIOD_MS = 25;
 
-/** A backup may begin during the copy. Waiting for it costs no outage, and failing would waste the copy. */
-const JOB_WAIT = { periodMs: 1_000, limitMs: 3_600_000 };
+/**
+ * How a move waits for a job, such as a backup, that has begun during the copy. Waiting costs no outage, and failing
+ * would waste the copy.
+ */
+const JOB_WAIT = { periodMs: 1_000, limitMs: HOUR_MS };
 
 export interface MoveResult {
   /** The monotonic time at which the move has stopped the tasks, if any ran. */
@@ -43,34 +55,35 @@ export class Move {
   readonly #id: string;
   readonly #beganMs: number;
   readonly #volumes: readonly string[];
-  readonly #liveCopies = new Map<Way, LiveCopy>();
+  readonly #liveCopies = new Map<CopyPair, LiveCopy>();
   #stoppedAtMs: number | undefined;
   private readonly signal: AbortSignal;
 
   constructor(
     private readonly request: MoveDataRequest,
     private readonly records: readonly DataRecord[],
-    private readonly deps: DataDeps & { readonly tell: Tell },
-    private readonly life: LinkedController,
+    private readonly deps: DataDeps & { readonly reportProgress: ReportProgress },
+    private readonly lifetime: LinkedController,
   ) {
-    this.signal = life.signal;
+    this.signal = lifetime.signal;
     this.#id = newId(deps.random);
     this.#beganMs = deps.clock.nowMs();
     this.#volumes = records.map(({ volume }) => volume);
   }
 
   async run(): Promise<MoveResult> {
-    const found: Way[] = [];
+    const found: CopyPair[] = [];
     for (const record of this.records) found.push(await this.#check(record));
     const existing = found.flatMap(({ to, target }) => (target.exists ? to.volume : []));
     checkReplacement(this.request, existing, found[0]?.to.nodeName ?? '');
-    const ways = await checkReadiness(found, this.request, this.deps, this.signal);
-    this.#warnOfDirectories(ways[0]?.to.nodeName ?? '');
-    this.#warnOfDeletion(existing, ways[0]?.to.nodeName ?? '');
-    const sources = [...new Set(ways.map(({ from }) => from.nodeName))].join(' and ');
-    await this.#copy(ways).catch(rethrowWith(`The move is abandoned, and the data stay on ${sources}`));
+    const pairs = await checkReadiness(found, this.request, this.deps, this.signal);
+    const targetName = pairs[0]?.to.nodeName ?? '';
+    this.#warnOfDirectories(targetName);
+    this.#warnOfDeletion(existing, targetName);
+    const sources = [...new Set(pairs.map(({ from }) => from.nodeName))].join(' and ');
+    await this.#copy(pairs).catch(rethrowWith(`The move is abandoned, and the data stay on ${sources}`));
     this.signal.throwIfAborted();
-    const arriving = await this.#change(
+    const arriving = await this.#changeRecords(
       ({ movingTo }) => movingTo === this.request.nodeId,
       (record) => switched(record, this.#id),
     );
@@ -81,7 +94,7 @@ export class Move {
       await to.confirm(record).catch(failed);
       if (existing.includes(record.volume)) asides.push(...(await this.#asideOf(record).catch(failed)));
     }
-    await this.#change(
+    await this.#changeRecords(
       ({ moveId }) => moveId === this.#id,
       (record) => settled(record, record.nodeId),
     );
@@ -89,13 +102,15 @@ export class Move {
     return { stoppedAtMs: this.#stoppedAtMs, asides };
   }
 
-  async #check(record: DataRecord): Promise<Way> {
+  /** Has both nodes clean up after earlier moves, and refuses if what they have does not allow this one. */
+  async #check(record: DataRecord): Promise<CopyPair> {
     const { volume } = record;
     const from = new RemoteVolume(volume, record.nodeId, this.deps, this.signal);
     const to = new RemoteVolume(volume, this.request.nodeId, this.deps, this.signal);
-    const [source, target] = [await from.settle(record), await to.settle(record)];
+    const source = await from.settle(record);
+    const target = await to.settle(record);
     if (source.canCheck) await checkSourceOfMove(record, this.deps, this.signal);
-    checkEnds(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
+    checkSourceAndTarget(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
     return { from, to, source, target };
   }
 
@@ -104,7 +119,7 @@ export class Move {
       withCompanions(tx, this.#volumes).filter((volume) => isDeclaredAs(tx, volume, 'bound')),
     );
     for (const volume of bound) {
-      this.deps.tell(
+      this.deps.reportProgress(
         `warning: volume ${volume} is a directory of the machine, and is not copied: ${to} must have its files`,
       );
     }
@@ -113,10 +128,12 @@ export class Move {
   #warnOfDeletion(replaced: readonly string[], to: string): void {
     const node = this.deps.store.view((tx) => tx.get('node', this.request.nodeId));
     if (replaced.length === 0 || (node !== undefined && hasAbility(node, SINCE_0_14))) return;
-    this.deps.tell(`warning: ${to} runs an earlier swarmd, which deletes the replaced files even if they have changed`);
+    this.deps.reportProgress(
+      `warning: ${to} runs an earlier swarmd, which deletes the replaced files even if they have changed`,
+    );
   }
 
-  #orderFor({ from, source, target }: Way): VolumeCopy {
+  #copyRequestFor({ from, source, target }: CopyPair): VolumeCopy {
     return create(VolumeCopySchema, {
       moveId: this.#id,
       labels: source.labels,
@@ -126,53 +143,59 @@ export class Move {
     });
   }
 
+  /** The old copy in which the target keeps the files that this move has replaced, if it has made one. */
   async #asideOf({ volume, nodeId }: DataRecord): Promise<readonly string[]> {
     const aside = new RemoteVolume(asideName(volume, this.#beganMs), nodeId, this.deps, this.signal);
     return (await aside.ask({ case: 'inspect', value: true })).exists ? [aside.volume] : [];
   }
 
-  async #copy(ways: readonly Way[]): Promise<void> {
-    for (const way of ways.filter(canCopyLive)) this.#liveCopies.set(way, new LiveCopy(way, this.#orderFor(way)));
+  async #copy(pairs: readonly CopyPair[]): Promise<void> {
+    for (const pair of pairs.filter(canCopyLive))
+      this.#liveCopies.set(pair, new LiveCopy(pair, this.#copyRequestFor(pair)));
     try {
       if (this.#liveCopies.size > 0) await this.#copyWhileRunning();
-      const markedAtMs = this.deps.clock.monotonicMs();
-      await this.#mark();
-      if (await this.#untilStopped(ways)) this.#stoppedAtMs = markedAtMs;
-      await this.#copyWhileStopped(ways);
+      const stopBeganMs = this.deps.clock.monotonicMs();
+      await this.#stopTasks();
+      if (await this.#untilStopped(pairs)) this.#stoppedAtMs = stopBeganMs;
+      await this.#copyWhileStopped(pairs);
     } finally {
       for (const copy of this.#liveCopies.values()) copy[Symbol.dispose]();
     }
   }
 
   async #copyWhileRunning(): Promise<void> {
-    const { clock, store, tell } = this.deps;
+    const { clock, store, reportProgress } = this.deps;
     const job = () => store.view((tx) => jobUsing(tx, this.#volumes));
     this.signal.throwIfAborted();
-    await this.#change(
+    await this.#changeRecords(
       () => true,
       (record) => copying(record, this.request.nodeId),
     );
     const durationsMs: number[] = [];
     while (needsAnotherPass(durationsMs)) durationsMs.push(await this.#passWhileRunning());
-    for (const untilMs = clock.monotonicMs() + JOB_WAIT.limitMs; clock.monotonicMs() < untilMs; ) {
+    const untilMs = clock.monotonicMs() + JOB_WAIT.limitMs;
+    while (clock.monotonicMs() < untilMs) {
       const name = job();
       if (name === undefined) return;
-      tell(`waiting for job ${name} to finish`);
+      reportProgress(`waiting for job ${name} to finish`);
       await sleep(clock, JOB_WAIT.periodMs, this.signal);
       if (job() === undefined) await this.#passWhileRunning();
     }
   }
 
-  /** Returns its duration. */
+  /** Copies the changes of all volumes once. Returns how many milliseconds that took. */
   async #passWhileRunning(): Promise<number> {
     const startMs = this.deps.clock.monotonicMs();
-    using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.life);
+    using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.lifetime);
     for (const copy of this.#liveCopies.values()) await copy.pass(false, watch);
     return this.deps.clock.monotonicMs() - startMs;
   }
 
-  /** From this commit on, the scheduler gives no task of the volumes a node. */
-  #mark(): Promise<unknown> {
+  /**
+   * Sets `movingTo` in the records, and stops the tasks. From this commit on, the scheduler gives no task of the
+   * volumes a node.
+   */
+  #stopTasks(): Promise<unknown> {
     const { request, deps } = this;
     const places = (records: readonly DataRecord[]) => new Map(records.map(({ volume, nodeId }) => [volume, nodeId]));
     this.signal.throwIfAborted();
@@ -188,19 +211,21 @@ export class Move {
     });
   }
 
-  /** Returns whether there were tasks. */
-  async #untilStopped(ways: readonly Way[]): Promise<boolean> {
-    const { store, clock, tell } = this.deps;
-    const ends = ways.flatMap(({ from, to }) => [from, to]);
+  /** Waits until the tasks on the sources and the target have ended. Returns whether there were any. */
+  async #untilStopped(pairs: readonly CopyPair[]): Promise<boolean> {
+    const { store, clock, reportProgress } = this.deps;
+    const remotes = pairs.flatMap(({ from, to }) => [from, to]);
     let tasks = store
       .view((tx) => liveTasksOf(tx, this.#volumes))
-      .filter((task) => ends.some(({ nodeId }) => nodeId === task.nodeId));
+      .filter((task) => remotes.some(({ nodeId }) => nodeId === task.nodeId));
     const hadTasks = tasks.length > 0;
     for (;;) {
       tasks = tasks.flatMap(({ id }) => store.view((tx) => tx.get('task', id)) ?? []).filter(isOnNode);
       if (tasks.length === 0) return hadTasks;
-      tell(`stopping ${[...new Set(tasks.map((task) => task.serviceAnnotations?.name ?? ''))].sort().join(', ')}`);
-      for (const { nodeId, nodeName } of ends) {
+      reportProgress(
+        `stopping ${[...new Set(tasks.map((task) => task.serviceAnnotations?.name ?? ''))].sort().join(', ')}`,
+      );
+      for (const { nodeId, nodeName } of remotes) {
         const trouble = nodeTrouble(store.view((tx) => tx.get('node', nodeId)));
         if (trouble === 'down' || trouble === 'removed') throw refusal(`node ${nodeName} is ${trouble}`);
       }
@@ -208,24 +233,28 @@ export class Move {
     }
   }
 
-  /** Each source watches for other containers until the last volume is compared. */
-  async #copyWhileStopped(ways: readonly Way[]): Promise<void> {
+  /**
+   * Makes the final copy, and compares the digests. Each source watches for other containers until the last volume is
+   * compared.
+   */
+  async #copyWhileStopped(pairs: readonly CopyPair[]): Promise<void> {
     const sources = new Map<RemoteVolume, Tunnel>();
-    using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.life);
-    const sendArchive = async (way: Way): Promise<readonly [string, string]> => {
-      const { from, to } = way;
+    using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.lifetime);
+    const sendArchive = async (pair: CopyPair): Promise<readonly [string, string]> => {
+      const { from, to } = pair;
       const step = `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;
-      watch.tell(step);
+      watch.reportProgress(step);
       const source = await from.open({ case: 'send', value: true });
       sources.set(from, source);
-      const value = this.#orderFor(way);
-      const totalBytes = way.source.sizeBytes;
-      return from.pour(source, { to, action: { case: 'receive', value }, step, totalBytes }, watch.tell);
+      const value = this.#copyRequestFor(pair);
+      const totalBytes = pair.source.sizeBytes;
+      return from.streamTo(source, { to, action: { case: 'receive', value }, step, totalBytes }, watch.reportProgress);
     };
     try {
-      for (const way of ways) {
-        const { from, to } = way;
-        const [sent, readBack] = await (this.#liveCopies.get(way)?.pass(true, watch) ?? sendArchive(way));
+      for (const pair of pairs) {
+        const { from, to } = pair;
+        const liveCopy = this.#liveCopies.get(pair);
+        const [sent, readBack] = await (liveCopy?.pass(true, watch) ?? sendArchive(pair));
         if (sent === '' || sent !== readBack) {
           throw new SwarmError(Code.DATA_LOSS, `the copy of ${from.volume} on ${to.nodeName} differs from the source`);
         }
@@ -239,8 +268,11 @@ export class Move {
     }
   }
 
-  /** Users can remove and overwrite resources, so each change checks that the records are still this move's. */
-  async #change(
+  /**
+   * Changes all records of the move in one transaction. It fails unless they are still this move's, because users can
+   * remove and overwrite resources.
+   */
+  async #changeRecords(
     isOwn: (record: DataRecord) => boolean,
     change: (record: DataRecord) => DataRecord,
   ): Promise<readonly DataRecord[]> {

@@ -66,9 +66,9 @@ export class FakeNodes {
   setState(id: string, state: NodeStatus_State): Promise<void> {
     return this.store.update((tx) => {
       const node = create(NodeSchema, { id, status: { state } });
-      const present = tx.get('node', id);
-      if (present === undefined) tx.create('node', node);
-      else tx.update('node', { ...present, status: node.status });
+      const current = tx.get('node', id);
+      if (current === undefined) tx.create('node', node);
+      else tx.update('node', { ...current, status: node.status });
     });
   }
 

@@ -1,5 +1,14 @@
 import { create, OldCopiesSchema, type OldCopies, type PruneDataRequest } from '../../../api/index.js';
-import { Code, compareTexts, invalid, isSwarmError, refusal, SwarmError, within } from '../../../base/index.js';
+import {
+  Code,
+  compareTexts,
+  invalid,
+  isSwarmError,
+  MINUTE_MS,
+  refusal,
+  SwarmError,
+  within,
+} from '../../../base/index.js';
 import { by } from '../../../store/index.js';
 import { dataRecords, isVolumeName } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
@@ -12,18 +21,21 @@ import { baseName, type VolumeInstance } from './stack-volume-rules.js';
 import { askNodes } from './stack-volumes.js';
 
 /** How long a listing waits for a node's volumes, and then for their sizes. */
-interface Patience {
+interface ListingTimeouts {
   readonly listMs: number;
   readonly detailsMs: number;
   /** Whether recent sizes, users and changes will do. */
   readonly reusesDetails: boolean;
 }
 
-/** `data ls` must stay quick, above all while a node is failing. Later sizes serve the next listing. */
-export const BRIEFLY: Patience = { listMs: 3_000, detailsMs: 2_000, reusesDetails: true };
+/**
+ * The timeouts of `data ls`, which must stay quick, above all while a node is failing. Sizes that come later serve the
+ * next listing.
+ */
+export const QUICK_LISTING: ListingTimeouts = { listMs: 3_000, detailsMs: 2_000, reusesDetails: true };
 
-/** A deletion depends on a look at every file. */
-export const UNTIL_KNOWN: Patience = { listMs: 30_000, detailsMs: 30 * 60_000, reusesDetails: false };
+/** The timeouts of a listing before a deletion, which depends on a look at every file. */
+export const FULL_LISTING: ListingTimeouts = { listMs: 30_000, detailsMs: 30 * MINUTE_MS, reusesDetails: false };
 
 /** Finds the old copies on all nodes, and deletes them. The nodes are the only record of them. */
 export class OldCopyService {
@@ -41,15 +53,15 @@ export class OldCopyService {
   }
 
   /** @param onlyNodeId empty for all nodes. The others are asked anyway, because they have the current volumes. */
-  async list(onlyNodeId: string, patience: Patience, signal: AbortSignal): Promise<OldCopies> {
+  async list(onlyNodeId: string, timeouts: ListingTimeouts, signal: AbortSignal): Promise<OldCopies> {
     const { store } = this.deps;
     const isWanted = ({ nodeId }: { readonly nodeId: string }): boolean => onlyNodeId === '' || nodeId === onlyNodeId;
-    const { volumes, failures } = await this.#askAllNodes(patience.listMs, signal);
+    const { volumes, failures } = await this.#askAllNodes(timeouts.listMs, signal);
     const found = store.view((tx) => volumes.filter((volume) => isOldCopy(tx, volume)));
     this.#survey.keepOnly(found);
     const wanted = found.filter(isWanted);
-    if (!patience.reusesDetails) this.#survey.expire(wanted);
-    await this.#survey.refresh(wanted, patience.detailsMs, signal);
+    if (!timeouts.reusesDetails) this.#survey.expire(wanted);
+    await this.#survey.refresh(wanted, timeouts.detailsMs, signal);
     return store.view((tx) => {
       const earlierNodeIds = new Set(dataRecords(tx).flatMap((record) => record.earlierNodeIds));
       return create(OldCopiesSchema, {
@@ -65,11 +77,11 @@ export class OldCopyService {
     });
   }
 
-  /** Judges the copy anew, because anything may have happened while the user read the list. */
+  /** Deletes an old copy. It checks the copy again, because anything may have happened while the user read the list. */
   async delete({ volume, nodeId, acceptedWarning }: PruneDataRequest, signal: AbortSignal): Promise<void> {
     const { store, log } = this.deps;
     if (!isVolumeName(volume)) throw invalid('volume: must be a name, not a path');
-    const { volumes, failures } = await this.#askAllNodes(UNTIL_KNOWN.listMs, signal);
+    const { volumes, failures } = await this.#askAllNodes(FULL_LISTING.listMs, signal);
     const failure = failures.find((one) => one.nodeId === nodeId);
     if (failure !== undefined) throw refusal(failure.reason);
     const copy = volumes.find((one) => one.name === volume && one.nodeId === nodeId);

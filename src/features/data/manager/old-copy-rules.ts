@@ -46,6 +46,10 @@ export function isOldCopy(tx: ReadTransaction, volume: VolumeInstance): boolean 
   return !hasStamps && record?.earlierNodeIds.includes(volume.nodeId) === true;
 }
 
+/**
+ * Whether the volume holds files that the swarm has put out of the way, as opposed to an outdated copy under its old
+ * name.
+ */
 export function isSetAside({ name, labels }: VolumeInstance): boolean {
   return OLD_COPY_LABEL in labels || isAsideName(name);
 }
@@ -87,6 +91,7 @@ function contentOf(tx: ReadTransaction, copy: VolumeInstance, record: DataRecord
   return `outdated, moved to ${home}`;
 }
 
+/** Why the copy must not be deleted, even on request; undefined if it may. */
 function keepReasonOf(
   tx: ReadTransaction,
   copy: VolumeInstance,
@@ -126,6 +131,7 @@ function lastCopyWarning(
   return `it may be the last copy, because ${homeName(record, home)} ${why}`;
 }
 
+/** What {@link judgeDeletion} has against deleting the copy. The user may accept that warning. */
 function ruleWarning(
   copy: VolumeInstance,
   record: DataRecord | undefined,

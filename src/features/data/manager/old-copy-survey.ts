@@ -1,4 +1,4 @@
-import { aborted, Code, errorText, isSwarmError, reportBug, within } from '../../../base/index.js';
+import { aborted, Code, errorText, isSwarmError, MINUTE_MS, reportBug, within } from '../../../base/index.js';
 import type { DataDeps } from './deps.js';
 import { isSetAside, type CopyDetails } from './old-copy-rules.js';
 import { askForOtherWrites } from './other-writes.js';
@@ -6,9 +6,9 @@ import { RemoteVolume } from './remote-volume.js';
 import type { VolumeInstance } from './stack-volume-rules.js';
 
 /** Time for a node to look at all files of a copy. */
-const ANSWER_MS = 15 * 60_000;
+const ANSWER_MS = 15 * MINUTE_MS;
 
-/** An answer holds this many times as long as it took, so that listings keep no disk busy. */
+/** An answer is reused for this many times as long as it took, so that listings keep no disk busy. */
 const REST_FACTOR = 20;
 
 interface Entry {
@@ -24,14 +24,14 @@ export class OldCopySurvey {
   /** By node id: its last question. */
   readonly #queues = new Map<string, Promise<void>>();
   /** Set while this manager leads. A question outlasts the call that has caused it. */
-  #life: AbortSignal | undefined;
+  #lifetime: AbortSignal | undefined;
 
   constructor(private readonly deps: DataDeps) {}
 
   async run(signal: AbortSignal): Promise<void> {
-    this.#life = signal;
+    this.#lifetime = signal;
     await aborted(signal);
-    this.#life = undefined;
+    this.#lifetime = undefined;
     await Promise.all(this.#queues.values());
     this.#queues.clear();
     this.#entries.clear();
@@ -41,16 +41,18 @@ export class OldCopySurvey {
     return this.#entries.get(keyOf(copy))?.details;
   }
 
+  /** Forgets the answers about all other copies. */
   keepOnly(copies: readonly VolumeInstance[]): void {
     const keys = new Set(copies.map(keyOf));
     for (const key of this.#entries.keys()) if (!keys.has(key)) this.#entries.delete(key);
   }
 
+  /** Makes the next `refresh` ask about these copies again. */
   expire(copies: readonly VolumeInstance[]): void {
     for (const entry of copies.flatMap((copy) => this.#entries.get(keyOf(copy)) ?? [])) entry.restsUntilMs = -Infinity;
   }
 
-  /** Asks again about the copies that have rested, and waits at most `waitMs` for the answers. */
+  /** Asks again about the copies whose answers are due, and waits at most `waitMs` for them. */
   async refresh(copies: readonly VolumeInstance[], waitMs: number, signal: AbortSignal): Promise<void> {
     const answers = Promise.all(copies.map((copy) => this.#renew(copy)));
     await within(this.deps.clock, waitMs, signal, () => answers).catch((error: unknown) => {
@@ -61,23 +63,23 @@ export class OldCopySurvey {
   async #renew(copy: VolumeInstance): Promise<void> {
     const entry = this.#entries.get(keyOf(copy)) ?? { restsUntilMs: -Infinity };
     this.#entries.set(keyOf(copy), entry);
-    const life = this.#life;
+    const lifetime = this.#lifetime;
     const isDue = entry.asking === undefined && this.deps.clock.monotonicMs() >= entry.restsUntilMs;
-    if (life !== undefined && isDue) {
-      entry.asking = Promise.resolve(this.#queues.get(copy.nodeId)).then(() => this.#ask(copy, entry, life));
+    if (lifetime !== undefined && isDue) {
+      entry.asking = Promise.resolve(this.#queues.get(copy.nodeId)).then(() => this.#ask(copy, entry, lifetime));
       this.#queues.set(copy.nodeId, entry.asking);
     }
     await entry.asking;
   }
 
-  async #ask(copy: VolumeInstance, entry: Entry, life: AbortSignal): Promise<void> {
+  async #ask(copy: VolumeInstance, entry: Entry, lifetime: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
     const startMs = clock.monotonicMs();
     try {
-      entry.details = await within(clock, ANSWER_MS, life, (signal) => askForDetails(copy, this.deps, signal));
+      entry.details = await within(clock, ANSWER_MS, lifetime, (signal) => askForDetails(copy, this.deps, signal));
     } catch (error) {
       entry.details = undefined;
-      if (!life.aborted) reportBug(log, error);
+      if (!lifetime.aborted) reportBug(log, error);
       log.debug({ volume: copy.name, 'node.id': copy.nodeId, error: errorText(error) }, 'cannot measure an old copy');
     }
     const endMs = clock.monotonicMs();
@@ -86,7 +88,14 @@ export class OldCopySurvey {
   }
 }
 
-export async function askForDetails(copy: VolumeInstance, deps: DataDeps, signal: AbortSignal): Promise<CopyDetails> {
+/**
+ * Has the copy's node look at all its files: their size, the containers that mount them, and whether they have changed.
+ */
+export async function askForDetails(
+  copy: VolumeInstance,
+  deps: Pick<DataDeps, 'store' | 'tunnels'>,
+  signal: AbortSignal,
+): Promise<CopyDetails> {
   const remote = new RemoteVolume(copy.name, copy.nodeId, deps, signal);
   const { sizeBytes, users } = await remote.ask({ case: 'measure', value: true });
   return { sizeBytes, users, otherWrites: isSetAside(copy) ? 'unknown' : await askForOtherWrites(remote) };

@@ -15,13 +15,14 @@ import {
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { withCompanions } from './rules.js';
-import { evict, isDeclaredAs, isFollower } from './users.js';
+import { evict, isDeclaredAs, movesWithoutCopy } from './users.js';
 
 /**
- * Keeps the records of a service's volumes with driver options. One that turns out to be meant for each node loses its
- * record. A tmpfs or a bound directory follows the volumes that are mounted with it, and so do its other users.
+ * Updates the records of a service's volumes with driver options. One that turns out to be meant for each node loses
+ * its record. A tmpfs or a bound directory is reassigned to the node of the volumes that are mounted with it, and its
+ * other tasks move there too.
  */
-export function keepOptionVolumes(batch: Batch, serviceId: string, deps: DataDeps): void {
+export function keepOptionVolumes(batch: Batch, serviceId: string, deps: Pick<DataDeps, 'random' | 'clock'>): void {
   for (const volume of batch.update((tx) => recordedWithOptions(tx, serviceId))) {
     if (batch.update((tx) => isOnEachNode(tx, volume))) {
       batch.update((tx) => removeResource(tx, dataResourceName(volume)));
@@ -43,16 +44,22 @@ function recordedWithOptions(tx: ReadTransaction, serviceId: string): readonly s
   );
 }
 
-/** Undefined unless the volume is a follower, and all lasting volumes around it are on one other node. */
+/**
+ * The node to which a tmpfs or a bound directory is to be reassigned: the one that has all other volumes that are
+ * mounted with it. Undefined if there is no such node, or the volume is there already.
+ */
 function nodeToFollow(tx: ReadTransaction, volume: string): string | undefined {
-  if (!isFollower(tx, volume)) return undefined;
-  const around = withCompanions(tx, [volume], followsGroup(tx, volume) ? 'groups' : 'tasks');
-  const lasting = around.filter((other) => !isFollower(tx, other));
-  const [nodeId, ...others] = new Set(lasting.flatMap((other) => dataRecord(tx, other)?.nodeId ?? []));
+  if (!movesWithoutCopy(tx, volume)) return undefined;
+  const companions = withCompanions(tx, [volume], followsGroup(tx, volume) ? 'groups' : 'tasks');
+  const withFiles = companions.filter((other) => !movesWithoutCopy(tx, other));
+  const [nodeId, ...others] = new Set(withFiles.flatMap((other) => dataRecord(tx, other)?.nodeId ?? []));
   return others.length === 0 && nodeId !== dataRecord(tx, volume)?.nodeId ? nodeId : undefined;
 }
 
-/** A directory goes along only with a group that has left its node. The mere label must not hide its files. */
+/**
+ * Whether the volume goes where the volumes of its services' groups are. A bound directory does so only if the group
+ * has moved away from its node: merely adding the group's label must not hide its files.
+ */
 function followsGroup(tx: ReadTransaction, volume: string): boolean {
   const { nodeId } = dataRecord(tx, volume) ?? {};
   const elsewhere = [...new Set(membersOfGroups(tx, servicesOf(tx, [volume])).flatMap(volumePatterns))]

@@ -16,12 +16,15 @@ import { nodeName } from './rules.js';
 const KIND = { name: 'com.swarmkit.plain-servers', description: "Plain containers that serve a task's database files" };
 const REPORTS = resourceKind(KIND, PlainServersSchema, ({ nodeId }) => nodeId);
 
-/** Nodes choose what is stored, and users paste the container's name into their shell. */
+/** Limits on a node's report. It is stored, and users paste the container's name into their shell. */
 const SERVERS_MAX = 32;
 const TEXT_LENGTH_MAX = 4096;
 const CONTAINER_NAME = /^\w[\w.-]*$/;
 
-/** Replaces what the node has reported before. It is stored, because every manager makes its own findings. */
+/**
+ * Stores a node's report of database servers outside the swarm, in place of its last one. It is in the store because
+ * every manager makes its own findings.
+ */
 export function notePlainServers(
   tx: WriteTransaction,
   nodeId: string,
@@ -45,9 +48,10 @@ function findingOf(tx: ReadTransaction, nodeId: string, server: PlainServer, now
   if (server.movedTo !== '') return outdatedCopyFinding(tx, nodeId, server, nowMs);
   const [service] = tx.find('service', by.name(server.service));
   if (service === undefined || sharesData(service.spec?.annotations)) return undefined;
-  if (!tx.find('task', by.service(service.id)).some((task) => task.nodeId === nodeId && isOnNode(task)))
-    return undefined;
-  const [{ container }, node] = [server, nodeName(tx, nodeId)];
+  const hasTaskThere = tx.find('task', by.service(service.id)).some((task) => task.nodeId === nodeId && isOnNode(task));
+  if (!hasTaskThere) return undefined;
+  const { container } = server;
+  const node = nodeName(tx, nodeId);
   return {
     id: `data-twins:${nodeId}:${container}`,
     severity: 'critical',

@@ -2,46 +2,47 @@ import type { MoveDataRequest, VolumeReport } from '../../../api/index.js';
 import { argv, commandLine, humanSize, refusal } from '../../../base/index.js';
 import type { DataDeps } from './deps.js';
 import { bringImages } from './move-images.js';
-import type { RemoteVolume, Tell } from './remote-volume.js';
+import type { RemoteVolume, ReportProgress } from './remote-volume.js';
 
 /** Space beyond the files: a twentieth for the file system's own records, and some for the tasks to start with. */
 const MARGIN_DIVISOR = 20n;
 const MARGIN = { bytes: 32n << 20n, inodes: 100n };
 
-/** The way of one volume, and what its two nodes have reported. */
-export interface Way {
+/** One volume on the source and on the target of a move, and what both nodes have reported about it. */
+export interface CopyPair {
   readonly from: RemoteVolume;
   readonly to: RemoteVolume;
   readonly source: VolumeReport;
   readonly target: VolumeReport;
 }
 
-/** Refuses a move that would fail, and brings the images to the target. Returns the ways with their measurements. */
+/** Refuses a move that would fail, and brings the images to the target. Returns the pairs with their measurements. */
 export async function checkReadiness(
-  found: readonly Way[],
+  found: readonly CopyPair[],
   { ignoreRoom }: Pick<MoveDataRequest, 'ignoreRoom'>,
-  deps: DataDeps & { readonly tell: Tell },
+  deps: DataDeps & { readonly reportProgress: ReportProgress },
   signal: AbortSignal,
-): Promise<readonly Way[]> {
-  const ways: Way[] = [];
-  for (const way of found) {
-    const { from, to } = way;
-    deps.tell(`checking ${from.volume} on ${from.nodeName} and ${to.nodeName}`);
-    const [source, target] = await Promise.all([measured(from, way.source), measured(to, way.target)]);
-    ways.push({ from, to, source, target });
+): Promise<readonly CopyPair[]> {
+  const pairs: CopyPair[] = [];
+  for (const pair of found) {
+    const { from, to } = pair;
+    deps.reportProgress(`checking ${from.volume} on ${from.nodeName} and ${to.nodeName}`);
+    const [source, target] = await Promise.all([measured(from, pair.source), measured(to, pair.target)]);
+    pairs.push({ from, to, source, target });
     checkCopying({ from, to, source, target });
   }
-  for (const doubt of new Set(ways.flatMap(doubtsAbout))) deps.tell(`warning: ${doubt}`);
-  const [last] = ways.slice(-1);
-  if (last === undefined) return ways;
-  if (!ignoreRoom) checkFreeSpace(ways, last);
-  const hasBrought = await bringImages(ways, deps, signal);
+  for (const warning of new Set(pairs.flatMap(warningsAbout))) deps.reportProgress(`warning: ${warning}`);
+  const last = pairs.at(-1);
+  if (last === undefined) return pairs;
+  if (!ignoreRoom) checkFreeSpace(pairs, last);
+  const hasBrought = await bringImages(pairs, deps, signal);
   // Images mostly lie on the same disk.
-  if (hasBrought && !ignoreRoom) checkFreeSpace(ways, { to: last.to, target: await measured(last.to, last.target) });
-  return ways;
+  if (hasBrought && !ignoreRoom) checkFreeSpace(pairs, { to: last.to, target: await measured(last.to, last.target) });
+  return pairs;
 }
 
-export function canCopyLive({ source, target }: Way): boolean {
+/** Whether both nodes can copy the volume while its tasks run. */
+export function canCopyLive({ source, target }: CopyPair): boolean {
   return source.canCopyLive === true && target.canCopyLive === true;
 }
 
@@ -54,11 +55,13 @@ function outageWarning({ nodeName }: RemoteVolume, report: VolumeReport): readon
   return [`${reason}, so the tasks are stopped for the whole copy`];
 }
 
-export async function measured(end: RemoteVolume, state: VolumeReport): Promise<VolumeReport> {
-  return state.canCheck ? { ...(await end.ask({ case: 'measure', value: true })), canCheck: true } : state;
+/** The report with sizes and free space. A node that cannot measure keeps the report that it gave. */
+export async function measured(remote: RemoteVolume, state: VolumeReport): Promise<VolumeReport> {
+  return state.canCheck ? { ...(await remote.ask({ case: 'measure', value: true })), canCheck: true } : state;
 }
 
-export function checkCopying({ from, to, source, target }: Way): void {
+/** Refuses a volume whose files cannot be copied faithfully, or whose old copy on the target cannot be put aside. */
+export function checkCopying({ from, to, source, target }: CopyPair): void {
   const { volume } = from;
   const byHand = `copy the files yourself, then use ${commandLine(argv`swarmctl data assign ${volume} --node ${to.nodeName}`)}`;
   if (source.remapsUsers || target.remapsUsers) {
@@ -76,32 +79,33 @@ export function checkCopying({ from, to, source, target }: Way): void {
   }
 }
 
-/** What cannot be checked does not forbid a move. */
-function doubtsAbout({ from, to, source, target }: Way): readonly string[] {
-  const earlier = ({ nodeName }: RemoteVolume): string =>
+/** Warnings about what the nodes cannot check or do. None of it forbids the move. */
+function warningsAbout({ from, to, source, target }: CopyPair): readonly string[] {
+  const runsEarlierRelease = ({ nodeName }: RemoteVolume): string =>
     `${nodeName} runs an earlier swarmd, so its files, its free space and userns-remap are not checked`;
-  const blind = ({ nodeName }: RemoteVolume): string => `swarmd on ${nodeName} cannot see the disk of its engine, so`;
-  const ofSource = `${blind(from)} the size is not checked, and the copy is compared only with what that engine sends`;
-  return [
-    source.copyBytes === undefined ? (source.canCheck ? ofSource : earlier(from)) : [],
-    target.freeBytes === undefined ? (target.canCheck ? `${blind(to)} free space is not checked` : earlier(to)) : [],
-    outageWarning(from, source),
-    outageWarning(to, target),
-  ].flat();
+  const cannotSeeDisk = ({ nodeName }: RemoteVolume): string =>
+    `swarmd on ${nodeName} cannot see the disk of its engine, so`;
+  const ofSource = `${cannotSeeDisk(from)} the size is not checked, and the copy is compared only with what that engine sends`;
+  const ofTarget = `${cannotSeeDisk(to)} free space is not checked`;
+  const warnings: string[] = [];
+  if (source.copyBytes === undefined) warnings.push(source.canCheck ? ofSource : runsEarlierRelease(from));
+  if (target.freeBytes === undefined) warnings.push(target.canCheck ? ofTarget : runsEarlierRelease(to));
+  return [...warnings, ...outageWarning(from, source), ...outageWarning(to, target)];
 }
 
+/** Refuses unless the target has the bytes and the inodes for all these volumes together. */
 export function checkFreeSpace(
-  ways: readonly Way[],
-  { to, target: { freeBytes, freeInodes } }: Pick<Way, 'to' | 'target'>,
+  pairs: readonly CopyPair[],
+  { to, target: { freeBytes, freeInodes } }: Pick<CopyPair, 'to' | 'target'>,
 ): void {
-  const needed = (need: (way: Way) => bigint, margin: bigint): bigint => {
-    const sum = ways.reduce((before, way) => before + need(way), 0n);
+  const needed = (need: (pair: CopyPair) => bigint, margin: bigint): bigint => {
+    const sum = pairs.reduce((before, pair) => before + need(pair), 0n);
     return sum + sum / MARGIN_DIVISOR + margin;
   };
-  const bytes = needed((way) => peak(arrivingBytes(way), way.target.copyBytes, way.target.usedBytes), MARGIN.bytes);
+  const bytes = needed((pair) => peak(arrivingBytes(pair), pair.target.copyBytes, pair.target.usedBytes), MARGIN.bytes);
   const inodes = needed(({ source, target }) => peak(source.inodes, target.inodes, target.inodes), MARGIN.inodes);
-  const copy = `the copy of ${ways.map(({ from }) => from.volume).join(' and ')}`;
-  const beside = ways.some(({ target }) => target.exists) ? ', because the old files stay until it is complete' : '';
+  const copy = `the copy of ${pairs.map(({ from }) => from.volume).join(' and ')}`;
+  const beside = pairs.some(({ target }) => target.exists) ? ', because the old files stay until it is complete' : '';
   const remedy = `free up space on ${to.nodeName} or choose another node; to try anyway, use swarmctl data move with --ignore-room`;
   if (freeBytes !== undefined && freeBytes < bytes) {
     throw refusal(
@@ -113,12 +117,17 @@ export function checkFreeSpace(
   }
 }
 
-/** The archives of engines have no holes. */
-function arrivingBytes(way: Way): bigint {
-  return (way.source.copyBytes ?? 0n) - (canCopyLive(way) ? way.source.holeBytes : 0n);
+/**
+ * The space that the copy takes. Only a live copy keeps the holes of sparse files: the archives of engines have none.
+ */
+function arrivingBytes(pair: CopyPair): bigint {
+  return (pair.source.copyBytes ?? 0n) - (canCopyLive(pair) ? pair.source.holeBytes : 0n);
 }
 
-/** The target copies the old volume aside, removes it, and then takes the new one. */
+/**
+ * The most extra space that the target needs at a time. It copies the old volume aside, removes it, and then takes the
+ * new one.
+ */
 function peak(fresh = 0n, oldCopied = 0n, oldNow = 0n): bigint {
   return oldCopied + (fresh > oldNow ? fresh - oldNow : 0n);
 }

@@ -8,7 +8,7 @@ import { hasLocalVolumes, repin } from './users.js';
 const EARLIER_MAX = 8;
 
 /** Writes records in one transaction, and the pins with them as far as it has space. */
-export function writeRecords(batch: Batch, records: readonly DataRecord[], { random }: DataDeps): void {
+export function writeRecords(batch: Batch, records: readonly DataRecord[], { random }: Pick<DataDeps, 'random'>): void {
   const services = batch.update((tx) => {
     for (const record of records) putDataRecord(tx, random, record);
     return tx.find('service', by.all()).filter(hasLocalVolumes);
@@ -16,14 +16,19 @@ export function writeRecords(batch: Batch, records: readonly DataRecord[], { ran
   for (const { id } of services) repin(batch, id);
 }
 
-/** The node gets a copy while the tasks run. Whichever leader follows has it clean up. */
+/**
+ * The record while a node gets a copy and the tasks still run. That node is unsettled from now on, so that any later
+ * leader has it clean up.
+ */
 export function copying(record: DataRecord, nodeId: string): DataRecord {
   const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, nodeId])];
   const untoldNodeIds = record.earlierNodeIds.filter((id) => id === nodeId || record.untoldNodeIds.includes(id));
   return { ...record, copyingTo: nodeId, unsettledNodeIds, untoldNodeIds };
 }
 
-/** The volume stays. Both nodes may have something to clean up. */
+/**
+ * The record after a move that has failed. The volume stays on its node, and both nodes may have something to clean up.
+ */
 export function abandoned(record: DataRecord): DataRecord {
   const { nodeId, earlierNodeIds } = record;
   const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, moveTarget(record), nodeId])];
@@ -31,14 +36,18 @@ export function abandoned(record: DataRecord): DataRecord {
   return { ...record, movingTo: '', copyingTo: '', unsettledNodeIds, untoldNodeIds: earlierNodeIds };
 }
 
-/** The copy is whole, and counts from now on. */
+/** The record after a complete copy. The target has the volume from now on, and has yet to confirm that. */
 export function switched(record: DataRecord, moveId: string): DataRecord {
   const { movingTo } = record;
   const moved = assigned(record, movingTo);
   return { ...moved, moveId, arriving: true, unsettledNodeIds: [...moved.unsettledNodeIds, movingTo] };
 }
 
-/** @param others more nodes whose volume of this name no longer counts. */
+/**
+ * The record with another node. The previous one becomes an earlier node, which has yet to learn that its copy is
+ * outdated.
+ * @param others more nodes whose volume of this name no longer counts.
+ */
 export function assigned(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
   const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
   const earlierNodeIds = [...earlier].filter((id) => id !== nodeId && id !== '').slice(0, EARLIER_MAX);
@@ -46,6 +55,7 @@ export function assigned(record: DataRecord, nodeId: string, others: readonly st
   return settled({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '', earlierNodeIds }, nodeId);
 }
 
+/** The record after this node has kept or undone its copy. */
 export function settled(record: DataRecord, nodeId: string): DataRecord {
   const unsettledNodeIds = record.unsettledNodeIds.filter((id) => id !== nodeId);
   return { ...record, unsettledNodeIds, settleError: '', arriving: record.arriving && nodeId !== record.nodeId };

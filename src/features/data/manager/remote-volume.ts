@@ -16,11 +16,11 @@ import { nodeName } from './rules.js';
 
 type Action = NonNullable<MessageInitShape<typeof VolumeAccessSchema>['action']>;
 
-/** Tells what is being done, and how far it is. */
-export type Tell = (step: string, bytes?: bigint, totalBytes?: bigint) => void;
+/** Reports the current step of a move to the user, and how far it is. */
+export type ReportProgress = (step: string, bytes?: bigint, totalBytes?: bigint) => void;
 
 /** Where an archive goes. */
-interface Inlet {
+interface CopyDestination {
   readonly to: RemoteVolume;
   readonly action: Action;
   readonly image?: string;
@@ -67,7 +67,7 @@ export class RemoteVolume {
     return sight;
   }
 
-  /** The same, but undefined for a node that runs stock Docker or an older swarmd. */
+  /** Like `stamp`, but returns undefined for a node that runs stock Docker or an older swarmd. */
   stampIfAble(movedTo?: string): Promise<VolumeSight | undefined> {
     return this.stamp(movedTo).catch((error: unknown) => {
       if (isNodeFailure(error, 'unsupported')) return undefined;
@@ -75,24 +75,26 @@ export class RemoteVolume {
     });
   }
 
+  /** Has the node do one action, and returns its last report. */
   async ask(action: Action, image = ''): Promise<VolumeReport> {
     using tunnel = await this.open(action, image);
     return await this.result(tunnel);
   }
 
+  /** Starts an action on the node, and returns its tunnel. */
   open(action: Action, image = ''): Promise<Tunnel> {
     const kind = { case: 'volume', value: { volume: this.volume, action, image } } as const;
     return openTunnel(this.deps.tunnels, { nodeId: this.nodeId, kind }, this.signal).catch((error) => this.fail(error));
   }
 
   /** Waits for the end of the tunnel, and returns its last report. */
-  async result(tunnel: Tunnel, tell?: Tell): Promise<VolumeReport> {
+  async result(tunnel: Tunnel, reportProgress?: ReportProgress): Promise<VolumeReport> {
     let last = create(VolumeReportSchema);
     try {
       for await (const part of tunnel.output) {
         if (part.case !== 'volumeReport') continue;
         last = part.value;
-        if (last.step !== '') tell?.(`${last.step} on ${this.nodeName}`, last.bytes);
+        if (last.step !== '') reportProgress?.(`${last.step} on ${this.nodeName}`, last.bytes);
       }
     } catch (error) {
       this.fail(error);
@@ -100,7 +102,7 @@ export class RemoteVolume {
     return last;
   }
 
-  /** Undefined at the end of the output. Unlike a loop over the output, it leaves the tunnel open. */
+  /** The next part of the output, or undefined at its end. Unlike a loop over the output, it leaves the tunnel open. */
   async next({ output }: Tunnel): Promise<TunnelPart | undefined> {
     const next = await output[Symbol.asyncIterator]()
       .next()
@@ -114,21 +116,26 @@ export class RemoteVolume {
   }
 
   /** Sends the output of one tunnel into one to another node, up to its end or its report. Returns both digests. */
-  async pour(source: Tunnel, into: Inlet, tell: Tell): Promise<readonly [string, string]> {
-    using target = await into.to.open(into.action, into.image);
+  async streamTo(
+    source: Tunnel,
+    destination: CopyDestination,
+    reportProgress: ReportProgress,
+  ): Promise<readonly [string, string]> {
+    using target = await destination.to.open(destination.action, destination.image);
     const next = () => this.next(source);
-    let [digest, bytes] = ['', 0];
+    let digest = '';
+    let bytes = 0;
     async function* data(): AsyncGenerator<Uint8Array, void, undefined> {
       for (let part = await next(); part !== undefined; part = await next()) {
         if (part.case === 'volumeReport') digest = part.value.digest;
         if (part.case !== 'data') return;
         bytes += part.value.length;
-        tell(into.step, BigInt(bytes), into.totalBytes);
+        reportProgress(destination.step, BigInt(bytes), destination.totalBytes);
         yield part.value;
       }
     }
-    target.feed(into.filter?.(data()) ?? data());
-    const copy = await into.to.result(target, tell);
+    target.feed(destination.filter?.(data()) ?? data());
+    const copy = await destination.to.result(target, reportProgress);
     return [digest, copy.digest];
   }
 

@@ -11,7 +11,7 @@ import {
   type VolumeReport,
   type VolumeSight,
 } from '../../../api/index.js';
-import { Code, isSwarmError, refusal, sleep, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, MINUTE_MS, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
 import { removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import {
@@ -29,18 +29,27 @@ import {
   withUses,
 } from '../model/index.js';
 import { assign } from './assign.js';
-import { checkHome, judged, wasRemoved } from './checks.js';
+import { checkHome, withCheckResult, wasRemoved } from './checks.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
 import { assigned, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { beingChanged, checkNoStrayTask } from './rules.js';
-import { evict, liveTasksOf, tasksTiedTo, withPresentPlacement } from './users.js';
+import { evict, liveTasksOf, tasksTiedTo, withCurrentPlacement } from './users.js';
 
-const SILENCE = { codes: [Code.ABORTED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE], pollMs: 1_000, waitMsMax: 60_000 };
+/** The errors which mean that a node has not answered, and how long `isLost` asks it again. */
+const NO_ANSWER = {
+  codes: [Code.ABORTED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE],
+  pollMs: 1_000,
+  waitMsMax: MINUTE_MS,
+};
 
+/** A volume that a restore gives other files, and where those come from. */
 export interface Arrival extends Replacement {
-  /** A dump was loaded through the database's current mount. An undo brings back what the last restore has replaced. */
+  /**
+   * `files` come from a backup. A `dump` was loaded through the database's current mount. An `undo` brings back what
+   * the last restore has replaced.
+   */
   readonly origin: 'files' | 'dump' | 'undo';
 }
 
@@ -70,17 +79,19 @@ export class Replacer {
    */
   async isLost(record: DataRecord, signal: AbortSignal): Promise<boolean> {
     const { store, clock } = this.deps;
-    const endMs = clock.monotonicMs() + SILENCE.waitMsMax;
-    for (; !store.view((tx) => isNodeLost(tx, record.nodeId)); await sleep(clock, SILENCE.pollMs, signal)) {
+    const endMs = clock.monotonicMs() + NO_ANSWER.waitMsMax;
+    while (!store.view((tx) => isNodeLost(tx, record.nodeId))) {
       try {
         return wasRemoved(isMoving(record) ? record : await checkHome(record, this.deps, signal));
       } catch (error) {
         signal.throwIfAborted();
-        const isSilent = isNodeFailure(error, 'unavailable') || SILENCE.codes.some((code) => isSwarmError(error, code));
+        const isSilent =
+          isNodeFailure(error, 'unavailable') || NO_ANSWER.codes.some((code) => isSwarmError(error, code));
         // Stock and older nodes cannot look.
         if (!isSilent) return wasRemoved(record);
         if (clock.monotonicMs() >= endMs) throw error;
       }
+      await sleep(clock, NO_ANSWER.pollMs, signal);
     }
     return true;
   }
@@ -90,7 +101,7 @@ export class Replacer {
     const found = tasksTiedTo(tx, volumes)
       .filter((task) => isRunnable(task) && task.nodeId !== nodeId && task.slot !== 0n)
       .flatMap((task) => {
-        const obstacle = this.deps.obstacleOn(nodeId, withPresentPlacement(tx, task));
+        const obstacle = this.deps.obstacleOn(nodeId, withCurrentPlacement(tx, task));
         return obstacle === undefined ? [] : `service ${task.serviceAnnotations?.name} cannot run there: ${obstacle}`;
       });
     return [...new Set(found)];
@@ -114,24 +125,24 @@ export class Replacer {
     throw refusal(`container ${user.name} uses volume ${volume} on ${target.nodeName}: stop it first`);
   }
 
-  /** From this commit on, the scheduler gives no task of the volumes a node. */
+  /** Marks the records as being restored. From this commit on, the scheduler gives no task of the volumes a node. */
   hold(tx: WriteTransaction, restoreId: string, replacements: readonly Replacement[]): void {
     for (const { volume, homeId, nodeId } of replacements) {
       const record = dataRecord(tx, volume);
       if (record !== undefined && isMoving(record)) throw beingChanged(record);
       if ((record?.nodeId ?? '') !== homeId)
         throw finalRefusal(`volume ${volume} has been assigned to another node meanwhile`);
-      const present = record ?? create(DataRecordSchema, { volume, nodeId, isNew: true });
-      putDataRecord(tx, this.deps.random, { ...present, restoreId, arriving: true });
+      const current = record ?? create(DataRecordSchema, { volume, nodeId, isNew: true });
+      putDataRecord(tx, this.deps.random, { ...current, restoreId, arriving: true });
     }
   }
 
   /** Stops the tasks of held volumes. Returns the services of those that may still run on a node that is not lost. */
   async stop(volumes: readonly string[]): Promise<readonly string[]> {
     const { store } = this.deps;
-    const present = (tx: ReadTransaction) => liveTasksOf(tx, volumes).filter(isOnNode);
-    if (store.view(present).some(isRunnable)) await store.batch((batch) => evict(batch, volumes, '', this.deps));
-    const stopping = store.view((tx) => present(tx).filter(({ nodeId }) => !isNodeLost(tx, nodeId)));
+    const tasksOnNodes = (tx: ReadTransaction) => liveTasksOf(tx, volumes).filter(isOnNode);
+    if (store.view(tasksOnNodes).some(isRunnable)) await store.batch((batch) => evict(batch, volumes, '', this.deps));
+    const stopping = store.view((tx) => tasksOnNodes(tx).filter(({ nodeId }) => !isNodeLost(tx, nodeId)));
     return [...new Set(stopping.map((task) => task.serviceAnnotations?.name ?? ''))].sort();
   }
 
@@ -147,20 +158,23 @@ export class Replacer {
   ): Promise<void> {
     using _ = this.claims.claim(replacements.map(({ volume }) => volume));
     const outcomes = new Map<Arrival, SwapResult>();
-    for (const one of replacements) outcomes.set(one, await this.#swap(restoreId, one, signal));
+    for (const arrival of replacements) outcomes.set(arrival, await this.#swap(restoreId, arrival, signal));
     const withAside = [...outcomes].flatMap(([{ volume }, { hasAside }]) => (hasAside ? volume : []));
     await this.deps.store.batch((batch) => {
       for (const { volume, nodeId } of replacements) evict(batch, [volume], nodeId, this.deps);
       batch.update((tx) => {
-        for (const [one, outcome] of outcomes)
-          putDataRecord(tx, this.deps.random, replaced(tx, restoreId, one, outcome));
+        for (const [arrival, outcome] of outcomes)
+          putDataRecord(tx, this.deps.random, replaced(tx, restoreId, arrival, outcome));
         note(tx, withAside);
       });
       writeRecords(batch, [], this.deps);
     });
   }
 
-  /** The records stay as they were. If a swap has begun, the volume's stamp keeps tasks from starting on it. */
+  /**
+   * Ends the hold of a restore that is given up, and leaves the records as they were before it. If a swap has begun,
+   * the volume's stamp keeps tasks from starting on it.
+   */
   release(tx: WriteTransaction, restoreId: string, replacements: readonly Replacement[]): void {
     for (const { volume, homeId } of replacements) {
       const record = dataRecord(tx, volume);
@@ -185,7 +199,10 @@ export class Replacer {
   }
 }
 
-/** Ends a restore, because waiting would not help. After any other error it keeps its download, and tries again. */
+/**
+ * An error that ends a restore, because waiting would not help. After any other error the restore keeps its download,
+ * and tries again.
+ */
 export function finalRefusal(message: string): SwarmError {
   return new SwarmError(Code.FAILED_PRECONDITION, message, { details: { kind: 'final' } });
 }
@@ -199,11 +216,17 @@ export function isNodeLost(tx: ReadTransaction, nodeId: string): boolean {
   return trouble === 'down' || trouble === 'removed';
 }
 
-function replaced(tx: ReadTransaction, restoreId: string, one: Arrival, { sight, hasAside }: SwapResult): DataRecord {
-  const { volume, homeId, nodeId, aside } = one;
+/** The record after a restore. It remembers where the replaced files are, for an undo. */
+function replaced(
+  tx: ReadTransaction,
+  restoreId: string,
+  arrival: Arrival,
+  { sight, hasAside }: SwapResult,
+): DataRecord {
+  const { volume, homeId, nodeId, aside } = arrival;
   const record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
-  const hasLeft = homeId !== '' && homeId !== nodeId;
-  const old = hasLeft
+  const hasChangedNode = homeId !== '' && homeId !== nodeId;
+  const old = hasChangedNode
     ? { nodeId: homeId, hostname: record.hostname, volume, stampId: checkOf(record)?.stampId ?? '' }
     : { nodeId, hostname: tx.get('node', nodeId)?.description?.hostname ?? '', volume: aside };
   const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
@@ -212,15 +235,18 @@ function replaced(tx: ReadTransaction, restoreId: string, one: Arrival, { sight,
     restoreId: '',
     isNew: true,
     replaced:
-      hasLeft || hasAside ? create(ReplacedFilesSchema, { ...old, restoreId, server: lastServer(record) }) : undefined,
+      hasChangedNode || hasAside
+        ? create(ReplacedFilesSchema, { ...old, restoreId, server: lastServer(record) })
+        : undefined,
   };
-  const checked = sight === undefined ? next : judged(next, sight);
+  const checked = sight === undefined ? next : withCheckResult(next, sight);
   const earlier = record.replaced?.server;
-  const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[one.origin];
+  // Files from a backup keep the uses. After a dump or an undo, they are worked out again from these.
+  const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[arrival.origin];
   return uses === undefined ? checked : withUses(tx, { ...checked, uses }, volumeUsers(tx));
 }
 
-/** Those that the engine would give the volume if a task created it. */
+/** The labels that the engine would give the volume if a task created it. */
 function declaredLabels(tx: ReadTransaction, volume: string): Record<string, string> {
   const mounts = servicesOf(tx, [volume]).flatMap(({ spec }) => containerOfSpec(spec?.task)?.mounts ?? []);
   return mounts.find(({ source, volumeOptions }) => source === volume && volumeOptions)?.volumeOptions?.labels ?? {};

@@ -40,12 +40,13 @@ import {
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
-import { isFollower, keepsRecords, liveTasksOf, tasksTiedTo, withPresentPlacement } from './users.js';
+import { movesWithoutCopy, keepsRecords, liveTasksOf, tasksTiedTo, withCurrentPlacement } from './users.js';
 
-/** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
+/** The most volumes in one move. Each keeps a tunnel open until all are copied, and a node allows 32 tunnels. */
 const VOLUMES_MAX = 24;
 
-const TIED =
+/** Added to a refusal if a constraint ties the service to its node. */
+const CONSTRAINT_HINT =
   '. In a Compose project, a bind mount or a port with an address adds that constraint: remove it, and deploy again';
 
 interface VolumeRequest {
@@ -54,12 +55,15 @@ interface VolumeRequest {
 }
 
 /** A node of a move, and what it has. */
-interface End {
+interface NodeReport {
   readonly name: string;
   readonly state: VolumeReport;
 }
 
-/** The records of the volumes to copy: the named ones and their companions, unless they are on the node already. */
+/**
+ * Checks a move against the store, and returns the records of the volumes to copy: the named ones and those that are
+ * mounted with them, unless they are on the node already.
+ */
 export function planMove(
   tx: ReadTransaction,
   request: VolumeRequest,
@@ -81,33 +85,38 @@ export function planMove(
     if (task.nodeId === request.nodeId) continue;
     checkNoJob(task);
     checkOtherMembers(tx, task);
-    const obstacle = obstacleOn(request.nodeId, withPresentPlacement(tx, task));
+    const obstacle = obstacleOn(request.nodeId, withCurrentPlacement(tx, task));
     if (obstacle === undefined) continue;
     const who = localVolumesOf(task).some((own) => volumes.includes(own)) ? '' : ' moves with its group, and';
-    throw refusal(
-      `service ${serviceNameOf(task)}${who} could not run on ${to}: ${obstacle}${obstacle.includes('node.id==') ? TIED : ''}`,
-    );
+    const hint = obstacle.includes('node.id==') ? CONSTRAINT_HINT : '';
+    throw refusal(`service ${serviceNameOf(task)}${who} could not run on ${to}: ${obstacle}${hint}`);
   }
   return records;
 }
 
-/** Refuses to part volumes that a task mounts together: the user must name each one that is given up. */
+/**
+ * Checks an assignment. It refuses to separate volumes that a task mounts together: the user must name each one whose
+ * files are given up.
+ */
 export function checkAssignment(tx: ReadTransaction, request: VolumeRequest): void {
   const to = checkRequest(tx, request);
   const records = whatMovesWith(tx, request.volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
   const moving = records.find(({ movingTo, restoreId }) => movingTo !== '' || restoreId !== '');
   if (moving !== undefined) throw beingChanged(moving);
-  const left = records.flatMap(({ volume, nodeId }) =>
+  const unnamed = records.flatMap(({ volume, nodeId }) =>
     nodeId === request.nodeId || request.volumes.includes(volume) ? [] : volume,
   );
-  if (left.length > 0) {
-    const command = commandLine(argv`swarmctl data assign ${[...request.volumes, ...left]} --node ${to}`);
-    throw refusal(`tasks mount ${left.join(' and ')} too, so name them all: ${command}`);
+  if (unnamed.length > 0) {
+    const command = commandLine(argv`swarmctl data assign ${[...request.volumes, ...unnamed]} --node ${to}`);
+    throw refusal(`tasks mount ${unnamed.join(' and ')} too, so name them all: ${command}`);
   }
   for (const task of tasksTiedTo(tx, request.volumes)) if (task.nodeId !== request.nodeId) checkNoJob(task);
 }
 
-/** After a restore or a rejoin, a machine may still run the tasks of the node that it was. Nothing would stop them. */
+/**
+ * Refuses while the container of a task that the node does not have uses the volume. After a restore of the swarm or a
+ * rejoin, a machine may still run the tasks of the node that it was, and nothing would stop them.
+ */
 export function checkNoStrayTask(
   tx: ReadTransaction,
   { volume, nodeId }: Pick<DataRecord, 'volume' | 'nodeId'>,
@@ -122,23 +131,28 @@ export function checkNoStrayTask(
   );
 }
 
-/** What stays of a record that is forgotten: nothing, unless a service that has left a database in it still needs it. */
+/**
+ * Refuses to forget a volume that is still needed. Otherwise returns undefined if the record can be removed, or the
+ * record without its uses if a service that has left a database in the volume still mounts it.
+ */
 export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord | undefined {
   const record = requiredRecord(tx, volume);
   if (moveTarget(record) !== '' || record.restoreId !== '') throw beingChanged(record);
-  const heir = record.keptFor && servicesOf(tx, [volume]).find(({ spec }) => keepsImageVolumes(spec));
-  if (heir !== undefined) {
+  const keepingService = record.keptFor && servicesOf(tx, [volume]).find(({ spec }) => keepsImageVolumes(spec));
+  if (keepingService !== undefined) {
     throw refusal(
-      `service ${nameOf(heir)} keeps volume ${volume}: first remove it, or give it the label ${DATA_KEEP_LABEL}=false`,
+      `service ${nameOf(keepingService)} keeps volume ${volume}: first remove it, or give it the label ${DATA_KEEP_LABEL}=false`,
     );
   }
-  const keeper = servicesOf(tx, [volume]).find(
+  const stayingService = servicesOf(tx, [volume]).find(
     (service) => keepsRecords(tx, service) && asksForRecord(service, volume) && needs(tx, service, volume),
   );
-  if (keeper !== undefined) {
+  if (stayingService !== undefined) {
     if (withUses(tx, record, volumeUsers(tx)).isLeft) return { ...record, uses: [], isLeft: false };
-    const other = staysWithData(keeper.spec) ? `its label ${DATA_LABEL}` : `give it the label ${DATA_KEEP_LABEL}=false`;
-    throw refusal(`service ${nameOf(keeper)} stays with volume ${volume}: first remove it, or ${other}`);
+    const other = staysWithData(stayingService.spec)
+      ? `its label ${DATA_LABEL}`
+      : `give it the label ${DATA_KEEP_LABEL}=false`;
+    throw refusal(`service ${nameOf(stayingService)} stays with volume ${volume}: first remove it, or ${other}`);
   }
   const waiting = record.arriving ? record.unsettledNodeIds : nodesWithLeftovers(record);
   const nodeId = waiting.find((id) => tx.get('node', id) !== undefined);
@@ -148,15 +162,15 @@ export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord
   );
 }
 
-/** Refuses a move by what the two engines have. */
-export function checkEnds(volume: string, from: End, to: End): void {
+/** Refuses a move because of what the engines of its source and its target have. */
+export function checkSourceAndTarget(volume: string, from: NodeReport, to: NodeReport): void {
   const assign = commandLine(argv`swarmctl data assign ${volume} --node ${to.name}`);
   if (!from.state.exists)
     throw refusal(`${from.name} has no volume ${volume}, so there is nothing to copy: use ${assign}`);
-  const special = [from, to].find(({ state }) => state.exists && !state.isPlain);
-  if (special !== undefined) {
+  const withOptions = [from, to].find(({ state }) => state.exists && !state.isPlain);
+  if (withOptions !== undefined) {
     throw refusal(
-      `volume ${volume} has a driver or options on ${special.name}: copy its files yourself, then use ${assign}`,
+      `volume ${volume} has a driver or options on ${withOptions.name}: copy its files yourself, then use ${assign}`,
     );
   }
   const writer = from.state.users.find(({ isTask, isRunning }) => isRunning && !isTask);
@@ -167,7 +181,7 @@ export function checkEnds(volume: string, from: End, to: End): void {
     throw refusal(`container ${holder.name} mounts volume ${volume} on ${to.name}: remove it first`);
 }
 
-/** Only volumes that the user has named are replaced. */
+/** Refuses to replace a volume on the target, unless the user has named it and given `--replace`. */
 export function checkReplacement(
   { volumes, replace }: Pick<MoveDataRequest, 'volumes' | 'replace'>,
   existing: readonly string[],
@@ -189,6 +203,7 @@ function beingMoved(volume: string): SwarmError {
   return refusal(`volume ${volume} is being moved: wait until that has ended (swarmctl data ls)`);
 }
 
+/** The error for a volume that a move or a restore is at work on. */
 export function beingChanged({ volume, restoreId }: DataRecord): SwarmError {
   return restoreId === '' ? beingMoved(volume) : beingRestored(volume);
 }
@@ -198,7 +213,7 @@ export function beingRestored(volume: string): SwarmError {
   return refusal(`volume ${volume} is being restored: wait until that has ended, or run ${cancel}`);
 }
 
-/** Returns the name of the node. */
+/** Checks the names of the volumes, and that the node exists and is not down. Returns the name of the node. */
 function checkRequest(tx: ReadTransaction, { volumes, nodeId }: VolumeRequest): string {
   if (volumes.length === 0 || volumes.length > VOLUMES_MAX) {
     throw invalid(`volumes: name 1 to ${VOLUMES_MAX}`);
@@ -223,12 +238,18 @@ function requiredRecord(tx: ReadTransaction, volume: string): DataRecord {
   throw new SwarmError(Code.NOT_FOUND, `the swarm does not know the node of volume ${volume}: ${remedy}`);
 }
 
-/** A follower that the user has not named follows by itself. */
+/**
+ * The volumes that a move of these has to copy: they and their companions. A tmpfs or a bound directory is left out
+ * unless the user has named it, because the keeper reassigns it without a copy.
+ */
 export function whatMovesWith(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
-  return withCompanions(tx, volumes).filter((volume) => volumes.includes(volume) || !isFollower(tx, volume));
+  return withCompanions(tx, volumes).filter((volume) => volumes.includes(volume) || !movesWithoutCopy(tx, volume));
 }
 
-/** The volumes, and all that one task or one group mounts together with one of them, directly or by way of others. */
+/**
+ * The volumes and their companions: all that one task or one group mounts together with one of them, directly or
+ * through others.
+ */
 export function withCompanions(
   tx: ReadTransaction,
   volumes: readonly string[],
@@ -263,7 +284,7 @@ function companionsIn(service: Service, volume: string, recorded: readonly strin
   return staysWithData(service.spec) ? names.filter((name) => recorded.includes(name)) : names;
 }
 
-/** The volume of a slot that was scaled away is not needed. */
+/** Whether the service still needs the volume. It does not need that of a slot which was scaled away. */
 function needs(tx: ReadTransaction, service: Service, volume: string): boolean {
   return volumePatterns(service).includes(volume) || liveTasksOf(tx, [volume]).length > 0;
 }
@@ -297,6 +318,7 @@ function isRunningJob(task: Task): boolean {
   return task.jobIteration !== undefined && isOnNode(task) && task.desiredState === TaskState.COMPLETE;
 }
 
+/** Refuses to stop a member of a replicated group while that group lacks another one. */
 function checkOtherMembers(tx: ReadTransaction, task: Task): void {
   const service = tx.get('service', task.serviceId);
   const missing = service && missingBeside(task, membersWith(service, objectsIn(tx)));

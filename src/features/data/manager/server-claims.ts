@@ -22,7 +22,7 @@ import { deploymentsOf } from '../../stacks/model/index.js';
 import {
   databaseNamed,
   dataRecord,
-  isExcused,
+  mayShareFiles,
   localVolumesOf,
   mountsOfVolume,
   putDataRecord,
@@ -31,7 +31,7 @@ import {
   taskAsWriter,
   writesTo,
   type Database,
-  type Surroundings,
+  type SharingContext,
 } from '../model/index.js';
 
 /** Answers a node that is about to start a task on the files of a database. Returns why the task has to wait. */
@@ -58,7 +58,8 @@ export function claimDatabase(
   return wait;
 }
 
-export function surroundingsIn(tx: ReadTransaction): Surroundings {
+/** Reads from the store what decides whether two services may share files. */
+export function sharingContextIn(tx: ReadTransaction): SharingContext {
   return {
     services: () => tx.find('service', by.all()),
     wereDeclaredTogether: (...both) => {
@@ -70,17 +71,21 @@ export function surroundingsIn(tx: ReadTransaction): Surroundings {
   };
 }
 
+/** The wait for the first of the conflicting containers that the node has found, unless it may share the files. */
 function runningRival(tx: ReadTransaction, task: Task, request: ClaimDatabaseRequest): ServerWait | undefined {
   for (const { taskId, name, rivalry } of request.rivals) {
     const holder = tx.get('task', taskId);
     const other = holder?.nodeId === task.nodeId ? tx.get('service', holder.serviceId) : undefined;
-    if (isExcused([tx.get('service', task.serviceId), other], rivalry, request, surroundingsIn(tx))) continue;
+    if (mayShareFiles([tx.get('service', task.serviceId), other], rivalry, request, sharingContextIn(tx))) continue;
     return waitFor(request, { holder: name, holderTaskId: taskId, holderServiceId: other?.id ?? '', rivalry });
   }
   return undefined;
 }
 
-/** A service keeps its files while its task is replaced. Otherwise a task that waits for them would take them then. */
+/**
+ * The wait for a recorded writer of the volume, even if it has no container now. A service keeps its files while its
+ * task is replaced, or a waiting task would take them in that gap.
+ */
 function absentRival(
   tx: ReadTransaction,
   task: Task,
@@ -88,20 +93,23 @@ function absentRival(
   record: DataRecord,
   database: Database,
 ): ServerWait | undefined {
-  const writers = presentWriters(tx, record);
+  const writers = currentWriters(tx, record);
   if (writers.some(({ id }) => id === task.serviceId)) return undefined;
   for (const other of writers) {
     const rival = serviceAsWriter(other);
     if (!writesTo(rival, request)) continue;
     const rivalry = seenRivalry(tx, task, other) || rivalryOf(taskAsWriter(task), rival, database);
     const both = [tx.get('service', task.serviceId), other] as const;
-    if (rivalry === Rivalry.NONE || isExcused(both, rivalry, request, surroundingsIn(tx))) continue;
+    if (rivalry === Rivalry.NONE || mayShareFiles(both, rivalry, request, sharingContextIn(tx))) continue;
     return waitFor(request, { holder: `service ${nameOf(other)}`, holderServiceId: other.id, rivalry });
   }
   return undefined;
 }
 
-/** What the node has seen of the other service's last task. It knows more than the specs, such as the processes. */
+/**
+ * The conflict that the node has found with the other service's last task. The node knows more than the specs, such as
+ * the processes.
+ */
 function seenRivalry(tx: ReadTransaction, { status }: Task, other: Service): Rivalry {
   const runsAgain = tx
     .find('task', by.service(other.id))
@@ -109,10 +117,14 @@ function seenRivalry(tx: ReadTransaction, { status }: Task, other: Service): Riv
       (task) =>
         isRunnable(task) && taskState(task) === TaskState.RUNNING && task.id !== status?.serverWait?.holderTaskId,
     );
-  return status?.serverWait?.holderServiceId === other.id && !runsAgain ? status.serverWait.rivalry : Rivalry.NONE;
+  const wait = status?.serverWait;
+  return wait?.holderServiceId === other.id && !runsAgain ? wait.rivalry : Rivalry.NONE;
 }
 
-/** An update with start-first would wait forever, if only the files have shown that this is a database. */
+/**
+ * Stops the holder if `next` replaces it in its slot. Otherwise a start-first update would wait forever where only the
+ * files have shown that this is a database.
+ */
 function stopIfReplaced(tx: WriteTransaction, holder: Task | undefined, next: Task): void {
   if (holder === undefined || !isRunnable(holder) || !isRunnable(next) || next.jobIteration !== undefined) return;
   const isSameSlot = holder.serviceId === next.serviceId && holder.slot === next.slot && holder.nodeId === next.nodeId;
@@ -121,14 +133,14 @@ function stopIfReplaced(tx: WriteTransaction, holder: Task | undefined, next: Ta
 }
 
 function noteWriter(tx: WriteTransaction, random: Random, record: DataRecord, { name }: Database, id: string): void {
-  const writers = presentWriters(tx, { ...record, writerServiceIds: [...new Set([...record.writerServiceIds, id])] });
+  const writers = currentWriters(tx, { ...record, writerServiceIds: [...new Set([...record.writerServiceIds, id])] });
   const writerServiceIds = writers.map((service) => service.id);
   if (record.database === name && writerServiceIds.join() === record.writerServiceIds.join()) return;
   putDataRecord(tx, random, { ...record, database: name, writerServiceIds });
 }
 
-/** Those of the record that still mean to keep a task running on the volume. */
-function presentWriters(tx: ReadTransaction, { volume, writerServiceIds }: DataRecord): readonly Service[] {
+/** The record's writers that still mean to keep a task running on the volume. */
+function currentWriters(tx: ReadTransaction, { volume, writerServiceIds }: DataRecord): readonly Service[] {
   return writerServiceIds
     .flatMap((id) => tx.get('service', id) ?? [])
     .filter((service) => {

@@ -16,7 +16,7 @@ import {
   databaseOf,
   dataRecord,
   filesText,
-  isExcused,
+  mayShareFiles,
   rivalryOf,
   secondServerRemedy,
   serviceAsWriter,
@@ -27,7 +27,7 @@ import {
   type Writer,
   type WrittenMount,
 } from '../model/index.js';
-import { surroundingsIn } from './server-claims.js';
+import { sharingContextIn } from './server-claims.js';
 
 interface Running {
   readonly service: Service;
@@ -36,7 +36,10 @@ interface Running {
   readonly mount: WrittenMount;
 }
 
-/** Second servers that their node holds back, and those that run because they did not pass such a node. */
+/**
+ * The findings about second servers on a database's files: those that their node holds back, and those that run because
+ * their node does not check.
+ */
 export function serverFindings(tx: ReadTransaction): readonly Finding[] {
   const findings = new Map<string, Finding>();
   const bySource = new Map<string, Running[]>();
@@ -49,9 +52,10 @@ export function serverFindings(tx: ReadTransaction): readonly Finding[] {
       const writer = taskAsWriter(task);
       for (const mount of writer.mounts.filter(({ source, directory }) => !(source + directory).includes('.Task.'))) {
         const key = `${task.nodeId} ${mount.source}`;
-        const running = bySource.get(key) ?? bySource.set(key, []).get(key);
-        // Further replicas show nothing new.
-        if (running?.at(-2)?.service !== service) running?.push({ service, task, writer, mount });
+        const running = bySource.get(key) ?? [];
+        bySource.set(key, running);
+        // Two tasks of a service are enough to show a conflict.
+        if (running.at(-2)?.service !== service) running.push({ service, task, writer, mount });
       }
     }
   }
@@ -65,9 +69,11 @@ export function serverFindings(tx: ReadTransaction): readonly Finding[] {
 function waitingFinding(tx: ReadTransaction, service: Service, task: Task): Finding | undefined {
   const wait = taskState(task) === TaskState.STARTING ? task.status?.serverWait : undefined;
   if (wait === undefined) return undefined;
-  const [holder, first] = [tx.get('task', wait.holderTaskId), tx.get('service', wait.holderServiceId)];
+  const holder = tx.get('task', wait.holderTaskId);
+  const first = tx.get('service', wait.holderServiceId);
   const isHandedOver = wait.holderTaskId !== '' && (holder === undefined || !isRunnable(holder));
-  if (isHandedOver || (wait.holderServiceId !== '' && first === undefined)) return undefined;
+  const isHolderRemoved = wait.holderServiceId !== '' && first === undefined;
+  if (isHandedOver || isHolderRemoved) return undefined;
   const name = nameOf(service);
   const runs = (one: Task): boolean => isRunnable(one) && taskState(one) === TaskState.RUNNING;
   const isDown = !isJob(service) && !tx.find('task', by.service(service.id)).some(runs);
@@ -87,18 +93,22 @@ function waitingFinding(tx: ReadTransaction, service: Service, task: Task): Find
   };
 }
 
-/** Stock and older nodes start a second server, and one that ran before an upgrade is not stopped. */
+/**
+ * Finds two running servers on the same files. Stock and older nodes start a second server, and one that ran before an
+ * upgrade is not stopped.
+ */
 function twoWritersFinding(tx: ReadTransaction, unsorted: readonly Running[]): Finding | undefined {
   const running = unsorted.toSorted((a, b) => createdMs(a.service) - createdMs(b.service));
   for (const [at, second] of running.entries()) {
     const database = databaseUnder(tx, second.mount);
     if (database === undefined) continue;
-    for (const first of running
+    const earlierWriters = running
       .slice(0, at)
-      .filter(({ task, writer }) => task !== second.task && writesTo(writer, second.mount))) {
+      .filter(({ task, writer }) => task !== second.task && writesTo(writer, second.mount));
+    for (const first of earlierWriters) {
       const rivalry = rivalryOf(first.writer, second.writer, database);
       const both = [first.service, second.service] as const;
-      if (rivalry === Rivalry.NONE || isExcused(both, rivalry, second.mount, surroundingsIn(tx))) continue;
+      if (rivalry === Rivalry.NONE || mayShareFiles(both, rivalry, second.mount, sharingContextIn(tx))) continue;
       const [oldName, newName] = both.map(nameOf);
       const who = oldName === newName ? `two tasks of service ${oldName}` : `services ${oldName} and ${newName}`;
       const stop =

@@ -45,7 +45,10 @@ export function originOf(copy: VolumeInstance, records: VolumeRecords): Origin {
   return isMadeByMove(copy) ? 'made' : 'given';
 }
 
-/** A failed move brings back what it has replaced, under another id. */
+/**
+ * Whether a move has created the volume. One that a failed move has brought back does not count: its label ends in
+ * `.undone`.
+ */
 function isMadeByMove({ labels }: VolumeInstance): boolean {
   return labels[DATA_MOVE_LABEL]?.endsWith('.undone') === false;
 }
@@ -62,7 +65,10 @@ function isReplaced({ nodeId, stampId }: VolumeInstance, record: DataRecord): bo
   return wasRemoved(record) || (recorded !== '' && stampId !== undefined && stampId !== recorded);
 }
 
-/** Other old copies have been set aside because somebody else had written to them. */
+/**
+ * Whether a restore for this stack has set the volume aside. Other old copies exist because somebody else had written
+ * to them.
+ */
 function isOwnLeftover({ name, nodeId, labels }: VolumeInstance, { stack, record }: VolumeRecords): boolean {
   if (record?.replaced?.volume === name && record.replaced.nodeId === nodeId) return true;
   return labels[OLD_COPY_LABEL] === RESTORE_ASIDE_CONTENT && labels[OLD_COPY_STACK_LABEL] === stack;

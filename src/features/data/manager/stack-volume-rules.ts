@@ -33,6 +33,10 @@ export interface FoundVolume {
   readonly instances: readonly VolumeInstance[];
 }
 
+/**
+ * The name of the volume beside which a restore or a move has created this one. For any other volume, it is its own
+ * name.
+ */
 export function baseName({ name }: NodeVolume): string {
   return name.replace(LEFTOVER, '');
 }
@@ -53,8 +57,8 @@ export function keepReason(
   const obstacle = obstacleTo(tx, stack, found);
   if (obstacle !== undefined) return obstacle;
   const drivers = mounts.map(({ volumeOptions }) => volumeOptions?.driverConfig);
-  if (drivers.some((driver) => volumeStorage(driver?.name, driver?.options) !== 'plain'))
-    return 'it has a driver or driver options';
+  const hasOptions = drivers.some((driver) => volumeStorage(driver?.name, driver?.options) !== 'plain');
+  if (hasOptions) return 'it has a driver or driver options';
   if (isKnown || instances.every(({ labels }) => COPY_LABEL in labels)) return '';
   return 'no service of the stack mounts it, so it may have been external; to delete it, run docker volume rm there';
 }
@@ -71,7 +75,8 @@ export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolum
     others.find((service) =>
       names.some((one) => mountsOf({ id: service.id, spec: service[key] }, one, true).length > 0),
     );
-  const [user, formerUser] = [userBy('spec'), userBy('previousSpec')];
+  const user = userBy('spec');
+  const formerUser = userBy('previousSpec');
   if (user !== undefined) return `service ${nameOf(user)} uses it`;
   if (formerUser !== undefined) return `service ${nameOf(formerUser)} needs it for a rollback`;
   if (record?.externalIn.includes(stack) === true) return 'it is external';
@@ -79,18 +84,24 @@ export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolum
   if (owner !== undefined) return `it belongs to stack ${owner}`;
   const [borrower] = record?.externalIn ?? [];
   if (borrower !== undefined) return `stack ${borrower} has used it as an external volume`;
-  const special = instances.find(({ hasDriver }) => hasDriver);
-  if (special === undefined) return undefined;
-  return DIRECTORY_LABEL in special.labels ? 'it is a folder of the host' : 'it has a driver or driver options';
+  const withDriver = instances.find(({ hasDriver }) => hasDriver);
+  if (withDriver === undefined) return undefined;
+  return DIRECTORY_LABEL in withDriver.labels ? 'it is a folder of the host' : 'it has a driver or driver options';
 }
 
-/** An engine gives a volume the labels of its first mount. */
+/**
+ * The stacks whose tasks have created the volume on some node. An engine gives a volume the labels of its first mount.
+ */
 function creatorsOf({ name, instances }: FoundVolume): readonly (string | undefined)[] {
   return instances.filter((one) => one.name === name).map(({ labels }) => labels[NAMESPACE_LABEL]);
 }
 
-/** @param isLoose whether a template such as `{{.Node.ID}}` stands for any text. */
-function mountsOf({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string, isLoose: boolean): readonly Mount[] {
+/** @param matchesAnyTemplate whether a template such as `{{.Node.ID}}` stands for any text. */
+function mountsOf(
+  { id, spec }: Pick<Service, 'id' | 'spec'>,
+  volume: string,
+  matchesAnyTemplate: boolean,
+): readonly Mount[] {
   return (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type, source }) => {
     if (type !== Mount_Type.VOLUME) return false;
     if (!source.includes('{{')) return source === volume;
@@ -98,6 +109,7 @@ function mountsOf({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string, is
     const pattern = spec?.mode.case?.startsWith('global') ? undefined : volumePattern(source, id, spec?.annotations);
     if (pattern !== undefined) return slotOfVolume(pattern, volume) !== undefined;
     const [start = '', end] = withServiceValues(source, id, spec?.annotations).split(/\{\{.*\}\}/s);
-    return end === undefined ? start === volume : isLoose && volume.startsWith(start) && volume.endsWith(end);
+    if (end === undefined) return start === volume;
+    return matchesAnyTemplate && volume.startsWith(start) && volume.endsWith(end);
   });
 }

@@ -46,13 +46,15 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
   const nodeIds = store.view((tx) => tx.find('node', by.all())).map(({ id }) => id);
   const { byName, failures } = await askNodes(nodeIds, deps, signal);
   const services = store.view((tx) => servicesIn(tx, stack));
-  const unseen = store
+  const tasksOnSilentNodes = store
     .view((tx) => services.flatMap(({ id }) => tx.find('task', by.service(id))))
     .filter(({ nodeId }) => failures.has(nodeId));
   const recorded = store.view(dataRecords).map(({ volume }) => volume);
   const backupOf = store.view(deps.lastBackups);
   const volumes: StackVolume[] = [];
-  for (const name of [...new Set([...byName.keys(), ...recorded, ...unseen.flatMap(localVolumesOf)])].sort()) {
+  for (const name of [
+    ...new Set([...byName.keys(), ...recorded, ...tasksOnSilentNodes.flatMap(localVolumesOf)]),
+  ].sort()) {
     const found = { name, instances: byName.get(name) ?? [] };
     const reason = store.view((tx) => keepReason(tx, stack, services, found));
     if (reason === undefined) continue;
@@ -61,7 +63,7 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
     const wholeReason = reason || (copies.find((copy) => isHome(copy, record))?.keepReason ?? '');
     const listed = wholeReason === '' ? copies.filter((copy) => copy.keepReason === '') : found.instances;
     const silentIds = [
-      ...unseen.filter((task) => localVolumesOf(task).includes(name)).map(({ nodeId }) => nodeId),
+      ...tasksOnSilentNodes.filter((task) => localVolumesOf(task).includes(name)).map(({ nodeId }) => nodeId),
       ...nodesIn(record).filter((id) => failures.has(id)),
     ];
     const whole = create(StackVolumeSchema, {
@@ -103,12 +105,13 @@ export async function removeStackVolume(
   const copies = await judgeCopies(stack, found, deps, signal);
   const home = copies.find((copy) => isHome(copy, record));
   if (home?.keepReason) throw refusal(home.keepReason);
-  const rank = (copy: JudgedCopy): number => Number(copy.name === volume) + Number(copy === home);
-  // An old copy that the user was told stays must not go because its node can now vouch for it.
+  // Leftovers are deleted first, then the copies on other nodes, and the current files last.
+  const deletionRank = (copy: JudgedCopy): number => Number(copy.name === volume) + Number(copy === home);
+  // If the listing told the user that an old copy stays, it stays, even if its node can now tell that it is unchanged.
   const wasListedAsKept = (copy: JudgedCopy): boolean =>
     isLeftBehind(copy, record) && nodeIds.length > 0 && !nodeIds.includes(copy.nodeId);
   const deletable = copies.filter((copy) => copy.keepReason === '' && !wasListedAsKept(copy));
-  for (const { name, nodeId } of deletable.toSorted((a, b) => rank(a) - rank(b))) {
+  for (const { name, nodeId } of deletable.toSorted((a, b) => deletionRank(a) - deletionRank(b))) {
     store.view(check);
     await new RemoteVolume(name, nodeId, deps, signal).ask({ case: 'remove', value: true });
     log.info({ stack, volume: name, 'node.id': nodeId }, 'removed a volume');
@@ -121,10 +124,11 @@ export async function removeStackVolume(
   return { kept: copies.filter((copy) => copy.keepReason !== '').map(entryOf) };
 }
 
+/** Applies {@link judgeDeletion} to what each node has of the volume and of its leftovers. */
 async function judgeCopies(stack: string, found: FoundVolume, deps: DataDeps, signal: AbortSignal) {
   const { store, adopted } = deps;
   const record = store.view((tx) => dataRecord(tx, found.name));
-  const judged: JudgedCopy[] = [];
+  const withCheckResult: JudgedCopy[] = [];
   for (const copy of found.instances) {
     const projectNodeId = store.view((tx) => adopted?.nodeOf(tx, stack, copy));
     const origin = originOf(copy, { stack, record, projectNodeId });
@@ -134,10 +138,10 @@ async function judgeCopies(stack: string, found: FoundVolume, deps: DataDeps, si
       otherWrites = await askForOtherWrites(new RemoteVolume(copy.name, copy.nodeId, deps, signal));
     const verdict = judgeDeletion({ origin, otherWrites, isRequested: true });
     const isLent = verdict.action === 'refuse' && isHome(copy, record);
-    if (verdict.action === 'delete') judged.push({ ...copy, keepReason: '' });
-    else judged.push({ ...copy, keepReason: isLent ? 'the stack did not create it' : verdict.reason });
+    if (verdict.action === 'delete') withCheckResult.push({ ...copy, keepReason: '' });
+    else withCheckResult.push({ ...copy, keepReason: isLent ? 'the stack did not create it' : verdict.reason });
   }
-  return judged;
+  return withCheckResult;
 }
 
 /** Whether it is the copy that the record means. If it stays, so do the record and all other copies. */
@@ -149,8 +153,15 @@ function entryOf({ name, nodeId, keepReason: reason }: JudgedCopy): StackVolume 
   return create(StackVolumeSchema, { volume: { name }, nodeIds: [nodeId], keepReason: reason });
 }
 
-/** Nodes that were removed, or that run processes, have no volumes. The failures are by node id. */
-export async function askNodes(nodeIds: readonly string[], deps: DataDeps, signal: AbortSignal) {
+/**
+ * Asks nodes for their volumes. Returns them by base name, and the failures by node id. Nodes that were removed, or
+ * that run processes, have no volumes.
+ */
+export async function askNodes(
+  nodeIds: readonly string[],
+  deps: Pick<DataDeps, 'store' | 'clock' | 'tunnels'>,
+  signal: AbortSignal,
+) {
   const failures = new Map<string, string>();
   const ask = async (nodeId: string): Promise<readonly VolumeInstance[]> => {
     const node = deps.store.view((tx) => tx.get('node', nodeId));
@@ -173,6 +184,7 @@ export async function askNodes(nodeIds: readonly string[], deps: DataDeps, signa
   return { byName: Map.groupBy(lists.flat(), baseName), failures };
 }
 
+/** The ids of the record's node and of its earlier nodes. */
 export function nodesIn(record: DataRecord | undefined): readonly string[] {
   return record === undefined ? [] : [record.nodeId, ...record.earlierNodeIds];
 }

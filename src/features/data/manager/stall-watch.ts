@@ -1,11 +1,23 @@
-import { Code, SwarmError, type Clock, type LinkedController, type Timer } from '../../../base/index.js';
-import type { Tell } from './remote-volume.js';
+import {
+  Code,
+  HOUR_MS,
+  MINUTE_MS,
+  SECOND_MS,
+  SwarmError,
+  type Clock,
+  type LinkedController,
+  type Timer,
+} from '../../../base/index.js';
+import type { ReportProgress } from './remote-volume.js';
 
-/** The default limit. A node reports no progress while it flushes its disk, or removes a volume that it replaces. */
-const STALL_MS = 5 * 60_000;
+/**
+ * The default limit. It is long, because a node reports no progress while it flushes its disk, or removes a volume that
+ * it replaces.
+ */
+const STALL_MS = 5 * MINUTE_MS;
 
-/** Timers cannot wait for weeks. */
-const WAIT_MS_MAX = 3_600_000;
+/** The longest single wait, because timers cannot wait for weeks. */
+const WAIT_MS_MAX = HOUR_MS;
 
 /** Aborts a move whose copy makes no progress, because its services may be down meanwhile. */
 export class StallWatch implements Disposable {
@@ -16,8 +28,8 @@ export class StallWatch implements Disposable {
   /** @param limitMs 0 for the default. */
   constructor(
     limitMs: number,
-    private readonly deps: { readonly clock: Clock; readonly tell: Tell },
-    private readonly life: Pick<LinkedController, 'abort'>,
+    private readonly deps: { readonly clock: Clock; readonly reportProgress: ReportProgress },
+    private readonly lifetime: Pick<LinkedController, 'abort'>,
   ) {
     this.#limitMs = limitMs || STALL_MS;
     this.#last = { step: 'the copy', atMs: deps.clock.monotonicMs() };
@@ -25,9 +37,9 @@ export class StallWatch implements Disposable {
   }
 
   /** Passes progress on, and takes note of it. */
-  readonly tell: Tell = (step, ...progress) => {
+  readonly reportProgress: ReportProgress = (step, ...progress) => {
     this.#last = { step, atMs: this.deps.clock.monotonicMs() };
-    this.deps.tell(step, ...progress);
+    this.deps.reportProgress(step, ...progress);
   };
 
   noteProgress(): void {
@@ -46,8 +58,8 @@ export class StallWatch implements Disposable {
       return;
     }
     const text =
-      `${this.#last.step} has made no progress for ${this.#limitMs / 1_000} seconds: ` +
+      `${this.#last.step} has made no progress for ${this.#limitMs / SECOND_MS} seconds: ` +
       'check the disks and engines of both nodes, or allow more time with --stall-timeout';
-    this.life.abort(new SwarmError(Code.DEADLINE_EXCEEDED, text));
+    this.lifetime.abort(new SwarmError(Code.DEADLINE_EXCEEDED, text));
   }
 }

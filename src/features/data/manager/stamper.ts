@@ -1,5 +1,5 @@
 import { NodeStatus_State, type DataRecord } from '../../../api/index.js';
-import { runTogether, type Component } from '../../../base/index.js';
+import { MINUTE_MS, runTogether, type Component } from '../../../base/index.js';
 import { runReconciler, type ObjectEvent, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import {
   checkOf,
@@ -17,12 +17,16 @@ import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
 
-/** Stock and older nodes refuse until they are upgraded, and then they connect again. */
-const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 600_000, perLaneMax: 4 };
+/**
+ * The retries slow down a lot, because stock and older nodes refuse until they are upgraded. Then they connect again,
+ * which starts an attempt.
+ */
+const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 10 * MINUTE_MS, perLaneMax: 4 };
 
 /**
- * Does not wait for the next task to have a record adopt its volume, which may be removed before then. Also tells the
- * earlier nodes of a volume that their copy is outdated: they remember that when a restored swarm does not.
+ * Has nodes stamp their volumes in the background. A new record so adopts its volume without waiting for the next task,
+ * before which the volume might be removed. And the earlier nodes of a volume learn that their copy is outdated, which
+ * they remember even if the swarm is restored from a backup.
  */
 export class Stamper implements Component {
   constructor(
@@ -35,7 +39,7 @@ export class Stamper implements Component {
       ...this.deps,
       claims: this.claims,
       reconcile: (nodeId, volume, inner) => this.#reconcile(nodeId, volume, inner),
-      complaint: 'cannot stamp, will retry',
+      failureMessage: 'cannot stamp, will retry',
     });
     return runTogether(signal, [
       (inner) => runReconciler((tx) => this.#begin(tx, queue), this.deps, inner),
@@ -57,11 +61,10 @@ export class Stamper implements Component {
         else changedIds.add(event.object.id);
       },
       act: async () => {
-        for (const record of changedIds.size === 0 ? [] : this.deps.store.view(dataRecords)) {
-          plan(
-            record,
-            nodesToReconcile(record).filter((id) => changedIds.has(id)),
-          );
+        const records = changedIds.size === 0 ? [] : this.deps.store.view(dataRecords);
+        for (const record of records) {
+          const nodeIds = nodesToReconcile(record).filter((id) => changedIds.has(id));
+          plan(record, nodeIds);
         }
         changedIds.clear();
         return undefined;
@@ -74,18 +77,24 @@ export class Stamper implements Component {
     const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
     if (record === undefined || !nodesToReconcile(record).includes(nodeId)) return;
     if (node?.status?.state !== NodeStatus_State.READY) return;
-    if (nodeId === record.nodeId) return void (await checkHome(record, this.deps, signal));
+    if (nodeId === record.nodeId) {
+      await checkHome(record, this.deps, signal);
+      return;
+    }
     const home = store.view((tx) => homeName(record, tx.get('node', record.nodeId)));
     await new RemoteVolume(volume, nodeId, this.deps, signal).stamp(home);
     await store.update((tx) => {
-      const present = dataRecord(tx, volume);
-      if (present?.nodeId !== record.nodeId || !nodesToReconcile(present).includes(nodeId)) return;
-      putDataRecord(tx, random, { ...present, untoldNodeIds: present.untoldNodeIds.filter((id) => id !== nodeId) });
+      const current = dataRecord(tx, volume);
+      if (current?.nodeId !== record.nodeId || !nodesToReconcile(current).includes(nodeId)) return;
+      putDataRecord(tx, random, { ...current, untoldNodeIds: current.untoldNodeIds.filter((id) => id !== nodeId) });
     });
   }
 }
 
-/** A move makes and removes volumes on its target until that has cleaned up. */
+/**
+ * The nodes that have yet to stamp the volume. The target of a move is left out until it has cleaned up, because it
+ * makes and removes volumes until then.
+ */
 function nodesToReconcile(record: DataRecord): readonly string[] {
   const { nodeId, untoldNodeIds, unsettledNodeIds, movingTo } = record;
   const untold = untoldNodeIds.filter((id) => id !== nodeId && id !== movingTo && !unsettledNodeIds.includes(id));

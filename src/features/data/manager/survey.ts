@@ -1,5 +1,5 @@
 import { NodeStatus_State, type DataRecord, type VolumeReport } from '../../../api/index.js';
-import { aborted, Code, errorText, isSwarmError, reportBug, within } from '../../../base/index.js';
+import { aborted, Code, errorText, isSwarmError, MINUTE_MS, reportBug, within } from '../../../base/index.js';
 import { isMoving, movingWord } from '../model/index.js';
 import { checkHome } from './checks.js';
 import type { DataDeps } from './deps.js';
@@ -12,7 +12,7 @@ const WAIT_MS = 2_000;
 const PRESENCE_AGE_MS_MAX = 30_000;
 
 /** Time for a node to say whether it has a volume, and to look at all its files. */
-const ANSWER_MS = { inspect: 15_000, measure: 15 * 60_000 };
+const ANSWER_MS = { inspect: 15_000, measure: 15 * MINUTE_MS };
 
 /** A size holds at least this many times as long as it took to measure, so that listings keep no disk busy. */
 const REST_FACTOR = 20;
@@ -42,14 +42,14 @@ export class VolumeSurvey {
   /** The last piece of work in each queue. */
   readonly #queues = new Map<string, Promise<void>>();
   /** Set while this manager leads. Measurements outlast the call that has asked for them. */
-  #life: AbortSignal | undefined;
+  #lifetime: AbortSignal | undefined;
 
   constructor(private readonly deps: DataDeps) {}
 
   async run(signal: AbortSignal): Promise<void> {
-    this.#life = signal;
+    this.#lifetime = signal;
     await aborted(signal);
-    this.#life = undefined;
+    this.#lifetime = undefined;
     await Promise.all(this.#queues.values());
     this.#entries.clear();
   }
@@ -81,31 +81,32 @@ export class VolumeSurvey {
     const ageMs = (answer?: { readonly atMs: number }) => this.deps.clock.monotonicMs() - (answer?.atMs ?? -Infinity);
     if (this.#obstacleTo(record) !== '') return;
     if (ageMs(entry.presence) >= Math.min(ageMsMax, PRESENCE_AGE_MS_MAX)) {
-      entry.inspecting ??= this.#enqueue(`inspect ${record.nodeId}`, (life) =>
-        this.#inspect(record, entry, life),
+      entry.inspecting ??= this.#enqueue(`inspect ${record.nodeId}`, (lifetime) =>
+        this.#inspect(record, entry, lifetime),
       )?.finally(() => (entry.inspecting = undefined));
       await entry.inspecting;
     }
     const { presence, measurement } = entry;
     if (presence?.exists !== true || presence.error !== '') return;
     if (ageMs(measurement) < Math.max(ageMsMax, measurement?.restMs ?? 0)) return;
-    entry.measuring ??= this.#enqueue(`measure ${record.nodeId}`, (life) =>
-      this.#measure(record, entry, life),
+    entry.measuring ??= this.#enqueue(`measure ${record.nodeId}`, (lifetime) =>
+      this.#measure(record, entry, lifetime),
     )?.finally(() => (entry.measuring = undefined));
     await entry.measuring;
   }
 
-  async #inspect(record: DataRecord, entry: Entry, life: AbortSignal): Promise<void> {
-    const { report, error } = await this.#ask(record, 'inspect', life);
+  async #inspect(record: DataRecord, entry: Entry, lifetime: AbortSignal): Promise<void> {
+    const { report, error } = await this.#ask(record, 'inspect', lifetime);
     entry.presence = { atMs: this.deps.clock.monotonicMs(), exists: (report ?? entry.presence)?.exists, error };
     if (report?.exists === false) entry.measurement = undefined;
   }
 
-  async #measure(record: DataRecord, entry: Entry, life: AbortSignal): Promise<void> {
+  async #measure(record: DataRecord, entry: Entry, lifetime: AbortSignal): Promise<void> {
     const { clock } = this.deps;
     const startMs = clock.monotonicMs();
-    const { report, error } = await this.#ask(record, 'measure', life);
-    const [atMs, bytes] = [clock.monotonicMs(), report?.sizeBytes];
+    const { report, error } = await this.#ask(record, 'measure', lifetime);
+    const atMs = clock.monotonicMs();
+    const bytes = report?.sizeBytes;
     // The report may name a file that it could not read, which is not for the eyes of every viewer.
     const outcome =
       bytes === undefined
@@ -117,7 +118,7 @@ export class VolumeSurvey {
   async #ask(
     record: DataRecord,
     question: keyof typeof ANSWER_MS,
-    life: AbortSignal,
+    lifetime: AbortSignal,
   ): Promise<{ readonly report?: VolumeReport; readonly error: string }> {
     const ask = async (signal: AbortSignal): Promise<VolumeReport> => {
       const home = new RemoteVolume(record.volume, record.nodeId, this.deps, signal);
@@ -127,18 +128,18 @@ export class VolumeSurvey {
       return report;
     };
     try {
-      return { report: await within(this.deps.clock, ANSWER_MS[question], life, ask), error: '' };
+      return { report: await within(this.deps.clock, ANSWER_MS[question], lifetime, ask), error: '' };
     } catch (error) {
       return { error: errorText(error) };
     }
   }
 
   /** Nothing is queued while this manager does not lead. */
-  #enqueue(queue: string, work: (life: AbortSignal) => Promise<void>): Promise<void> | undefined {
-    const life = this.#life;
-    if (life === undefined) return undefined;
+  #enqueue(queue: string, work: (lifetime: AbortSignal) => Promise<void>): Promise<void> | undefined {
+    const lifetime = this.#lifetime;
+    if (lifetime === undefined) return undefined;
     const done: Promise<void> = Promise.resolve(this.#queues.get(queue)).then(async () => {
-      if (!life.aborted) await work(life).catch((error: unknown) => reportBug(this.deps.log, error));
+      if (!lifetime.aborted) await work(lifetime).catch((error: unknown) => reportBug(this.deps.log, error));
       if (this.#queues.get(queue) === done) this.#queues.delete(queue);
     });
     this.#queues.set(queue, done);

@@ -16,13 +16,19 @@ import { nodeName, withCompanions } from './rules.js';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
 
-/** Why no task may start on the volume that the record's node has, and the ways on. */
+/**
+ * Says why no task may start on the volume that the record's node has, and what the user can do. Undefined if tasks may
+ * start.
+ */
 export function troubleText(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf): string | undefined {
   const trouble = volumeTrouble(tx, record, backupOf);
   return trouble && `${trouble.what}; ${trouble.action}`;
 }
 
-/** A volume that no service mounts may have been removed on purpose. Its node may have been removed without a thought. */
+/**
+ * The finding for a volume that is missing, recreated or outdated, or whose node has rejoined or was removed. If no
+ * service mounts it, only a removed node is reported: the volume itself may have been removed on purpose.
+ */
 export function troubleFinding(
   tx: ReadTransaction,
   record: DataRecord,
@@ -32,16 +38,17 @@ export function troubleFinding(
   const { volume, nodeId } = record;
   const about = { id: `data-volume:${volume}`, subject: volume, sinceMs: nowMs, nodeId };
   const isMounted = users.of(volume).length > 0;
-  const trouble = isMounted ? (volumeTrouble(tx, record, backupOf) ?? rejoined(tx, record)) : undefined;
+  const trouble = isMounted ? (volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record)) : undefined;
   const severity = isMounted && !hasOtherCopies(tx, volume) ? 'critical' : 'warning';
   if (trouble !== undefined) return { ...trouble, ...about, severity };
   if (tx.get('node', nodeId) !== undefined) return undefined;
   const lost = nodeRemoved(record, isMounted, backupOf(volume) !== undefined);
-  return { ...lost, ...about, severity, ...refill(tx, volume, 'NODE') };
+  return { ...lost, ...about, severity, ...refillAdvice(tx, volume, 'NODE') };
 }
 
 function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean): Trouble {
-  const [name, home] = [record.volume, homeName(record, undefined)];
+  const name = record.volume;
+  const home = homeName(record, undefined);
   return {
     code: 'data-node-removed',
     what: `volume ${record.volume} is on ${home}, which was removed from the swarm`,
@@ -49,7 +56,7 @@ function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean)
     ...remedy(
       'if that machine still has the files, let it join again, and run',
       argv`swarmctl data assign ${name} --node NODE`,
-      hasBackup && restoring(name),
+      hasBackup && restoreAdvice(name),
       !isMounted && remedy('if you do not need it:', argv`swarmctl data forget ${name}`),
     ),
   };
@@ -58,7 +65,8 @@ function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean)
 /** What to do for a task that waits because of one of its volumes. Correcting its service would not help. */
 export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: BackupOf): Remedy | undefined {
   for (const record of dataOfTask(tx, task)) {
-    const found = volumeTrouble(tx, record, backupOf) ?? rejoined(tx, record) ?? nodeRemedy(tx, record, backupOf);
+    const found =
+      volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record) ?? nodeRemedy(tx, record, backupOf);
     if (found !== undefined) return remedy(found);
   }
   return undefined;
@@ -77,7 +85,7 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: Backup
       why: 'the swarm does not know of that move, as after a restore of its backup; no task starts on the old files',
       ...remedy(
         'to continue with the newer files:',
-        assignment(tx, volume, movedTo),
+        assignCommand(tx, volume, movedTo),
         'to go back to the old ones:',
         accept,
       ),
@@ -89,43 +97,52 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: Backup
     code: isMissing ? 'data-missing' : 'data-made-anew',
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
     why: 'its files are not there any more, and no task starts without them unless you say so',
-    ...(refill(tx, volume, home) ?? remedy(backup(volume, backupOf(volume)), otherCopy(tx, record, home), own, accept)),
+    ...(refillAdvice(tx, volume, home) ??
+      remedy(backupAdvice(volume, backupOf(volume)), olderCopyAdvice(tx, record, home), own, accept)),
   };
 }
 
-/** A job that has not run yet counts too: a restored volume has the snapshots of the one that it came from. */
-function backup(volume: string, last: LastBackup | undefined): Remedy | undefined {
+/**
+ * The advice to restore a backup. A job that has not run yet counts too: a restored volume has the snapshots of the one
+ * that it came from.
+ */
+function backupAdvice(volume: string, last: LastBackup | undefined): Remedy | undefined {
   if (last === undefined) return undefined;
   return last.succeededMs === undefined
     ? remedy('if it has a backup:', argv`swarmctl data restore ${volume}`)
-    : restoring(volume);
+    : restoreAdvice(volume);
 }
 
-function restoring(volume: string): Remedy {
+function restoreAdvice(volume: string): Remedy {
   return remedy('to restore its backup:', argv`swarmctl data restore ${volume}`);
 }
 
-function otherCopy(tx: ReadTransaction, { volume, earlierNodeIds }: DataRecord, home: string): Remedy | undefined {
+function olderCopyAdvice(
+  tx: ReadTransaction,
+  { volume, earlierNodeIds }: DataRecord,
+  home: string,
+): Remedy | undefined {
   const earlier = earlierNodeIds.find((id) => nodeTrouble(tx.get('node', id)) === undefined);
   if (earlier === undefined || nodeName(tx, earlier) === home) return undefined;
   const name = nodeName(tx, earlier);
-  return remedy(`if ${name} still has its older copy, to go back to that:`, assignment(tx, volume, name));
+  return remedy(`if ${name} still has its older copy, to go back to that:`, assignCommand(tx, volume, name));
 }
 
-function rejoined(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
+function rejoinedTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
   const name = rejoinedAs(record, tx.get('node', record.nodeId), () => tx.find('node', by.all()));
   if (name === undefined) return undefined;
   return {
     code: 'data-node-rejoined',
     what: `volume ${record.volume} is on an earlier node named ${name}`,
     why: `${name} has rejoined the swarm, and may be another machine; the volume's tasks wait for the earlier node`,
-    ...remedy(`to continue with what ${name} has:`, assignment(tx, record.volume, name)),
+    ...remedy(`to continue with what ${name} has:`, assignCommand(tx, record.volume, name)),
   };
 }
 
 function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf): Remedy | undefined {
   const node = tx.get('node', record.nodeId);
-  const [trouble, home] = [nodeTrouble(node), homeName(record, node)];
+  const trouble = nodeTrouble(node);
+  const home = homeName(record, node);
   if (trouble === 'drained' || trouble === 'paused') {
     return remedy(
       argv`swarmctl node activate ${home}`,
@@ -136,15 +153,15 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf)
   if (trouble !== 'down' && trouble !== 'removed') return undefined;
   const { volume } = record;
   const restore =
-    backup(volume, backupOf(volume)) ?? remedy('it has no backup of its own', 'see', argv`swarmctl data ls`);
+    backupAdvice(volume, backupOf(volume)) ?? remedy('it has no backup of its own', 'see', argv`swarmctl data ls`);
   const state = trouble === 'down' ? `bring ${home} back, unless it is lost` : `the node of ${volume} was removed`;
-  const fromMembers = refill(tx, volume, 'NODE');
+  const fromMembers = refillAdvice(tx, volume, 'NODE');
   if (fromMembers !== undefined) return remedy(state, fromMembers);
   return remedy(
     state,
     restore,
     'this continues without a restore, and starts EMPTY unless NODE has the files:',
-    assignment(tx, volume, 'NODE'),
+    assignCommand(tx, volume, 'NODE'),
   );
 }
 
@@ -153,16 +170,19 @@ function hasOtherCopies(tx: ReadTransaction, volume: string): boolean {
   return servicesOf(tx, [volume]).some((service) => hasMajority(membersWith(service, objectsIn(tx))));
 }
 
-/** The other members have newer data than any backup, and a restored member could disagree with them. */
-function refill(tx: ReadTransaction, volume: string, node: string): Remedy | undefined {
+/**
+ * The advice to start empty and let the other members of a replicated group fill the volume. They have newer data than
+ * any backup, and a restored member could disagree with them.
+ */
+function refillAdvice(tx: ReadTransaction, volume: string, node: string): Remedy | undefined {
   if (!hasOtherCopies(tx, volume)) return undefined;
   return remedy(
     'the other members have its data, so it needs no restore; to start with an empty volume that they fill again:',
-    assignment(tx, volume, node),
+    assignCommand(tx, volume, node),
   );
 }
 
-/** Volumes that a task mounts together change their node together. */
-function assignment(tx: ReadTransaction, volume: string, node: string): Argv {
+/** The command that assigns the volume to a node, together with those that are mounted with it. */
+function assignCommand(tx: ReadTransaction, volume: string, node: string): Argv {
   return argv`swarmctl data assign ${withCompanions(tx, [volume])} --node ${node}`;
 }

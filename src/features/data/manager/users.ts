@@ -13,6 +13,7 @@ import {
   TaskStatusSchema,
   timestampFromMs,
   type Service,
+  type ServiceSpec,
   type Task,
 } from '../../../api/index.js';
 import { newId } from '../../../base/index.js';
@@ -40,14 +41,17 @@ export function keepsRecords(tx: ReadTransaction, service: Service): boolean {
   return isDeclared(service) || tx.find('task', by.service(service.id)).some((task) => !hasEnded(task));
 }
 
-/** Whether services mount the volume, and all of them declare it so. */
+/** Whether services mount the volume, and all of them declare this kind of storage. */
 export function isDeclaredAs(tx: ReadTransaction, volume: string, storage: VolumeStorage): boolean {
   const users = servicesOf(tx, [volume]);
   return users.length > 0 && users.every((service) => storageIn(service, volume) === storage);
 }
 
-/** Whether the volume changes its node together with those that are mounted with it, and nothing is copied. */
-export function isFollower(tx: ReadTransaction, volume: string): boolean {
+/**
+ * Whether the volume is a tmpfs or a bound directory. It changes its node together with the volumes that are mounted
+ * with it, and nothing is copied.
+ */
+export function movesWithoutCopy(tx: ReadTransaction, volume: string): boolean {
   return isDeclaredAs(tx, volume, 'memory') || isDeclaredAs(tx, volume, 'bound');
 }
 
@@ -71,34 +75,47 @@ export function servicesRestartedWith(tx: ReadTransaction, volumes: readonly str
     .map(({ id }) => id);
 }
 
-/** The live tasks that go where the volumes go: those that mount one, and those of their groups that no files hold. */
+/**
+ * The live tasks that go where the volumes go: those that mount one, and the other tasks of their groups that have no
+ * files of their own on a node.
+ */
 export function tasksTiedTo(tx: ReadTransaction, volumes: readonly string[]): readonly Task[] {
-  const mates = membersOfGroups(tx, servicesOf(tx, volumes))
+  const ofGroups = membersOfGroups(tx, servicesOf(tx, volumes))
     .flatMap(({ id }) => tx.find('task', by.service(id)))
-    .filter((task) => !hasEnded(task) && dataOfTask(tx, task).every(({ volume }) => isFollower(tx, volume)));
-  return [...new Set([...liveTasksOf(tx, volumes), ...mates])];
+    .filter((task) => !hasEnded(task) && dataOfTask(tx, task).every(({ volume }) => movesWithoutCopy(tx, volume)));
+  return [...new Set([...liveTasksOf(tx, volumes), ...ofGroups])];
 }
 
-/** Stops the tasks of the volumes and their groups on other nodes. Each gets a successor, whatever its restart policy. */
-export function evict(batch: Batch, volumes: readonly string[], nodeId: string, deps: DataDeps): void {
-  for (const task of leaving(batch, volumes)) {
+/**
+ * Stops the tasks of the volumes and of their groups, except on `nodeId`; if that is empty, everywhere. Each gets a
+ * successor, whatever its restart policy.
+ */
+export function evict(
+  batch: Batch,
+  volumes: readonly string[],
+  nodeId: string,
+  deps: Pick<DataDeps, 'random' | 'clock'>,
+): void {
+  for (const task of tasksToEvict(batch, volumes)) {
     if (!isRunnable(task) || !isOnNode(task) || task.nodeId === nodeId) continue;
     batch.update((tx) => {
       tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
       const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
       const isPerNode = mode === 'global' || mode === 'globalJob';
       const slot = tx.find('task', isPerNode ? by.node(task.nodeId) : by.slot(task.serviceId, task.slot));
-      if (mode === undefined || slot.some((mate) => mate.serviceId === task.serviceId && isRunnable(mate))) return;
-      tx.create('task', { ...successorOf(withPresentPlacement(tx, task), deps), nodeId: isPerNode ? task.nodeId : '' });
+      const hasSuccessor = slot.some((other) => other.serviceId === task.serviceId && isRunnable(other));
+      if (mode === undefined || hasSuccessor) return;
+      tx.create('task', { ...successorOf(withCurrentPlacement(tx, task), deps), nodeId: isPerNode ? task.nodeId : '' });
     });
   }
 }
 
 /**
- * The tasks on the volumes. Of two in a slot, the later one gets the successor: the new task while an update is under
- * way, and the old one once the update has failed.
+ * The tasks that `evict` considers. Of two in a slot, the one that is listed later gets the successor: the new task
+ * while an update is under way, and the old one once the update has failed. If the update is paused, the task that
+ * stands by is shut down here.
  */
-function leaving(batch: Batch, volumes: readonly string[]): readonly Task[] {
+function tasksToEvict(batch: Batch, volumes: readonly string[]): readonly Task[] {
   return batch.update((tx) => {
     for (const { serviceId, slot } of tasksTiedTo(tx, volumes)) {
       const service = tx.get('service', serviceId);
@@ -111,14 +128,20 @@ function leaving(batch: Batch, volumes: readonly string[]): readonly Task[] {
   });
 }
 
-/** A change of the constraints leaves a task alone if its node still fits. The next node must fit the new ones. */
-export function withPresentPlacement(tx: ReadTransaction, task: Task): Task {
+/**
+ * The task with its service's current placement. A change of the constraints leaves a task alone if its node still
+ * fits, but the next node must fit the new ones.
+ */
+export function withCurrentPlacement(tx: ReadTransaction, task: Task): Task {
   const placement = tx.get('service', task.serviceId)?.spec?.task?.placement;
   return { ...task, spec: task.spec && { ...task.spec, placement } };
 }
 
-/** Its orchestrator starts it. It has the same spec, so that a move continues no paused or waiting update. */
-function successorOf(old: Task, { random, clock }: DataDeps): Task {
+/**
+ * A new task for the slot, which its orchestrator starts. It has the same spec, so that a move continues no paused or
+ * waiting update.
+ */
+function successorOf(old: Task, { random, clock }: Pick<DataDeps, 'random' | 'clock'>): Task {
   const { serviceId, slot, spec, specVersion, serviceAnnotations, logDriver, jobIteration } = old;
   // Labels may say that the task waits for another service.
   const { [MOVE_LABEL]: _, ...labels } = old.annotations?.labels ?? {};
@@ -160,9 +183,9 @@ export function repin(batch: Batch, serviceId: string): void {
 function repinSpecs(tx: WriteTransaction, id: string): Service | undefined {
   const service = tx.get('service', id);
   if (service?.spec === undefined) return undefined;
-  const [spec = service.spec, previousSpec] = [service.spec, service.previousSpec].map(
-    (each) => each && pinned(each, pinFor(tx, { id, spec: each })),
-  );
+  const repinned = (old: ServiceSpec): ServiceSpec => pinned(old, pinFor(tx, { id, spec: old }));
+  const spec = repinned(service.spec);
+  const previousSpec = service.previousSpec && repinned(service.previousSpec);
   if (spec === service.spec && previousSpec === service.previousSpec) return service;
   inheritReads(service.spec, spec);
   tx.update('service', { ...service, spec, previousSpec });

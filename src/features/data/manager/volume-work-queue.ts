@@ -6,15 +6,18 @@ export interface VolumeWorkDeps extends Pick<DataDeps, 'clock' | 'log'> {
   readonly claims: VolumeClaims;
   readonly reconcile: (nodeId: string, volume: string, signal: AbortSignal) => Promise<void>;
   /** The log's message after a failure. */
-  readonly complaint: string;
+  readonly failureMessage: string;
 }
 
-/** The leader's own work on volumes of nodes. It is retried, gives way to commands, and no node holds up another. */
+/**
+ * The leader's background work on the volumes of nodes. It is retried, it is aborted when a command claims the volume,
+ * and no node holds up another.
+ */
 export class VolumeWorkQueue {
   /** A key is a node's id and a volume. */
   readonly #queue: RetryByKey;
 
-  constructor(retries: RetryByKeyOptions, { clock, log, claims, reconcile, complaint }: VolumeWorkDeps) {
+  constructor(retries: RetryByKeyOptions, { clock, log, claims, reconcile, failureMessage }: VolumeWorkDeps) {
     this.#queue = new RetryByKey(retries, {
       clock,
       log,
@@ -23,7 +26,7 @@ export class VolumeWorkQueue {
         const [nodeId = '', volume = ''] = key.split(' ');
         return claims.whileFree(volume, signal, (inner) => reconcile(nodeId, volume, inner));
       },
-      onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, complaint),
+      onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, failureMessage),
     });
   }
 

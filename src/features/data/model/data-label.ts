@@ -13,9 +13,12 @@ import {
   volumePatterns,
 } from './local-volumes.js';
 import { servedFiles } from './servers.js';
-import { isLastingWriter } from './volume-rivals.js';
+import { isLastingWriter } from './volume-handover.js';
 
-/** @throws InvalidArgument unless the tasks of this service can stay with their volumes. */
+/**
+ * Checks the label `com.swarmkit.data`.
+ * @throws InvalidArgument unless the tasks of this service can stay with their volumes.
+ */
 export function checkDataLabel(value: string, spec: ServiceSpec): void {
   if (!staysWithData(spec)) throw wrongLabel(DATA_LABEL, value, 'must be stay', 'stay');
   const problem = problemOf(spec);
@@ -27,25 +30,30 @@ export function checkFoldersLabel(value: string): void {
   throw wrongLabel(FOLDERS_LABEL, value, 'must be a comma-separated list of volume names', 'shop_folder.data');
 }
 
-/** The way out of {@link overlapOf}. */
+/** The advice for the problem that {@link overlapOf} describes. */
 export const OVERLAP_REMEDY = `use stop-first; or, if the program can share its files, put ${DATA_SHARED_LABEL}: "true" under deploy.labels`;
 
-/** Says so if an update lets two tasks write to a volume that otherwise has only one. */
+/**
+ * Describes how a start-first update or rollback would give a volume two writers that otherwise has one. Undefined if
+ * it would not, or if the service is a database, whose old task always stops first.
+ */
 export function overlapOf(spec: ServiceSpec | undefined): string | undefined {
-  const at = [spec?.update?.order, spec?.rollback?.order].indexOf(UpdateConfig_UpdateOrder.START_FIRST);
+  const startFirstIndex = [spec?.update?.order, spec?.rollback?.order].indexOf(UpdateConfig_UpdateOrder.START_FIRST);
   const stays = staysWithData(spec) || keptMountsOf(spec?.task).length > 0;
-  if (at < 0 || !stays || spec?.mode.case !== 'replicated') return undefined;
+  if (startFirstIndex < 0 || !stays || spec?.mode.case !== 'replicated') return undefined;
   if (servedFiles(spec) !== undefined) return undefined;
-  const [service, isAlone] = [{ id: 'id', spec }, spec.mode.value.replicas === 1n];
+  const service = { id: 'id', spec };
+  const hasOneReplica = spec.mode.value.replicas === 1n;
   const volume = volumePatterns(service).find(
-    (pattern) => (isAlone || isPerSlot(pattern)) && isLastingWriter(service, volumeInSlot(pattern, 1n)),
+    (pattern) => (hasOneReplica || isPerSlot(pattern)) && isLastingWriter(service, volumeInSlot(pattern, 1n)),
   );
-  const key = at === 0 ? 'update_config' : 'rollback_config';
+  const key = startFirstIndex === 0 ? 'update_config' : 'rollback_config';
   return (
     volume && `${key}.order is start-first, so the old and the new task both write to volume ${volume} for a while`
   );
 }
 
+/** The warning for a spec that combines start-first with local volumes, if it needs one. */
 export function dataWarning(spec: ServiceSpec | undefined): string | undefined {
   const startsFirst = [spec?.update?.order, spec?.rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
   const served = startsFirst ? servedFiles(spec)?.database : undefined;
@@ -55,6 +63,7 @@ export function dataWarning(spec: ServiceSpec | undefined): string | undefined {
   return overlap && `${overlap}: ${OVERLAP_REMEDY}`;
 }
 
+/** Why the tasks of this service cannot stay with their volumes; undefined if they can. */
 function problemOf({ mode, task, annotations }: ServiceSpec): string | undefined {
   if (mode.case === 'global' || mode.case === 'globalJob') {
     return 'the tasks of a global service never change their node: remove the label';

@@ -19,8 +19,9 @@ import { mustHandOver } from './volume-handover.js';
 
 /** Where its local volumes allow a task to run. */
 export interface DataPlace {
-  /** Undefined: nowhere at the moment. */
+  /** The only node that may run the task. Undefined if none may at the moment. */
   readonly nodeId: string | undefined;
+  /** The explanation that users see for a task that waits. */
   readonly why: string;
 }
 
@@ -31,10 +32,10 @@ interface NodeInfo {
 
 /** The scheduler's view of the records of local volumes. */
 export class DataPlaces {
-  /** For plans: a task that is stopping will leave its volumes by itself, so it stands in nobody's way. */
+  /** Set for plans, which look ahead: a stopping task will release its volumes, so it blocks no other task. */
   ignoresStoppingTasks = false;
   readonly #records = new Map<string, DataRecord>();
-  /** Those with local volumes. */
+  /** The services that have local volumes, by id. */
   readonly #services = new Map<string, Service>();
 
   constructor(
@@ -77,7 +78,7 @@ export class DataPlaces {
     return true;
   }
 
-  /** Undefined if no record binds the task. */
+  /** Where the records allow the task to run. Undefined if none of its volumes has a record. */
   of(task: Task): DataPlace | undefined {
     if (this.isEmpty) return undefined;
     const records = localVolumesOf(task).flatMap((volume) => this.#records.get(volume) ?? []);
@@ -87,12 +88,13 @@ export class DataPlaces {
     return { nodeId: obstacle === undefined ? first.nodeId : undefined, why: obstacle ?? this.#where(first) };
   }
 
+  /** Why the task cannot start even on the node of its first record; undefined if it can. */
   #obstacle(task: Task, first: DataRecord, records: readonly DataRecord[]): string | undefined {
     const { volume, nodeId } = first;
     const home = this.nodeOf(nodeId);
-    const anew = rejoinedAs(first, home?.node, () => this.nodes().map(({ node }) => node));
-    if (anew !== undefined) {
-      return `its volume ${volume} is on an earlier node named ${anew}: see ${commandLine(argv`swarmctl data assign ${volume} --node ${anew}`)}`;
+    const rejoinedName = rejoinedAs(first, home?.node, () => this.nodes().map(({ node }) => node));
+    if (rejoinedName !== undefined) {
+      return `its volume ${volume} is on an earlier node named ${rejoinedName}: see ${commandLine(argv`swarmctl data assign ${volume} --node ${rejoinedName}`)}`;
     }
     if (home === undefined) {
       return `${this.#where(first)}, which has left the swarm: see swarmctl cluster doctor`;
@@ -100,9 +102,9 @@ export class DataPlaces {
     const trouble = nodeTrouble(home.node);
     const moving = records.find(isMoving);
     if (moving !== undefined && trouble !== 'down') return `its volume ${moving.volume} is being ${movingWord(moving)}`;
-    const apart = records.find((record) => record.nodeId !== nodeId);
-    if (apart !== undefined) {
-      return `${this.#where(first)}, but ${this.#where(apart)}: bring them together with swarmctl data move`;
+    const onOtherNode = records.find((record) => record.nodeId !== nodeId);
+    if (onOtherNode !== undefined) {
+      return `${this.#where(first)}, but ${this.#where(onOtherNode)}: bring them together with swarmctl data move`;
     }
     if (trouble !== undefined) return `${this.#where(first)}, which is ${trouble}`;
     const busy = this.ignoresStoppingTasks ? undefined : this.#stillInUse(task, home, records);
@@ -115,10 +117,10 @@ export class DataPlaces {
    */
   #stillInUse(task: Task, home: NodeInfo, records: readonly DataRecord[]): DataRecord | undefined {
     const stopping = [...home.tasks()].filter(({ desiredState }) => desiredState > TaskState.COMPLETE);
-    const holdsUp = (holder: Task, volume: string): boolean =>
+    const blocksTask = (holder: Task, volume: string): boolean =>
       localVolumesOf(holder).includes(volume) &&
       (holder.serviceId === task.serviceId || mustHandOver(holder, this.#services.get(holder.serviceId), volume, task));
-    return records.find(({ volume }) => stopping.some((holder) => holdsUp(holder, volume)));
+    return records.find(({ volume }) => stopping.some((holder) => blocksTask(holder, volume)));
   }
 
   #where(record: DataRecord): string {
@@ -130,15 +132,21 @@ export class DataPlaces {
 export function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
   const service = tx.get('service', task.serviceId);
   const toRecord = localVolumesOf(task).filter((volume) => service !== undefined && asksForRecord(service, volume));
-  // Those with a history come first: a new volume must not get another node than they have.
+  // Volumes that earlier tasks have used get their records first, so that a new volume cannot end up on another node
+  // than they are on.
   for (const volume of toRecord) recordVolume(tx, random, volume);
   const records = dataOfTask(tx, task);
-  if (records.some((record) => record.nodeId !== nodeId || isMoving(record) || isHeld(tx, record, task))) return false;
+  const forbidsTask = (record: DataRecord): boolean =>
+    record.nodeId !== nodeId || isMoving(record) || isHeld(tx, record, task);
+  if (records.some(forbidsTask)) return false;
   for (const volume of toRecord) recordVolume(tx, random, volume, nodeId);
   return true;
 }
 
-/** The task of a service that was just removed may not have been told to stop yet. */
+/**
+ * Whether another task must end before `next` may use the volume. This includes the task of a service that was just
+ * removed, which may not have been told to stop yet.
+ */
 function isHeld(tx: WriteTransaction, { volume, nodeId }: DataRecord, next: Task): boolean {
   return tx
     .find('task', by.node(nodeId))

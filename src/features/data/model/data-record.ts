@@ -25,7 +25,10 @@ export const { resourceOf: dataResource } = recordKind(DATA_KIND, DataRecordSche
   name: dataResourceName(volume),
 }));
 
-/** Users can overwrite resources. The node of such a volume is unknown, so its tasks wait until it is assigned. */
+/**
+ * The record in a resource. Users can overwrite resources: one that is unreadable gives a record without a node, so the
+ * volume's tasks wait until it is assigned.
+ */
 export function dataRecordIn(resource: Resource): DataRecord {
   const volume = (resource.annotations?.name ?? '').slice(DATA_KIND.length + 1).replaceAll('^', '');
   return { ...(unpacked(DataRecordSchema, resource) ?? create(DataRecordSchema)), volume };
@@ -41,17 +44,23 @@ export function moveTarget({ movingTo, copyingTo }: DataRecord): string {
   return movingTo || copyingTo;
 }
 
-/** What is being done to a volume that {@link isMoving}. */
+/** The word that completes "is being" for a volume that {@link isMoving}. */
 export function movingWord({ restoreId }: DataRecord): 'moved' | 'restored' {
   return restoreId === '' ? 'moved' : 'restored';
 }
 
-/** What the record's current node has last seen; undefined if it has not looked since the volume came there. */
+/**
+ * The result of the last check of the volume on its recorded node. Undefined if there was none since the volume came
+ * there.
+ */
 export function checkOf({ check, nodeId, moveId }: DataRecord): VolumeCheck | undefined {
   return check?.nodeId === nodeId && check.moveId === moveId ? check : undefined;
 }
 
-/** The name of the record's node, if that node is gone and a ready one has the same name. */
+/**
+ * The host name of the record's node, if that node is down or removed and a ready node has the same name. The machine
+ * has then probably joined again, under a new id.
+ */
 export function rejoinedAs(
   record: DataRecord,
   home: Node | undefined,
@@ -66,7 +75,7 @@ export function rejoinedAs(
   return undefined;
 }
 
-/** The name of the record's node, which may have been removed. */
+/** The name of the volume's home, which is the node that its record names. That node may have been removed. */
 export function homeName({ hostname, nodeId }: DataRecord, node: Node | undefined): string {
   return node?.description?.hostname || hostname || nodeId || 'an unknown node';
 }

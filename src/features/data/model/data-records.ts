@@ -33,7 +33,7 @@ export function dataRecord(tx: ReadTransaction, volume: string): DataRecord | un
   return resource && dataRecordIn(resource);
 }
 
-/** Sorted by volume. */
+/** All records, sorted by volume. */
 export function dataRecords(tx: ReadTransaction): readonly DataRecord[] {
   const records = tx.find('resource', by.resourceKind(DATA_KIND)).map(dataRecordIn);
   return records.sort((a, b) => (a.volume < b.volume ? -1 : 1));
@@ -44,19 +44,25 @@ export function dataOfTask(tx: ReadTransaction, task: Task): readonly DataRecord
   return localVolumesOf(task).flatMap((volume) => dataRecord(tx, volume) ?? []);
 }
 
+/** Stores a record with the current host name of its node, which messages need after the node is removed. */
 export function putDataRecord(tx: WriteTransaction, random: Random, record: DataRecord): void {
   const hostname = tx.get('node', record.nodeId)?.description?.hostname ?? record.hostname;
   putResource(tx, random, KIND, dataResource({ ...record, hostname }));
 }
 
-/** Gives a volume its first record: the node of its last task, else `firstNodeId`, if there is one. */
+/**
+ * Gives a volume its first record, with the node of its last task, or else `firstNodeId`. Does nothing without either,
+ * or if each node is meant to have its own volume of this name.
+ */
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
   if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
   const isUnlabelled = !servicesOf(tx, [volume]).some(({ spec }) => staysWithData(spec));
-  if (isUnlabelled && (needsCopyOnEachNode(tx, volume) || isInUseOnSeveralNodes(tx, volume))) return;
+  const hasSeveralCopies = isUnlabelled && (needsCopyOnEachNode(tx, volume) || isInUseOnSeveralNodes(tx, volume));
+  if (hasSeveralCopies) return;
   // The finished runs of a job must not tie a forgotten volume to its lost node again.
-  const counts = (task: Task): boolean => task.jobIteration === undefined || tx.get('node', task.nodeId) !== undefined;
-  const nodeId = byLastUse(tasksOfVolume(tx, volume)).find(counts)?.nodeId ?? firstNodeId;
+  const isEvidence = (task: Task): boolean =>
+    task.jobIteration === undefined || tx.get('node', task.nodeId) !== undefined;
+  const nodeId = byLastUse(tasksOfVolume(tx, volume)).find(isEvidence)?.nodeId ?? firstNodeId;
   if (nodeId === undefined) return;
   putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true, isUnlabelled }));
 }
@@ -81,6 +87,7 @@ function isInUseOnSeveralNodes(tx: ReadTransaction, volume: string): boolean {
   return new Set(running.map(({ nodeId }) => nodeId)).size > 1;
 }
 
+/** A volume that will get a record, but has none yet. */
 export interface UnplacedVolume {
   readonly volume: string;
   /** The node of its last task. Undefined for a new volume. */
@@ -111,9 +118,10 @@ export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
   return new Set(nodeIds).size > 1;
 }
 
+/** Whether the service needs the volume to be on one node, even if other services treat it as one per node. */
 function needsRecord(service: Service, volume: string): boolean {
-  const hasNoOther = staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0;
-  return hasNoOther || storageIn(service, volume) === 'plain' || isUnlabelledVolumeOf(service, volume);
+  const hasOnlyOptionVolumes = staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0;
+  return hasOnlyOptionVolumes || storageIn(service, volume) === 'plain' || isUnlabelledVolumeOf(service, volume);
 }
 
 /** The services that mount one of the volumes. */
@@ -129,7 +137,10 @@ export function tasksOfVolume(tx: ReadTransaction, volume: string): readonly Tas
     .filter((task) => localVolumesOf(task).includes(volume));
 }
 
-/** The tasks that may have written on their node or are about to: those that should run, then the newest. */
+/**
+ * The tasks that may have written on their node or are about to. Those that should be running come first, and then the
+ * newest.
+ */
 export function byLastUse(tasks: readonly Task[]): readonly Task[] {
   const rank = (task: Task): number => Number(isOnNode(task) && isRunnable(task));
   return tasks.filter(mayHaveRun).sort((a, b) => rank(b) - rank(a) || createdMs(b) - createdMs(a));
@@ -142,7 +153,10 @@ function mayHaveRun(task: Task): boolean {
   return taskState(task) !== TaskState.REJECTED || (runtimeStatus?.value?.containerId ?? '') !== '';
 }
 
-/** The one node that has the data of all tasks of the service; empty if there is none, or it takes no pin. */
+/**
+ * The id of the node to which the service is to be pinned, because it has the data of all its tasks. Empty if no single
+ * node has, and for global services and cron jobs, which get no pin.
+ */
 export function pinFor(tx: ReadTransaction, service: Pick<Service, 'id' | 'spec'>): string {
   const { mode, annotations } = service.spec ?? {};
   const isCron = (annotations?.labels[CRON_LABEL] ?? annotations?.labels[CRON_OF_LABEL]) !== undefined;

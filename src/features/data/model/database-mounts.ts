@@ -17,20 +17,21 @@ export interface WrittenMount {
   readonly database: Database | undefined;
 }
 
+/** The volumes and directories that a container may write to, each with the database that its path suggests. */
 export function writtenMounts(container: ContainerSpec, program: Program = programOf(container)): WrittenMount[] {
   const chosen = chosenDirectory(container, program);
   return container.mounts.flatMap(({ type, source, target, readonly, volumeOptions }) => {
     const isVolume = type === Mount_Type.VOLUME;
     if (readonly || source === '' || !(isVolume || type === Mount_Type.BIND)) return [];
     const path = cleanPath(target);
-    const below = `${chosen?.path}/`.startsWith(`${path}/`) ? chosen?.path.slice(path.length) : undefined;
-    const isServed = below !== undefined || path === program.serves?.commonPath;
+    const subdirectory = `${chosen?.path}/`.startsWith(`${path}/`) ? chosen?.path.slice(path.length) : undefined;
+    const isServed = subdirectory !== undefined || path === program.serves?.commonPath;
     return {
       source: cleanPath(source),
       isVolume,
       target: path,
-      isChosen: below !== undefined,
-      directory: `/${volumeOptions?.subpath ?? ''}/${below ?? ''}/`.replace(/\/+/g, '/'),
+      isChosen: subdirectory !== undefined,
+      directory: `/${volumeOptions?.subpath ?? ''}/${subdirectory ?? ''}/`.replace(/\/+/g, '/'),
       database: databaseAt(path) ?? (isServed ? (program.serves ?? chosen?.database) : undefined),
     };
   });
@@ -50,7 +51,10 @@ export function databaseIn(service: Pick<Service, 'id' | 'spec'>, volume: string
   return mountsOfVolume(service, volume).find(({ database }) => database !== undefined)?.database;
 }
 
-/** A flag counts only for the database's own server, and a variable for any program. */
+/**
+ * The data directory that a variable or a flag gives a database. A flag counts only if the program is that database's
+ * server, and a variable for any program.
+ */
 function chosenDirectory({ env }: ContainerSpec, { commandLine, serves }: Program) {
   const words = serves === undefined ? [] : commandLine.split(/[\s'"=]+/);
   for (const database of DATABASES) {

@@ -4,13 +4,16 @@ import type { DataRecord } from '../../../api/index.js';
 export interface Database {
   /** Records store it, so it never changes. */
   readonly name: string;
-  /** Its directory has all files of one of these lists. */
+  /** The files by which its data directory is recognized: the directory has all names of one of these lists. */
   readonly marks: readonly (readonly string[])[];
-  /** For a mark that is a single file: all else that the volume may have, or the file is only an upload or a copy. */
+  /**
+   * All names that the volume may have, for a database that is recognized by a single file. Beside other names, that
+   * file is only an upload or a copy.
+   */
   readonly onlyFiles?: RegExp;
   /** Where its images and packages keep the files. */
   readonly paths: RegExp;
-  /** The same, but other programs use this path too, so it counts only for the database's own. */
+  /** A usual path of the files that other programs use too. It counts only if the program is this database's server. */
   readonly commonPath?: string;
   /** The programs that open the files as a server. */
   readonly programs: readonly string[];
@@ -77,7 +80,10 @@ export function databaseNamed(name: string): Database | undefined {
   return DATABASES.find((database) => database.name === name);
 }
 
-/** The database whose files are among these: the names in a directory, and then those in each directory below it. */
+/**
+ * Recognizes a database by its files. The first list has the names in a directory, and each further list those in one
+ * of its subdirectories.
+ */
 export function databaseWith(directories: readonly (readonly string[])[]): Database | undefined {
   const isMarked = ({ marks, onlyFiles }: Database, names: readonly string[], at: number): boolean =>
     marks.some((files) => files.every((file) => names.includes(file))) &&
@@ -96,7 +102,7 @@ export function databaseOf(record: DataRecord): Database | undefined {
   return databaseNamed(record.database);
 }
 
-/** Without doubled and closing slashes. */
+/** The path without doubled slashes, and without one at its end. */
 export function cleanPath(path: string): string {
   return path.replace(/\/+/g, '/').replace(/(.)\/$/, '$1');
 }

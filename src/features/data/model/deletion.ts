@@ -3,6 +3,11 @@
  * say that it made or was given, and that nobody else has written to since. Callers collect the facts, and act.
  */
 
+/**
+ * The input of {@link judgeDeletion}, which is the one rule for deleting volumes, the files of containers and stored
+ * logs. The swarm deletes only what its records say that it made or was given, and that nobody else has written to
+ * since. Callers collect the facts, and act on the verdict.
+ */
 export interface DeletionFacts {
   /**
    * What a record of the swarm, or a label or stamp that the swarm has written, says about this very thing on this very

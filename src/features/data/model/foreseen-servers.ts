@@ -4,17 +4,26 @@ import { pinOf } from '../../../specs/data-pin.js';
 import type { WrittenMount } from './database-mounts.js';
 import { databaseOf } from './databases.js';
 import { localVolumeSources, staysWithData, withServiceValues } from './local-volumes.js';
-import { filesText, secondServerRemedy, TWO_SERVERS, unlessNoServer } from './server-texts.js';
-import { isExcused, rivalryOf, serviceAsWriter, writesTo, type DeclaredService, type Surroundings } from './servers.js';
+import { filesText, secondServerRemedy, TWO_SERVERS, sharedLabelAdvice } from './server-texts.js';
+import {
+  mayShareFiles,
+  rivalryOf,
+  serviceAsWriter,
+  writesTo,
+  type DeclaredService,
+  type SharingContext,
+} from './servers.js';
 
-export interface ForeseenSwarm extends Surroundings {
+/** What {@link foreseenSecondServer} needs to know about the swarm as it will be after a change. */
+export interface ForeseenSwarm extends SharingContext {
   readonly recordOf: (volume: string) => DataRecord | undefined;
-  /** How to let a renamed service take the place of the old one. */
+  /** The advice on how a renamed service can take the place of the old one. */
   readonly handOver?: (old: DeclaredService) => string | undefined;
 }
 
 /**
- * Why a node would keep a task of this service waiting forever; undefined if the specs do not show that it would.
+ * Predicts from the specs that the service would be a second server on a database's files, so that its task would wait
+ * forever. Returns the explanation, or undefined if the specs do not show that.
  * @param before the service as it is stored. One that has served the files so far is not the second server.
  */
 export function foreseenSecondServer(
@@ -30,23 +39,24 @@ export function foreseenSecondServer(
     if (database === undefined) continue;
     const files = filesText({ ...mount, database: database.name });
     const rivalryWith = (other: DeclaredService): Rivalry => {
-      // Otherwise each node has a volume of its own, and the tasks may never meet.
+      // Unless a record or a pin ties them to a node, each node has its own volume, and the tasks may never meet.
       const isOnOneNode = record !== undefined || [service, other].some(isBoundToNode);
       const rival = serviceAsWriter(other);
       const rivalry = isOnOneNode && writesTo(rival, mount) ? rivalryOf(writer, rival, database) : Rivalry.NONE;
-      return rivalry === Rivalry.NONE || isExcused([service, other], rivalry, mount, swarm) ? Rivalry.NONE : rivalry;
+      const isHarmless = rivalry === Rivalry.NONE || mayShareFiles([service, other], rivalry, mount, swarm);
+      return isHarmless ? Rivalry.NONE : rivalry;
     };
-    const own = replicasOf(service) > 1n ? rivalryWith(service) : Rivalry.NONE;
-    if (own !== Rivalry.NONE) {
-      const { action } = remedy('keep one replica', unlessNoServer(service, own));
+    const amongReplicas = replicasOf(service) > 1n ? rivalryWith(service) : Rivalry.NONE;
+    if (amongReplicas !== Rivalry.NONE) {
+      const { action } = remedy('keep one replica', sharedLabelAdvice(service, amongReplicas));
       return `${replicasOf(service)} replicas of ${nameOf(service)} would serve ${files}, and ${TWO_SERVERS}: ${action}`;
     }
-    const wasThere = before !== undefined && replicasOf(before) > 0n && writesTo(serviceAsWriter(before), mount);
+    const wroteBefore = before !== undefined && replicasOf(before) > 0n && writesTo(serviceAsWriter(before), mount);
     const writers = record?.writerServiceIds ?? [];
-    const comesFirst = ({ id }: DeclaredService): boolean =>
-      !wasThere || (writers.includes(id) && !writers.includes(service.id));
+    const hasPrecedence = ({ id }: DeclaredService): boolean =>
+      !wroteBefore || (writers.includes(id) && !writers.includes(service.id));
     for (const other of swarm.services()) {
-      if (other.id === service.id || replicasOf(other) === 0n || !comesFirst(other)) continue;
+      if (other.id === service.id || replicasOf(other) === 0n || !hasPrecedence(other)) continue;
       const rivalry = rivalryWith(other);
       if (rivalry === Rivalry.NONE) continue;
       const { action } = secondServerRemedy(service, other, rivalry, swarm.handOver?.(other));

@@ -1,10 +1,15 @@
-/** The engine visits every file to measure a container, so each rest is four times as long as the one before. */
-const REST = { firstMs: 30_000, factor: 4, maxMs: 6 * 3_600_000 };
+import { HOUR_MS } from '../../../base/index.js';
 
-/** More than the settings and caches that most programs write when they start. */
+/** The time between two measurements of a container. It grows each time, because the engine has to visit every file. */
+const REST = { firstMs: 30_000, factor: 4, maxMs: 6 * HOUR_MS };
+
+/**
+ * From this size on, a container counts as collecting files. It is more than the settings and caches that most programs
+ * write when they start.
+ */
 const MANY_BYTES = 32 * 2 ** 20;
 
-/** Fewer bytes count once this many measurements have each found more than all before. */
+/** A smaller container counts too, once this many measurements have each found more than all before. */
 const INCREASES_MIN = 3;
 
 /** What the measurements of a container's own files have shown. */
@@ -16,11 +21,15 @@ export interface Growth {
   readonly dueMs: number;
 }
 
+/** The state before the first measurement. */
 export function unmeasured(nowMs: number): Growth {
   return { increases: 0, restMs: REST.firstMs, dueMs: nowMs + REST.firstMs };
 }
 
-/** @param bytes undefined if the measurement has failed. */
+/**
+ * The state after one more measurement.
+ * @param bytes undefined if the measurement has failed.
+ */
 export function measured(before: Growth, bytes: number | undefined, nowMs: number): Growth {
   const restMs = Math.min(before.restMs * REST.factor, REST.maxMs);
   const hasGrown = (bytes ?? 0) > (before.bytes ?? Infinity);
@@ -28,6 +37,7 @@ export function measured(before: Growth, bytes: number | undefined, nowMs: numbe
   return { bytes: hasGrown ? bytes : (before.bytes ?? bytes), increases, restMs, dueMs: nowMs + restMs };
 }
 
+/** Whether the container seems to keep data outside its volumes, which its next task would lose. */
 export function collectsFiles({ bytes = 0, increases }: Growth): boolean {
   return bytes >= MANY_BYTES || increases >= INCREASES_MIN;
 }

@@ -16,7 +16,6 @@ export * from './servers.js';
 export * from './unlabelled-volumes.js';
 export * from './volume-handover.js';
 export * from './volume-owner.js';
-export * from './volume-rivals.js';
 export * from './volume-switch.js';
 export * from './volume-users.js';
 export * from './volume-uses.js';

@@ -32,8 +32,8 @@ export function asksToKeepFiles(annotations: Annotations | undefined): boolean {
 export function keepsImageVolumes(spec: ServiceSpec | undefined): boolean {
   if (spec?.mode.case !== 'replicated' || spec.mode.value.replicas > 1n) return false;
   // A rollback may lead to a spec from before the service asked for it.
-  const hasBegun = spec.annotations?.labels[DATA_KEEP_LABEL] === undefined && keptMountsOf(spec.task).length > 0;
-  return hasBegun || asksToKeepFiles(spec.annotations);
+  const keepsAlready = spec.annotations?.labels[DATA_KEEP_LABEL] === undefined && keptMountsOf(spec.task).length > 0;
+  return keepsAlready || asksToKeepFiles(spec.annotations);
 }
 
 /** The records of the anonymous volumes that the service keeps, sorted by volume. */
@@ -47,17 +47,20 @@ export function keptRecords(tx: ReadTransaction, spec: ServiceSpec | undefined):
     .sort((a, b) => (a.volume < b.volume ? -1 : 1));
 }
 
-/** The spec with the kept mounts that the records ask for, whichever it came with. The same object if it has them. */
+/**
+ * The spec with a mount for each anonymous volume that the service keeps, in place of any such mounts that it came
+ * with. Returns the same object if nothing changes.
+ */
 export function withKeptVolumes(tx: ReadTransaction, spec: ServiceSpec, current: ServiceSpec | undefined): ServiceSpec {
-  // A job has such a mount only as a copy, to work on the files of a service.
+  // A job only borrows such a mount, to work on the files of a service.
   if (spec.task === undefined || spec.mode.case !== 'replicated') return spec;
   const continued = { ...spec, task: withKeptMounts(spec.task, keptMountsOf(current?.task)) };
-  const task = mounting(spec.task, keptRecords(tx, continued));
+  const task = withRecordedMounts(spec.task, keptRecords(tx, continued));
   return task === spec.task ? spec : { ...spec, task };
 }
 
-/** What the user mounts at a path comes first. */
-export function mounting(spec: TaskSpec, records: readonly DataRecord[]): TaskSpec {
+/** The task spec with mounts for these kept volumes, except at paths where the user mounts something. */
+export function withRecordedMounts(spec: TaskSpec, records: readonly DataRecord[]): TaskSpec {
   const mounts = records.flatMap(({ volume, keptFor }) => {
     if (keptFor === undefined || declaresMountAt(spec, keptFor.target)) return [];
     const volumeOptions = { labels: { [NAMESPACE_LABEL]: keptFor.stack, [DATA_KEEP_LABEL]: 'true' } };
@@ -66,6 +69,7 @@ export function mounting(spec: TaskSpec, records: readonly DataRecord[]): TaskSp
   return withKeptMounts(spec, mounts);
 }
 
+/** Whether the user has a mount at this path. The mounts that the swarm adds for kept volumes do not count. */
 export function declaresMountAt(spec: TaskSpec | undefined, path: string): boolean {
   const mounts = containerOfSpec(spec)?.mounts ?? [];
   return mounts.some((mount) => !isKeptMount(mount) && posix.resolve('/', mount.target) === path);

@@ -10,5 +10,5 @@ export interface LastBackup {
   readonly test: BackupTestStatus | undefined;
 }
 
-/** Undefined if no job backs the volume up. */
+/** Looks up the last backup of a volume. Returns undefined if no job backs the volume up. */
 export type BackupOf = (volume: string) => LastBackup | undefined;

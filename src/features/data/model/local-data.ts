@@ -15,7 +15,7 @@ import {
   volumePatterns,
 } from './local-volumes.js';
 
-/** The spec with the pin that the records ask for, whichever it came with. */
+/** The spec with the pin that the records ask for, in place of any pin that it came with. */
 export function withDataPin(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
   const nodeId = pinFor(tx, { id: old?.id ?? '', spec });
   // It gets a placement even without a pin, so that a later pin is the only difference.
@@ -43,7 +43,9 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
   }
 }
 
-/** Refuses to begin a safe drain that could never end. */
+/**
+ * Refuses to begin a safe drain that could never end, because tasks that must leave the node have their volumes on it.
+ */
 export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void {
   if (!isDrainingSafely(node) || isDrainingSafely(old)) return;
   const volumes = tx

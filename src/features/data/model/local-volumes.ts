@@ -25,7 +25,7 @@ export function staysWithData(spec: ServiceSpec | undefined): boolean {
   return spec?.annotations?.labels[DATA_LABEL]?.trim().toLowerCase() === 'stay';
 }
 
-/** Source: the local driver of Docker Engine. */
+/** Whether the local driver of Docker Engine accepts this name. */
 export function isVolumeName(name: string): boolean {
   return /^[a-zA-Z0-9][\w.-]*$/.test(name);
 }
@@ -53,7 +53,8 @@ export function volumeStorage(driver = '', options: Readonly<Record<string, stri
 export function localVolumeSources(spec: TaskSpec | undefined): readonly string[] {
   if (spec?.runtime.case !== 'container' || spec.runtime.value.mounts.length === 0) return NONE;
   const plain = sourcesWith(spec, 'plain');
-  // Replicas with volumes of their own are meant for several nodes. What else they mount by one name, each node has.
+  // Replicas with a volume for each slot are meant for several nodes. So a volume with options that they all mount by
+  // one name exists on each node, and ties them to none.
   const isSpread = plain.some(isPerSlot);
   const others = sourcesWithOptions(spec).filter(
     (source) => volumePattern(source, 'id', ANY_SERVICE) !== undefined && (isPerSlot(source) || !isSpread),
@@ -61,7 +62,7 @@ export function localVolumeSources(spec: TaskSpec | undefined): readonly string[
   return [...plain, ...others];
 }
 
-/** The same for those with driver options. */
+/** The names, as written, of the mounted volumes that have driver options and whose files lie on the node. */
 export function sourcesWithOptions(spec: TaskSpec | undefined): readonly string[] {
   return (['memory', 'fixed', 'bound'] as const).flatMap((storage) => sourcesWith(spec, storage));
 }
@@ -86,7 +87,10 @@ export function storageIn({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: st
   );
 }
 
-/** A source with every template expanded but the slot. Undefined if it depends on more than service and slot. */
+/**
+ * The pattern of a mount's source: the name with every template expanded except the slot, such as
+ * `shop_pg-{{.Task.Slot}}`. Undefined if the name depends on more than the service and the slot.
+ */
 export function volumePattern(
   source: string,
   serviceId: string,
@@ -96,7 +100,9 @@ export function volumePattern(
   return isVolumeName(volumeInSlot(pattern, 1n)) ? pattern : undefined;
 }
 
-/** Expands the templates in a text that depend only on the service, and gives that of the slot its one spelling. */
+/**
+ * Expands the templates in a text that depend only on the service. The slot's template stays, in its standard spelling.
+ */
 export function withServiceValues(
   text: string,
   serviceId: string,
@@ -115,10 +121,12 @@ export function mountsLocalVolumes({ spec }: Pick<Service, 'spec'>): boolean {
   return localVolumeSources(spec?.task).length > 0;
 }
 
+/** The {@link volumePattern} of each local volume of the service. */
 export function volumePatterns({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly string[] {
   return localVolumeSources(spec?.task).flatMap((source) => volumePattern(source, id, spec?.annotations) ?? []);
 }
 
+/** Whether each slot gets a volume of its own from this name. */
 export function isPerSlot(sourceOrPattern: string): boolean {
   return sourceOrPattern.includes('.Task.Slot');
 }
@@ -127,7 +135,10 @@ export function volumeInSlot(pattern: string, slot: bigint): string {
   return pattern.replaceAll(SLOT, `${slot}`);
 }
 
-/** The slot that mounts the volume by this pattern; undefined if none does. */
+/**
+ * The slot for which the pattern expands to this volume: `all` if the pattern is just its name, and undefined if it
+ * does not match.
+ */
 export function slotOfVolume(pattern: string, volume: string): bigint | 'all' | undefined {
   if (!isPerSlot(pattern)) return pattern === volume ? 'all' : undefined;
   const [start = '', ...rest] = pattern.split(SLOT);

@@ -7,13 +7,12 @@ import { usersOfVolume } from './volume-users.js';
 /** The name of a service that needs what this node has in the volume, even while it has no task. Empty if none does. */
 export function serviceNeeding(tx: ReadTransaction, volume: string, nodeId: string): string {
   const record = dataRecord(tx, volume);
-  if (
+  const isUnrelatedCopy =
     record !== undefined &&
-    ![record.nodeId, record.movingTo, record.copyingTo, ...record.earlierNodeIds].includes(nodeId)
-  )
-    return '';
-  const [service] = [...usersOfVolume(tx, volume).of(volume), ...tx.find('service', by.mountSource(volume))].filter(
-    isDeclared,
-  );
+    ![record.nodeId, record.movingTo, record.copyingTo, ...record.earlierNodeIds].includes(nodeId);
+  if (isUnrelatedCopy) return '';
+
+  const users = [...usersOfVolume(tx, volume).of(volume), ...tx.find('service', by.mountSource(volume))];
+  const service = users.find(isDeclared);
   return service === undefined ? '' : nameOf(service);
 }

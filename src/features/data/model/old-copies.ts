@@ -18,7 +18,7 @@ export function oldCopyLabels(content: string, stack: string): Record<string, st
   return { [OLD_COPY_LABEL]: content, ...(stack !== '' && { [OLD_COPY_STACK_LABEL]: stack }) };
 }
 
-/** What a node's list says about the stamp of a volume, by which the leader knows outdated copies. */
+/** The fields of a listed volume that come from its stamp. The leader recognizes outdated copies by them. */
 export function stampFields(stamp: Stamp | undefined): Pick<NodeVolume, 'stampId' | 'movedTo' | 'outdatedAt'> {
   if (stamp === undefined) return { movedTo: '' };
   const { id, movedTo, outdatedMs } = stamp;

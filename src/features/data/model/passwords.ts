@@ -11,7 +11,7 @@ const EMBEDDED_PASSWORD =
 /** The values of switches such as `ALLOW_EMPTY_PASSWORD`, and references that a shell resolves. */
 const NO_PASSWORD = /^(|[01]|yes|no|true|false|\$\w+|\$[{(].*)$/i;
 
-/** Where a password is that no variable holds. */
+/** Stands in for the name of a variable if the password is in the command. */
 const COMMAND = 'command';
 
 /** Whether the name says that a variable is for a database, as `DB_PASSWORD` and `DATABASE_URL` do. */

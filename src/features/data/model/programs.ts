@@ -15,13 +15,16 @@ export interface Program {
 /** Words that may stand before the program in a command: shells and other starters, their flags, and variables. */
 const STARTER = /^((ba|a|da)?sh|exec|env|tini|dumb-init|nice|then|do|else|.*entrypoint.*|-.*|\w+=.*|)$/;
 
-/** These take the name of a user, which is often that of the server too. */
+/** Starters that take the name of a user. That word is skipped, because it is often the server's name too. */
 const USER_SWITCHES = ['gosu', 'su-exec', 'su', 'setuidgid'];
 
-/** A server that is only asked opens no files. */
-const QUESTION = /(^|\s)--(version|help)(\s|$)/;
+/** Flags with which a server only prints something, and opens no files. */
+const INFO_FLAG = /(^|\s)--(version|help)(\s|$)/;
 
-/** @param commandLine as the engine has put it together, with the entrypoint and the command of the image. */
+/**
+ * What a container runs, as far as its spec or its command line tells.
+ * @param commandLine as the engine has put it together, with the entrypoint and the command of the image.
+ */
 export function programOf(container: ContainerSpec, commandLine = ''): Program {
   return commandLine === '' ? declaredProgram(container) : readProgram(container, commandLine);
 }
@@ -32,7 +35,7 @@ function readProgram({ image, command, args }: ContainerSpec, commandLine = ''):
   const repository = isSwarmImage(image) ? '' : image.replace(/@.*/, '').replace(/:[^/]*$/, '');
   const line = commandLine || [...command, ...args].join(' ');
   // The images of databases pass flags and the name of a settings file on to their server.
-  const isDefault = command.length === 0 && /^(-|$)|\.conf$/.test(args[0] ?? '') && !QUESTION.test(line);
+  const isDefault = command.length === 0 && /^(-|$)|\.conf$/.test(args[0] ?? '') && !INFO_FLAG.test(line);
   const name = repository.slice(repository.lastIndexOf('/') + 1);
   const byImage = isDefault ? DATABASES.find(({ images }) => images.test(name)) : undefined;
   return { repository, commandLine: line, serves: serverIn(line) ?? byImage };
@@ -44,21 +47,22 @@ export function serverIn(commandLine: string): Database | undefined {
   const named = DATABASES.flatMap(({ programs }) => programs).filter((program) => commandLine.includes(program));
   const commands = commandLine
     .split(/[;&|\n]/)
-    .filter((command) => named.some((program) => command.includes(program)) && !QUESTION.test(command));
+    .filter((command) => named.some((program) => command.includes(program)) && !INFO_FLAG.test(command));
   const started = commands.map(startedBy);
   return DATABASES.find(({ programs }) => programs.some((program) => started.includes(program)));
 }
 
-/** Whether they differ at most in the image's tag, and in arguments that one of them adds. */
+/** Whether two programs differ at most in the image's tag, and in flags that one of them adds. */
 export function isSameProgram(one: Program, other: Program): boolean {
-  const adds = (longer: Program, { commandLine }: Program): boolean =>
+  const addsFlagsTo = (longer: Program, { commandLine }: Program): boolean =>
     `${longer.commandLine} `.startsWith(`${commandLine} -`.trimStart());
   return (
     one.repository === other.repository &&
-    (one.commandLine === other.commandLine || adds(one, other) || adds(other, one))
+    (one.commandLine === other.commandLine || addsFlagsTo(one, other) || addsFlagsTo(other, one))
   );
 }
 
+/** The program that a shell command starts, without its directory. */
 function startedBy(command: string): string | undefined {
   const words = command.split(/[\s'"]+/).map((word) => (word.includes('=') ? word : word.replace(/.*\//, '')));
   for (let at = 0; at < words.length; at++) {

@@ -7,7 +7,7 @@ export function isScratchName(name: string): boolean {
   return /\.swarmkit-restore-\w+$/.test(name);
 }
 
-/** The volume that holds the files of another while that is made anew with other labels. */
+/** The volume that holds the files of another while that one is recreated with other labels. */
 export function relabelingName(volume: string): string {
   return scratchName(volume, 'labels');
 }
@@ -29,5 +29,5 @@ export function asideTimeMs(name: string): number | undefined {
   return Number.isNaN(ms) ? undefined : ms;
 }
 
-/** What the label of such a volume says about it. */
+/** The value of the old-copy label on a volume with the files that a restore has replaced. */
 export const RESTORE_ASIDE_CONTENT = 'the files that a restore has replaced';

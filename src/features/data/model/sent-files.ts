@@ -12,10 +12,10 @@ import {
 import { invalid } from '../../../base/index.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 
-/** A node unpacks an archive in memory. */
+/** The most that an archive may hold, because a node unpacks it in memory. */
 export const SENT_BYTES_MAX = 256 * 2 ** 20;
 
-/** Unpacking this much takes less than a millisecond. */
+/** An archive up to this size is unpacked on the main thread, which takes less than a millisecond. */
 const SMALL_BYTES_MAX = 2 ** 16;
 
 const DIGEST_BYTES = 32;
@@ -25,9 +25,10 @@ const PROBE_FACTOR = 1.25;
 
 const PART_TARGET = /^\/\.swarmkit\/([^/]+)\/(once|always)\.(\d+)$/;
 
-/** `once` fills a new volume. The files of `always` are renewed whenever they change. */
+/** When files are written: `once` fills a new volume, and the files of `always` are renewed whenever they change. */
 export type Sending = 'once' | 'always';
 
+/** A file, folder or link of a project's folder that a deployment sends to a volume. */
 export interface SentFile {
   /** From the root of the volume, such as `conf/app.ini`. Empty for the root. */
   readonly path: string;
@@ -51,6 +52,7 @@ export interface UnreadFile extends Omit<SentFile, 'content'> {
   readonly read: () => Uint8Array;
 }
 
+/** The files that a deployment sends to one volume. */
 export interface Archive {
   readonly files: readonly SentFile[];
   /** Makes the archive differ from an earlier one with the same files, so that tasks take it for a change. */
@@ -61,6 +63,7 @@ export interface Archive {
   readonly removed?: readonly string[];
 }
 
+/** The container's volumes that are filled from folders of the project. */
 export function folderVolumesOf(container: Pick<ContainerSpec, 'labels'> | undefined): readonly string[] {
   return container?.labels[FOLDERS_LABEL]?.split(',') ?? [];
 }
@@ -74,7 +77,9 @@ export function indexOfPacked(archive: Uint8Array, bytesMax: number): ReturnType
   }
 }
 
-/** An archive travels in secrets with such targets, which the node unpacks and does not mount. */
+/**
+ * The target of the secret that carries one part of an archive. The node unpacks such secrets, and does not mount them.
+ */
 export function partTarget(volume: string, sending: Sending, at: number): string {
   return `/.swarmkit/${volume}/${sending}.${at}`;
 }
@@ -91,13 +96,17 @@ export function volumeOfPart(target: string): string | undefined {
 export function partsOf({ secrets }: ContainerSpec, volume: string, sending: Sending): readonly SecretReference[] {
   const byTarget = new Map(secrets.map((one) => [one.target.case === 'file' ? one.target.value.name : '', one]));
   const parts: SecretReference[] = [];
-  for (let part; (part = byTarget.get(partTarget(volume, sending, parts.length))) !== undefined; ) parts.push(part);
-  return parts;
+  for (;;) {
+    const part = byTarget.get(partTarget(volume, sending, parts.length));
+    if (part === undefined) return parts;
+    parts.push(part);
+  }
 }
 
 /**
- * A SHA-256 digest, and then what it covers, under Brotli: a line of JSON that lists the files, their contents, and the
- * other fields of the archive as JSON, if it has any. Undefined as soon as it exceeds `bytesMax`.
+ * Packs an archive. The result is a SHA-256 digest, followed by the Brotli compression of what it covers: a line of
+ * JSON that lists the files, their contents, and the archive's other fields as JSON, if it has any. Returns undefined
+ * as soon as it exceeds `bytesMax`.
  */
 export function packed(
   files: readonly UnreadFile[],
@@ -144,11 +153,15 @@ export function listedFile({ content, ...facts }: SentFile): ListedFile {
   return create(ListedFileSchema, { ...facts, digest: digestOfContent(content), size: content.length });
 }
 
-/** Any secret may be given as an archive, so an id must not show its first bytes. Empty without a digest. */
+/**
+ * The id under which an archive is shown; empty without a digest. It is hashed again, because any secret may be given
+ * as an archive, and the id must not reveal its first bytes.
+ */
 export function archiveIdOf(digest: string | undefined): string {
   return digest === undefined ? '' : digestOfContent(digest);
 }
 
+/** Whether the path is relative, and has no empty, `.` or `..` component. */
 export function isBelowRoot(path: string): boolean {
   return path.split('/').every((step) => !['', '.', '..'].includes(step));
 }
@@ -168,12 +181,17 @@ export async function unpacked(archive: Uint8Array): Promise<Archive> {
     if (file.path !== '' && !isBelowRoot(file.path)) {
       throw invalid(`the sent file ${JSON.stringify(file.path)} is not below its folder`);
     }
-    return { ...file, mode: file.mode & 0o777, content: plain.subarray(end, (end += size)) };
+    const start = end;
+    end += size;
+    return { ...file, mode: file.mode & 0o777, content: plain.subarray(start, end) };
   });
   return { ...(JSON.parse(plain.toString('utf8', end) || '{}') as Omit<Archive, 'files'>), files };
 }
 
-/** Only a large archive goes to another thread. That also lets the simulator, whose time waits for none, read small ones. */
+/**
+ * Only a large archive is decompressed on another thread. So the simulator, whose clock does not wait for threads, can
+ * read small ones.
+ */
 async function decompressed(body: Uint8Array): Promise<Buffer> {
   try {
     return brotliDecompressSync(body, { maxOutputLength: SMALL_BYTES_MAX });

@@ -3,9 +3,10 @@ import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { DATA_SHARED_LABEL } from './labels.js';
 import type { DeclaredService } from './servers.js';
 
+/** The reason that every message about a second server gives. */
 export const TWO_SERVERS = 'two servers on the same files corrupt them';
 
-/** Such as "the PostgreSQL files in volume shop_pg". */
+/** Names the files of a database in a message, such as "the PostgreSQL files in volume shop_pg". */
 export function filesText({
   database,
   source,
@@ -14,12 +15,12 @@ export function filesText({
   return `the ${database} files in ${isVolume ? 'volume' : 'directory'} ${source}`;
 }
 
-/** The status of a task that waits. */
+/** The status message of a task that waits for another server to leave its files. */
 export function waitText(wait: ServerWait): string {
   return `waits until ${wait.holder} has left ${filesText(wait)}, because ${TWO_SERVERS}`;
 }
 
-/** Why a plain container may not start, and the ways on. */
+/** Says why a container outside the swarm may not start on a service's database, and what the user can do. */
 export function plainServerRefusal(server: PlainServer): string {
   const { container, service, stack, rivalry } = server;
   const { action } = remedy(
@@ -32,7 +33,7 @@ export function plainServerRefusal(server: PlainServer): string {
   return `container ${container} cannot start: service ${service} has ${filesText(server)}, and ${TWO_SERVERS}; ${action}`;
 }
 
-/** Why a plain container may not start on an outdated copy, and the ways on. */
+/** Says why a container outside the swarm may not start on an outdated copy, and what the user can do. */
 export function outdatedCopyRefusal(server: PlainServer): string {
   const { container, movedTo } = server;
   const { action } = remedy(
@@ -44,7 +45,7 @@ export function outdatedCopyRefusal(server: PlainServer): string {
 }
 
 /**
- * What to do about a service that would be a second server. Whoever means both to run loses nothing by following it.
+ * The advice for a service that would be a second server. It is safe to follow even if both services are meant to run.
  * @param handOver how to let `second` take the place of `first`; empty if it cannot be its new name.
  */
 export function secondServerRemedy(
@@ -53,20 +54,25 @@ export function secondServerRemedy(
   rivalry: Rivalry,
   handOver?: string,
 ): Remedy {
-  const [name, old, unless] = [nameOf(second), nameOf(first), unlessNoServer(second, rivalry)];
+  const name = nameOf(second);
+  const old = nameOf(first);
+  const labelAdvice = sharedLabelAdvice(second, rivalry);
   if (isJob(second)) return remedy(`give ${name} a client as its command, or stop ${old} for as long as it runs`);
   if (second.id === first.id)
-    return remedy('keep one replica, also in its file:', argv`swarmctl service scale ${`${name}=1`}`, unless);
+    return remedy('keep one replica, also in its file:', argv`swarmctl service scale ${`${name}=1`}`, labelAdvice);
   const own = `if both are meant to run, give ${name} a volume of its own`;
   if (stackOf(second.spec) !== stackOf(first.spec))
-    return remedy(own, 'to rename a stack, remove the old one before you deploy the new one', unless);
+    return remedy(own, 'to rename a stack, remove the old one before you deploy the new one', labelAdvice);
   const renamed = `if ${name} is only the new name of ${old}:`;
-  if (handOver !== undefined) return remedy(own, handOver !== '' && `${renamed} ${handOver}`, unless);
-  return remedy(own, renamed, argv`swarmctl service rm ${old}`, 'that keeps the files', unless);
+  if (handOver !== undefined) return remedy(own, handOver !== '' && `${renamed} ${handOver}`, labelAdvice);
+  return remedy(own, renamed, argv`swarmctl service rm ${old}`, 'that keeps the files', labelAdvice);
 }
 
-/** The last step of a remedy. There is none for a known server, whose files the label would destroy. */
-export function unlessNoServer(service: DeclaredService, rivalry: Rivalry): string | undefined {
+/**
+ * The last step of such advice, which offers the label for shared files. A known server does not get it, because the
+ * label would let it corrupt them.
+ */
+export function sharedLabelAdvice(service: DeclaredService, rivalry: Rivalry): string | undefined {
   if (rivalry === Rivalry.SERVERS) return undefined;
   return `only if ${nameOf(service)} is not a database server, give it the label ${DATA_SHARED_LABEL}=true`;
 }

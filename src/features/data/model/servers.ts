@@ -17,9 +17,10 @@ import { DATA_SHARED_LABEL } from './labels.js';
 import { withServiceValues } from './local-volumes.js';
 import { isSameProgram, programOf, type Program } from './programs.js';
 
+/** A service that is stored, or is only planned so far. */
 export type DeclaredService = Pick<Service, 'id' | 'spec'>;
 
-/** A task, or each task of a service, as far as the files of databases are concerned. */
+/** What a task, or each task of a service, runs and may write to. Two writers are compared to find a second server. */
 export interface Writer {
   readonly serviceId: string;
   readonly isJob: boolean;
@@ -41,7 +42,10 @@ export function serviceAsWriter({ id, spec }: DeclaredService): Writer {
   return { isJob: isJob({ spec }), ...writerOf(id, spec?.annotations, spec?.task, '') };
 }
 
-/** Why two writers of a database's files would both be its server, unless `isExcused` says otherwise. */
+/**
+ * The conflict between two writers of a database's files: both are known to be its server, both run the same program,
+ * or there is none. `mayShareFiles` may still allow both to run.
+ */
 export function rivalryOf(one: Writer, other: Writer, database: Database): Rivalry {
   if (one.program.serves === database && other.program.serves === database) return Rivalry.SERVERS;
   if (one.isJob || other.isJob) return Rivalry.NONE;
@@ -54,19 +58,22 @@ export function writesTo({ mounts }: Writer, files: Place): boolean {
   return mounts.some((mount) => overlap(mount, files));
 }
 
-/** What only a manager knows about services. */
-export interface Surroundings {
+/** What only a manager knows about services, and `mayShareFiles` needs. */
+export interface SharingContext {
   readonly services: () => readonly DeclaredService[];
   /** Whether the last deployment of their stack has declared both. */
   readonly wereDeclaredTogether: (one: DeclaredService, other: DeclaredService) => boolean;
 }
 
-/** Whether the tasks of two services, or two tasks of one, may write to the files in spite of their rivalry. */
-export function isExcused(
+/**
+ * Whether the tasks of two services, or two tasks of one, may write to the files in spite of their conflict. The label
+ * for shared files always allows it. Unless both are known servers, so does a sign that the user means both to run.
+ */
+export function mayShareFiles(
   [one, other]: readonly [DeclaredService | undefined, DeclaredService | undefined],
   rivalry: Rivalry,
   files: Pick<WrittenMount, 'source' | 'isVolume'>,
-  { services, wereDeclaredTogether }: Surroundings,
+  { services, wereDeclaredTogether }: SharingContext,
 ): boolean {
   if (sharesData(one?.spec?.annotations) || sharesData(other?.spec?.annotations)) return true;
   if (rivalry === Rivalry.SERVERS || one === undefined || other === undefined) return false;
@@ -94,6 +101,10 @@ function isNewInEachTask({ source, directory }: WrittenMount): boolean {
   return /\.Task\.(ID|Name)/.test(source + directory);
 }
 
+/**
+ * How much the service looks like the server of the files: 0 not at all, 1 by the path of its mount, 2 by its program
+ * too.
+ */
 function likenessToServer(service: DeclaredService, files: Pick<WrittenMount, 'source' | 'isVolume'>): number {
   const writer = serviceAsWriter(service);
   const mounts = writer.mounts.filter((mount) => overlap(mount, { ...files, directory: '/' }));

@@ -26,7 +26,7 @@ const RENAME_GUIDE = 'docs/deploy/volumes.md#rename-a-service-or-a-stack';
 
 type Declared = Pick<Service, 'id' | 'spec'>;
 
-/** A service names a volume of another stack as if it were its own. */
+/** A volume that belongs to one stack, and that a service of another stack declares as its own. */
 export interface ForeignVolume {
   readonly volume: string;
   readonly owner: string;
@@ -46,9 +46,9 @@ export function checkVolumeOwners(tx: ReadTransaction, service: Declared, before
     if (!foreign.isCopy) continue;
     const { volume, stack, owner } = foreign;
     const record = dataRecord(tx, volume);
-    const hasIt = (mate: Service): boolean =>
-      stackOf(mate.spec) === stack && asForeign(mate, volume, record, users)?.isCopy === true;
-    if ((before ?? users.of(volume)).some(hasIt)) continue;
+    const isExistingCopy = (other: Service): boolean =>
+      stackOf(other.spec) === stack && asForeign(other, volume, record, users)?.isCopy === true;
+    if ((before ?? users.of(volume)).some(isExistingCopy)) continue;
     throw refusal(
       `volume ${volume} belongs to stack ${owner}, and ${stack} is a second copy of that project: ` +
         `${ownVolumeAdvice(foreign)}. A stack that is only renamed keeps its volumes: see ${RENAME_GUIDE}`,
@@ -56,14 +56,17 @@ export function checkVolumeOwners(tx: ReadTransaction, service: Declared, before
   }
 }
 
-/** For a service that names a volume which another stack owns and uses. */
+/** A warning for each volume of the service that another stack owns and uses. */
 export function ownerWarnings(tx: ReadTransaction, service: Declared): readonly string[] {
   return foreignVolumes(tx, service)
     .filter(([foreign, users]) => isUsedByOwner(foreign, users))
     .map(([one]) => `volume ${one.volume} belongs to stack ${one.owner}, which uses it too: ${ownVolumeAdvice(one)}`);
 }
 
-/** The services of second copies that use a volume beside its owner, because no leader has refused them. */
+/**
+ * The services that use the volume beside its owner, and belong to a second copy of the owner's project. A stock or
+ * older leader has let them in.
+ */
 export function copiesOn(record: DataRecord, users: VolumeUsers): readonly (readonly [Service, ForeignVolume])[] {
   const others = users.declaring(record.volume).filter(({ spec }) => stackOf(spec) !== record.stack);
   return others.flatMap((service) => {
@@ -72,7 +75,10 @@ export function copiesOn(record: DataRecord, users: VolumeUsers): readonly (read
   });
 }
 
-/** Both stacks often have one file, so a new name in that file would take the owner off its data. */
+/**
+ * The advice to give the second stack its own volume. It asks for a separate Compose file: both stacks often share one,
+ * and a new name in it would take the owner off its data.
+ */
 export function ownVolumeAdvice({ volume, owner, stack, hasDatabase }: ForeignVolume): string {
   const prefix = [`${owner}_`, `${stack}_`].find((one) => volume.startsWith(one)) ?? '';
   const usual = `${stack}_${volume.slice(prefix.length)}`;
@@ -82,23 +88,23 @@ export function ownVolumeAdvice({ volume, owner, stack, hasDatabase }: ForeignVo
 }
 
 /**
- * The stack that the record names, while it exists. Otherwise one that declares the volume: the one after which it is
- * named, or else the first that came.
+ * The stack that owns a volume: the one that the record names, while it exists. Otherwise it is one that declares the
+ * volume: the one after which the volume is named, or else the oldest.
  */
 export function ownerOf(volume: string, record: DataRecord | undefined, users: VolumeUsers): string | undefined {
   if (record !== undefined && record.stack !== '' && users.hasStack(record.stack)) return record.stack;
   const services = users.declaring(volume);
-  // Such a volume is about to get a record. Of any other, each node has its own.
+  // Without a record, a volume has an owner only if it is about to get one. Of any other, each node has its own.
   if (record === undefined && !services.some(({ spec }) => staysWithData(spec))) return undefined;
   const [first] = services
     .filter((service) => claimedPaths(service, volume).length > 0)
     .map((service) => ({ stack: stackOf(service.spec) ?? '', sinceMs: createdMs(service) }))
-    .map((one) => ({ ...one, fit: volume.startsWith(`${one.stack}_`) ? one.stack.length : 0 }))
-    .sort((a, b) => b.fit - a.fit || a.sinceMs - b.sinceMs || compareTexts(a.stack, b.stack));
+    .map((one) => ({ ...one, prefixLength: volume.startsWith(`${one.stack}_`) ? one.stack.length : 0 }))
+    .sort((a, b) => b.prefixLength - a.prefixLength || a.sinceMs - b.sinceMs || compareTexts(a.stack, b.stack));
   return first?.stack;
 }
 
-/** A stack that no longer mounts the volume stays as the record has it. */
+/** The stacks that declare the volume as external. One that no longer mounts it stays listed if the record lists it. */
 export function externalStacks({ volume, externalIn }: DataRecord, services: readonly Service[]): string[] {
   const gone = externalIn.filter((stack) => !services.some(({ spec }) => stackOf(spec) === stack));
   const current = services.flatMap((service) =>
@@ -107,12 +113,14 @@ export function externalStacks({ volume, externalIn }: DataRecord, services: rea
   return [...new Set([...gone, ...current])];
 }
 
+/** An entry for the record's `uses` for each path at which the service mounts the volume. */
 export function usesOf(service: Declared, volume: string): readonly VolumeUse[] {
   return mountsOf(service, volume).map(({ target }) =>
     create(VolumeUseSchema, { ...userOf(service), target: cleanPath(target) }),
   );
 }
 
+/** The fields of a use that identify the service. */
 export function userOf(service: Declared): Pick<VolumeUse, 'service' | 'stack' | 'image'> {
   const image = withoutTag(containerOfSpec(service.spec?.task)?.image ?? '');
   return { service: nameOf(service), stack: stackOf(service.spec) ?? '', image };
@@ -122,7 +130,10 @@ export function withoutTag(image: string): string {
   return image.replace(/(:[^/@]*)?(@.*)?$/, '');
 }
 
-/** Reads the other services only if a volume is not known to be the stack's own. */
+/**
+ * The service's volumes that belong to other stacks. It reads other services only for a volume whose record does not
+ * name this stack.
+ */
 function foreignVolumes(tx: ReadTransaction, service: Declared): readonly (readonly [ForeignVolume, VolumeUsers])[] {
   const stack = stackOf(service.spec);
   if (stack === undefined || !isDeclared(service)) return [];
@@ -142,20 +153,23 @@ function asForeign(
   record: DataRecord | undefined,
   users: VolumeUsers,
 ): ForeignVolume | undefined {
-  const [stack, paths] = [stackOf(service.spec), claimedPaths(service, volume)];
+  const stack = stackOf(service.spec);
+  const paths = claimedPaths(service, volume);
   if (stack === undefined || paths.length === 0 || sharesData(service.spec?.annotations)) return undefined;
   const owner = ownerOf(volume, record, users);
   if (owner === undefined || owner === stack) return undefined;
   const ofOwner = users.declaring(volume).filter(({ spec }) => stackOf(spec) === owner);
-  const original = `${owner}_${nameOf(service).slice(nameOf(service).startsWith(`${stack}_`) ? stack.length + 1 : 0)}`;
-  if (ofOwner.some((one) => nameOf(one) === original && sharesData(one.spec?.annotations))) return undefined;
+  const name = nameOf(service);
+  const shortName = name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
+  const nameInOwner = `${owner}_${shortName}`;
+  if (ofOwner.some((one) => nameOf(one) === nameInOwner && sharesData(one.spec?.annotations))) return undefined;
   const uses = [...(record?.uses ?? []), ...ofOwner.flatMap((one) => usesOf(one, volume))];
   const database = (record && databaseOf(record)) ?? databaseIn(service, volume);
   return {
     volume,
     owner,
     stack,
-    isCopy: uses.some((use) => use.stack === owner && use.service === original && paths.includes(use.target)),
+    isCopy: uses.some((use) => use.stack === owner && use.service === nameInOwner && paths.includes(use.target)),
     hasDatabase: database !== undefined || uses.some(({ serverDirectory }) => serverDirectory !== ''),
   };
 }
@@ -171,6 +185,7 @@ function claimedPaths(service: Declared, volume: string): readonly string[] {
 }
 
 /**
+ * Whether a stack declares the mount's volume as external.
  * `docker stack` gives every named volume options, and all but the external ones the label of the stack. A mount from
  * the flags of `service update` has no options.
  */

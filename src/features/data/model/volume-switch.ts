@@ -4,6 +4,7 @@ import { DATA_KIND, dataRecordIn, nodeTrouble } from './data-record.js';
 import { byLastUse } from './data-records.js';
 import { localVolumesOf, slotOfVolume, sourcesWith, volumePattern } from './local-volumes.js';
 
+/** How a message describes the volume to which a service changes. */
 const STATES = {
   new: 'which is new to the swarm: it starts EMPTY, unless its node already has a volume of that name',
   used: 'which has different files',
@@ -12,7 +13,7 @@ const STATES = {
   removed: 'whose node was removed',
 };
 
-/** A service mounts another volume in the place of one that it had. */
+/** A change by which a service mounts another volume in the place of one that it had. */
 export interface VolumeSwitch {
   /** One sentence for the user. */
   readonly text: string;
@@ -24,32 +25,39 @@ export interface VolumeSwitch {
 
 type Swarm = Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
 
-/** Volumes with driver options are left out, because they can have the same files under any name. */
-export function volumeSwitches(now: Service, spec: Service['spec'], swarm: Swarm): readonly VolumeSwitch[] {
-  const [before, after] = [plainMounts(now), plainMounts({ id: now.id, spec })];
+/**
+ * The volumes that a new spec would exchange for others. Those with driver options are left out, because they can have
+ * the same files under any name.
+ */
+export function volumeSwitches(current: Service, spec: Service['spec'], swarm: Swarm): readonly VolumeSwitch[] {
+  const before = plainMounts(current);
+  const after = plainMounts({ id: current.id, spec });
   const dropped = before.filter((old) => !after.some(({ volume }) => volume === old.volume));
   return after.flatMap(({ volume, target }) => {
     const isAdded = !before.some((old) => old.volume === volume);
     // The path may change together with the name.
     const old = before.find((one) => one.target === target) ?? (isAdded ? dropped[0] : undefined);
     if (old === undefined || old.volume === volume) return [];
-    const state = stateOf(volume, now.id, swarm);
-    const text = `${nameOf(now)} changes from volume ${old.volume} to ${volume}, ${STATES[state]}`;
+    const state = stateOf(volume, current.id, swarm);
+    const text = `${nameOf(current)} changes from volume ${old.volume} to ${volume}, ${STATES[state]}`;
     return { text, volume, isLost: state === 'removed' };
   });
 }
 
-/** Says so if the spec binds a directory in the place of a folder's volume that has since left its first node. */
-export function outdatedFolder(now: Service, spec: Service['spec'], { resources }: Swarm): string | undefined {
-  const container = containerOfSpec(now.spec?.task);
+/**
+ * The warning for a spec that binds a host directory in the place of a folder's volume, if that volume has since moved
+ * to another node.
+ */
+export function outdatedFolder(current: Service, spec: Service['spec'], { resources }: Swarm): string | undefined {
+  const container = containerOfSpec(current.spec?.task);
   const bound = (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type }) => type === Mount_Type.BIND);
   const records = resources.filter(({ kind }) => kind === DATA_KIND).map(dataRecordIn);
   for (const { source: volume, target } of container?.mounts ?? []) {
-    const bind =
-      container?.labels[FOLDERS_LABEL]?.split(',').includes(volume) && bound.find((one) => one.target === target);
+    const isFolder = container?.labels[FOLDERS_LABEL]?.split(',').includes(volume);
+    const bind = isFolder && bound.find((one) => one.target === target);
     const hasMoved = records.some((record) => record.volume === volume && record.earlierNodeIds.length > 0);
     if (bind && hasMoved)
-      return `${nameOf(now)} would use ${bind.source} again, but those files have moved on in volume ${volume}`;
+      return `${nameOf(current)} would use ${bind.source} again, but those files have moved on in volume ${volume}`;
   }
   return undefined;
 }

@@ -4,7 +4,10 @@ import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isPerSlot, mountsVolume, volumePatterns } from './local-volumes.js';
 
-/** Cache by stored service: every round of findings and every change of a service asks for all. */
+/**
+ * The patterns of a stored service. They are cached, because every round of findings and every change of a service
+ * reads those of all services.
+ */
 const patternsOf = cached((service: Service) => volumePatterns(service));
 
 /** Which services mount which local volume. Build it once for a round over many volumes. */
@@ -26,6 +29,7 @@ export class VolumeUsers {
     }
   }
 
+  /** The services that mount the volume. */
   of(volume: string): readonly Service[] {
     const ofSlots = [...volume.matchAll(/[1-9]/g)]
       .flatMap(({ index }) => this.#byStem.get(volume.slice(0, index)) ?? [])
@@ -33,12 +37,12 @@ export class VolumeUsers {
     return [...new Set([...(this.#byVolume.get(volume) ?? []), ...ofSlots])];
   }
 
-  /** Without runs of cron jobs and one-off commands. */
+  /** The services that mount the volume, except runs of cron jobs and one-off commands. */
   declaring(volume: string): readonly Service[] {
     return this.of(volume).filter(isDeclared);
   }
 
-  /** Any service, also one without volumes. */
+  /** Finds a service by name, even one without volumes. */
   named(name: string): Service | undefined {
     return this.#byName.get(name);
   }
@@ -52,7 +56,10 @@ export function volumeUsers(tx: ReadTransaction): VolumeUsers {
   return new VolumeUsers(tx.find('service', by.all()));
 }
 
-/** Knows one volume, and whether the stack that its record names exists. Only a stack that has left it costs a scan. */
+/**
+ * A cheaper {@link VolumeUsers} that can answer only for this volume, and whether `stack` exists. It reads all services
+ * only if that stack no longer mounts the volume.
+ */
 export function usersOfVolume(tx: ReadTransaction, volume: string, stack = ''): VolumeUsers {
   const users = new VolumeUsers(tx.find('service', by.or(by.mountSource(volume), by.mountSource('{{'))));
   return stack === '' || users.hasStack(stack) ? users : volumeUsers(tx);

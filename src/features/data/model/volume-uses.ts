@@ -21,12 +21,12 @@ import { serviceAsWriter } from './servers.js';
 import { externalStacks, ownerOf, userOf, usesOf } from './volume-owner.js';
 import type { VolumeUsers } from './volume-users.js';
 
-/** Keeps a record small, however many services mount its volume. */
+/** The most uses that a record lists, so that it stays small however many services mount its volume. */
 const USES_MAX = 64;
 
 /**
- * The record with the stack and the uses that the current services give it. The leader stores that, and those who read
- * a record right after a change of a service call this too.
+ * The record with its stack, its uses and `isLeft` brought up to date with the services. The keeper stores the result.
+ * Code that reads a record right after a change of a service calls this too, because the keeper may not have run yet.
  */
 export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeUsers): DataRecord {
   const { volume } = record;
@@ -36,10 +36,11 @@ export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeU
     .sort((a, b) => Number(b === stack) - Number(a === stack) || compareTexts(a, b))
     .slice(0, USES_MAX);
   const last = lastServer(record);
-  const heirs = last === undefined ? [] : services.filter((service) => goesOnServing(service, last, record, users));
-  if (last !== undefined && heirs.length === 0 && hasFiles(tx, record))
-    return { ...record, stack, externalIn, isLeft: true };
-  const servers = serversAmong(services, heirs, { ...record, stack });
+  const continuingServers =
+    last === undefined ? [] : services.filter((service) => continuesDatabase(service, last, record, users));
+  const isLeft = last !== undefined && continuingServers.length === 0 && hasFiles(tx, record);
+  if (isLeft) return { ...record, stack, externalIn, isLeft };
+  const servers = serversAmong(services, continuingServers, { ...record, stack });
   const others = services.flatMap((service) =>
     usesOf(service, volume).filter(
       (use) => !servers.some((one) => one.service === use.service && one.target === use.target),
@@ -62,10 +63,11 @@ export function lastServer({ uses }: DataRecord): VolumeUse | undefined {
 }
 
 /**
- * A service that mounted the volume beside the server, such as one that archives its log, does not take its place. Nor
- * does a second server of another stack that has waited for the files, while the first one's service still exists.
+ * Whether the service continues the database that `last` served. One that mounted the volume beside the server, such as
+ * to archive its log, does not. Nor does a second server of another stack that has waited for the files, while the
+ * first one's service still exists.
  */
-function goesOnServing(service: Service, last: VolumeUse, record: DataRecord, users: VolumeUsers): boolean {
+function continuesDatabase(service: Service, last: VolumeUse, record: DataRecord, users: VolumeUsers): boolean {
   const earlier = record.uses.find((use) => use.service === nameOf(service));
   if (earlier?.serverDirectory === '' && !isKnownServer(service)) return false;
   if (earlier !== undefined && earlier.stack !== last.stack && users.named(last.service) !== undefined) return false;
@@ -80,22 +82,25 @@ function goesOnServing(service: Service, last: VolumeUse, record: DataRecord, us
  */
 function serversAmong(
   services: readonly Service[],
-  heirs: readonly Service[],
+  continuingServers: readonly Service[],
   { volume, stack, writerServiceIds }: DataRecord,
 ): readonly VolumeUse[] {
   const candidates = services.flatMap((service) => {
     const mounts = lastingMounts(service, volume);
     const atUsualPath = mounts.find(({ database }) => database !== undefined);
-    const [isHeir, hasWritten] = [heirs.includes(service), writerServiceIds.includes(service.id)];
-    const mount = atUsualPath ?? (isHeir || hasWritten ? mounts[0] : undefined);
+    const continuesServing = continuingServers.includes(service);
+    const hasWritten = writerServiceIds.includes(service.id);
+    const mount = atUsualPath ?? (continuesServing || hasWritten ? mounts[0] : undefined);
+    // Each sign outweighs all that follow it.
     const signs = [
       stackOf(service.spec) === stack,
       isKnownServer(service),
       atUsualPath !== undefined,
-      isHeir,
+      continuesServing,
       hasWritten,
     ];
-    return mount === undefined ? [] : { service, mount, rank: signs.reduce((sum, sign) => 2 * sum + Number(sign), 0) };
+    const rank = signs.reduce((sum, sign) => 2 * sum + Number(sign), 0);
+    return mount === undefined ? [] : { service, mount, rank };
   });
   const [best] = candidates.sort(
     (a, b) =>
@@ -114,7 +119,10 @@ function serversAmong(
     );
 }
 
-/** A volume with driver options can have the same files under any name, so nobody can tell that they were left. */
+/**
+ * The mounts by which a long-running service writes to a plain volume. A volume with driver options has none here: it
+ * can have the same files under any name, so nobody can tell that they were left.
+ */
 function lastingMounts(service: Service, volume: string): ReturnType<typeof mountsOfVolume> {
   const runsOnce = isJob(service) || service.spec?.annotations?.labels[CRON_LABEL] !== undefined;
   return runsOnce || storageIn(service, volume) !== 'plain' ? [] : mountsOfVolume(service, volume);
@@ -124,7 +132,10 @@ function isKnownServer(service: Service): boolean {
   return serviceAsWriter(service).program.serves !== undefined;
 }
 
-/** A record that an earlier release has made, or that of a stock node, may know nothing of the files. */
+/**
+ * Whether the volume may have been written to. The tasks count too, because a record from an earlier release, or for a
+ * stock node, may know nothing of the files.
+ */
 function hasFiles(tx: ReadTransaction, record: DataRecord): boolean {
   if (record.isLeft || !record.isNew || databaseOf(record) !== undefined) return true;
   const tasks = tx.find('task', by.node(record.nodeId)).filter((task) => localVolumesOf(task).includes(record.volume));
