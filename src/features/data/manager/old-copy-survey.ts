@@ -1,15 +1,10 @@
-import { aborted, Code, errorText, isSwarmError, MINUTE_MS, reportBug, within } from '../../../base/index.js';
+import { errorText, reportBug, within } from '../../../base/index.js';
 import type { DataDeps } from './deps.js';
 import { isSetAside, type CopyDetails } from './old-copy-rules.js';
 import { askForOtherWrites } from './other-writes.js';
 import { RemoteVolume } from './remote-volume.js';
 import type { VolumeInstance } from './stack-volume-rules.js';
-
-/** Time for a node to look at all files of a copy. */
-const ANSWER_MS = 15 * MINUTE_MS;
-
-/** An answer is reused for this many times as long as it took, so that listings keep no disk busy. */
-const REST_FACTOR = 20;
+import { MEASURE_TIMEOUT_MS, REST_FACTOR, SurveyQueues, waitForAnswers } from './survey-queues.js';
 
 interface Entry {
   details?: CopyDetails | undefined;
@@ -21,19 +16,13 @@ interface Entry {
 /** Has nodes look at the files of their old copies, one copy at a time, and remembers the answers. */
 export class OldCopySurvey {
   readonly #entries = new Map<string, Entry>();
-  /** By node id: its last question. */
-  readonly #queues = new Map<string, Promise<void>>();
-  /** Set while this manager leads. A question outlasts the call that has caused it. */
-  #lifetime: AbortSignal | undefined;
+  /** One for each node. */
+  readonly #queues = new SurveyQueues();
 
   constructor(private readonly deps: DataDeps) {}
 
   async run(signal: AbortSignal): Promise<void> {
-    this.#lifetime = signal;
-    await aborted(signal);
-    this.#lifetime = undefined;
-    await Promise.all(this.#queues.values());
-    this.#queues.clear();
+    await this.#queues.run(signal);
     this.#entries.clear();
   }
 
@@ -55,20 +44,14 @@ export class OldCopySurvey {
   /** Asks again about the copies whose answers are due, and waits at most `waitMs` for them. */
   async refresh(copies: readonly VolumeInstance[], waitMs: number, signal: AbortSignal): Promise<void> {
     const answers = Promise.all(copies.map((copy) => this.#renew(copy)));
-    await within(this.deps.clock, waitMs, signal, () => answers).catch((error: unknown) => {
-      if (!isSwarmError(error, Code.DEADLINE_EXCEEDED)) throw error;
-    });
+    await waitForAnswers(answers, this.deps.clock, waitMs, signal);
   }
 
   async #renew(copy: VolumeInstance): Promise<void> {
     const entry = this.#entries.get(keyOf(copy)) ?? { restsUntilMs: -Infinity };
     this.#entries.set(keyOf(copy), entry);
-    const lifetime = this.#lifetime;
     const isDue = entry.asking === undefined && this.deps.clock.monotonicMs() >= entry.restsUntilMs;
-    if (lifetime !== undefined && isDue) {
-      entry.asking = Promise.resolve(this.#queues.get(copy.nodeId)).then(() => this.#ask(copy, entry, lifetime));
-      this.#queues.set(copy.nodeId, entry.asking);
-    }
+    if (isDue) entry.asking = this.#queues.add(copy.nodeId, (lifetime) => this.#ask(copy, entry, lifetime));
     await entry.asking;
   }
 
@@ -76,7 +59,9 @@ export class OldCopySurvey {
     const { clock, log } = this.deps;
     const startMs = clock.monotonicMs();
     try {
-      entry.details = await within(clock, ANSWER_MS, lifetime, (signal) => askForDetails(copy, this.deps, signal));
+      entry.details = await within(clock, MEASURE_TIMEOUT_MS, lifetime, (signal) =>
+        askForDetails(copy, this.deps, signal),
+      );
     } catch (error) {
       entry.details = undefined;
       if (!lifetime.aborted) reportBug(log, error);

@@ -1,9 +1,10 @@
 import { NodeStatus_State, type DataRecord, type VolumeReport } from '../../../api/index.js';
-import { aborted, Code, errorText, isSwarmError, MINUTE_MS, reportBug, within } from '../../../base/index.js';
+import { errorText, reportBug, within } from '../../../base/index.js';
 import { isMoving, movingWord } from '../model/index.js';
 import { checkHome } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
+import { MEASURE_TIMEOUT_MS, REST_FACTOR, SurveyQueues, waitForAnswers } from './survey-queues.js';
 
 /** How long a listing waits for the nodes. Later answers serve the next one. */
 const WAIT_MS = 2_000;
@@ -12,10 +13,7 @@ const WAIT_MS = 2_000;
 const PRESENCE_AGE_MS_MAX = 30_000;
 
 /** Time for a node to say whether it has a volume, and to look at all its files. */
-const ANSWER_MS = { inspect: 15_000, measure: 15 * MINUTE_MS };
-
-/** A size holds at least this many times as long as it took to measure, so that listings keep no disk busy. */
-const REST_FACTOR = 20;
+const ANSWER_MS = { inspect: 15_000, measure: MEASURE_TIMEOUT_MS };
 
 /** What the node of a volume has last said about it. */
 export interface LastReport {
@@ -39,18 +37,12 @@ interface Entry {
 /** Asks nodes about their volumes when somebody lists them. A node gets one quick and one slow question at a time. */
 export class VolumeSurvey {
   #entries = new Map<string, Entry>();
-  /** The last piece of work in each queue. */
-  readonly #queues = new Map<string, Promise<void>>();
-  /** Set while this manager leads. Measurements outlast the call that has asked for them. */
-  #lifetime: AbortSignal | undefined;
+  readonly #queues = new SurveyQueues();
 
   constructor(private readonly deps: DataDeps) {}
 
   async run(signal: AbortSignal): Promise<void> {
-    this.#lifetime = signal;
-    await aborted(signal);
-    this.#lifetime = undefined;
-    await Promise.all(this.#queues.values());
+    await this.#queues.run(signal);
     this.#entries.clear();
   }
 
@@ -66,9 +58,7 @@ export class VolumeSurvey {
     const listed = records.map((record) => [record, known.get(keyOf(record)) ?? {}] as const);
     this.#entries = new Map(listed.map(([record, entry]) => [keyOf(record), entry]));
     const answers = Promise.all(listed.map(([record, entry]) => this.#renew(record, entry, ageMsMax)));
-    await within(this.deps.clock, WAIT_MS, signal, () => answers).catch((error: unknown) => {
-      if (!isSwarmError(error, Code.DEADLINE_EXCEEDED)) throw error;
-    });
+    await waitForAnswers(answers, this.deps.clock, WAIT_MS, signal);
   }
 
   #obstacleTo(record: DataRecord): string {
@@ -136,14 +126,9 @@ export class VolumeSurvey {
 
   /** Nothing is queued while this manager does not lead. */
   #enqueue(queue: string, work: (lifetime: AbortSignal) => Promise<void>): Promise<void> | undefined {
-    const lifetime = this.#lifetime;
-    if (lifetime === undefined) return undefined;
-    const done: Promise<void> = Promise.resolve(this.#queues.get(queue)).then(async () => {
+    return this.#queues.add(queue, async (lifetime) => {
       if (!lifetime.aborted) await work(lifetime).catch((error: unknown) => reportBug(this.deps.log, error));
-      if (this.#queues.get(queue) === done) this.#queues.delete(queue);
     });
-    this.#queues.set(queue, done);
-    return done;
   }
 }
 

@@ -57,7 +57,7 @@ export function putDataRecord(tx: WriteTransaction, random: Random, record: Data
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
   if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
   const isUnlabelled = !servicesOf(tx, [volume]).some(({ spec }) => staysWithData(spec));
-  const hasSeveralCopies = isUnlabelled && (needsCopyOnEachNode(tx, volume) || isInUseOnSeveralNodes(tx, volume));
+  const hasSeveralCopies = isUnlabelled && (needsCopyOnEachNode(tx, volume) || nodesUsing(tx, volume).size > 1);
   if (hasSeveralCopies) return;
   // The finished runs of a job must not tie a forgotten volume to its lost node again.
   const isEvidence = (task: Task): boolean =>
@@ -82,9 +82,10 @@ export function needsCopyOnEachNode(tx: ReadTransaction, volume: string): boolea
   return users.some((service) => hasCopyOnEachNode(service, volume)) && !users.some(({ spec }) => staysWithData(spec));
 }
 
-function isInUseOnSeveralNodes(tx: ReadTransaction, volume: string): boolean {
+/** The ids of the nodes that have a task which mounts the volume and is meant to run. */
+export function nodesUsing(tx: ReadTransaction, volume: string): ReadonlySet<string> {
   const running = tasksOfVolume(tx, volume).filter((task) => isOnNode(task) && isRunnable(task));
-  return new Set(running.map(({ nodeId }) => nodeId)).size > 1;
+  return new Set(running.map(({ nodeId }) => nodeId));
 }
 
 /** A volume that will get a record, but has none yet. */
@@ -111,11 +112,8 @@ export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
   if (users.some((service) => needsRecord(service, volume))) return false;
   if (users.some(isSpread)) return true;
   if (dataRecord(tx, volume) !== undefined) return false;
-  const nodeIds = [
-    ...tasksOfVolume(tx, volume).filter((task) => isOnNode(task) && isRunnable(task)),
-    ...users.flatMap(volumePatterns).flatMap((pattern) => dataRecord(tx, pattern) ?? []),
-  ].map(({ nodeId }) => nodeId);
-  return new Set(nodeIds).size > 1;
+  const otherRecords = users.flatMap(volumePatterns).flatMap((pattern) => dataRecord(tx, pattern) ?? []);
+  return new Set([...nodesUsing(tx, volume), ...otherRecords.map(({ nodeId }) => nodeId)]).size > 1;
 }
 
 /** Whether the service needs the volume to be on one node, even if other services treat it as one per node. */

@@ -4,7 +4,7 @@ import { isDrainingSafely } from '../../../specs/labels.js';
 import { objectsIn, stopsInPlace } from '../../../specs/member-health.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { pinned, pinnedTask } from '../../../specs/data-pin.js';
-import { dataOfTask, dataRecord, pinFor, tasksOfVolume } from './data-records.js';
+import { dataOfTask, dataRecord, nodesUsing, pinFor } from './data-records.js';
 import { DATA_LABEL } from './labels.js';
 import {
   localVolumesOf,
@@ -33,7 +33,7 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
     if (!mountsVolume(service, volume) || dataRecord(tx, volume) !== undefined) continue;
     // A service that stays with other volumes may also mount one with options that each node has.
     if (storageIn(service, volume) !== 'plain' && sourcesWith(spec.task, 'plain').length > 0) continue;
-    const nodeIds = new Set(tasksOfVolume(tx, volume).flatMap((task) => (isWantedOnNode(task) ? task.nodeId : [])));
+    const nodeIds = nodesUsing(tx, volume);
     if (nodeIds.size < 2) continue;
     const names = [...nodeIds].map((id) => tx.get('node', id)?.description?.hostname ?? id).sort();
     throw refusal(
