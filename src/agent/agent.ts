@@ -18,6 +18,7 @@ import {
   errorText,
   isSwarmError,
   LinkedController,
+  nextOnGrid,
   runTogether,
   sleep,
   SwarmError,
@@ -424,7 +425,7 @@ export class Agent implements Component {
   async #watchDescription(signal: AbortSignal): Promise<never> {
     const { clock } = this.#deps;
     for (;;) {
-      await this.#describeWakeUp.waitUntil(clock, clock.monotonicMs() + DESCRIPTION_PERIOD_MS, signal);
+      await this.#describeWakeUp.waitUntil(clock, nextOnGrid(clock.monotonicMs(), DESCRIPTION_PERIOD_MS), signal);
       const described = await this.#describe(signal);
       if (this.#absences >= ABSENCES_MAX) this.#session?.abort(canceled('the session of a node that runs nothing'));
       const known = this.#description;

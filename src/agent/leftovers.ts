@@ -1,4 +1,4 @@
-import { WakeUp, errorText } from '../base/index.js';
+import { errorText, nextOnGrid, WakeUp } from '../base/index.js';
 import type { Clock, Component, Logger } from '../base/index.js';
 import type { Executor } from './exec/index.js';
 import type { Worker } from './worker.js';
@@ -42,7 +42,7 @@ export class Leftovers implements Component {
         log.debug({ error: errorText(error) }, 'cannot look for tasks that are left over, will retry');
         waitMs = RETRY_MS;
       }
-      await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + waitMs, signal);
+      await this.#wakeUp.waitUntil(clock, nextOnGrid(clock.monotonicMs(), waitMs), signal);
     }
   }
 }

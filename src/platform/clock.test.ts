@@ -1,5 +1,6 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 
+import { delayOnGrid, GRID_MS } from '../base/index.js';
 import { SystemClock } from './clock.js';
 
 const BUSY_MS = 12;
@@ -62,4 +63,24 @@ it('timers without delay that start new ones forever do not starve the others', 
   });
   isOver = true;
   expect(made).toBe(200);
+});
+
+it('timers for one time on the grid share a timer of Node.js, and can be cancelled one by one', () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const clock = new SystemClock();
+  const called: string[] = [];
+  const start = (name: string, periodMs: number) => {
+    vi.advanceTimersByTime(70);
+    return clock.setTimer(delayOnGrid(clock, periodMs), () => called.push(name));
+  };
+  start('first', GRID_MS);
+  start('cancelled', GRID_MS).cancel();
+  start('last', GRID_MS);
+  start('cancelled and alone', 2 * GRID_MS).cancel();
+  expect(vi.getTimerCount()).toBe(1);
+  vi.advanceTimersByTime(delayOnGrid(clock, GRID_MS) - 1);
+  expect(called).toEqual([]);
+  vi.runAllTimers();
+  expect(called).toEqual(['first', 'last']);
 });

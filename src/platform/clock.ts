@@ -1,11 +1,21 @@
-import type { Clock, Timer } from '../base/index.js';
+import { GRID_MS, type Clock, type Timer } from '../base/index.js';
 import { Turns } from './turns.js';
 
 /** The longest delay that Node's timers support (2^31 - 1 ms). Longer waits are split. */
 const TIMER_DELAY_MS_MAX = 2 ** 31 - 1;
 
+/** A timer that was meant for the grid is due this little after it, because its caller read the clock a moment earlier. */
+const GRID_TOLERANCE_MS = 2;
+
+/** The timers of one time on the grid. */
+interface SharedTimer {
+  readonly timer: Timer;
+  readonly calls: Set<{ readonly callback: () => void }>;
+}
+
 export class SystemClock implements Clock {
   readonly #turns = new Turns();
+  readonly #shared = new Map<number, SharedTimer>();
 
   nowMs(): number {
     return Date.now();
@@ -24,7 +34,39 @@ export class SystemClock implements Clock {
         },
       };
     }
-    return new SystemTimer(this.monotonicMs() + delayMs, callback);
+    const dueMs = this.monotonicMs() + delayMs;
+    const gridMs = Math.round(dueMs / GRID_MS) * GRID_MS;
+    const isOnGrid = Math.abs(dueMs - gridMs) < GRID_TOLERANCE_MS;
+    return isOnGrid ? this.#share(gridMs + GRID_TOLERANCE_MS, callback) : new SystemTimer(dueMs, callback);
+  }
+
+  /** Node rounds the start and the delay of each timer, so separate timers for one time would wake it several times. */
+  #share(dueMs: number, callback: () => void): Timer {
+    const shared = this.#shared.get(dueMs) ?? this.#startShared(dueMs);
+    const call = { callback };
+    shared.calls.add(call);
+    return {
+      cancel: () => {
+        const wasLast = shared.calls.delete(call) && shared.calls.size === 0;
+        if (!wasLast) return;
+        shared.timer.cancel();
+        this.#shared.delete(dueMs);
+      },
+    };
+  }
+
+  #startShared(dueMs: number): SharedTimer {
+    const calls: SharedTimer['calls'] = new Set();
+    const timer = new SystemTimer(dueMs, () => {
+      this.#shared.delete(dueMs);
+      for (const call of calls) {
+        calls.delete(call);
+        call.callback();
+      }
+    });
+    const shared = { timer, calls };
+    this.#shared.set(dueMs, shared);
+    return shared;
   }
 }
 

@@ -3,6 +3,7 @@ import { access, readFile, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { refusal } from '../base/index.js';
+import { containerCgroup } from './cgroup-usage.js';
 import { unlessMissing } from './project-folders/open-folder.js';
 
 const ROOT = '/sys/fs/cgroup';
@@ -21,16 +22,12 @@ export async function findFreezer(containerId: string, pid: number): Promise<str
   }
 }
 
-/**
- * Takes only a cgroup with the container's id in its name, because a pid may be of another namespace or machine.
- * @param cgroups the text of /proc/PID/cgroup.
- */
+/** @param cgroups the text of /proc/PID/cgroup. */
 export function freezerIn(cgroups: string, containerId: string): string | undefined {
-  const v1 = /^\d+:freezer:(.*)/m.exec(cgroups)?.[1];
-  const names = (v1 ?? /^0::(.*)/m.exec(cgroups)?.[1] ?? '').split('/');
-  const own = names.slice(0, names.findIndex((name) => name.includes(containerId)) + 1);
-  if (own.length === 0 || own.includes('..')) return undefined;
-  return v1 === undefined ? `${ROOT}${own.join('/')}/${V2_FILE}` : `${ROOT}/freezer${own.join('/')}/${V1_FILE}`;
+  const isV1 = /^\d+:freezer:/m.test(cgroups);
+  const path = containerCgroup(cgroups, isV1 ? 'freezer' : '', containerId);
+  if (path === undefined) return undefined;
+  return isV1 ? `${ROOT}/freezer${path}/${V1_FILE}` : `${ROOT}${path}/${V2_FILE}`;
 }
 
 /** Waits until all processes have stopped. Thaw them also if it throws. */

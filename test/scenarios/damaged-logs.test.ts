@@ -119,7 +119,7 @@ describe.each<Driver>(['json-file', 'local'])('with %s', (driver) => {
   });
 });
 
-it('a follower gets the lines after a torn one, and an idle engine is asked less and less often', async () => {
+it('a follower gets the lines after a torn one, and the engine is asked about a quiet log rarely, or not at all', async () => {
   const { web, count, start, cluster, printed } = await counting({});
   const follower = start('service logs shop_web --follow');
   await cluster.step(2_000);
@@ -130,6 +130,10 @@ it('a follower gets the lines after a torn one, and an idle engine is asked less
   expect(textsOf((await cluster.wait(follower.ended)).out)).toBe(printed());
   web.requests.length = 0;
   await cluster.step(600_000);
+  expect(web.requests).toEqual([]);
+  web.isFileVisible = false;
+  await cluster.step(600_000);
+  expect(web.requests.length).toBeGreaterThan(0);
   expect(web.requests.length).toBeLessThan(10);
 });
 

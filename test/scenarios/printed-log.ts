@@ -16,6 +16,8 @@ export class PrintedLog {
   driver: Driver = 'json-file';
   /** Whether the engine takes requests and never answers them. */
   hangs = false;
+  /** Whether the node can see the log's file, as it can beside a local engine. */
+  isFileVisible = true;
   readonly requests: LogRequest[] = [];
   /** Oldest first. The engine writes to the last one. */
   #files: Entry[][] = [[]];
@@ -74,10 +76,15 @@ export class PrintedLog {
       const log = {
         isCostlyToFollow: this.driver === 'journald',
         state: async () => state(),
+        fileStamp: async () => (this.isFileVisible ? this.#fileStamp() : undefined),
         read: (request: LogRequest, inner: AbortSignal) => this.#read(request, clock, state, inner),
       };
       return new LogReader(logSelection(options), state(), { log, hangs, clock, observer }).lines(signal);
     };
+  }
+
+  #fileStamp(): string {
+    return `${this.#files.length} ${this.#files.at(-1)?.length} ${this.#writes.length}`;
   }
 
   async *#read(request: LogRequest, clock: Clock, state: () => ContainerState, signal: AbortSignal) {

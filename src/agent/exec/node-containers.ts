@@ -3,7 +3,7 @@ import type { ContainerSpec } from '../../api/index.js';
 /** All containers of this node, also those that are no tasks, with the places on its disk that they write to. */
 export interface NodeContainers {
   /** Those that run, or are paused, and may write to a mount. */
-  writing(signal: AbortSignal): Promise<readonly ContainerSummary[]>;
+  writing(signal: AbortSignal, options?: ListOptions): Promise<readonly ContainerSummary[]>;
   inspect(name: string, signal: AbortSignal): Promise<NodeContainer | undefined>;
   /** The path on the node, without symbolic links, of a volume or of the source of a bind mount. */
   pathOf(source: string, signal: AbortSignal): Promise<string>;
@@ -27,4 +27,9 @@ export interface NodeContainer extends ContainerSummary {
   readonly commandLine: string;
   /** The command lines of its processes; none if the node cannot list them. */
   readonly processes: readonly string[];
+}
+
+interface ListOptions {
+  /** Whether the list may miss the changes of the last moments. It then costs nothing while no container changes. */
+  readonly mayLag?: boolean;
 }

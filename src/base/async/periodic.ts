@@ -15,8 +15,13 @@ export const GRID_MS = 5_000;
  */
 export function delayOnGrid(clock: Clock, periodMs: number): number {
   const nowMs = clock.monotonicMs();
+  return nextOnGrid(nowMs, periodMs) - nowMs;
+}
+
+/** As {@link delayOnGrid}, but the time itself. Both times are on the scale of `Clock.monotonicMs`. */
+export function nextOnGrid(fromMs: number, periodMs: number): number {
   const steps = Math.max(1, Math.floor(periodMs / GRID_MS));
-  return (Math.floor(nowMs / GRID_MS) + steps) * GRID_MS - nowMs;
+  return (Math.floor(fromMs / GRID_MS) + steps) * GRID_MS;
 }
 
 export interface PeriodicWork {

@@ -1,3 +1,5 @@
+import { stat } from 'node:fs/promises';
+
 import { TimestampSchema } from '@bufbuild/protobuf/wkt';
 
 import type { ControllerLogMessage } from '../../agent/exec/index.js';
@@ -17,6 +19,8 @@ import type { ContainerState, EngineLog, LogRequest } from './log-reads.js';
 export class ContainerLog implements EngineLog {
   readonly isCostlyToFollow: boolean;
   readonly #isTerminal: boolean;
+  /** Where this process has found the log's file. */
+  #localPath: string | undefined;
 
   constructor(
     private readonly engine: Engine,
@@ -30,6 +34,23 @@ export class ContainerLog implements EngineLog {
   async state(signal: AbortSignal): Promise<ContainerState> {
     const container = await this.engine.find<ContainerInspect>(`${containerPath(this.container.Id)}/json`, signal);
     return stateOf(container);
+  }
+
+  async fileStamp(): Promise<string | undefined> {
+    const path = this.#pathOnEngine();
+    if (path === undefined) return undefined;
+    this.#localPath ??= await this.engine.localPath(path);
+    if (this.#localPath === undefined) return undefined;
+    const file = await stat(this.#localPath).catch(() => undefined);
+    return file && `${file.ino} ${file.size} ${file.ctimeMs}`;
+  }
+
+  /** The file that the engine writes to. Other drivers have none. Source: Docker Engine. */
+  #pathOnEngine(): string | undefined {
+    const { Id, HostConfig } = this.container;
+    const directory = `${this.engine.dataDir}/containers/${Id}`;
+    if (HostConfig?.LogConfig?.Type === 'json-file') return `${directory}/${Id}-json.log`;
+    return HostConfig?.LogConfig?.Type === 'local' ? `${directory}/local-logs/container.log` : undefined;
   }
 
   async *read(request: LogRequest, signal: AbortSignal): AsyncGenerator<ControllerLogMessage, void, undefined> {

@@ -26,6 +26,8 @@ export interface ManagedPlugin {
 /** The plugins of this machine's Docker Engine, installed by `docker plugin install`. */
 export class EnginePlugins {
   readonly #client: DockerClient;
+  /** The engine's data directory, and the enabled plugins for which it was asked. */
+  #root = { path: DATA_ROOT, pluginIds: '' };
 
   /** @param engineAddr as `unix:///path`; plugins of remote engines cannot be used here. */
   constructor(engineAddr: string) {
@@ -36,9 +38,7 @@ export class EnginePlugins {
   async list(signal: AbortSignal): Promise<readonly ManagedPlugin[]> {
     if (this.#client.address.kind !== 'unix') return [];
     const plugins = (await this.#get<readonly EnginePlugin[] | null>('/plugins', signal)) ?? [];
-    // Engines start other programs to answer this.
-    const needsRoot = plugins.some(({ Enabled: isEnabled }) => isEnabled);
-    const { DockerRootDir: root = DATA_ROOT } = needsRoot ? await this.#get<EngineInfo>('/info', signal) : {};
+    const root = await this.#rootFor(plugins, signal);
     return plugins.flatMap((plugin) => {
       const { Id: id, Name: name, Enabled: isEnabled, Config: config } = plugin;
       if (!isEnabled || id === undefined) return [];
@@ -70,6 +70,16 @@ export class EnginePlugins {
 
   close(): void {
     this.#client.close();
+  }
+
+  /** Asks only when other plugins are enabled, because the engine starts several programs to answer. */
+  async #rootFor(plugins: readonly EnginePlugin[], signal: AbortSignal): Promise<string> {
+    const pluginIds = plugins.flatMap(({ Id, Enabled }) => (Enabled ? [Id] : [])).join();
+    if (pluginIds !== this.#root.pluginIds) {
+      const { DockerRootDir: path = DATA_ROOT } = await this.#get<EngineInfo>('/info', signal);
+      this.#root = { path, pluginIds };
+    }
+    return this.#root.path;
   }
 
   #get<T>(path: string, signal: AbortSignal): Promise<T> {

@@ -10,7 +10,7 @@ import {
   type EngineInfo,
   type EngineRequest,
 } from '../../platform/docker-client/index.js';
-import { ATTACHMENT_EVENTS, EventHub, NETWORK_EVENTS, PLUGIN_EVENTS, TASK_EVENTS } from './event-hub.js';
+import { ATTACHMENT_EVENTS, CHANGE_EVENTS, EventHub, NETWORK_EVENTS, PLUGIN_EVENTS, TASK_EVENTS } from './event-hub.js';
 import { Unsignalled } from './signals.js';
 
 /** Where the engine's files may be. In a container that shares the host's processes, they are below the second. */
@@ -33,6 +33,8 @@ export class Engine {
   readonly attachmentEvents: EventHub;
   /** Events of networks, by name. */
   readonly networkEvents: EventHub;
+  /** Events that outdate cached answers: `daemon` and `container`. */
+  readonly changeEvents: EventHub;
 
   /** Tasks that share a folder fill it one after the other. */
   readonly folderTurns = new OneAtATime();
@@ -56,6 +58,7 @@ export class Engine {
     this.pluginEvents = new EventHub(client, clock, log, PLUGIN_EVENTS);
     this.attachmentEvents = new EventHub(client, clock, log, ATTACHMENT_EVENTS);
     this.networkEvents = new EventHub(client, clock, log, NETWORK_EVENTS);
+    this.changeEvents = new EventHub(client, clock, log, CHANGE_EVENTS);
   }
 
   /** Whether the engine sees this machine's files under the same paths. */
@@ -173,6 +176,7 @@ export class Engine {
     this.pluginEvents.close();
     this.attachmentEvents.close();
     this.networkEvents.close();
+    this.changeEvents.close();
     this.client.close();
   }
 }

@@ -49,12 +49,20 @@ export const ATTACHMENT_EVENTS: EventKind = {
   keysOf: ({ Actor }) => [Actor.Attributes['container'] ?? Actor.ID, ...attachmentsOf(Actor.Attributes)],
 };
 
+/** Events that change what the engine says about itself or about its running containers, by their type. */
+export const CHANGE_EVENTS: EventKind = {
+  filters: { type: ['daemon', 'container'], event: ['reload', 'start', 'die', 'rename', 'pause', 'unpause'] },
+  keysOf: ({ Type }) => [Type],
+};
+
+type Listener = Pick<WakeUp, 'notify'>;
+
 /**
  * One stream of engine events for all tasks of this node. An event only tells listeners to check the current state.
  * After a gap in the stream all of them check.
  */
 export class EventHub {
-  readonly #listeners = new SetMap<string, WakeUp>();
+  readonly #listeners = new SetMap<string, Listener>();
   #running: AbortController | undefined;
 
   constructor(
@@ -66,7 +74,7 @@ export class EventHub {
   ) {}
 
   /** Notifies `wakeUp` of every event with this key, until disposed. */
-  listen(key: string, wakeUp: WakeUp): Disposable {
+  listen(key: string, wakeUp: Listener): Disposable {
     this.#listeners.add(key, wakeUp);
     if (this.#running === undefined) {
       this.#running = new AbortController();

@@ -20,7 +20,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import { errorText, NEVER } from '../../base/index.js';
-import { DockerClient, type EnginePlugin } from '../../platform/docker-client/index.js';
+import { DockerClient } from '../../platform/docker-client/index.js';
 import { forAll } from '../for-all.js';
 import { memoryDirectory } from '../memory-directory.js';
 import type { GivenAddresses, OverlayNetworks } from '../../overlay/index.js';
@@ -34,6 +34,7 @@ import { ContainerPauses } from './container-pauses.js';
 import { DockerController, TASK_ID_LABEL } from './controller.js';
 import { describeEngine } from './describe.js';
 import { Engine } from './engine.js';
+import { EngineFacts } from './engine-facts.js';
 import { EngineVolumes } from './local-volumes.js';
 import type { DockerExecutorDeps, DockerExecutorOptions } from './options.js';
 import { Grants } from './grants.js';
@@ -45,7 +46,7 @@ import { PluginClaims } from './plugin-claims.js';
 import { PluginController } from './plugin-controller.js';
 import { removeBoundFiles } from './bound-files.js';
 import { DockerStorage } from './storage.js';
-import { measureEngine } from './usage.js';
+import { EngineUsage } from './usage.js';
 import { EngineVolumeChanges } from './volume-changes.js';
 
 /** Directory for secrets on machines without an in-memory file system, where secrets are refused. */
@@ -69,6 +70,8 @@ export class DockerExecutor implements Executor {
   readonly #attachments = new AttachmentClaims();
   readonly #grants: Grants;
   readonly #imageDisk: ImageDisk;
+  readonly #facts: EngineFacts;
+  readonly #usage: EngineUsage;
   readonly #pauses: ContainerPauses;
   #firewall: string | undefined;
   readonly composeProjects: EngineProjects;
@@ -101,6 +104,8 @@ export class DockerExecutor implements Executor {
     this.storage = new DockerStorage(this.#engine);
     this.space = this.#engine.sharedFiles ? () => measureDisk(this.#engine.dataDir) : undefined;
     this.#imageDisk = new ImageDisk(this.#engine);
+    this.#facts = new EngineFacts(this.#engine);
+    this.#usage = new EngineUsage(this.#engine, this.#imageDisk);
     this.#networks = new NodeNetworks(this.#engine, options.stateDir, deps);
     this.#overlay = this.#networks.overlay;
     this.networkProblems = this.#overlay?.problems ?? lastingProblem(options.networkObstacle, deps.clock.nowMs());
@@ -108,13 +113,13 @@ export class DockerExecutor implements Executor {
   }
 
   async describe(signal: AbortSignal): Promise<NodeDescription> {
-    const info = await this.#engine.info(signal);
+    const { info, plugins } = await this.#facts.read(signal);
     void this.#pauses.resumeLeftovers(NEVER).catch((error: unknown) => {
       this.#engine.log.warn({ error: errorText(error) }, 'cannot resume a container after a backup, will retry');
     });
     await this.#imageDisk.follow(info, signal);
     this.#noteFirewall(info.FirewallBackend?.Driver);
-    return describeEngine(info, await this.#plugins(signal), this.#options, await this.#grants.detect(signal));
+    return describeEngine(info, plugins, this.#options, await this.#grants.detect(signal));
   }
 
   async configure(node: Node): Promise<void> {
@@ -163,7 +168,7 @@ export class DockerExecutor implements Executor {
   }
 
   usage(signal: AbortSignal): Promise<UsageSample> {
-    return measureEngine(this.#engine, this.#imageDisk, signal);
+    return this.#usage.measure(signal);
   }
 
   /** A user's container may have a task's labels too, from a committed image, but not its name. */
@@ -217,18 +222,6 @@ export class DockerExecutor implements Executor {
   async close(): Promise<void> {
     await this.#networks.close();
     this.#engine.close();
-  }
-
-  /** The managed plugins, or none if the engine cannot list them. */
-  async #plugins(signal: AbortSignal): Promise<readonly EnginePlugin[]> {
-    try {
-      return (
-        (await this.#engine.call<readonly EnginePlugin[] | null>({ method: 'GET', path: '/plugins' }, signal)) ?? []
-      );
-    } catch {
-      signal.throwIfAborted();
-      return [];
-    }
   }
 }
 

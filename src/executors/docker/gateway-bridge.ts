@@ -2,7 +2,9 @@ import {
   Code,
   errorText,
   isSwarmError,
+  MINUTE_MS,
   NEVER,
+  nextOnGrid,
   orAborted,
   parseSubnet,
   refusal,
@@ -25,7 +27,8 @@ const MASQUERADE_OPTION = 'com.docker.network.bridge.enable_ip_masquerade';
 const ICC_OPTION = 'com.docker.network.bridge.enable_icc';
 const MODE_OPTION = 'com.docker.network.bridge.gateway_mode_ipv4';
 
-const CHECK_PERIOD_MS = 60_000;
+/** Events report a removal at once. The periodic check covers one that the engine has dropped. */
+const CHECK_PERIOD_MS = 5 * MINUTE_MS;
 const RETRY_MS = 2_000;
 
 const CREATE = {
@@ -71,7 +74,12 @@ export class GatewayBridgeUpkeep {
       signal.throwIfAborted();
       if (error !== undefined && error !== known) log.warn({ error }, `cannot find or create ${NAME}, will retry`);
       known = error;
-      await wakeUp.waitUntil(clock, clock.monotonicMs() + (error === undefined ? CHECK_PERIOD_MS : RETRY_MS), signal);
+      const nowMs = clock.monotonicMs();
+      await wakeUp.waitUntil(
+        clock,
+        error === undefined ? nextOnGrid(nowMs, CHECK_PERIOD_MS) : nowMs + RETRY_MS,
+        signal,
+      );
     }
   }
 

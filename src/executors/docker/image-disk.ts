@@ -16,17 +16,24 @@ const ANSWER_TIMEOUT_MS = 2_000;
  * own has them outside the engine's data directory, and only containerd itself can tell where.
  */
 export class ImageDisk {
-  /** Empty for the classic store, and until containerd has answered. */
+  /** As this process finds them. Empty for the classic store, and until containerd has answered. */
   #directories: readonly string[] = [];
+  /** The engine's answer for which the directories were found. */
+  #followed: EngineInfo | undefined;
   #hasFailed = false;
 
   constructor(private readonly engine: Engine) {}
 
   /** Finds the directories. If containerd does not answer, the known ones stay. */
   async follow(info: EngineInfo, signal: AbortSignal): Promise<void> {
+    if (info === this.#followed) return;
     const socket = this.engine.sharedFiles && usesContainerdStore(info) ? info.Containerd?.Address : undefined;
     try {
-      this.#directories = socket === undefined ? [] : await this.#ask(socket, info.Driver ?? '', signal);
+      const directories = socket === undefined ? [] : await this.#ask(socket, info.Driver ?? '', signal);
+      const paths = await Promise.all(directories.map((directory) => this.engine.localPath(directory)));
+      this.#directories = paths.filter((path) => path !== undefined);
+      // containerd may create a directory later.
+      if (!paths.includes(undefined)) this.#followed = info;
       this.#hasFailed = false;
     } catch (error) {
       signal.throwIfAborted();
@@ -41,11 +48,7 @@ export class ImageDisk {
 
   /** The fullest disk of these directories. Undefined if there is none that this process can see. */
   async measure(): Promise<DiskSpace | undefined> {
-    const disks: DiskSpace[] = [];
-    for (const directory of this.#directories) {
-      const path = await this.engine.localPath(directory);
-      if (path !== undefined) disks.push(await measureDisk(path));
-    }
+    const disks = await Promise.all(this.#directories.map(measureDisk));
     return disks.toSorted((a, b) => usedShare(b) - usedShare(a))[0];
   }
 

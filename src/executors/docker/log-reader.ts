@@ -5,7 +5,16 @@ import {
   type LogSelection,
 } from '../../agent/exec/index.js';
 import { LogStream } from '../../api/index.js';
-import { backOffMs, canceled, Code, isSwarmError, LinkedController, sleep, type Clock } from '../../base/index.js';
+import {
+  backOffMs,
+  canceled,
+  Code,
+  delayOnGrid,
+  isSwarmError,
+  LinkedController,
+  sleep,
+  type Clock,
+} from '../../base/index.js';
 import { isSameLine, LogPosition, timeOf } from './log-position.js';
 import {
   isErrorInStream,
@@ -186,21 +195,27 @@ export class LogReader {
     }
   }
 
-  /** Resolves when a silent stream disagrees with the log. */
+  /** Resolves when a silent stream disagrees with the log. It asks the engine only if the log's file may have changed. */
   async #untilStalled(isWaiting: () => boolean, signal: AbortSignal): Promise<void> {
-    const { clock } = this.deps;
+    const { clock, log } = this.deps;
     let checks = 0;
     let silentMs = 0;
+    let agreedStamp: string | undefined;
     for (;;) {
       const { count } = this.#position;
       const isSilent = (): boolean => isWaiting() && this.#position.count === count;
-      await sleep(clock, SILENCE_PERIOD_MS, signal);
+      await sleep(clock, delayOnGrid(clock, SILENCE_PERIOD_MS), signal);
       silentMs = isSilent() ? silentMs + SILENCE_PERIOD_MS : 0;
       if (silentMs === 0) checks = 0;
       if (silentMs < backOffMs(checks + 1, SILENCE_BACK_OFF)) continue;
       checks++;
       silentMs = 0;
-      if (await this.#isAtEnd(signal)) continue;
+      const stamp = await log.fileStamp?.();
+      const isUnchanged = stamp !== undefined && stamp === agreedStamp;
+      if (isUnchanged || (await this.#isAtEnd(signal))) {
+        agreedStamp = stamp;
+        continue;
+      }
       await sleep(clock, STREAM_LAG_MS, signal);
       if (isSilent()) return;
     }

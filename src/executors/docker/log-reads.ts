@@ -46,6 +46,8 @@ export interface LogRequest {
 export interface EngineLog {
   readonly isCostlyToFollow: boolean;
   state(signal: AbortSignal): Promise<ContainerState>;
+  /** A text that changes whenever the log's file does. Undefined if this process cannot see the file. */
+  fileStamp?(): Promise<string | undefined>;
   read(request: LogRequest, signal: AbortSignal): AsyncIterable<Line>;
 }
 

@@ -5,6 +5,7 @@ import { ContainerSpecSchema, create, Mount_Type } from '../../api/index.js';
 import { OneAtATime, within } from '../../base/index.js';
 import { volumeStorage } from '../../features/data/model/index.js';
 import { containerPath, type Engine } from './engine.js';
+import { EventCache } from './event-cache.js';
 import { namesBelow, processesOf } from './mounted-files.js';
 
 /** A network file system may never answer. Its path then counts as it is written. */
@@ -50,9 +51,14 @@ export class EngineContainers implements NodeContainers {
   /** So a file system that hangs blocks only one of the threads that the Raft log needs too. */
   readonly #lookups = new OneAtATime();
 
-  constructor(private readonly engine: Engine) {}
+  readonly #writing: EventCache<readonly ContainerSummary[]>;
 
-  async writing(signal: AbortSignal): Promise<readonly ContainerSummary[]> {
+  constructor(private readonly engine: Engine) {
+    this.#writing = new EventCache(engine.changeEvents, 'container');
+  }
+
+  async writing(signal: AbortSignal, { mayLag = false } = {}): Promise<readonly ContainerSummary[]> {
+    if (mayLag) return this.#writing.get(() => this.writing(signal));
     const listed = await this.engine.call<Listed[]>({ method: 'GET', path: '/containers/json' }, signal);
     return listed.map(summaryOf).filter(({ sources }) => sources.length > 0);
   }

@@ -10,7 +10,9 @@ import {
   type TaskFiles,
 } from '../../../api/index.js';
 import {
+  aborted,
   Code,
+  delayOnGrid,
   errorText,
   isSwarmError,
   refusal,
@@ -47,11 +49,11 @@ export class FileReports {
 
   /** Runs as long as a session, and so reaches the tasks that have started under an older release or leader. */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
+    const { clock } = this.deps;
     this.#channel = channel;
     try {
-      for (let isHeard = true; ; await sleep(this.deps.clock, PERIOD_MS, signal)) {
-        isHeard &&= await this.#round(signal);
-      }
+      while (await this.#round(signal)) await sleep(clock, delayOnGrid(clock, PERIOD_MS), signal);
+      await aborted(signal);
     } finally {
       if (this.#channel === channel) this.#channel = undefined;
     }
@@ -91,8 +93,9 @@ export class FileReports {
     const ids = new Set(tasks.map(({ id }) => id));
     for (const known of [this.#reported, this.#growths])
       for (const id of known.keys()) if (!ids.has(id)) known.delete(id);
+    const unreported = tasks.filter(({ id, files }) => files === undefined && !this.#reported.has(id));
     for (const work of [
-      ...tasks.map((task) => () => this.#reportVolumes(task, signal)),
+      ...unreported.map((task) => () => this.#reportVolumes(task, signal)),
       () => this.#measureOne(tasks, signal),
     ]) {
       try {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { LocalVolumes, NodeContainers } from '../../../agent/exec/index.js';
 import { hasEnded, VolumeChecks, type PlainServer, type Task } from '../../../api/index.js';
-import { errorText, reportBug, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
+import { delayOnGrid, errorText, reportBug, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import { taskAsWriter } from '../model/index.js';
@@ -32,7 +32,7 @@ export async function watchPlainServers(channel: RpcChannel, deps: WatchDeps, si
   let reported: readonly PlainServer[] | undefined;
   let onOutdated: readonly PlainServer[] = [];
   for (let round = 0; ; round++) {
-    await sleep(deps.clock, PERIOD_MS, signal);
+    await sleep(deps.clock, delayOnGrid(deps.clock, PERIOD_MS), signal);
     try {
       const tasks = deps.tasks().filter((task) => !hasEnded(task) && taskAsWriter(task).mounts.length > 0);
       const search = new PlainServerSearch(deps.containers, tasks, signal);

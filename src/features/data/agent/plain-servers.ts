@@ -54,7 +54,7 @@ export class PlainServerSearch {
   }
 
   async running(): Promise<PlainServer[]> {
-    const all = await this.containers.writing(this.signal);
+    const all = await this.containers.writing(this.signal, { mayLag: true });
     const found: PlainServer[] = [];
     for (const plain of all.filter(({ service }) => service === undefined)) {
       const server = await this.#beside(plain, all);
@@ -87,7 +87,7 @@ export class PlainServerSearch {
 
   async runningOnOutdatedCopies(volumes: Pick<LocalVolumes, 'list'>): Promise<PlainServer[]> {
     const found: PlainServer[] = [];
-    for (const { name, service } of await this.containers.writing(this.signal)) {
+    for (const { name, service } of await this.containers.writing(this.signal, { mayLag: true })) {
       const server = service === undefined ? await this.onOutdatedCopy(name, volumes) : undefined;
       if (server !== undefined) found.push(server);
     }
