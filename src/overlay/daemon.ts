@@ -82,7 +82,8 @@ export class NetworkDaemon implements NetworkService {
         await this.#applied(this.#sendersIn(networkId), inner);
       },
     });
-    const reconciler: Reconciler = new Reconciler(saved?.spec ?? EMPTY_SPEC, { ...deps, gossip, endpoints }, signal);
+    const spec = { ...(saved?.spec ?? EMPTY_SPEC), isEngineUp: false };
+    const reconciler: Reconciler = new Reconciler(spec, { ...deps, gossip, endpoints }, signal);
     [this.#deps, this.#endpoints, this.#gossip, this.#reconciler] = [deps, endpoints, gossip, reconciler];
     const names = new NameServer({
       ...deps,
@@ -135,6 +136,11 @@ export class NetworkDaemon implements NetworkService {
     this.#life.signal.throwIfAborted();
     this.#reconciler.want(spec);
     this.#save();
+  }
+
+  /** Call it when swarmd has disconnected. Nobody would tell any more that the engine has gone away. */
+  onSwarmdGone(): void {
+    this.#reconciler.want({ ...this.#reconciler.spec, isEngineUp: false });
   }
 
   async untilConnected(taskId: string): Promise<void> {

@@ -132,15 +132,21 @@ export class GossipClient implements Component {
       const untilReplaced = async (inner: AbortSignal): Promise<void> => {
         while (this.#gossip === gossip) await this.#replaced.wait(inner);
       };
-      const repaired = clock.setTimer(RETRY_MS, () => (this.failure = undefined));
+      const repaired = clock.setTimer(RETRY_MS, () => this.#setFailure(undefined));
       try {
         const parts = gossip === undefined ? [] : [(inner: AbortSignal) => gossip.run(inner)];
         await runTogether(signal, [untilReplaced, ...parts]).finally(() => repaired.cancel());
       } catch (error) {
-        this.failure = errorText(error);
+        this.#setFailure(errorText(error));
         await sleep(clock, RETRY_MS, signal);
       }
     }
+  }
+
+  #setFailure(failure: string | undefined): void {
+    if (failure === this.failure) return;
+    this.failure = failure;
+    this.deps.onChanged();
   }
 
   #begin(): void {

@@ -18,6 +18,8 @@ export interface NodeSpec {
   readonly tasks: Readonly<Record<string, LocalTask>>;
   /** Whether all tasks are listed. Until then, what an earlier run has left stays. */
   readonly isComplete: boolean;
+  /** Whether swarmd is connected to the engine, which then tells the network driver of each container's end. */
+  readonly isEngineUp?: boolean;
 }
 
 export const EMPTY_SPEC: NodeSpec = { keys: [], managers: [], networks: {}, tasks: {}, isComplete: false };

@@ -7,7 +7,15 @@ import { localTask, overlaysOf, type SeenContainer } from './local-task.js';
 import type { LocalTask, NodeSpec, GatewayBridge, TaskAttachment } from './node-spec.js';
 import { planOf } from './plan.js';
 import { SPREAD_MAX_MS, unpluggedId, type NetworkService } from './service.js';
-import { ingressOf, nodeChange, withKeys, withOnlyTasks, withTask, type GivenAddresses } from './spec-changes.js';
+import {
+  ingressOf,
+  nodeChange,
+  withEngineUp,
+  withKeys,
+  withOnlyTasks,
+  withTask,
+  type GivenAddresses,
+} from './spec-changes.js';
 import { withUpstreams } from './upstreams.js';
 
 /** This long after the first word of the managers, the agent has named all tasks that it has restored. */
@@ -24,6 +32,7 @@ export class OverlayNetworks {
   /** The networks of the tasks that this run has named, by task id. */
   readonly #kept = new Map<string, readonly Network[]>();
   #restored: Timer | undefined;
+  #isEngineUp = false;
 
   constructor(private readonly deps: LinkDeps) {
     this.#link = new Link({ ...deps, log: deps.log.child({ module: 'overlay' }) });
@@ -45,9 +54,18 @@ export class OverlayNetworks {
     this.#ingress = ingressOf(node);
     // The spec may be that of another swarm, whose state somebody has deleted.
     this.#link.change((spec) => withNode(spec.node?.id === node.id ? spec : withoutOthers(spec)));
+    this.#tellEngineState();
     this.#restored ??= this.deps.clock.setTimer(RESTORED_AFTER_MS, () =>
       this.#link.change((spec) => ({ ...withoutOthers(spec), isComplete: true })),
     );
+  }
+
+  /** Unless the engine is known to be up, the network process polls the containers. */
+  setEngineUp(isUp: boolean): void {
+    this.#isEngineUp = isUp;
+    // A change would start the network process of a node that is in no swarm.
+    const isConfigured = this.#restored !== undefined;
+    if (isConfigured) this.#tellEngineState();
   }
 
   /** Sets the addresses of the managers, `host:port`. */
@@ -178,6 +196,10 @@ export class OverlayNetworks {
     await atMost(this.deps.clock, SPREAD_MAX_MS, signal, (inner) => this.#link.call(work, inner)).catch(() =>
       signal.throwIfAborted(),
     );
+  }
+
+  #tellEngineState(): void {
+    this.#link.change((spec) => ({ ...spec, isEngineUp: this.#isEngineUp }));
   }
 
   #move(taskId: string, from: readonly LocalTask['state'][], state: LocalTask['state']): void {

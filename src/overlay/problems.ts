@@ -25,6 +25,11 @@ export class Problems {
     private readonly log: Logger,
   ) {}
 
+  /** Whether a failure has yet to last long enough. Only a later {@link update} makes it a problem. */
+  get hasNewFailure(): boolean {
+    return this.#since.size > this.current.length;
+  }
+
   update(failures: readonly Failure[]): void {
     const now = instantOf(this.clock);
     const before = this.current;

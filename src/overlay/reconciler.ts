@@ -1,4 +1,13 @@
-import { runTogether, sleep, WakeUp, type Clock, type Logger, type Random } from '../base/index.js';
+import {
+  delayOnGrid,
+  GRID_MS,
+  runTogether,
+  sleep,
+  WakeUp,
+  type Clock,
+  type Logger,
+  type Random,
+} from '../base/index.js';
 import { CHECK_PERIOD_MS } from './check-periods.js';
 import { Conditions } from './conditions.js';
 import type { EndpointList, Endpoints } from './endpoints.js';
@@ -10,8 +19,8 @@ import { Places } from './places.js';
 import { gossipFailure, placeFailure, Problems, unpluggedFailures } from './problems.js';
 import { wantedState, type Wanted } from './wanted.js';
 
-/** Period for noticing containers that have ended while the engine is away. */
-const WATCH_PERIOD_MS = 500;
+/** The period of the checks while the node is not quiet. A container that has ended gets requests for this long. */
+const POLL_PERIOD_MS = 500;
 
 export interface ReconcilerDeps {
   readonly machine: NetworkMachine;
@@ -40,6 +49,7 @@ export class Reconciler {
   #isOutdated = true;
   readonly #changed = new WakeUp();
   readonly #moved = new WakeUp();
+  readonly #pollingNeeded = new WakeUp();
 
   constructor(
     spec: NodeSpec,
@@ -136,7 +146,9 @@ export class Reconciler {
   async #followContainers(signal: AbortSignal): Promise<never> {
     const { clock } = this.deps;
     for (;;) {
-      await sleep(clock, WATCH_PERIOD_MS, signal);
+      const gridMs = clock.monotonicMs() + delayOnGrid(clock, GRID_MS);
+      if (!this.#needsPolling) await this.#pollingNeeded.waitUntil(clock, gridMs, signal);
+      if (this.#needsPolling) await sleep(clock, POLL_PERIOD_MS, signal);
       this.#present.clear();
       const isSteady = ({ container, isPresent }: LocalEndpoint): boolean =>
         isPresent === (container !== undefined && this.#has(container));
@@ -146,15 +158,27 @@ export class Reconciler {
     }
   }
 
+  /** No event tells that a container has ended while the engine is away, that one has appeared, or that a failure lasts. */
+  get #needsPolling(): boolean {
+    const { endpoints, expiryMs } = this.#listed;
+    const isUnwatched = this.#spec.isEngineUp !== true && endpoints.length > 0;
+    const awaitsContainer = expiryMs < Infinity;
+    return isUnwatched || awaitsContainer || this.problems.hasNewFailure;
+  }
+
   async #followAddress(signal: AbortSignal): Promise<never> {
     const { machine, clock } = this.deps;
     for (;;) {
       const { node, managers } = this.#spec;
       const source = node && (await machine.sourceAddress(node.dataHost, managers));
       const linkMtu = source === undefined ? undefined : await machine.linkMtu(source).catch(() => this.#linkMtu);
-      if (node?.dataHost === this.#spec.node?.dataHost) [this.#source, this.#linkMtu] = [source, linkMtu];
-      this.reconcile();
-      await this.#moved.waitUntil(clock, clock.monotonicMs() + CHECK_PERIOD_MS, signal);
+      const hasChanged = source !== this.#source || linkMtu !== this.#linkMtu;
+      if (hasChanged && node?.dataHost === this.#spec.node?.dataHost) {
+        this.#source = source;
+        this.#linkMtu = linkMtu;
+        this.reconcile();
+      }
+      await this.#moved.waitUntil(clock, clock.monotonicMs() + delayOnGrid(clock, CHECK_PERIOD_MS), signal);
     }
   }
 
@@ -181,6 +205,7 @@ export class Reconciler {
       ...(error === undefined ? [] : [gossipFailure(spec, error)]),
       ...unpluggedFailures(spec, this.wanted?.unplugged ?? []),
     ]);
+    if (this.#needsPolling) this.#pollingNeeded.notify();
     this.conditions.notify();
   }
 }

@@ -62,6 +62,8 @@ type Listener = Pick<WakeUp, 'notify'>;
  * After a gap in the stream all of them check.
  */
 export class EventHub {
+  /** Called when the stream has opened, and when it has ended or cannot be opened. */
+  onConnectionChanged: ((isOpen: boolean) => void) | undefined;
   readonly #listeners = new SetMap<string, Listener>();
   #running: AbortController | undefined;
 
@@ -93,6 +95,7 @@ export class EventHub {
       try {
         const query = { filters: JSON.stringify(this.kind.filters), ...(this.unsignalled && { since: ALL_EVENTS }) };
         const chunks = await this.client.open({ method: 'GET', path: '/events', query }, signal);
+        this.onConnectionChanged?.(true);
         // Events from before the stream was open are missed, so all listeners must check.
         this.#notifyAll();
         for await (const event of jsonMessages<EngineEvent>(chunks)) {
@@ -102,6 +105,7 @@ export class EventHub {
       } catch (error) {
         if (!signal.aborted) this.log.debug({ error: errorText(error) }, 'the event stream of the engine ended');
       }
+      if (!signal.aborted) this.onConnectionChanged?.(false);
       this.unsignalled?.clear();
       await sleep(this.clock, RECONNECT_MS, signal).catch(() => undefined);
     }

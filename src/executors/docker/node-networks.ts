@@ -27,6 +27,7 @@ export class NodeNetworks {
       return;
     }
     const overlay = new OverlayNetworks({ clock, log, connect: (signal) => networkProcess.connect(signal) });
+    engine.networkEvents.onConnectionChanged = (isOpen) => overlay.setEngineUp(isOpen);
     const gatewayBridge = new GatewayBridgeUpkeep(engine, (found) => overlay.setGatewayBridge(found));
     const { driver } = networkProcess;
     this.#gatewayBridge = gatewayBridge;

@@ -10,15 +10,12 @@ import { lockHolder } from '../disk-lock.js';
 import { HeldFiles } from '../held-files.js';
 import { OWN_NODE } from '../network/tools.js';
 import { Channel } from './channel.js';
+import { watchForHang } from './hang-watch.js';
 import { driverName, processFiles, serviceOf, type Owner, type OwnerCalls, type ProcessCalls } from './protocol.js';
 import { readStateFile } from './saved-state.js';
 
 /** A process that retires first finishes the commands that it has begun. */
 const CONNECT_TIMEOUT_MS = 60_000;
-
-/** A process that misses so many pings in a row hangs. Counting them keeps a stall of swarmd from blaming it. */
-const PING_PERIOD_MS = 2_000;
-const MISSED_PINGS_MAX = 8;
 
 /** The process holds little, and nothing for long. */
 const NODE_FLAGS = ['--max-semi-space-size=1', '--v8-pool-size=1', '--disable-warning=ExperimentalWarning'];
@@ -75,13 +72,13 @@ export class NetworkProcess {
     return undefined;
   }
 
+  /** A process that dies closes the channel. Only one that hangs needs pings. */
   #watch(channel: Channel<ProcessCalls>): void {
-    let missed = 0;
-    const timer = setInterval(() => {
-      if (++missed === 1) void channel.call('ping').then(() => (missed = 0), errorText);
-      else if (missed % MISSED_PINGS_MAX === 0) this.#kill().catch(() => channel.close());
-    }, PING_PERIOD_MS);
-    void channel.closed.then(() => clearInterval(timer));
+    const watch = watchForHang(this.deps.clock, {
+      ping: () => channel.call('ping'),
+      onHang: () => void this.#kill().catch(() => channel.close()),
+    });
+    void channel.closed.then(() => watch.cancel());
   }
 
   /** The process has inherited the score of an earlier swarmd, whose unit may have had another. */

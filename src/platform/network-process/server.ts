@@ -77,7 +77,11 @@ export class NetworkServer {
   #calls(daemon: NetworkDaemon, driver: Server, caller: () => Channel<OwnerCalls>): ProcessCalls {
     return {
       ...serviceOf((name, args: never[]) => (daemon[name] as (...all: never[]) => Promise<unknown>)(...args)),
-      attach: (owner) => this.#link.attach(caller(), owner),
+      attach: (owner) => {
+        const isAttached = this.#link.attach(caller(), owner);
+        if (isAttached) void caller().closed.then(() => daemon.onSwarmdGone());
+        return isAttached;
+      },
       clear: async () => {
         [this.#isCleared, this.#dismissed] = [true, caller().closed];
         await daemon.clear();

@@ -35,6 +35,7 @@ export class Engine {
   /** By task id. */
   readonly containers = new Map<string, EngineContainer>();
   readonly changes = new Conditions();
+  onUpOrDown: (() => void) | undefined;
   #clock: ProcessClock;
   /** Before Engine 28, a container's namespace exists only after its networks were joined. */
   readonly #isOld: boolean;
@@ -47,6 +48,10 @@ export class Engine {
     this.#isOld = deps.random.float() < 0.5;
   }
 
+  get isUp(): boolean {
+    return this.#clock.isAlive;
+  }
+
   /** Throws while the engine is away, as the docker executor does. */
   check(): void {
     if (!this.#clock.isAlive) throw new TemporaryError('simulated: cannot connect to the engine');
@@ -55,6 +60,7 @@ export class Engine {
   kill(hasLiveRestore: boolean): void {
     this.#clock.kill();
     this.host.kernel.isEngineAway = true;
+    this.onUpOrDown?.();
     for (const container of this.containers.values()) {
       if (container.state === 'starting') this.#set(container, 'created');
       else if (!hasLiveRestore || container.state === 'stopping') this.exit(container);
@@ -68,6 +74,7 @@ export class Engine {
     const { kernel } = this.host;
     this.#clock = new ProcessClock(this.deps.clock);
     kernel.isEngineAway = false;
+    this.onUpOrDown?.();
     kernel.remove(HOST, { kind: 'pass', name: '' });
     kernel.tellFirewallChanged();
     for (const { path, isRunning } of kernel.sandboxes.values()) if (!isRunning) kernel.removeSandbox(path);

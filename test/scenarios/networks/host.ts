@@ -28,11 +28,13 @@ export class Host {
     this.kernel = this.#newKernel(isBehindNat ? machine.host.replace(/^\d+\.\d+/, '192.168') : machine.host);
     this.processes = new NetworkProcesses(this.kernel, deps);
     this.engine = new Engine(this, deps);
+    this.engine.onUpOrDown = () => this.#swarmd?.overlay.setEngineUp(this.engine.isUp);
     machine.program = (options, nodeDeps) => {
       const clock = new ProcessClock(deps.clock);
       const connect = (signal: AbortSignal) => this.processes.connect(clock, signal);
       const overlay = new OverlayNetworks({ clock, log: deps.log, connect });
       this.#swarmd = { overlay, clock };
+      overlay.setEngineUp(this.engine.isUp);
       const executor = networkExecutor(nodeDeps.executor, { clock, overlay, engine: this.engine });
       return PRESENT(options, { ...nodeDeps, executor });
     };
@@ -84,6 +86,7 @@ export class Host {
   #endSwarmd(): void {
     this.#swarmd?.clock.kill();
     this.#swarmd = undefined;
+    this.processes.onSwarmdGone();
   }
 
   #newKernel(address: string): SimKernel {

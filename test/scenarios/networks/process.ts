@@ -86,6 +86,10 @@ export class NetworkProcesses {
     }
   }
 
+  onSwarmdGone(): void {
+    this.#runs.at(-1)?.daemon.onSwarmdGone();
+  }
+
   handOver(): void {
     if (this.#runs.length === 1) this.#runs[0]?.stop.abort(canceled('the network process'));
   }
