@@ -13,6 +13,7 @@ import {
 } from '../../../api/index.js';
 import {
   errorText,
+  MINUTE_MS,
   NEVER,
   OneAtATime,
   pollUntil,
@@ -23,14 +24,14 @@ import {
 } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { asideName } from '../../data/model/index.js';
-import { asideLabels } from '../model/own-files.js';
-import { failingAmong } from './staying-up.js';
+import { containerCopyLabels } from '../model/own-files.js';
+import { watchStartedContainers } from './staying-up.js';
 
 /** How long a container waits for the health of one that it depends on. Then it starts anyway. */
-const HEALTH_WAIT_MS = 60_000;
+const HEALTH_WAIT_MS = MINUTE_MS;
 const HEALTH_POLL_MS = 250;
 
-/** The paths of one folder that a report names. It is kept in the store. */
+/** The most paths of one folder that a report names, because it is kept in the store. */
 const PATHS_MAX = 20;
 
 type Container = SavedProject_Container;
@@ -39,11 +40,14 @@ type Result = Partial<
   Pick<ProjectReport, 'containers' | 'differences' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles'>
 >;
 
-/** Stops, resumes and removes Compose projects for the leader. */
+/** Runs the leader's requests about Compose projects on this node, such as to stop, resume or remove one. */
 export class ProjectOrders {
-  /** A change continues after its session has ended, and the next leader's order must not overtake it. */
-  readonly #turns = new OneAtATime();
-  /** These copy files. Another project must not wait for that while it is down. */
+  /**
+   * Stops and resumes run in turn. One continues after its session has ended, and the next leader's request must not
+   * overtake it.
+   */
+  readonly #stopsAndResumes = new OneAtATime();
+  /** Removals have a queue of their own. They copy files, and a project that is down must not wait for that. */
   readonly #removals = new OneAtATime();
 
   constructor(
@@ -53,19 +57,19 @@ export class ProjectOrders {
 
   taker(channel: RpcChannel): RequestTaker {
     const { clock, log } = this.deps;
-    const projectOrder = async (order: ProjectOrder, signal: AbortSignal): Promise<void> => {
-      const report = await this.#follow(order, signal).catch((error: unknown) => {
+    const projectOrder = async (request: ProjectOrder, signal: AbortSignal): Promise<void> => {
+      const report = await this.#execute(request, signal).catch((error: unknown) => {
         reportBug(log, error);
         return { error: errorText(error) };
       });
       await callWithin(clock, RPC_TIMEOUT_MS, signal, (options) =>
-        createClient(Adoptions, channel).reportProject({ orderId: order.id, report }, options),
+        createClient(Adoptions, channel).reportProject({ orderId: request.id, report }, options),
       ).catch((error: unknown) => log.debug({ error: errorText(error) }, 'cannot report on a Compose project'));
     };
     return { abilities: ['takesProjects'], takes: { projectOrder } };
   }
 
-  async #follow({ action, stack }: ProjectOrder, signal: AbortSignal): Promise<Result> {
+  async #execute({ action, stack }: ProjectOrder, signal: AbortSignal): Promise<Result> {
     const { projects } = this;
     switch (action.case) {
       case 'inspect':
@@ -81,7 +85,7 @@ export class ProjectOrders {
         for (const folder of action.value.folders) await projects.bind(folder, signal);
         return {};
       case 'stop':
-        await this.#turns.run(() => this.#stop(action.value), signal);
+        await this.#stopsAndResumes.run(() => this.#stop(action.value), signal);
         return {};
       case 'resume':
         return this.#resume(action.value, stack, signal);
@@ -92,14 +96,20 @@ export class ProjectOrders {
     }
   }
 
-  /** The leader stores the names of the old copies, so that every attempt at the removal uses the same. */
+  /**
+   * Describes the project, and names its old copies. The leader stores these names, so that every attempt at the
+   * removal uses the same.
+   */
   async #save(project: string, signal: AbortSignal): Promise<SavedProject> {
     const saved = await this.projects.save(project, signal);
     const nowMs = this.deps.clock.nowMs();
     return { ...saved, containers: saved.containers.map((one) => ({ ...one, oldCopy: asideName(one.name, nowMs) })) };
   }
 
-  /** Returns the old copies. A container whose files cannot be set aside stays, and holds up no other. */
+  /**
+   * Removes the project, and returns the names of its old copies. A container whose files cannot be set aside stays,
+   * and holds up no other.
+   */
   async #remove(saved: SavedProject, stack: string, signal: AbortSignal): Promise<string[]> {
     const { projects } = this;
     for (const volume of saved.folderVolumes) await projects.untrackFolder(volume, signal);
@@ -113,13 +123,13 @@ export class ProjectOrders {
       if (runsAgain && !(await projects.runsTasksOf(stack, signal)))
         return projects.setRestartPolicy(id, container.restartPolicy, container.restartAttempts, signal);
       if (runsAgain) await projects.stop(id, signal);
-      const aside = { id, volume, labels: asideLabels(container, stack), discardsFiles, discardsLog };
+      const aside = { id, volume, labels: containerCopyLabels(container, stack), discardsFiles, discardsLog };
       if (await projects.setAside(aside, signal)) oldCopies.push(volume);
       await projects.remove(id, signal);
     };
     // One at a time, so that each copy sees the free space that the others have left.
     const { containers } = saved;
-    await inOrder(containers, (one, other) => containers.indexOf(other) < containers.indexOf(one), remove);
+    await inDependencyOrder(containers, (one, other) => containers.indexOf(other) < containers.indexOf(one), remove);
     for (const id of saved.networkIds) await projects.removeNetwork(id, signal);
     return oldCopies;
   }
@@ -128,7 +138,7 @@ export class ProjectOrders {
     for (const volume of folderVolumes) await this.projects.trackFolder(volume, NEVER);
     // After a reboot, the engine would start even a stopped container that has `restart: always`.
     for (const { id } of containers) await this.projects.setRestartPolicy(id, 'no', 0, NEVER);
-    await inOrder(
+    await inDependencyOrder(
       containers,
       (one, other) => Object.hasOwn(other.dependsOn, one.service),
       ({ id }) => this.projects.stop(id, NEVER),
@@ -142,13 +152,16 @@ export class ProjectOrders {
       const folders = await this.#restoreFolders(folderVolumes);
       return { folders, missing: await this.#start(containers) };
     };
-    const { folders, missing } = await this.#turns.run(undo, signal);
+    const { folders, missing } = await this.#stopsAndResumes.run(undo, signal);
     const started = containers.filter(({ name, startedAt }) => startedAt !== '' && !missing.includes(name));
-    const failing = await failingAmong(started, { projects, clock: this.deps.clock, signal });
+    const failing = await watchStartedContainers(started, { projects, clock: this.deps.clock, signal });
     return { missing, resumption: create(ResumptionSchema, { ...folders, failing }) };
   }
 
-  /** The application is down, so Compose starts in any case. */
+  /**
+   * Restores the project's folders. Errors are only reported, because the application is down and Compose must start in
+   * any case.
+   */
   async #restoreFolders(volumes: readonly string[]): Promise<Pick<Resumption, 'writtenPaths' | 'folderErrors'>> {
     const writtenPaths: string[] = [];
     const folderErrors: string[] = [];
@@ -162,7 +175,9 @@ export class ProjectOrders {
     return { writtenPaths, folderErrors };
   }
 
-  /** Returns the names of the containers that somebody has removed. */
+  /**
+   * Starts the containers that ran, with their restart policies. Returns the names of those that somebody has removed.
+   */
   async #start(containers: readonly Container[]): Promise<string[]> {
     const { projects } = this;
     const missing: string[] = [];
@@ -174,20 +189,21 @@ export class ProjectOrders {
       // The engine may still be stopping it for a swarmd that has ended since, and would then ignore the start.
       if (state.startedAt === startedAt) await projects.stop(id, NEVER);
       await projects.start(id, NEVER);
-      if (containers.some(({ dependsOn }) => dependsOn[service] === 'service_healthy')) await this.#untilChecked(id);
+      if (containers.some(({ dependsOn }) => dependsOn[service] === 'service_healthy'))
+        await this.#waitForHealthCheck(id);
     };
-    await inOrder(containers, (one, other) => Object.hasOwn(one.dependsOn, other.service), resume);
+    await inDependencyOrder(containers, (one, other) => Object.hasOwn(one.dependsOn, other.service), resume);
     return missing;
   }
 
-  async #untilChecked(id: string): Promise<void> {
+  async #waitForHealthCheck(id: string): Promise<void> {
     const isChecked = async () => (await this.projects.stateOf(id, NEVER))?.isStarting !== true || undefined;
     await pollUntil(isChecked, { ...this.deps, signal: NEVER, periodMs: HEALTH_POLL_MS, timeoutMs: HEALTH_WAIT_MS });
   }
 }
 
 /** Acts on each container once those that it waits for are done. A failure holds up no other, and is thrown at the end. */
-async function inOrder(
+async function inDependencyOrder(
   containers: readonly Container[],
   waitsFor: (one: Container, other: Container) => boolean,
   act: (container: Container) => Promise<void>,

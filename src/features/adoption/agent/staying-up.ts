@@ -1,11 +1,14 @@
 import type { ComposeProjects, PlainContainerState } from '../../../agent/exec/index.js';
-import { pollUntil, type Clock } from '../../../base/index.js';
+import { MINUTE_MS, pollUntil, SECOND_MS, type Clock } from '../../../base/index.js';
 
 /** A container counts as up when it has run for this long. Source: Docker's restart policies. */
-const UP_MS = 10_000;
+const UP_MS = 10 * SECOND_MS;
 
-/** An application may restart a few times until its database answers, and a health check needs time too. */
-const WATCH_MS = 60_000;
+/**
+ * How long the containers are watched at most. An application may restart a few times until its database answers, and a
+ * health check needs time too.
+ */
+const WATCH_MS = MINUTE_MS;
 const POLL_MS = 500;
 
 interface WatchDeps {
@@ -24,13 +27,13 @@ interface Run {
  * Watches containers that have just been started, until all that still run are up at the same time. Returns the others
  * by their names, each with what is wrong.
  */
-export async function failingAmong(
+export async function watchStartedContainers(
   containers: readonly { readonly id: string; readonly name: string }[],
   { projects, clock, signal }: WatchDeps,
 ): Promise<Record<string, string>> {
   const runs = new Map<string, Run>();
   const failing = new Map<string, string>();
-  const look = async (): Promise<true | undefined> => {
+  const poll = async (): Promise<true | undefined> => {
     let isSettled = true;
     failing.clear();
     for (const { id, name } of containers) {
@@ -47,7 +50,7 @@ export async function failingAmong(
     }
     return isSettled || undefined;
   };
-  await pollUntil(look, { clock, signal, periodMs: POLL_MS, timeoutMs: WATCH_MS });
+  await pollUntil(poll, { clock, signal, periodMs: POLL_MS, timeoutMs: WATCH_MS });
   return Object.fromEntries(failing);
 }
 

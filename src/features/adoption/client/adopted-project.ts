@@ -2,13 +2,16 @@ import { containerOfSpec, stackOf, type AdoptedProject } from '../../../api/inde
 import type { Connection } from '../../connection.js';
 import { ADOPTED_KIND, adoptedProjects } from '../model/adopted-projects.js';
 
-/** Undefined if the stack has taken over no project. */
+/** Reads what a stack keeps of its Compose project. Undefined if it has taken over none. */
 export async function readAdopted({ control, call }: Connection, stack: string): Promise<AdoptedProject | undefined> {
   const { resources } = await control.listResources({ filters: { kind: ADOPTED_KIND } }, call);
   return resources.map(adoptedProjects.recordIn).find((record) => record?.stack === stack);
 }
 
-/** The paths of its server that a stack still mounts since a takeover, because the checkout had other files. */
+/**
+ * The host paths that a stack still binds since its takeover, because their files differed from those in the user's
+ * checkout.
+ */
 export async function keptNodePaths(connection: Connection, stack: string): Promise<readonly string[]> {
   const { binds = [] } = (await readAdopted(connection, stack)) ?? {};
   if (binds.length === 0) return [];

@@ -13,7 +13,8 @@ export function startLine(plan: HandbackPlan): string {
   const isUsualName = isAdopted && posix.basename(directory) === project;
   const areFilesKnown = directory !== '' && composeFiles.length > 0;
   const flags = [...(isUsualName ? [] : ['-p', project]), ...(areFilesKnown ? fileFlags(plan) : [])];
-  // A deployment gives its builds Compose's names too, so those may stand for a version that was rolled back.
+  // `--build`, because a deployment tags its builds with Compose's names too, so those may stand for a version that was
+  // rolled back.
   const up = ['docker', 'compose', ...flags, 'up', '-d', '--build'].map((word) => shellWord(word)).join(' ');
   const usual = areFilesKnown ? 'profiles' : 'profiles and files';
   const where = `To start the project, add your usual ${usual}, and run${hostname && ` on ${hostname}`}`;

@@ -8,6 +8,10 @@ import { projectOf, takeovers } from '../model/takeovers.js';
 
 const { SWITCHING, REVERTING } = Takeover_State;
 
+/**
+ * What the data feature needs to know about volumes that came from a Compose project: where they are, and that they
+ * must not move while Compose may start again.
+ */
 export const adoptedVolumes: AdoptedVolumes = {
   nodeOf: (tx, stack, { name, labels }) => {
     const adopted = adoptedProjects.get(tx, stack);
@@ -15,23 +19,24 @@ export const adoptedVolumes: AdoptedVolumes = {
   },
   checkMayLeave: (tx, volume, nodeId) => {
     for (const takeover of takeovers.all(tx)) {
-      const { stack, nodeId: homeId } = projectOf(takeover);
+      const { stack, nodeId: projectNodeId } = projectOf(takeover);
       const mayResume = takeover.state === SWITCHING || takeover.state === REVERTING;
       const isOwn = takeover.request?.claims.includes(volume) === true || dataRecord(tx, volume)?.stack === stack;
-      if (mayResume && isOwn && nodeId !== homeId) throw stillTakingOver(stack, takeover);
+      if (mayResume && isOwn && nodeId !== projectNodeId) throw stillTakingOver(stack, takeover);
     }
   },
   forget: (tx, random, stack, volume) => {
     const adopted = adoptedProjects.get(tx, stack);
     if (adopted === undefined) return;
-    const rest = {
+    const remaining = {
       volumes: adopted.volumes.filter(({ name }) => name !== volume),
       anonymousVolumes: adopted.anonymousVolumes.filter(({ source }) => source !== volume),
       folders: adopted.folders.filter((folder) => folder.volume !== volume),
       binds: adopted.binds,
     };
-    const hasData = Object.values(rest).flat().length > 0 || dataRecords(tx).some((record) => record.stack === stack);
-    if (hasData) adoptedProjects.put(tx, random, { ...adopted, ...rest });
+    const hasData =
+      Object.values(remaining).flat().length > 0 || dataRecords(tx).some((record) => record.stack === stack);
+    if (hasData) adoptedProjects.put(tx, random, { ...adopted, ...remaining });
     else adoptedProjects.remove(tx, stack);
   },
 };

@@ -40,8 +40,10 @@ export async function compareVariables(
   const stored = deps.store.view((tx) => storedVariables(tx, stack));
   if (stored.length === 0) return [];
   const list = commandLine(argv`swarmctl stack env ls ${stack} --print`);
-  const byHand = (why: string) => [`Compose reads no stored variables, and ${why}: compare its env files with ${list}`];
-  if (directory === '') return byHand("the project's folder is unknown");
+  const manualAdvice = (why: string) => [
+    `Compose reads no stored variables, and ${why}: compare its env files with ${list}`,
+  ];
+  if (directory === '') return manualAdvice("the project's folder is unknown");
   const node = new RemoteVolume('all', nodeId, deps, signal);
   const texts = new Map<string, string>();
   try {
@@ -51,7 +53,7 @@ export async function compareVariables(
     }
   } catch (error) {
     if (!isSwarmError(error) || signal.aborted) throw error;
-    return byHand(`its files cannot be read (${errorText(error)})`);
+    return manualAdvice(`its files cannot be read (${errorText(error)})`);
   }
   return variableWarnings(stored, { stack, hostname, texts });
 }

@@ -32,10 +32,10 @@ import {
 import { adoptedProjects } from '../model/adopted-projects.js';
 import {
   placeholdersOf,
-  projectHome,
-  wayOf,
-  type HeldVolume,
-  type ProjectHome,
+  locateProject,
+  deliveryOf,
+  type StackVolume,
+  type ProjectLocation,
   type StackData,
 } from '../model/handback-places.js';
 
@@ -47,27 +47,32 @@ export interface NodeAnswers {
 
 type PlanDeps = Pick<DataDeps, 'obstacleOn' | 'lastBackups'>;
 
+/**
+ * Plans the return of a stack's data to Compose: which volumes move to the project's node, where their files go, and
+ * what prevents it.
+ */
 export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAnswers, deps: PlanDeps): HandbackPlan {
   const data = stackData(tx, stack, answers, deps);
-  const home = projectHome(data);
-  const present = data.volumes.filter(
+  const location = locateProject(data);
+  // A volume on a node that has not answered may well exist.
+  const existing = data.volumes.filter(
     ({ record, copies }) => copies.has(record.nodeId) || answers.failures.has(record.nodeId),
   );
-  const ways = present.map((held) => wayOf(held, data, home));
-  const deliveries = ways.filter((way) => typeof way === 'object');
-  const released = data.volumes.flatMap(({ record, sharer }) => (sharer === undefined ? record.volume : []));
+  const outcomes = existing.map((stackVolume) => deliveryOf(stackVolume, data, location));
+  const deliveries = outcomes.filter((outcome) => typeof outcome === 'object');
+  const released = data.volumes.flatMap(({ record, sharedWith }) => (sharedWith === undefined ? record.volume : []));
   const jobs = servicesOf(tx, released).filter((service) => isDeclared(service) && stackOf(service.spec) !== stack);
   const refusals = [
-    ...homeRefusals(tx, data, home, answers),
-    ...present.flatMap((held) => volumeRefusal(tx, held, home) ?? []),
+    ...locationRefusals(tx, data, location, answers),
+    ...existing.flatMap((stackVolume) => volumeRefusal(tx, stackVolume, location) ?? []),
     ...deliveries.flatMap((delivery) => nameRefusal(tx, delivery) ?? []),
   ];
-  const moves = refusals.length === 0 ? movesOf(tx, { ...data, volumes: present }, home, deps) : [];
-  const placeholders = placeholdersOf({ ...data, volumes: present });
-  const missing = data.volumes.filter((held) => !present.includes(held) && !held.record.isNew);
+  const moves = refusals.length === 0 ? movesOf(tx, { ...data, volumes: existing }, location, deps) : [];
+  const placeholders = placeholdersOf({ ...data, volumes: existing });
+  const missing = data.volumes.filter((stackVolume) => !existing.includes(stackVolume) && !stackVolume.record.isNew);
   return create(HandbackPlanSchema, {
-    ...home,
-    hostname: nodeName(tx, home.nodeId),
+    ...location,
+    hostname: nodeName(tx, location.nodeId),
     isAdopted: data.adopted !== undefined,
     moves: typeof moves === 'string' ? [] : moves,
     // An outer folder comes first, because its delivery puts the inner one aside.
@@ -77,13 +82,13 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
     backupJobs: jobs.map(nameOf),
     refusals: typeof moves === 'string' ? [moves] : refusals,
     unseen: [
-      ...ways.filter((way) => typeof way === 'string'),
+      ...outcomes.filter((outcome) => typeof outcome === 'string'),
       ...missing.map(
         ({ record }) =>
           `volume ${record.volume} is gone from ${nodeName(tx, record.nodeId)}, so Compose uses whatever its node has`,
       ),
-      ...unrecorded(tx, data),
-      ...(data.services.length === 0 ? placeholders.flatMap(unsureName) : []),
+      ...unrecordedVolumeWarnings(tx, data),
+      ...(data.services.length === 0 ? placeholders.flatMap(ambiguousNameWarning) : []),
     ],
     notes: notesOn(tx, data, deps),
     setsCopiesAside: true,
@@ -93,7 +98,8 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
 
 /** The records of the volumes that the stack mounts, or has mounted last. */
 export function recordsOfStack(tx: ReadTransaction, stack: string): readonly DataRecord[] {
-  const [services, users] = [servicesIn(tx, stack), volumeUsers(tx)];
+  const services = servicesIn(tx, stack);
+  const users = volumeUsers(tx);
   return dataRecords(tx)
     .map((record) => withUses(tx, record, users))
     .filter(
@@ -104,18 +110,24 @@ export function recordsOfStack(tx: ReadTransaction, stack: string): readonly Dat
 
 function stackData(tx: ReadTransaction, stack: string, { byName }: NodeAnswers, deps: PlanDeps): StackData {
   const backupOf = deps.lastBackups(tx);
-  const volumes = recordsOfStack(tx, stack).map((record): HeldVolume => {
+  const volumes = recordsOfStack(tx, stack).map((record): StackVolume => {
     const { volume } = record;
-    const sharer = servicesOf(tx, [volume]).find((service) => {
+    const sharedWith = servicesOf(tx, [volume]).find((service) => {
       const own = stackOf(service.spec);
       return isDeclared(service) && own !== stack && (own !== undefined || nameOf(service) !== backupOf(volume)?.job);
     });
     const found = byName.get(volume) ?? [];
     const copies = new Map(found.filter(({ name }) => name === volume).map((one) => [one.nodeId, one]));
     // An interrupted attempt has left the files there, and the next one brings them back.
-    const holding = found.find(({ name, nodeId }) => name === relabelingName(volume) && nodeId === record.nodeId);
-    if (holding !== undefined) copies.set(holding.nodeId, holding);
-    return { record: holding ? { ...record, check: undefined } : record, sharer: sharer && nameOf(sharer), copies };
+    const interruptedCopy = found.find(
+      ({ name, nodeId }) => name === relabelingName(volume) && nodeId === record.nodeId,
+    );
+    if (interruptedCopy !== undefined) copies.set(interruptedCopy.nodeId, interruptedCopy);
+    return {
+      record: interruptedCopy ? { ...record, check: undefined } : record,
+      sharedWith: sharedWith && nameOf(sharedWith),
+      copies,
+    };
   });
   const stored = adoptedProjects.get(tx, stack);
   const isNodeGone = stored !== undefined && tx.get('node', stored.nodeId) === undefined;
@@ -123,34 +135,41 @@ function stackData(tx: ReadTransaction, stack: string, { byName }: NodeAnswers, 
   return { stack, adopted, services: servicesIn(tx, stack), volumes };
 }
 
-function homeRefusals(tx: ReadTransaction, data: StackData, home: ProjectHome, { failures }: NodeAnswers): string[] {
+function locationRefusals(
+  tx: ReadTransaction,
+  data: StackData,
+  location: ProjectLocation,
+  { failures }: NodeAnswers,
+): string[] {
   const records = data.volumes.map(({ record }) => record);
   if (records.length === 0) return [];
   // Without a takeover, any earlier node may be the one that has the project.
-  const isPlaceKnown = data.adopted !== undefined || home.directory !== '';
+  const isPlaceKnown = data.adopted !== undefined || location.directory !== '';
   const needed = records.flatMap(({ nodeId, earlierNodeIds }) => [nodeId, ...(isPlaceKnown ? [] : earlierNodeIds)]);
-  const silent = [...failures].filter(([id]) => id === home.nodeId || needed.includes(id));
-  if (silent.length > 0)
-    return silent.map(([id, why]) => `the volumes on ${nodeName(tx, id)} cannot be listed: ${why}`);
+  const unanswered = [...failures].filter(([id]) => id === location.nodeId || needed.includes(id));
+  if (unanswered.length > 0)
+    return unanswered.map(([id, why]) => `the volumes on ${nodeName(tx, id)} cannot be listed: ${why}`);
   const lost = records.find(({ nodeId }) => tx.get('node', nodeId) === undefined);
   if (lost !== undefined) {
     const assign = commandLine(argv`swarmctl data assign ${lost.volume} --node NODE`);
     return [`the node of volume ${lost.volume} was removed: restore a backup, or run ${assign}`];
   }
-  if (home.nodeId !== '') return [];
+  if (location.nodeId !== '') return [];
   const move = commandLine(argv`swarmctl data move ${records.map(({ volume }) => volume)} --to NODE`);
   return [`the volumes are on several nodes, and the swarm does not know where Compose will run: first run ${move}`];
 }
 
-function volumeRefusal(tx: ReadTransaction, held: HeldVolume, { nodeId }: ProjectHome): string | undefined {
-  const { record, copies, sharer } = held;
-  const [{ volume }, node] = [record, nodeName(tx, nodeId)];
+function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }: ProjectLocation): string | undefined {
+  const { record, copies, sharedWith } = stackVolume;
+  const { volume } = record;
+  const node = nodeName(tx, nodeId);
   if (isMoving(record) || record.copyingTo !== '') return beingChanged(record).message;
   if ((checkOf(record)?.trouble ?? VolumeTrouble.NONE) !== VolumeTrouble.NONE)
     return `volume ${volume} does not have the recorded files: swarmctl cluster doctor says what to do`;
   if (nodeId === '' || record.nodeId === nodeId) return undefined;
   const move = commandLine(argv`swarmctl data move ${volume} --to ${node}`);
-  if (sharer !== undefined) return `service ${sharer} uses volume ${volume} too: to take it along, first run ${move}`;
+  if (sharedWith !== undefined)
+    return `service ${sharedWith} uses volume ${volume} too: to take it along, first run ${move}`;
   const copy = copies.get(nodeId);
   if (copy === undefined) return undefined;
   if (!record.earlierNodeIds.includes(nodeId))
@@ -171,11 +190,11 @@ function nameRefusal(tx: ReadTransaction, { volume, to }: Delivery): string | un
   return `Compose looks for the files of ${volume} in ${to.value}, which the swarm knows as another volume: if no service needs that, run ${forget}`;
 }
 
-/** Returns a text if one of them would be refused. */
+/** The moves that bring the volumes to the project's node, or the reason why one would be refused. */
 function movesOf(
   tx: ReadTransaction,
   { stack, volumes, services }: StackData,
-  { nodeId }: ProjectHome,
+  { nodeId }: ProjectLocation,
   deps: PlanDeps,
 ) {
   const moves: Record<'volumes' | 'replaced', string[]>[] = [];
@@ -195,8 +214,11 @@ function movesOf(
   return moves;
 }
 
-/** Global and spread services have a volume on each node, and no copy is the current one. */
-function unrecorded(tx: ReadTransaction, { services }: StackData): readonly string[] {
+/**
+ * Warns of local volumes without a data record. Global and spread services have a volume on each node, and no copy is
+ * the current one.
+ */
+function unrecordedVolumeWarnings(tx: ReadTransaction, { services }: StackData): readonly string[] {
   const uses = services
     .flatMap(({ id }) => tx.find('task', by.service(id)))
     .flatMap((task) => localVolumesOf(task).map((volume) => ({ volume, nodeId: task.nodeId })))
@@ -207,8 +229,11 @@ function unrecorded(tx: ReadTransaction, { services }: StackData): readonly stri
   });
 }
 
-/** Only the spec of a service tells whether a hyphen in its name stands for a dot. */
-function unsureName({ service, volumes }: Placeholder): readonly string[] {
+/**
+ * Warns if a removed service's name may differ in the Compose file. Only the spec of a service tells whether a hyphen
+ * in its name stands for a dot.
+ */
+function ambiguousNameWarning({ service, volumes }: Placeholder): readonly string[] {
   if (!service.includes('-')) return [];
   const mounts = Object.entries(volumes)
     .map(([target, volume]) => `${volume} at ${target}`)
@@ -220,11 +245,13 @@ function unsureName({ service, volumes }: Placeholder): readonly string[] {
 
 function notesOn(tx: ReadTransaction, { adopted, volumes }: StackData, deps: PlanDeps): string[] {
   const backupOf = deps.lastBackups(tx);
-  const saved = volumes.flatMap(({ record: { volume }, sharer }) => (!sharer && backupOf(volume) ? volume : []));
+  const backedUp = volumes.flatMap(({ record: { volume }, sharedWith }) =>
+    !sharedWith && backupOf(volume) ? volume : [],
+  );
   return [
-    ...(saved.length > 0 ? [`the backups of ${saved.join(', ')} end; their snapshots stay`] : []),
-    ...volumes.flatMap(({ record, sharer }) =>
-      sharer ? `service ${sharer} continues to use volume ${record.volume}` : [],
+    ...(backedUp.length > 0 ? [`the backups of ${backedUp.join(', ')} end; their snapshots stay`] : []),
+    ...volumes.flatMap(({ record, sharedWith }) =>
+      sharedWith ? `service ${sharedWith} continues to use volume ${record.volume}` : [],
     ),
     ...(adopted?.images ?? []).map(
       ({ service, written, image }) =>

@@ -22,20 +22,21 @@ import { isUnderWay, takeovers } from '../model/takeovers.js';
 import { compareVariables, withCopiesChecked } from './handback-checks.js';
 import { isCurrentRelease, planHandback, recordsOfStack, type NodeAnswers } from './handback-plan.js';
 
-type Data = DataServer['shared'];
+type SharedData = DataServer['shared'];
 
 /** Compose compares this label of a volume with its file, and offers to delete the volume if they differ. */
 const CONFIG_HASH_LABEL = 'com.docker.compose.config-hash';
 const PROJECT_LABEL = 'com.docker.compose.project';
 
-export function handbackService(data: Data): BoundService {
+/** The Handbacks service, which gives a stack's data back to Compose. */
+export function handbackService(data: SharedData): BoundService {
   return bindService(Handbacks, {
     planHandback: async ({ stack, checksNode }, { signal }) => {
-      const { plan } = await look(stack, data, signal);
+      const { plan } = await askNodesAndPlan(stack, data, signal);
       const { deliveries, placeholders, refusals } = plan;
       if (!checksNode || refusals.length > 0) return plan;
       try {
-        await order(plan, { deliveries, placeholders, dryRun: true }, data, signal);
+        await requestHandback(plan, { deliveries, placeholders, dryRun: true }, data, signal);
         const variableWarnings = await compareVariables(stack, plan, data.deps, signal);
         return { ...(await withCopiesChecked(plan, data.deps, signal)), variableWarnings };
       } catch (error) {
@@ -47,7 +48,8 @@ export function handbackService(data: Data): BoundService {
   });
 }
 
-async function look(stack: string, { deps }: Data, signal: AbortSignal) {
+/** Asks the nodes for the stack's volumes, and plans the handback from their answers. */
+async function askNodesAndPlan(stack: string, { deps }: SharedData, signal: AbortSignal) {
   if (stack === '') throw invalid('stack: must not be empty');
   const takeover = deps.store.view((tx) => takeovers.get(tx, stack));
   if (takeover !== undefined && isUnderWay(takeover))
@@ -61,45 +63,48 @@ async function look(stack: string, { deps }: Data, signal: AbortSignal) {
   for (const { volume: name, nodeId } of deps.store.view((tx) => recordsOfStack(tx, stack))) {
     const listed = answers.byName.get(name) ?? [];
     const canAnswer = !answers.failures.has(nodeId) && deps.store.view((tx) => tx.get('node', nodeId)) !== undefined;
-    if (!isAnonymousName(name) || !canAnswer || listed.some((one) => one.name === name && one.nodeId === nodeId))
-      continue;
+    const isListed = listed.some((one) => one.name === name && one.nodeId === nodeId);
+    if (!isAnonymousName(name) || !canAnswer || isListed) continue;
     const { exists } = await new RemoteVolume(name, nodeId, deps, signal).ask({ case: 'inspect', value: true });
     if (exists) answers.byName.set(name, [...listed, { ...create(NodeVolumeSchema, { name }), nodeId }]);
   }
   return { answers, plan: deps.store.view((tx) => planHandback(tx, stack, answers, deps)) };
 }
 
-async function finish(request: FinishHandbackRequest, data: Data, signal: AbortSignal) {
+/**
+ * Delivers the files to where Compose expects them, and forgets the volumes. It can be repeated after an interruption.
+ */
+async function finish(request: FinishHandbackRequest, data: SharedData, signal: AbortSignal) {
   const { stack, placeholders, delivered } = request;
   const { store, log } = data.deps;
   using _ = data.claims.claim(store.view((tx) => recordsOfStack(tx, stack)).map(({ volume }) => volume));
-  const { plan, answers } = await look(stack, data, signal);
+  const { plan, answers } = await askNodesAndPlan(stack, data, signal);
   if (plan.refusals.length > 0) throw refusal(plan.refusals.join('; '));
   if (plan.moves.length > 0) throw refusal(`some volumes are not on ${plan.hostname} yet`);
-  const check = (tx: ReadTransaction): void => {
+  const checkStackIsGone = (tx: ReadTransaction): void => {
     const [service] = servicesIn(tx, stack);
     if (service !== undefined) throw refusal(`stack ${stack} has service ${nameOf(service)}`);
     for (const volume of plan.volumes) if (dataRecord(tx, volume) !== undefined) afterForgetting(tx, volume);
   };
   const forget = (volume: string) =>
     store.update((tx) => {
-      check(tx);
+      checkStackIsGone(tx);
       if (plan.volumes.includes(volume)) removeResource(tx, dataResourceName(volume));
     });
-  store.view(check);
+  store.view(checkStackIsGone);
   const leftBehind = await markOutdated(plan, answers, data, signal);
   const hashedVolumes = await removeHashes(plan, data, signal);
-  const ofContainers = await order(plan, { stack, placeholders }, data, signal);
-  const lines = ofContainers.map((aside) => `the files and the log of a replaced container are in volume ${aside}`);
+  const containerCopies = await requestHandback(plan, { stack, placeholders }, data, signal);
+  const lines = containerCopies.map((aside) => `the files and the log of a replaced container are in volume ${aside}`);
   for (const delivery of plan.deliveries.filter(({ volume }) => delivered.includes(volume))) {
-    const [aside] = await order(plan, { stack, deliveries: [delivery] }, data, signal);
+    const [aside] = await requestHandback(plan, { stack, deliveries: [delivery] }, data, signal);
     // Compose may write from now on, so no repetition must deliver it again.
     await forget(delivery.volume);
     if (!delivery.isInPlace) lines.push(deliveredLine(delivery, aside));
   }
   for (const volume of plan.volumes) await forget(volume);
   await store.update((tx) => {
-    check(tx);
+    checkStackIsGone(tx);
     adoptedProjects.remove(tx, stack);
   });
   log.info({ stack, project: plan.project, 'node.id': plan.nodeId }, 'handed a stack back to Compose');
@@ -107,10 +112,10 @@ async function finish(request: FinishHandbackRequest, data: Data, signal: AbortS
 }
 
 /**
- * A label for backups is enough to change the hash that Compose expects, and it accepts a volume without one as it is.
- * Returns the volumes of the project that keep theirs.
+ * Removes Compose's hash label from the volumes, and returns those that keep it. A label for backups is enough to
+ * change the hash that Compose expects, but it accepts a volume without one.
  */
-async function removeHashes(plan: HandbackPlan, { deps }: Data, signal: AbortSignal): Promise<string[]> {
+async function removeHashes(plan: HandbackPlan, { deps }: SharedData, signal: AbortSignal): Promise<string[]> {
   const { nodeId, project } = plan;
   if (nodeId === '') return [];
   const canRemove = deps.store.view((tx) => isCurrentRelease(tx, nodeId));
@@ -130,11 +135,13 @@ async function removeHashes(plan: HandbackPlan, { deps }: Data, signal: AbortSig
     .sort();
 }
 
-/** Returns the volumes in which the node has put files aside. */
-async function order(
+/**
+ * Has the project's node deliver files and create placeholders. Returns the volumes in which it has set files aside.
+ */
+async function requestHandback(
   { project, directory, nodeId }: HandbackPlan,
   { stack = '', deliveries = [], placeholders = [], dryRun = false }: Partial<HandbackOrder>,
-  { deps }: Data,
+  { deps }: SharedData,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   if (deliveries.length + placeholders.length === 0) return [];
@@ -143,8 +150,11 @@ async function order(
   return (await node.ask({ case: 'handBack', value })).volumes.map(({ name }) => name);
 }
 
-/** Without a record, only its stamp tells a later deployment that a copy is outdated. Returns a line for each node. */
-async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps }: Data, signal: AbortSignal) {
+/**
+ * Stamps the copies on earlier nodes as outdated: without a record, nothing else tells a later deployment. Returns a
+ * line for each node.
+ */
+async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps }: SharedData, signal: AbortSignal) {
   const copies = plan.volumes.flatMap((volume) => {
     const all = (byName.get(volume) ?? []).filter(({ name }) => name === volume);
     const { earlierNodeIds = [], nodeId: current } = deps.store.view((tx) => dataRecord(tx, volume)) ?? {};

@@ -1,13 +1,13 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 
 import { create, ProjectOrderSchema, type ProjectReport } from '../../../api/index.js';
-import { newId, refusal, type Clock, type Random } from '../../../base/index.js';
+import { MINUTE_MS, newId, refusal, type Clock, type Random } from '../../../base/index.js';
 import { AwaitedReports, type AgentRequests } from '../../../manager/agent-requests/index.js';
 import type { Store } from '../../../store/index.js';
 import { nodeName } from '../../data/manager/index.js';
 
-/** Containers stop one after the other, each with its grace period. */
-const ORDER_TIMEOUT_MS = 15 * 60_000;
+/** How long a node may take to answer. Containers stop one after the other, each with its grace period. */
+const REQUEST_TIMEOUT_MS = 15 * MINUTE_MS;
 
 export interface ProjectNodeDeps {
   readonly store: Store;
@@ -18,7 +18,7 @@ export interface ProjectNodeDeps {
 
 type Action = NonNullable<MessageInitShape<typeof ProjectOrderSchema>['action']>;
 
-/** Sends orders about Compose projects to their nodes. Errors name the node. */
+/** Sends requests about Compose projects to their nodes. Errors name the node. */
 export class ProjectNodes {
   readonly reports = new AwaitedReports<ProjectReport | undefined>();
 
@@ -37,7 +37,7 @@ export class ProjectNodes {
     const question = {
       id: value.id,
       request: { case: 'projectOrder', value },
-      timeoutMs: ORDER_TIMEOUT_MS,
+      timeoutMs: REQUEST_TIMEOUT_MS,
       canStillCome: () => agents.listener(nodeId, 'takesProjects') === listener,
     } as const;
     const report = await this.reports.ask(listener, question, clock, signal);

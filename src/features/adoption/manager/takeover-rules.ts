@@ -11,7 +11,7 @@ import {
   type Takeover,
   type Task,
 } from '../../../api/index.js';
-import { argv, listOf, refusal, remedy } from '../../../base/index.js';
+import { argv, listOf, MINUTE_MS, refusal, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { nodeName } from '../../data/manager/index.js';
 import { nodeTrouble } from '../../data/model/index.js';
@@ -21,13 +21,16 @@ import { isUnderWay, projectOf, takeovers } from '../model/takeovers.js';
 const { DONE, STALLED } = DeployedService_State;
 const { FINISHING, REVERTING } = Takeover_State;
 
-/** The application is down meanwhile, so a takeover does not wait without a limit, as other deployments do. */
-const DEFAULT_TIMEOUT_MS = 10 * 60_000;
-const STALL_MS_MAX = 60_000;
+/**
+ * How long the stack may take to come up. Other deployments have no limit, but here the application is down meanwhile.
+ */
+const DEFAULT_TIMEOUT_MS = 10 * MINUTE_MS;
+const STALL_MS_MAX = MINUTE_MS;
 
+/** The state that follows `SWITCHING`, and why. */
 export type Verdict = Pick<Takeover, 'state' | 'reason'>;
 
-/** Undefined while the stack may still come up. */
+/** Decides whether a takeover is finished or reverted. Undefined while the stack may still come up. */
 export function verdictOn(
   { request, reason }: Takeover,
   deployment: Deployment | undefined,
@@ -38,12 +41,16 @@ export function verdictOn(
   if (deployment.state === Deployment_State.SUCCEEDED) return { state: FINISHING, reason: '' };
   if (deployment.state > Deployment_State.SUCCEEDED) return { state: REVERTING, reason: deployment.reason };
   const timeoutMs = request?.timeoutMs ?? 0;
-  const isOver = timeoutMs > 0 ? waitedMs >= timeoutMs : waitedMs >= DEFAULT_TIMEOUT_MS || stalledMs >= STALL_MS_MAX;
-  if (!isOver) return undefined;
-  const late = deployment.services.flatMap((one) =>
+  const isPastDefault = waitedMs >= DEFAULT_TIMEOUT_MS || stalledMs >= STALL_MS_MAX;
+  const isTimeUp = timeoutMs > 0 ? waitedMs >= timeoutMs : isPastDefault;
+  if (!isTimeUp) return undefined;
+  const unfinished = deployment.services.flatMap((one) =>
     one.state === DONE ? [] : `${one.name}: ${one.reason || one.summary}`,
   );
-  return { state: REVERTING, reason: `the stack did not come up in time, which --timeout sets (${late.join('; ')})` };
+  return {
+    state: REVERTING,
+    reason: `the stack did not come up in time, which --timeout sets (${unfinished.join('; ')})`,
+  };
 }
 
 export function isStalled(deployment: Deployment | undefined): boolean {
@@ -54,11 +61,15 @@ export function deploymentOf(tx: ReadTransaction, takeover: Takeover): Deploymen
   return deploymentsOf(tx, projectOf(takeover).stack).find(({ order }) => order?.id === takeover.orderId);
 }
 
-/** A job counts as begun once a node may have started it, because its report can be late. */
+/**
+ * The jobs of the deployment that have completed or begun, whose effects a revert does not undo. A job counts as begun
+ * once a node may have started it, because its report can be late.
+ */
 export function jobsOf(tx: ReadTransaction, deployment?: Deployment): Pick<Takeover, 'completedJobs' | 'begunJobs'> {
   const mayHaveRun = (task: Task): boolean =>
     task.nodeId !== '' && task.desiredState > TaskState.READY && taskState(task) !== TaskState.REJECTED;
-  const [completedJobs, begunJobs]: [string[], string[]] = [[], []];
+  const completedJobs: string[] = [];
+  const begunJobs: string[] = [];
   for (const { name, serviceId, isJob } of deployment?.services ?? []) {
     const tasks = tx.find('task', by.service(serviceId));
     if (tasks.some(isComplete)) completedJobs.push(name);
@@ -68,7 +79,7 @@ export function jobsOf(tx: ReadTransaction, deployment?: Deployment): Pick<Takeo
 }
 
 /** The containers of the plan. Refuses if Compose has replaced one since, or has started another. */
-export function plannedPart(saved: SavedProject, ids: readonly string[]): SavedProject {
+export function plannedContainers(saved: SavedProject, ids: readonly string[]): SavedProject {
   const containers = saved.containers.filter(({ id }) => ids.includes(id));
   const others = saved.containers.flatMap(({ id, name, startedAt }) => (ids.includes(id) || !startedAt ? [] : name));
   if (containers.length === ids.length && others.length === 0) return { ...saved, containers };
@@ -82,6 +93,7 @@ export function objectIdsOf(tx: ReadTransaction, stack: string): string[] {
   return tables.flatMap((table) => objectsOfStack(tx, table, stack)).map(({ id }) => id);
 }
 
+/** One finding for each takeover whose last step has failed. */
 export function takeoverFindings(tx: ReadTransaction): readonly Finding[] {
   return takeovers.all(tx).flatMap((takeover): Finding | [] => {
     if (!isUnderWay(takeover) || takeover.trouble === '') return [];

@@ -20,7 +20,7 @@ import { adoptedProjects } from '../model/adopted-projects.js';
 import { withChoices } from '../model/own-files.js';
 import { isUnderWay, projectOf, takeovers, withoutVariables } from '../model/takeovers.js';
 import { ProjectNodes } from './project-nodes.js';
-import { deploymentOf, objectIdsOf, plannedPart } from './takeover-rules.js';
+import { deploymentOf, objectIdsOf, plannedContainers } from './takeover-rules.js';
 import { TakeoverSteps, type StepDeps } from './takeover-steps.js';
 
 const RETRIES = { firstDelayMs: 250, maxDelayMs: 15_000, perLaneMax: 1 };
@@ -30,8 +30,8 @@ type Deploy = () => Promise<Acceptance['outcome']>;
 /** The Adoptions service, and the component that finishes or reverts takeovers. */
 export class TakeoverServer implements Component {
   readonly #nodes: ProjectNodes;
-  /** The stacks whose call is still between the stop of Compose and the deployment. */
-  readonly #arriving = new Set<string>();
+  /** The stacks for which a call is stopping Compose and has not deployed yet. Their takeovers must not be judged. */
+  readonly #stoppingCompose = new Set<string>();
   #queue: RetryByKey | undefined;
 
   constructor(private readonly deps: StepDeps & SupplyDeps) {
@@ -45,7 +45,7 @@ export class TakeoverServer implements Component {
       log,
       laneOf: (stack) => stack,
       work: async (stack, inner) => {
-        if (!this.#arriving.has(stack)) await new TakeoverSteps(stack, this.#nodes, this.deps, inner).run();
+        if (!this.#stoppingCompose.has(stack)) await new TakeoverSteps(stack, this.#nodes, this.deps, inner).run();
       },
       onFailure: (stack, _attempts, error) =>
         log.debug({ stack, error: errorText(error) }, 'cannot end a takeover, will retry'),
@@ -86,10 +86,10 @@ export class TakeoverServer implements Component {
   async around(request: DeployStackRequest, deploy: Deploy, signal: AbortSignal): ReturnType<Deploy> {
     const { store, random } = this.deps;
     const { stack } = request;
-    if (this.#arriving.has(stack)) throw stillTakingOver(stack);
-    store.view((tx) => checkTurn(tx, request));
+    if (this.#stoppingCompose.has(stack)) throw stillTakingOver(stack);
+    store.view((tx) => checkNoConflictingTakeover(tx, request));
     if (request.adoption === undefined) return deploy();
-    this.#arriving.add(stack);
+    this.#stoppingCompose.add(stack);
     let takeover: Takeover | undefined;
     try {
       takeover = await this.#begin(request, signal);
@@ -101,12 +101,13 @@ export class TakeoverServer implements Component {
       const reason = signal.aborted ? 'the command was interrupted while Compose stopped' : errorText(error);
       await store.update((tx) => {
         const stored = takeovers.get(tx, stack);
-        if (stored !== undefined && stored.orderId === takeover?.orderId && stored.state === Takeover_State.SWITCHING)
+        const isThisTakeover = stored !== undefined && stored.orderId === takeover?.orderId;
+        if (isThisTakeover && stored.state === Takeover_State.SWITCHING)
           takeovers.put(tx, random, { ...stored, reason });
       });
       throw error;
     } finally {
-      this.#arriving.delete(stack);
+      this.#stoppingCompose.delete(stack);
       this.#queue?.push(stack);
     }
   }
@@ -119,9 +120,9 @@ export class TakeoverServer implements Component {
     checkVariables(request.variables);
     const { project, containerIds } = request;
     const report = await this.#nodes.ask(project, { case: 'save', value: project.project }, signal);
-    const saved = withChoices(plannedPart(report.saved ?? create(SavedProjectSchema), containerIds), request);
+    const saved = withChoices(plannedContainers(report.saved ?? create(SavedProjectSchema), containerIds), request);
     return store.update((tx) => {
-      checkTurn(tx, deployment);
+      checkNoConflictingTakeover(tx, deployment);
       const earlierIds = objectIdsOf(tx, stack);
       const facts = { request, saved, earlierIds, orderId: order?.id ?? '', startedMs: clock.nowMs() };
       const takeover = create(TakeoverSchema, facts);
@@ -142,7 +143,7 @@ function withLogDrivers(tx: ReadTransaction, request: CompareProjectRequest): Co
   return { ...request, replacements: Object.fromEntries(replacements) };
 }
 
-function checkTurn(tx: ReadTransaction, { stack, order, adoption }: DeployStackRequest): void {
+function checkNoConflictingTakeover(tx: ReadTransaction, { stack, order, adoption }: DeployStackRequest): void {
   const last = takeovers.get(tx, stack);
   if (last !== undefined && isUnderWay(last) && last.state !== Takeover_State.FINISHING)
     throw stillTakingOver(stack, last);

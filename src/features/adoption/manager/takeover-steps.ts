@@ -13,7 +13,7 @@ import {
   type Takeover_Log,
   type Task,
 } from '../../../api/index.js';
-import { errorText, pollUntil, within, type FeatureLog } from '../../../base/index.js';
+import { errorText, pollUntil, SECOND_MS, within, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { endOfLog } from '../../logs/model/end-of-log.js';
@@ -30,8 +30,8 @@ const { SWITCHING, FINISHING, REVERTING, ADOPTED, REVERTED } = Takeover_State;
 
 const POLL_MS = 100;
 
-/** The application is down while a log is read. */
-const LOG_TIMEOUT_MS = 5_000;
+/** How long reading a log may take. It is short, because the application is down meanwhile. */
+const LOG_TIMEOUT_MS = 5 * SECOND_MS;
 
 /** Limits on the logs of failed services that a takeover keeps, because its record is in the Raft log. */
 const LOGS_MAX = 5;
@@ -39,7 +39,7 @@ const LINE_LENGTH_MAX = 1_000;
 
 export interface StepDeps extends ProjectNodeDeps {
   readonly log: FeatureLog;
-  /** To the services of this manager. */
+  /** Opens a channel to this manager's own RPC services. */
   readonly connect: () => RpcChannel;
 }
 
@@ -69,11 +69,12 @@ export class TakeoverSteps {
   async #awaitVerdict(takeover: Takeover): Promise<Takeover> {
     const { store, clock } = this.deps;
     const startMs = clock.monotonicMs();
-    let movingMs = startMs;
+    let lastNotStalledMs = startMs;
     const verdict = await this.#poll((tx) => {
-      const [deployment, nowMs] = [deploymentOf(tx, takeover), clock.monotonicMs()];
-      if (!isStalled(deployment)) movingMs = nowMs;
-      const found = verdictOn(takeover, deployment, { waitedMs: nowMs - startMs, stalledMs: nowMs - movingMs });
+      const deployment = deploymentOf(tx, takeover);
+      const nowMs = clock.monotonicMs();
+      if (!isStalled(deployment)) lastNotStalledMs = nowMs;
+      const found = verdictOn(takeover, deployment, { waitedMs: nowMs - startMs, stalledMs: nowMs - lastNotStalledMs });
       return found && { ...found, deployment };
     });
     const logs = verdict?.state === REVERTING ? await this.#logs(verdict.deployment) : [];
@@ -85,18 +86,21 @@ export class TakeoverSteps {
     });
   }
 
-  /** The logs go with the stack's tasks. One service often fails because of another, so one log is not enough. */
+  /**
+   * Reads the ends of the logs of services that have not come up, before they are removed with their tasks. One service
+   * often fails because of another, so one log is not enough.
+   */
   #logs(deployment: Deployment | undefined): Promise<Takeover_Log[]> {
     const { FAILED, STALLED, WORKING } = DeployedService_State;
     const services = deployment?.services ?? [];
-    const witnesses = [FAILED, STALLED, WORKING]
+    const culprits = [FAILED, STALLED, WORKING]
       .flatMap((state) => services.filter((one) => one.state === state))
       .flatMap((one) => {
         const tasks = this.deps.store.view((tx) => tx.find('task', by.service(one.serviceId)));
         const task = witnessOf(one, tasks) ?? tasks.find(isOnNode);
         return task === undefined ? [] : { service: one.name, task };
       });
-    return Promise.all(witnesses.slice(0, LOGS_MAX).map(({ service, task }) => this.#logOf(service, task)));
+    return Promise.all(culprits.slice(0, LOGS_MAX).map(({ service, task }) => this.#logOf(service, task)));
   }
 
   async #logOf(service: string, task: Task): Promise<Takeover_Log> {
@@ -108,7 +112,7 @@ export class TakeoverSteps {
   }
 
   async #finish(takeover: Takeover): Promise<void> {
-    const { oldCopies } = await this.#order(takeover, 'remove');
+    const { oldCopies } = await this.#askNode(takeover, 'remove');
     await this.#put({ ...takeover, state: ADOPTED, trouble: '', oldCopies });
     this.deps.log.info({ stack: this.stack }, 'took over a Compose project');
   }
@@ -124,7 +128,7 @@ export class TakeoverSteps {
     };
     const removal = new StackRemoval(options, this.deps, signal);
     await removal.removeServices();
-    const { missing, resumption } = await this.#order(takeover, 'resume');
+    const { missing, resumption } = await this.#askNode(takeover, 'resume');
     // What somebody else uses by now stays, so the problems of these steps do not count.
     await removal.removeOtherObjects();
     const data = createClient(Data, removal.channel);
@@ -135,8 +139,11 @@ export class TakeoverSteps {
     this.deps.log.warn({ stack }, 'a stack has not come up, so its Compose project was started again');
   }
 
-  /** On a node that has left the swarm, all containers count as missing. */
-  async #order(takeover: Takeover, action: 'resume' | 'remove'): Promise<ProjectReport> {
+  /**
+   * Has the project's node resume or remove the project. If that node has left the swarm, all containers count as
+   * missing.
+   */
+  async #askNode(takeover: Takeover, action: 'resume' | 'remove'): Promise<ProjectReport> {
     const project = projectOf(takeover);
     const { saved } = takeover;
     if (this.deps.store.view((tx) => tx.get('node', project.nodeId)) === undefined)

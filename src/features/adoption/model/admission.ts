@@ -11,6 +11,7 @@ export function checkTakeovers(tx: ReadTransaction, service: Service, before: Se
   if (takeover?.state === Takeover_State.REVERTING) throw stillTakingOver(stack, takeover);
 }
 
+/** The refusal of a change that must wait for the end of a takeover. */
 export function stillTakingOver(stack: string, takeover?: Takeover): Error {
   const follow = commandLine(argv`swarmctl stack follow ${stack}`);
   const text = `stack ${stack} is still taking over a Compose project: wait for the end with ${follow}`;

@@ -3,6 +3,7 @@ import { resourceKind } from '../../../store/index.js';
 
 export const ADOPTED_KIND = 'com.swarmkit.adopted';
 
+/** The records of what each stack keeps of the Compose project that it has taken over. */
 export const adoptedProjects = resourceKind(
   { name: ADOPTED_KIND, description: 'What stacks have taken over from Compose projects' },
   AdoptedProjectSchema,

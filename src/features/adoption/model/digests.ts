@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 
 import { compareTexts } from '../../../base/index.js';
 
-/** The files of a mount that are compared. A node reads them in one turn of its event loop. */
+/** Limits for the files of a mount that are compared, because a node reads them in one turn of its event loop. */
 const ENTRIES_MAX = 2_000;
 const BYTES_MAX = 32 * 2 ** 20;
 
@@ -18,7 +18,7 @@ export function digestOfValue(value: string): string {
   return createHash('sha256').update(value).digest('hex');
 }
 
-/** Undefined if the files are missing, unreadable or too many. */
+/** One digest of the paths and contents of the listed files. Undefined if they are missing, unreadable or too many. */
 export function digestOfFiles(list: (isLeftOut: (path: string) => boolean) => readonly Entry[]): string | undefined {
   let count = 0;
   const entries = list((path) => /(^|\/)\.git$/.test(path) || ++count > ENTRIES_MAX);

@@ -12,6 +12,7 @@ const BARE_TOKEN = /()\$\$|\$\{(\w+)\}|\$([A-Za-z_]\w*)/g;
 
 const ESCAPED: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
+/** The env files on the project's node. */
 export interface ServerFiles {
   readonly stack: string;
   readonly hostname: string;

@@ -19,6 +19,7 @@ const stored = secretKind('com.swarmkit.takeover/', ({ spec }) =>
   fromBinary(TakeoverSchema, spec?.data ?? new Uint8Array()),
 );
 
+/** The record of each stack's last takeover. It is an internal secret, because it holds the project's variables. */
 export const takeovers = {
   all: stored.all,
   holds: stored.holds,
@@ -36,7 +37,10 @@ export function isUnderWay({ state }: Takeover): boolean {
   return state !== Takeover_State.ADOPTED && state !== Takeover_State.REVERTED;
 }
 
-/** Whether it tells more than the stack's last deployment, which after a failure is only the removal of the services. */
+/**
+ * Whether the takeover is the last thing that happened to the stack. The removal of the services after a failure does
+ * not count.
+ */
 export function isLatest(takeover: Takeover, deployments: readonly Deployment[]): boolean {
   const isLater = ({ order, startedAt, services }: Deployment): boolean =>
     order?.id !== takeover.orderId &&
@@ -45,6 +49,7 @@ export function isLatest(takeover: Takeover, deployments: readonly Deployment[])
   return isUnderWay(takeover) || (takeover.state === Takeover_State.REVERTED && !deployments.some(isLater));
 }
 
+/** The record without the project's variables, which may hold passwords. */
 export function withoutVariables(takeover: Takeover): Takeover {
   return { ...takeover, request: takeover.request && { ...takeover.request, variables: [] } };
 }

@@ -22,6 +22,7 @@ export function writtenPaths(changes: readonly PathChange[], targets: readonly s
   return changes.filter(({ path, kind }) => kind !== 'deleted' && !parents.has(path) && !targets.includes(path));
 }
 
+/** Whether a path holds only temporary files, which a takeover need not keep. */
 export function isDispensable(path: string): boolean {
   return DISPENSABLE.test(path);
 }

@@ -7,7 +7,7 @@ import { digestOfValue } from '../digests.js';
 import type { Comparison, ContainerSettings, Settings } from './engine-settings.js';
 import { mountDifferences, sharedMemoryOf } from './mount-differences.js';
 import { networkDifferences } from './network-differences.js';
-import { settingDifferences, withoutKeys, type Rules } from './setting-differences.js';
+import { settingDifferences, withoutKeys, type ComparisonRules } from './setting-differences.js';
 
 /** Keys of `Config` and `HostConfig` whose differences mean nothing to an application. */
 const HARMLESS = [
@@ -15,7 +15,7 @@ const HARMLESS = [
   ['AttachStdin', 'AttachStdout', 'AttachStderr', 'StdinOnce', 'ConsoleSize'],
   // These count only on Windows.
   ['ArgsEscaped', 'Isolation'],
-  // It opens no port. The swarm sets it where a proxy reads it.
+  // Exposing a port does not publish it. The swarm sets it where a proxy reads it.
   ['ExposedPorts'],
 ].flat();
 
@@ -28,7 +28,7 @@ const COMPARED_ELSEWHERE = [
   ['NetworkMode', 'Links'],
 ].flat();
 
-const RULES: Rules = {
+const RULES: ComparisonRules = {
   ignored: [...HARMLESS, ...COMPARED_ELSEWHERE],
   shown: {
     CapAdd: 'cap_add',
@@ -113,7 +113,7 @@ function runningSettings({ running, task }: Comparison): Settings {
   return { ...normalized(running), Hostname: isEnginesChoice ? '' : Hostname };
 }
 
-/** With what the swarm provides in other ways than by a setting of the container. */
+/** The settings of the task's container, and those that the swarm provides in other ways. */
 function taskSettings(comparison: Comparison): Settings {
   const { task, spec } = comparison;
   const { Hostname = '' } = task.Config;
@@ -176,7 +176,7 @@ function deviceText({ PathOnHost, PathInContainer, CgroupPermissions }: Record<s
   return `${PathOnHost}:${PathInContainer || PathOnHost}:${CgroupPermissions || 'rwm'}`;
 }
 
-/** Empty for a default. A profile of seccomp appears as its digest. */
+/** A security option in one spelling, or an empty text for a default. A seccomp profile appears as its digest. */
 function securityText(written: string): string {
   const [, name = '', value = 'true'] = /^([^:=]*)(?:[:=](.*))?$/s.exec(written) ?? [];
   const isProfile = name === 'seccomp' && value.trimStart().startsWith('{');
@@ -196,7 +196,7 @@ function restartDifferences({ running, spec }: Comparison): readonly string[] {
   return before === after || isHarmless ? [] : [`restart: ${before} -> ${after}`];
 }
 
-/** In the words of Compose's key `restart`. */
+/** The service's restart policy, in the words of Compose's key `restart`. */
 function restartPolicyOf({ annotations, task }: ServiceSpec): string {
   const { NONE, ON_FAILURE } = RestartPolicy_RestartCondition;
   if (task?.restart?.condition === NONE) return 'no';
@@ -208,7 +208,7 @@ function policyText(name: string, attempts: number): string {
   return name === 'on-failure' && attempts > 0 ? `${name}:${attempts}` : name;
 }
 
-/** Only by name: labels for proxies hold passwords. */
+/** Names the labels that differ, without their values: labels for proxies hold passwords. */
 function labelDifferences({ running, task, spec }: Comparison): readonly string[] {
   const setsNetwork = containerOfSpec(spec.task)?.labels[TRAEFIK_NETWORK_LABEL] !== undefined;
   const isHarmless = (name: string): boolean => OWN_LABEL.test(name) || (setsNetwork && name === TRAEFIK_NETWORK_LABEL);

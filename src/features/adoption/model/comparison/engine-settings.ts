@@ -3,7 +3,7 @@ import type { CompareProjectRequest, ServiceSpec } from '../../../../api/index.j
 /** An object of the Engine API. The types below list only the keys that need a rule of their own. */
 export type Settings = Readonly<Record<string, unknown>>;
 
-export type Texts = Readonly<Record<string, string>>;
+export type StringMap = Readonly<Record<string, string>>;
 
 /** An entry of `HostConfig.Mounts`. */
 export interface RequestedMount extends Settings {
@@ -19,16 +19,16 @@ export interface RequestedMount extends Settings {
 export interface ContainerSettings {
   readonly Config: Settings & {
     readonly Hostname?: string | undefined;
-    readonly Labels?: Texts | null;
+    readonly Labels?: StringMap | null;
     readonly Volumes?: Settings | null;
   };
   readonly HostConfig: Settings & {
     readonly NetworkMode?: string;
     readonly Links?: readonly string[] | null;
     readonly Mounts?: readonly RequestedMount[] | null;
-    readonly Tmpfs?: Texts | null;
+    readonly Tmpfs?: StringMap | null;
     readonly RestartPolicy?: { readonly Name?: string; readonly MaximumRetryCount?: number };
-    readonly LogConfig?: { readonly Type?: string; readonly Config?: Texts | null };
+    readonly LogConfig?: { readonly Type?: string; readonly Config?: StringMap | null };
   };
 }
 
@@ -36,7 +36,7 @@ export interface ContainerSettings {
 export interface Endpoint extends Settings {
   readonly Aliases?: readonly string[] | null;
   readonly Links?: readonly string[] | null;
-  readonly DriverOpts?: Texts | null;
+  readonly DriverOpts?: StringMap | null;
   readonly IPAMConfig?: (Settings & { readonly IPv4Address?: string }) | null;
 }
 

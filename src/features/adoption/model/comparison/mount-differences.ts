@@ -7,7 +7,7 @@ import { FOLDERS_LABEL } from '../../../../specs/labels.js';
 import { cleanPath } from '../../../data/model/index.js';
 import { isPartTarget } from '../../../data/model/sent-files.js';
 import type { Comparison, InspectedContainer, RequestedMount, Settings } from './engine-settings.js';
-import { settingDifferences, type Rules } from './setting-differences.js';
+import { settingDifferences, type ComparisonRules } from './setting-differences.js';
 
 /** A mount, in whichever way it was asked for. */
 interface Mount {
@@ -21,7 +21,7 @@ interface Mount {
   readonly hasProjectFiles?: boolean;
 }
 
-const OPTION_RULES: Rules = {
+const OPTION_RULES: ComparisonRules = {
   // These count only when the source is created, and the last only on a Mac.
   ignored: ['CreateMountpoint', 'NoCopy', 'Labels', 'DriverConfig', 'Consistency'],
   shown: { Mode: 'mode', Options: 'options', Propagation: 'propagation', SizeBytes: 'size', Subpath: 'subpath' },

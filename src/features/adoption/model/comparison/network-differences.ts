@@ -9,12 +9,12 @@ import {
 import { listOf } from '../../../../base/index.js';
 import { networkModeOf } from '../../../../specs/groups.js';
 import { fixedAddressesOf } from '../../../ports/model/index.js';
-import type { Comparison, Endpoint, Settings, Texts } from './engine-settings.js';
-import { settingDifferences, withoutKeys, type Rules } from './setting-differences.js';
+import type { Comparison, Endpoint, Settings, StringMap } from './engine-settings.js';
+import { settingDifferences, withoutKeys, type ComparisonRules } from './setting-differences.js';
 
 /** A network of Compose's container. */
-interface Membership {
-  /** As users know it. */
+interface NetworkMembership {
+  /** The network's name as users know it. */
   readonly name: string;
   readonly network: Settings;
   readonly endpoint: Endpoint;
@@ -24,7 +24,7 @@ interface Membership {
   readonly successor: NetworkAttachmentConfig | undefined;
 }
 
-const ENDPOINT_RULES: Rules = {
+const ENDPOINT_RULES: ComparisonRules = {
   ignored: [
     // The engine chooses these anew at each start.
     ['NetworkID', 'EndpointID', 'MacAddress', 'DNSNames'],
@@ -36,7 +36,7 @@ const ENDPOINT_RULES: Rules = {
   hidden: { DriverOpts: 'driver_opts' },
 };
 
-const NETWORK_RULES: Rules = {
+const NETWORK_RULES: ComparisonRules = {
   // The engine's own records. It does not tell whether the subnet was its choice or the user's.
   ignored: 'Name Id Created Scope Labels Attachable EnableIPv4 IPAM Containers Peers Services Status'.split(' '),
   shown: { Driver: 'driver', EnableIPv6: 'enable_ipv6', Internal: 'internal' },
@@ -67,12 +67,12 @@ export function networkDifferences(comparison: Comparison): readonly string[] {
   ];
 }
 
-function membershipsOf(comparison: Comparison): readonly Membership[] {
+function membershipsOf(comparison: Comparison): readonly NetworkMembership[] {
   const { running, networks, spec } = comparison;
   const attachedTo = (name: string) => attachmentsOf(comparison).find(({ target }) => target === name);
   return Object.entries(running.NetworkSettings?.Networks ?? {}).map(([engineName, endpoint]) => {
     const network = networks[engineName] ?? {};
-    const labels = (network['Labels'] ?? {}) as Texts;
+    const labels = (network['Labels'] ?? {}) as StringMap;
     const name = labels[NETWORK_NAME_LABEL] ?? engineName;
     const isOfProject = labels['com.docker.compose.project'] === running.Config.Labels?.['com.docker.compose.project'];
     const replacement = isOfProject ? `${stackOf(spec)}_${labels['com.docker.compose.network']}` : name;
@@ -81,12 +81,15 @@ function membershipsOf(comparison: Comparison): readonly Membership[] {
   });
 }
 
-/** The network of a service with a mode of its own is only a placeholder. */
+/** The task's networks. A service with a network mode of its own has none: its network is only a placeholder. */
 function attachmentsOf({ spec: { task } }: Comparison): readonly NetworkAttachmentConfig[] {
   return networkModeOf(task) === undefined ? (task?.networks ?? []) : [];
 }
 
-/** The engine lists every other mode among the container's networks. */
+/**
+ * The container whose network namespace is shared, if any. The engine lists every other mode among the container's
+ * networks.
+ */
 function runningModeOf({ running, stack }: Comparison): readonly string[] {
   const [kind, id = ''] = running.HostConfig.NetworkMode?.split(':') ?? [];
   if (kind !== 'container') return [];
@@ -100,7 +103,7 @@ function taskModeOf({ spec }: Comparison): readonly string[] {
   return [mode.kind === 'none' ? 'none' : `service:${mode.owner}`];
 }
 
-function changesOf(membership: Membership, { running, stack }: Comparison): readonly string[] {
+function changesOf(membership: NetworkMembership, { running, stack }: Comparison): readonly string[] {
   const { endpoint, successor, isCopy } = membership;
   if (successor === undefined) return [];
   const aliases = (endpoint.Aliases ?? []).filter((alias) => alias !== running.Id.slice(0, 12));
@@ -118,11 +121,11 @@ function changesOf(membership: Membership, { running, stack }: Comparison): read
 }
 
 /** Compares a network of the project with the overlay network that replaces it. */
-function replacementDifferences({ network, isCopy }: Membership, declared: NetworkSpec): readonly string[] {
+function replacementDifferences({ network, isCopy }: NetworkMembership, declared: NetworkSpec): readonly string[] {
   const after = { Internal: declared.internal };
   if (isCopy) return settingDifferences({ Internal: network['Internal'] }, after, NETWORK_RULES);
   const Driver = network['Driver'] === 'bridge' ? 'overlay' : network['Driver'];
-  const Options = withoutKeys(network['Options'] as Texts | null, (key) => ENGINE_OPTION.test(key));
+  const Options = withoutKeys(network['Options'] as StringMap | null, (key) => ENGINE_OPTION.test(key));
   return settingDifferences(
     { ...network, Driver, Options },
     { ...after, Driver: declared.driverConfig?.name, Options: declared.driverConfig?.options },
@@ -130,7 +133,7 @@ function replacementDifferences({ network, isCopy }: Membership, declared: Netwo
   );
 }
 
-function addressDifferences(memberships: readonly Membership[], { spec }: Comparison): readonly string[] {
+function addressDifferences(memberships: readonly NetworkMembership[], { spec }: Comparison): readonly string[] {
   const after = fixedAddressesOf(spec.task).toSorted();
   const before = memberships.flatMap(({ endpoint, isCopy }) => {
     const address = endpoint.IPAMConfig?.IPv4Address ?? '';
@@ -141,7 +144,7 @@ function addressDifferences(memberships: readonly Membership[], { spec }: Compar
 }
 
 /** The names under which the container reaches others through links, and which no service of the stack has. */
-function lostLinks(memberships: readonly Membership[], { running, stack }: Comparison): readonly string[] {
+function lostLinks(memberships: readonly NetworkMembership[], { running, stack }: Comparison): readonly string[] {
   // Such as `app-db-1:database`, or `/app-db-1:/app-web-1/database`.
   const links = [...(running.HostConfig.Links ?? []), ...memberships.flatMap(({ endpoint }) => endpoint.Links ?? [])];
   const names = links.map((link) => link.split(/[:/]/).at(-1) ?? '').filter((name) => !NUMBERED.test(name));

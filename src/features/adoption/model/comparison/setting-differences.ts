@@ -4,7 +4,7 @@ import { isObject } from '../../../../base/index.js';
 import type { Settings } from './engine-settings.js';
 
 /** How the keys of an object of the Engine API are compared. Any key without a rule is compared too. */
-export interface Rules {
+export interface ComparisonRules {
   /** Keys whose differences are not named. */
   readonly ignored: readonly string[];
   /** Compose's names for keys whose values are no secrets. */
@@ -14,7 +14,7 @@ export interface Rules {
 }
 
 /** One text for each key that differs. Numbers and switches are shown, and other values only if the rules say so. */
-export function settingDifferences(before: Settings, after: Settings, rules: Rules): readonly string[] {
+export function settingDifferences(before: Settings, after: Settings, rules: ComparisonRules): readonly string[] {
   const { ignored, shown = {}, hidden = {} } = rules;
   return differingKeys(before, after)
     .filter((key) => !ignored.includes(key))
