@@ -13,7 +13,7 @@ import {
 import type { ControlAccess } from '../features/automation/manager/index.js';
 import {
   noRevisions,
-  presentRevision,
+  currentRevision,
   readStack,
   servicePairs,
   wholeHistory,
@@ -84,7 +84,7 @@ export async function stackDetail(
   return manager.unmasked(async ({ control }) => {
     const access = { control, call: callOf({ signal }) };
     const stack = await readStack(access, name);
-    const present = presentRevision(stack);
+    const present = currentRevision(stack);
     const note = isOurs ? noteOf(stack, present) : STOCK_LEADER;
     const rows = await maskedRows(access, stack);
     const deployments = rows.map((row, at) => {

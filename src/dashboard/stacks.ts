@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 
 import { nameOf, stackOf, type Service } from '../api/index.js';
 import { refusal, shellWord } from '../base/index.js';
-import { presentRevision, readStack, readStacks } from '../features/deployments/manager/index.js';
+import { currentRevision, readStack, readStacks } from '../features/deployments/manager/index.js';
 import { orderOf, planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
 import { readPreviews } from '../features/previews/client/previews.js';
 import { deployedBy, isFinished, servicesIn } from '../features/stacks/model/index.js';
@@ -37,7 +37,7 @@ export function stackRows(manager: MaskedManager, swarm: Swarm, signal: AbortSig
       access,
     );
     return stacks.map((stack) => {
-      const [present, preview] = [presentRevision(stack), previews.get(stack.name)];
+      const [present, preview] = [currentRevision(stack), previews.get(stack.name)];
       return {
         name: stack.name,
         revisions: stack.revisions.length,

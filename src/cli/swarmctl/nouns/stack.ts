@@ -14,7 +14,7 @@ import { isLatest } from '../../../features/adoption/model/takeovers.js';
 import { followingRecord, readDeployments } from '../../../features/deployments/client/index.js';
 import {
   noRevisions,
-  presentRevision,
+  currentRevision,
   readStack,
   readStacks,
   rollbackTarget,
@@ -107,7 +107,7 @@ async function list(session: Session): Promise<void> {
     services: stack.services.length,
     stopped: stack.services.filter(isStopped).length || undefined,
     revisions: hidesRevisions(session, stack) ? undefined : stack.revisions.length,
-    present: presentRevision(stack),
+    present: currentRevision(stack),
     preview: previews.get(stack.name),
   }));
   if (session.flags.json) {
@@ -156,7 +156,7 @@ async function history(session: Session, name: string): Promise<void> {
   const stack = await readWithRevisions(session, name);
   const { revisions, deployments } = stack;
   if (revisions.length === 0) throw noRevisions(name);
-  const present = presentRevision(stack);
+  const present = currentRevision(stack);
   const rows = revisions.map((revision, at) => ({
     revision: revision.number,
     created: new Date(msFromTimestamp(revision.resource.meta?.createdAt)).toISOString(),

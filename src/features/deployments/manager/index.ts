@@ -9,7 +9,7 @@ export type { Rehearsal } from './deps.js';
 export { deployedService } from './history/stack-deployments.js';
 export {
   noRevisions,
-  presentRevision,
+  currentRevision,
   readStack,
   readStacks,
   readVolumeFacts,

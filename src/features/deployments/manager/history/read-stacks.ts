@@ -102,7 +102,7 @@ export function noRevisions(name: string): SwarmError {
 }
 
 /** The newest revision that equals the stack's current services. */
-export function presentRevision({ revisions, services }: ListedStack): StackRevision | undefined {
+export function currentRevision({ revisions, services }: ListedStack): StackRevision | undefined {
   return revisions.findLast((revision) => matchesServices(revision, services));
 }
 
