@@ -28,9 +28,9 @@ import { spawnDocker } from './run-docker.js';
 
 /** @param memory a folder whose files are in memory. */
 export function processDocker(memory = '/dev/shm'): DockerCommand {
-  const lent: (() => void)[] = [];
+  const temporary: (() => void)[] = [];
   const giveBack = (): void => {
-    for (const remove of lent.splice(0)) remove();
+    for (const remove of temporary.splice(0)) remove();
     process.off('exit', giveBack);
   };
   process.on('exit', giveBack);
@@ -62,9 +62,9 @@ export function processDocker(memory = '/dev/shm'): DockerCommand {
             : working.run(args, ...rest);
         return { docker: { ...working, run }, engine: client, [Symbol.dispose]: close };
       },
-      lend: (text) => {
+      temporaryFile: (text) => {
         const { path, remove } = inMemory(memory, text) ?? inPrivateFolder(text);
-        lent.push(remove);
+        temporary.push(remove);
         return path;
       },
       exists: existsSync,

@@ -74,7 +74,7 @@ export function simulatedTools(files: ReadonlyMap<string, object>, nodeId: strin
     filesAt: () => undefined,
     makeDirectory: absent,
     reach: absent,
-    lend: absent,
+    temporaryFile: absent,
     stream: absent,
     [Symbol.dispose]: () => undefined,
   };

@@ -22,7 +22,7 @@ export const CURRENT_DIRECTORY = '/home/ann/shop';
 export function managerTools(
   checkouts: ReadonlyMap<string, Checkout>,
   manager: SimMachine,
-  lent: Map<string, string | Uint8Array>,
+  temporary: Map<string, string | Uint8Array>,
   hasRegistry = (): boolean => false,
 ): DockerCommand & ImageSource {
   const usual = simulatedTools(new Map(), manager.nodeId);
@@ -51,11 +51,11 @@ export function managerTools(
     json: async (request, signal) => (answerTo(request.path) as never) ?? usual.json(request, signal),
     exists: (path) => {
       const names = below(posix.normalize(path));
-      return lent.has(path) || (path.endsWith('/.') ? names.some((name) => name !== '') : names.length > 0);
+      return temporary.has(path) || (path.endsWith('/.') ? names.some((name) => name !== '') : names.length > 0);
     },
-    lend: (content) => {
-      const path = `/dev/fd/${lent.size}`;
-      lent.set(path, Buffer.from(content));
+    temporaryFile: (content) => {
+      const path = `/dev/fd/${temporary.size}`;
+      temporary.set(path, Buffer.from(content));
       return path;
     },
     treeAt: (root, isLeftOut) => treeAt(root).filter(({ path }) => !isLeftOut(path)),

@@ -7,35 +7,41 @@ import { isGlobal, membersOf, replicasOf, type NamedService, type Project } from
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 
-/** Compose builds for it, but does not print it with the project. */
+/** Sets the platform for which Compose builds. `docker compose config` does not print it. */
 const PLATFORM_VARIABLE = 'DOCKER_DEFAULT_PLATFORM';
 
 /**
- * By service: the architecture of the nodes for the image that it has got from this machine. Refuses an image that no
- * node can run. A service is left out if its tasks show that its current nodes run such images.
+ * Returns, by service, the node architecture that its built image needs, and refuses an image that no node can run. A
+ * service is left out if its running tasks show that its nodes can run such images.
  */
 export async function builtArchitecturesOf(
-  tools: ProjectDeps,
-  { project, site, built }: { readonly project: Project; readonly site: DeployTarget; readonly built: BuiltImages },
+  deps: ProjectDeps,
+  {
+    project,
+    deployTarget,
+    built,
+  }: { readonly project: Project; readonly deployTarget: DeployTarget; readonly built: BuiltImages },
   remarks: Remarks,
 ): Promise<ReadonlyMap<string, string>> {
-  const present = [...new Set(site.nodes.flatMap(({ description }) => description?.platform?.architecture ?? []))];
+  const nodeArchitectures = [
+    ...new Set(deployTarget.nodes.flatMap(({ description }) => description?.platform?.architecture ?? [])),
+  ];
   const found = new Map<string, string>();
   for (const member of membersOf(project)) {
     const { architectures } = built.get(member.name) ?? {};
     if (architectures === undefined) continue;
     const fits = (node: string): boolean => architectures.some((one) => runsArchitecture(node, one));
-    if (!fits(site.architecture) && (await runsAlready(tools, member, site, architectures))) continue;
-    found.set(member.name, fits(site.architecture) ? site.architecture : (architectures[0] ?? ''));
-    if (fits(site.architecture) || present.some(fits) || waitsForNodes(member)) continue;
-    const variable = isBuiltForThisMachine(member) ? await tools.compose.variable(PLATFORM_VARIABLE) : '';
-    const misfit = `its image is for ${architectures.join(' and ')}, and the nodes are ${present.sort().join(' and ')}`;
-    remarks.refuse(`services.${member.name}`, `${misfit}: ${remedyFor(member, variable)}`);
+    if (!fits(deployTarget.architecture) && (await runsAlready(deps, member, deployTarget, architectures))) continue;
+    found.set(member.name, fits(deployTarget.architecture) ? deployTarget.architecture : (architectures[0] ?? ''));
+    if (fits(deployTarget.architecture) || nodeArchitectures.some(fits) || waitsForNodes(member)) continue;
+    const variable = isBuiltForThisMachine(member) ? await deps.compose.variable(PLATFORM_VARIABLE) : '';
+    const mismatch = `its image is for ${architectures.join(' and ')}, and the nodes are ${nodeArchitectures.sort().join(' and ')}`;
+    remarks.refuse(`services.${member.name}`, `${mismatch}: ${remedyFor(member, variable)}`);
   }
   return found;
 }
 
-/** The file itself asks for the platform, and for no task while no node has it. */
+/** Whether the file names the platform itself, and needs no task until a node of that platform joins. */
 function waitsForNodes(member: NamedService): boolean {
   return !isBuiltForThisMachine(member) && (isGlobal(member.service) || replicasOf(member.service) === 0);
 }
@@ -47,14 +53,16 @@ function remedyFor({ service }: NamedService, variable: string): string {
     : 'name their platform in platform or build.platforms';
 }
 
-/** A node may emulate other processors, and nothing else tells. */
+/**
+ * Whether a task of the service runs an image of these architectures. That is the only sign that a node emulates them.
+ */
 async function runsAlready(
-  { connection, engine }: ProjectDeps,
+  { connection, engine }: Pick<ProjectDeps, 'connection' | 'engine'>,
   member: NamedService,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   architectures: readonly string[],
 ): Promise<boolean> {
-  const id = deployedAs(member, site)?.id;
+  const id = deployedAs(member, deployTarget)?.id;
   if (id === undefined) return false;
   const { tasks } = await connection.control.listTasks({ filters: { serviceIds: [id] } }, connection.call);
   const task = tasks.find((one) => taskState(one) === TaskState.RUNNING && one.desiredState === TaskState.RUNNING);

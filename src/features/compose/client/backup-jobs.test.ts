@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import type { Named, Payload, Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import { withBackupJobs } from './backup-jobs.js';

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-
 import { LABEL_PREFIX, nameOf } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
@@ -61,9 +60,9 @@ const LABELS: readonly string[] = [
 /** The key under which the stack file declares the secret. */
 const SECRET_KEY = 'swarmkit-restic';
 
-/** {@link withBackupJobs}, with the file restic.env of the project, or else a repository that the swarm knows. */
+/** Adds the backup jobs. Their repository is the project's restic.env, or else one that the swarm already has. */
 export async function withBackups(
-  { connection, machine, docker, compose }: ProjectDeps,
+  { connection, machine, docker, compose }: Pick<ProjectDeps, 'connection' | 'machine' | 'docker' | 'compose'>,
   project: Project,
   remarks: Remarks,
 ): Promise<Project> {
@@ -82,20 +81,24 @@ export async function withBackups(
   return withBackupJobs(project, isWanted ? await storedRepository(connection, project.name) : undefined, remarks);
 }
 
-/** The last choice is the restic.env of an earlier deployment, which a clone lacks, as in CI. */
+/**
+ * Finds a repository in the swarm: the secret `STACK-restic`, else the swarm's own, else the restic.env that an earlier
+ * deployment stored. The last serves clones that lack the file, as in CI.
+ */
 async function storedRepository(
   connection: ProjectDeps['connection'],
   stack: string,
 ): Promise<Payload | 'swarm' | undefined> {
-  const [given, earlier] = [`${stack}-restic`, `${stack}_${SECRET_KEY}`];
+  const given = `${stack}-restic`;
+  const earlier = `${stack}_${SECRET_KEY}`;
   const { secrets } = await connection.control.listSecrets({ filters: { names: [given, earlier] } }, connection.call);
   const find = (name: string) => (secrets.some((one) => nameOf(one) === name) ? { name, external: true } : undefined);
   return find(given) ?? ((await hasSwarmRepository(connection)) ? 'swarm' : find(earlier));
 }
 
 /**
- * Replaces the labels of volumes by cron jobs. The volumes lose them, or a new schedule would restart every task that
- * mounts one. A service that has the name of a job gives that job its further settings.
+ * Turns the backup labels of volumes into cron jobs. The labels are removed, because otherwise a new schedule would
+ * restart every task that mounts the volume. A service with the name of a job supplies further settings for that job.
  */
 export function withBackupJobs(project: Project, secret: Payload | 'swarm' | undefined, remarks: Remarks): Project {
   const jobs: Record<string, ProjectService> = {};
@@ -129,6 +132,7 @@ export function withBackupJobs(project: Project, secret: Payload | 'swarm' | und
   };
 }
 
+/** A volume of the project, which may have backup labels. */
 interface Candidate {
   readonly project: Project;
   readonly key: string;
@@ -162,46 +166,51 @@ function slotVolumesOf(candidate: Candidate): readonly (readonly [key: string, n
   return slots.map((slot) => [`${key}-${slot}`, volumeInSlot(pattern, slot)]);
 }
 
-/** Undefined unless the volume asks for backups, and a service that is deployed mounts it. */
+/** Reads and checks a volume's backup labels. Undefined if it has no schedule, or no active service mounts it. */
 function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | undefined {
   const { key, volume } = candidate;
   const { name, labels = {} } = volume;
-  const place = (label: string): string => `volumes.${key}.labels.${label}`;
+  const labelKey = (label: string): string => `volumes.${key}.labels.${label}`;
   const { [BACKUP_LABEL]: schedule, [BACKUP_KEEP_LABEL]: rules, [BACKUP_CHANGING_LABEL]: changing = 'fail' } = labels;
-  for (const label of Object.keys(labels).filter(
-    (one) => (one.startsWith(LABEL_PREFIX) && one !== COPY_LABEL) || /swarmkit.*backup/i.test(one),
-  )) {
+  const mayBeBackupLabel = (label: string): boolean =>
+    (label.startsWith(LABEL_PREFIX) && label !== COPY_LABEL) || /swarmkit.*backup/i.test(label);
+  for (const label of Object.keys(labels).filter(mayBeBackupLabel)) {
     if (!LABELS.includes(label)) {
       const effect = schedule === undefined ? 'it has no effect, and this volume gets NO BACKUP' : 'it has no effect';
-      remarks.note('backup-label', place(label), `${effect}: a volume takes ${LABELS.join(', ')}`);
+      remarks.note('backup-label', labelKey(label), `${effect}: a volume takes ${LABELS.join(', ')}`);
     } else if (schedule === undefined)
-      remarks.note('backup-label', place(label), `it has no effect without ${BACKUP_LABEL}`);
+      remarks.note('backup-label', labelKey(label), `it has no effect without ${BACKUP_LABEL}`);
   }
   const users = usersOf(candidate);
   if (!schedule || users.length === 0) return undefined;
   const problem = scheduleProblem(schedule);
-  if (problem !== undefined) remarks.refuse(place(BACKUP_LABEL), `${problem}: write a schedule such as "0 3 * * *"`);
+  if (problem !== undefined) remarks.refuse(labelKey(BACKUP_LABEL), `${problem}: write a schedule such as "0 3 * * *"`);
   const keep = keepFlags(rules ?? KEEP_DEFAULT);
-  if (keep === undefined) remarks.refuse(place(BACKUP_KEEP_LABEL), KEEP_RULE);
-  if (changing !== 'fail' && changing !== 'allow') remarks.refuse(place(BACKUP_CHANGING_LABEL), 'write fail or allow');
+  if (keep === undefined) remarks.refuse(labelKey(BACKUP_KEEP_LABEL), KEEP_RULE);
+  if (changing !== 'fail' && changing !== 'allow')
+    remarks.refuse(labelKey(BACKUP_CHANGING_LABEL), 'write fail or allow');
   const pauseMs = pauseMsIn(labels[BACKUP_PAUSE_LABEL] ?? '');
-  if (labels[BACKUP_PAUSE_LABEL] && pauseMs === undefined) remarks.refuse(place(BACKUP_PAUSE_LABEL), PAUSE_RULE);
+  if (labels[BACKUP_PAUSE_LABEL] && pauseMs === undefined) remarks.refuse(labelKey(BACKUP_PAUSE_LABEL), PAUSE_RULE);
   const test = labels[BACKUP_TEST_LABEL]?.trim() || undefined;
   const testProblem = testScheduleProblem(test);
-  if (testProblem !== undefined) remarks.refuse(place(BACKUP_TEST_LABEL), testProblem);
+  if (testProblem !== undefined) remarks.refuse(labelKey(BACKUP_TEST_LABEL), testProblem);
   const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
   const isForEachSlot = slotVolumesOf(candidate) !== undefined;
   if (!isVolumeName(name) && !isForEachSlot) {
     const remedy = 'remove the label, and give each its job with swarmctl data backup VOLUME --schedule';
-    remarks.refuse(place(BACKUP_LABEL), `${name} stands for several volumes: ${remedy}`);
+    remarks.refuse(labelKey(BACKUP_LABEL), `${name} stands for several volumes: ${remedy}`);
   } else if (spread !== undefined && !isForEachSlot) {
     const remedy = 'keep it on one node, or remove the label';
-    remarks.refuse(place(BACKUP_LABEL), `service ${spread.name} has different files on each of its nodes: ${remedy}`);
+    remarks.refuse(
+      labelKey(BACKUP_LABEL),
+      `service ${spread.name} has different files on each of its nodes: ${remedy}`,
+    );
   }
-  const [dump, load] = [BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL].map((label) => labels[label]?.trim() || undefined);
+  const dump = labels[BACKUP_DUMP_LABEL]?.trim() || undefined;
+  const load = labels[BACKUP_LOAD_LABEL]?.trim() || undefined;
   if (dump !== undefined && load === undefined) {
     remarks.refuse(
-      place(BACKUP_LOAD_LABEL),
+      labelKey(BACKUP_LOAD_LABEL),
       'a dump needs a load command: add the command that reads the dump from its input',
     );
   }
@@ -223,7 +232,8 @@ function checkJob({ name, service, project }: NamedService, isTaken: boolean, re
     remarks.refuse(key, `with the stack's, its name has over ${NAME_LENGTH_MAX} characters: shorten the volume's key`);
   }
   if (isTaken) remarks.refuse(key, 'the backup jobs of two volumes would have this name: change the key of one');
-  if (replicasOf(service) === 0 && (service.command ?? service.entrypoint ?? undefined) === undefined) return;
+  const hasCommand = (service.command ?? service.entrypoint ?? undefined) !== undefined;
+  if (replicasOf(service) === 0 && !hasCommand) return;
   const remedy = 'rename the service; or, to adjust the job, give it "scale: 0" and no command or entrypoint';
   remarks.refuse(key, `a backup job has this name: ${remedy}`);
 }
@@ -248,6 +258,7 @@ function jobOf(key: string, settings: JobSettings, base: ProjectService, needsSe
   };
 }
 
+/** Whether the service already mounts a secret as restic.env. */
 function hasSecret(service: ProjectService | undefined): boolean {
   const paths = [SECRET_FILE, `/run/secrets/${SECRET_FILE}`];
   return service?.secrets?.some(({ source, target = source }) => paths.includes(target)) === true;

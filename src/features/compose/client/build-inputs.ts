@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
 import { isAbsolute, join, resolve } from 'node:path';
-
 import { SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
 import { Pace } from '../../../base/index.js';
 import { findImage } from '../../images/client/push.js';
@@ -16,7 +15,7 @@ import type { BuildFlags, ProjectDeps } from './compose-cli.js';
 
 type Build = NonNullable<ProjectService['build']>;
 
-/** Keys of `build` that count as they are written. */
+/** Keys of `build` whose values go into the hash as they are written. */
 const HASHED_KEYS: readonly string[] = [
   'args',
   'entitlements',
@@ -34,8 +33,8 @@ const HASHED_KEYS: readonly string[] = [
 ];
 
 /**
- * Keys that count by the files and images that they lead to, or do not affect the image. With any further key, such as
- * `secrets`, `ssh` or `no_cache`, the inputs are unknown.
+ * Keys that are hashed through the files and images that they name, or that do not affect the image. With a key in
+ * neither list, such as `secrets`, `ssh` or `no_cache`, the inputs are unknown.
  */
 const UNHASHED_KEYS: readonly string[] = [
   'additional_contexts',
@@ -62,9 +61,9 @@ type Digest = string | undefined;
  * images. Unlike the hash of an image, this is the same on a machine that has no build cache.
  */
 export class BuildInputs {
-  /** The images that it has made on the engine. The caller removes them. */
+  /** The images that were built to identify base images. The caller removes them. */
   readonly temporaryImages: string[] = [];
-  readonly #tools: ProjectDeps;
+  readonly #deps: ProjectDeps;
   readonly #project: Project;
   readonly #runId: string;
   readonly #flags: BuildFlags;
@@ -73,16 +72,17 @@ export class BuildInputs {
   readonly #hashed: { readonly context: BuildContext; readonly stamp: string }[] = [];
   #defaultPlatform: Promise<string> | undefined;
 
-  constructor(tools: ProjectDeps, project: Project, runId: string, flags: BuildFlags) {
-    this.#tools = tools;
+  constructor(deps: ProjectDeps, project: Project, runId: string, flags: BuildFlags) {
+    this.#deps = deps;
     this.#project = project;
     this.#runId = runId;
     this.#flags = flags;
   }
 
   /**
-   * Call it before the build. If a base image moves in between, the next deployment then sees a change.
-   * @param dependents the services whose `service:` contexts have led here.
+   * Hashes the inputs of one service's build. Call it before the build: if a base image changes in between, the next
+   * deployment then sees the change.
+   * @param dependents the services whose `service:` contexts led here, to detect a cycle.
    */
   async digestOf(name: string, dependents: readonly string[] = []): Promise<Digest> {
     const { build, platform } = this.#project.services[name] ?? {};
@@ -100,7 +100,7 @@ export class BuildInputs {
     const bases = inputs.images.filter((image) => !contextNames.map(plainName).includes(plainName(image.name)));
     const platforms = build.platforms ?? [platform];
     const imageDigest = async (image: BaseImage): Promise<Digest> =>
-      joined(await Promise.all(platforms.map((one) => this.#baseDigest(image, one, build.pull === true))));
+      combinedDigest(await Promise.all(platforms.map((one) => this.#baseDigest(image, one, build.pull === true))));
     const namedDigest = async (source = ''): Promise<Digest> => {
       const [, kind, rest = ''] = /^(service:|docker-image:\/\/)(.*)$/.exec(source) ?? [];
       if (kind === 'service:') return this.digestOf(swarmName(rest), [...dependents, name]);
@@ -113,30 +113,37 @@ export class BuildInputs {
       ...contextNames.map((key) => namedDigest(named[key])),
     ]);
     const options = HASHED_KEYS.map((key) => build[key as keyof Build]);
-    return joined([JSON.stringify([dockerfile, ignoreList, options, platform, contextNames]), files, ...others]);
+    return combinedDigest([
+      JSON.stringify([dockerfile, ignoreList, options, platform, contextNames]),
+      files,
+      ...others,
+    ]);
   }
 
   /** Whether a file was edited since it was hashed. The build may then have read either version. */
   haveFilesChanged(): boolean {
-    return this.#hashed.some(({ context, stamp }) => stampOf(contextFiles(this.#tools.docker, context)) !== stamp);
+    return this.#hashed.some(({ context, stamp }) => stampOf(contextFiles(this.#deps.docker, context)) !== stamp);
   }
 
-  /** The legacy builder reads Dockerfiles and `.dockerignore` by other rules. */
+  /**
+   * Whether all inputs of this build can be found. The legacy builder reads Dockerfiles and `.dockerignore`
+   * differently.
+   */
   #isUnderstood(build: Build): boolean {
-    const usesLegacyBuilder = /^(0|f|false)$/i.test(this.#tools.machine.environment['DOCKER_BUILDKIT'] ?? '');
+    const usesLegacyBuilder = /^(0|f|false)$/i.test(this.#deps.machine.environment['DOCKER_BUILDKIT'] ?? '');
     const hasKnownKeys = Object.keys(build).every((key) => HASHED_KEYS.includes(key) || UNHASHED_KEYS.includes(key));
     return !usesLegacyBuilder && hasKnownKeys && isAbsolute(build.context ?? '');
   }
 
-  /** A list beside the Dockerfile replaces that of the context. */
+  /** The text of the `.dockerignore` that applies. One named after the Dockerfile overrides that of the context. */
   async #ignoreList(directory: string, dockerfile: string | undefined): Promise<string | undefined> {
     const candidates = [...(dockerfile ? [`${dockerfile}.dockerignore`] : []), join(directory, '.dockerignore')];
-    const path = candidates.find((one) => this.#tools.docker.exists(one));
+    const path = candidates.find((one) => this.#deps.docker.exists(one));
     return path === undefined ? '' : this.#readText(path);
   }
 
   async #readText(path: string): Promise<string | undefined> {
-    const { docker, machine } = this.#tools;
+    const { docker, machine } = this.#deps;
     if (!docker.exists(path)) return undefined;
     try {
       return new TextDecoder('utf-8', { fatal: true }).decode(await machine.readFile(path, TEXT_BYTES_MAX));
@@ -145,9 +152,11 @@ export class BuildInputs {
     }
   }
 
-  /** Owners and times do not count: the builder resets the first, and each clone has its own times. */
+  /**
+   * Hashes the files of a context without owners and times: the builder resets owners, and each clone has other times.
+   */
   async #contextDigest(context: BuildContext): Promise<Digest> {
-    const { docker, connection } = this.#tools;
+    const { docker, connection } = this.#deps;
     const files = contextFiles(docker, context);
     if (files === undefined) return undefined;
     this.#hashed.push({ context, stamp: stampOf(files) });
@@ -164,10 +173,10 @@ export class BuildInputs {
   }
 
   async #baseDigest(image: BaseImage, platform: string | undefined, alwaysPulls: boolean): Promise<Digest> {
-    // What the project builds under that name is not there yet.
+    // A base image that this project builds does not exist yet, so it cannot be identified.
     const isBuiltHere = builtNamesOf(this.#project).includes(plainName(image.name));
     if (isBuiltHere || referenceIn(image.name) === undefined) return undefined;
-    this.#defaultPlatform ??= this.#tools.compose.variable('DOCKER_DEFAULT_PLATFORM');
+    this.#defaultPlatform ??= this.#deps.compose.variable('DOCKER_DEFAULT_PLATFORM');
     const target = platform ?? (await this.#defaultPlatform);
     const flags = [
       ...(target === '' ? [] : [`--platform=${target}`]),
@@ -181,11 +190,12 @@ export class BuildInputs {
   }
 
   /**
-   * Builds a Dockerfile that has only the `FROM`. Only the builder knows what the name stands for, because that depends
-   * on its driver, mirrors and logins, and on the engine's images. The real build reuses the downloaded layers.
+   * Identifies a base image by building a Dockerfile with only its `FROM`. Only the builder can resolve the name,
+   * because the result depends on its driver, mirrors and logins, and on the engine's images. The real build reuses the
+   * layers.
    */
   async #resolveBase(dockerfile: string, flags: readonly string[]): Promise<Digest> {
-    const { docker, engine, connection } = this.#tools;
+    const { docker, engine, connection } = this.#deps;
     const name = `${SWARM_IMAGE_DOMAIN}/building:${this.#runId}-base-${this.temporaryImages.length}`;
     this.temporaryImages.push(name);
     const args = ['buildx', 'build', '--load', '--progress=plain', `--tag=${name}`, ...flags, '-'];
@@ -198,8 +208,8 @@ export class BuildInputs {
   }
 }
 
-/** One digest for all the parts. Undefined if one of them is. */
-export function joined(parts: readonly Digest[]): Digest {
+/** Combines digests into one. Undefined if any of them is unknown. */
+export function combinedDigest(parts: readonly Digest[]): Digest {
   return parts.includes(undefined) ? undefined : createHash('sha256').update(JSON.stringify(parts)).digest('hex');
 }
 
@@ -211,7 +221,9 @@ function contentOf(file: LocalFile): Uint8Array | undefined {
   }
 }
 
-/** The time of a folder also changes with its ignored files. */
+/**
+ * Summarises the files' metadata, to detect edits. A folder's time is left out, because ignored files change it too.
+ */
 function stampOf(files: readonly LocalFile[] | undefined): string {
   const facts = files?.map(({ path, kind, mode, size, changedMs }) => [
     path,

@@ -1,5 +1,4 @@
 import { posix } from 'node:path';
-
 import { msFromTimestamp } from '../../../api/index.js';
 import { SINCE_0_12 } from '../../../specs/abilities.js';
 import type { Connection } from '../../connection.js';
@@ -18,19 +17,21 @@ import type { Project } from '../model/project.js';
 export async function openCheckout(
   connection: Connection,
   project: Project,
-  facts: ProjectPaths & { readonly docker: ProjectDisk },
+  facts: ProjectPaths & { readonly disk: ProjectDisk },
 ): Promise<Checkout> {
-  const [{ name: stack }, { site }] = [project, facts];
+  const { name: stack } = project;
+  const { deployTarget } = facts;
   const binds = bindsOf(project, facts);
-  const canList = managersHave(SINCE_0_12, site);
-  const hasVolumes = containersOfStack(stack, site).some((container) => folderVolumesOf(container).length > 0);
+  const canList = managersHave(SINCE_0_12, deployTarget);
+  const hasVolumes = containersOfStack(stack, deployTarget).some((container) => folderVolumesOf(container).length > 0);
   const folders = canList && hasVolumes ? await listSentFiles(connection, stack) : [];
   const inVolumes = earlierInVolumes(stack, folders, binds, facts);
   const others = binds.filter((bind) =>
     inVolumes.every(({ source, isReadOnly }) => !(isReadOnly ? bind.source === source : isWithin(bind.source, source))),
   );
   const earlier = [...(await earlierInConfigs(connection, stack, others, facts)), ...inVolumes];
-  const [kept, deleted] = [new Map<string, KeptFile>(), new Set<string>()];
+  const kept = new Map<string, KeptFile>();
+  const deleted = new Set<string>();
   for (const one of earlier) {
     const missing = missingFiles(one, binds, facts);
     const lacking = [...one.files].filter(([path]) => missing.kept.has(path));
@@ -38,14 +39,16 @@ export async function openCheckout(
     const contents = one.folder && (await readSentFiles(connection, one.folder, wanted));
     for (const [path, file] of lacking) {
       const content = file.content ?? contents?.get(file) ?? new Uint8Array();
-      const [kind, isTracked] = [file.kind as KeptFile['kind'], missing.kept.get(path) === true];
+      const kind = file.kind as KeptFile['kind'];
+      const isTracked = missing.kept.get(path) === true;
       kept.set(posix.join(one.source, path), { ...file, kind, isTracked, changedMs: 0, read: () => content });
     }
     for (const path of missing.deleted) deleted.add(posix.join(one.source, path));
   }
-  return new Checkout(facts.docker, { folders: canList ? folders : undefined, earlier, kept, deleted }, facts);
+  return new Checkout(facts.disk, { folders: canList ? folders : undefined, earlier, kept, deleted }, facts);
 }
 
+/** Reads the deployed configs that hold the files of these bind mounts. */
 function earlierInConfigs(
   { control, call }: Connection,
   stack: string,

@@ -1,5 +1,4 @@
 import { delimiter, dirname, join, resolve } from 'node:path';
-
 import { HIDDEN, type StackVariable } from '../../../api/index.js';
 import { decodeText, invalid } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
@@ -7,7 +6,7 @@ import type { KnownVariables } from '../../variables/client/stored-variables.js'
 import { DOT_ENV, merged } from '../../variables/model/variables.js';
 import type { FoundProject } from '../model/found-projects.js';
 import { isWithin } from '../model/mounts.js';
-import { withOnlyService } from '../model/only-service.js';
+import { withOnlyService } from '../model/named-services.js';
 import { mountedPayloads, noteStoredPayloads } from '../model/payloads.js';
 import {
   mapValues,
@@ -25,17 +24,17 @@ import type { Toolchain } from './deps.js';
 import type { DockerCommand, DockerResult, RunOptions } from './docker-command.js';
 import { misreadingOf } from './env-files.js';
 import {
+  envOverrides,
   FILE_BYTES_MAX,
   fileName,
   knownVariables,
   openEnvFile,
-  standIns,
   usualFiles,
   withStored,
   type EnvFile,
 } from './project-variables.js';
 
-/** Which project to read: the flags that Compose has too. */
+/** The flags that select a project. They mean the same as in `docker compose`. */
 export interface ProjectFlags {
   readonly file?: readonly string[];
   readonly profile?: readonly string[];
@@ -47,7 +46,7 @@ export interface BuildFlags {
   readonly cache?: boolean;
 }
 
-/** Compose takes the first that exists of each list. */
+/** Compose reads the first existing file of this list, and of the next. */
 const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 const OVERRIDE_FILES = [
   'compose.override.yml',
@@ -56,18 +55,18 @@ const OVERRIDE_FILES = [
   'docker-compose.override.yaml',
 ];
 
-/** Shorter values are no secrets, and hiding them would garble a message. */
+/** Stored values of at least this length are hidden in Compose's errors. Hiding shorter ones would garble the text. */
 const HIDDEN_LENGTH_MIN = 6;
 
-/** Any character that is no brace, and that Compose takes wherever a template may stand. */
+/** Replaces `{` in stored variables for a second reading. Compose accepts it wherever a template may stand. */
 const BRACE_MARK = '_';
 
 /** Compose's warning about a key that has no effect. */
 const OBSOLETE_VERSION = /`version` is obsolete/;
 
 /**
- * What Compose prints only if it fills in no variables: the files under `env_file`, and the values of secrets. Nothing
- * else tells a value from the .env of an included project.
+ * The project without interpolation. Only this form shows the files under `env_file`, and the values of secrets that
+ * come from the .env of an included project.
  */
 interface RawProject extends WrittenProject {
   readonly name?: string;
@@ -77,6 +76,7 @@ interface RawProject extends WrittenProject {
 
 const RAW = ['config', '--no-interpolate', '--format=json'];
 
+/** The stack, folder and flags with which every Compose command of one deployment runs. */
 interface Invocation {
   readonly stack: string;
   readonly isPreview: boolean;
@@ -85,6 +85,7 @@ interface Invocation {
   readonly selection: readonly string[];
   /** Flags that name files of variables. */
   readonly variables: readonly string[];
+  /** The Compose file that was given on standard input. */
   readonly input: string | undefined;
   /** False if no variable can name the Compose files, which saves a call of Compose. */
   readonly mayNameFiles: boolean;
@@ -93,9 +94,10 @@ interface Invocation {
   readonly areEnvFilesGiven: boolean;
 }
 
+/** What the steps of a deployment share: the toolchain, Compose for this project, and the command's choices. */
 export interface ProjectDeps extends Toolchain {
   readonly compose: ComposeCli;
-  /** Only a caller that continues to `bindFolders` may set it. Otherwise a manager's folders stay bind mounts. */
+  /** Whether the manager's folders may become volumes. Set it only if `bindFolders` will be called to create them. */
   readonly mayBindFolders?: boolean;
   readonly wantsNewDefaults?: boolean;
   readonly isPreview?: boolean;
@@ -105,7 +107,7 @@ export interface ProjectDeps extends Toolchain {
   readonly offerTakeover?: ((found: FoundProject) => Promise<boolean>) | undefined;
   /** The service of a one-off command. The others are left out. */
   readonly only?: string;
-  /** Only these are built and changed. Undefined for all. */
+  /** The services to build and change. Undefined means all. */
   readonly services?: readonly string[] | undefined;
 }
 
@@ -114,12 +116,12 @@ export class ComposeCli {
   /** The names of services in the project, by those in the swarm. */
   readonly #writtenNames = new Map<string, string>();
   #known: Promise<KnownVariables> | undefined;
-  /** What depends on the stored variables. */
+  /** Results that depend on the stored variables. `assume` clears them. */
   #cached: {
     flags?: Promise<readonly string[]>;
     raw?: Promise<RawProject>;
     serviceFiles?: Promise<Named<readonly EnvFile[]>>;
-    standIns?: Promise<readonly string[]>;
+    envOverrides?: Promise<readonly string[]>;
   } = {};
 
   private constructor(
@@ -167,12 +169,12 @@ export class ComposeCli {
     });
   }
 
-  /** What the swarm has of the stack's variables. */
+  /** The stack's stored variables and the env files of its last deployment, read once from the swarm. */
   known(): Promise<KnownVariables> {
     return (this.#known ??= knownVariables(this.deps, this.invocation.stack));
   }
 
-  /** From now on, these count as stored, unless the swarm has other values. */
+  /** Treats these variables as stored from now on. Values that the swarm really has take precedence. */
   async assume(variables: readonly StackVariable[]): Promise<void> {
     if (variables.length === 0) return;
     const known = await this.known();
@@ -186,16 +188,16 @@ export class ComposeCli {
   }
 
   /**
-   * The project, with a file for every secret and config.
+   * Reads the project. Every secret and config in the result has a file, and services have their swarm names.
    * @param only the service of a one-off command, as the files name it.
    */
   async read(remarks: Remarks, only?: string): Promise<Project> {
     const words = ['config', '--format=json'];
-    // Most projects need no stand-ins, so Compose reads them while it looks for their env files.
+    // Most projects need no env overrides, so the plain reading runs in parallel with the search for env files.
     const mayBePlain = (await this.known()).variables.every(({ file }) => file === DOT_ENV);
     const [plain, last, raw, byService] = await Promise.all([
       mayBePlain ? this.#runWith([], words) : undefined,
-      this.#standIns(),
+      this.#envOverrides(),
       this.written(),
       this.serviceFiles(),
     ]);
@@ -208,7 +210,7 @@ export class ComposeCli {
       const text = bytes && misreadingOf(bytes);
       if (text !== undefined) remarks.note('misread-file', path, text);
     }
-    for (const warning of warnings) this.#judge(warning, remarks);
+    for (const warning of warnings) this.#reportWarning(warning, remarks);
     if (Object.keys({ ...printed.services }).length === 0) {
       throw invalid('the project has no active service: add one, or use --profile');
     }
@@ -223,12 +225,16 @@ export class ComposeCli {
     };
   }
 
-  /** The variables that are not set, where the files say what holds then. None if Compose is too old to list them. */
+  /**
+   * The unset variables among those that the project refers to and `further`. An old Compose can list only the latter.
+   */
   async defaulted(further: readonly string[] = []): Promise<readonly string[]> {
     const { code, out } = await this.#run(['config', '--variables', '--format=json']);
     // Some versions print a table, whatever the format.
-    const isJson = code === 0 && out.startsWith('{');
-    const listed = isJson ? Object.keys(JSON.parse(out) as object) : code === 0 ? (out.match(/(?<=\n)\w+/g) ?? []) : [];
+    const output = code === 0 ? out : '';
+    const listed = output.startsWith('{')
+      ? Object.keys(JSON.parse(output) as object)
+      : (output.match(/(?<=\n)\w+/g) ?? []);
     const names = [...listed, ...further];
     const values = await this.#values(names);
     return names.filter((name) => values[name] === null).sort();
@@ -241,7 +247,9 @@ export class ComposeCli {
     return out.split('\n').filter(Boolean).map(swarmName);
   }
 
-  /** The sources of bind mounts that the files name relative to their folder or to `~`, by their whole paths. */
+  /**
+   * Maps the absolute path of each bind mount that is written relative to the project or to `~` to its written form.
+   */
   async relativePaths(project: Project): Promise<ReadonlyMap<string, string>> {
     const { code, out } = await this.#run(['config', '--no-path-resolution', '--format=json']);
     // Early versions of Compose 2 lack the flag.
@@ -264,7 +272,7 @@ export class ComposeCli {
     return (await nameBy(['config', '--format=json'])) ?? (await nameBy(RAW)) ?? stack;
   }
 
-  /** The whole paths of the Compose files that it reads. Undefined if one is standard input, which may hold any. */
+  /** The absolute paths of the Compose files. Undefined if one is standard input, whose origin is unknown. */
   async files(): Promise<readonly string[] | undefined> {
     const { selection, input } = this.invocation;
     if (input !== undefined) return undefined;
@@ -279,8 +287,8 @@ export class ComposeCli {
   }
 
   /**
-   * Shows the progress. Returns whether it succeeded.
-   * @param override a last Compose file.
+   * Runs `docker compose build`, shows or reports its output, and returns whether it succeeded.
+   * @param override a Compose file that is merged last.
    */
   async build(
     services: readonly string[],
@@ -288,25 +296,30 @@ export class ComposeCli {
     { pull, cache }: BuildFlags,
   ): Promise<boolean> {
     const written = (name: string): string => this.#writtenNames.get(name) ?? name;
-    const last = this.deps.docker.lend(JSON.stringify({ ...override, services: withKeys(override.services, written) }));
+    const last = this.deps.docker.temporaryFile(
+      JSON.stringify({ ...override, services: withKeys(override.services, written) }),
+    );
     const flags = [...(pull === true ? ['--pull'] : []), ...(cache === false ? ['--no-cache'] : [])];
     const words = ['build', ...flags, '--', ...services.map(written)];
     const { report, hidesBuild = false } = this.deps;
     const event = { kind: 'build-output', services: services.map(written) } as const;
     if (hidesBuild) await report({ ...event, state: 'running', output: '' });
-    const { code, out, err } = await this.#runWith([...(await this.#standIns()), last], words, {
+    const { code, out, err } = await this.#runWith([...(await this.#envOverrides()), last], words, {
       isShown: !hidesBuild,
     });
     if (hidesBuild) await report({ ...event, state: code === 0 ? 'done' : 'failed', output: `${out}\n${err}` });
     return code === 0;
   }
 
-  /** The project with its references to variables. Empty if Compose cannot print that. */
+  /** The project before interpolation. Empty if this version of Compose cannot print it. */
   written(): Promise<RawProject> {
     return (this.#cached.raw ??= this.#runWith([], RAW).then(rawProjectIn));
   }
 
-  /** Only a second reading, with a mark for each brace of the stored variables, tells them from the files' templates. */
+  /**
+   * Adds `x-#stored` to the services, which tells braces in stored variables from templates in the files. That takes a
+   * second reading, in which those braces are replaced by {@link BRACE_MARK}.
+   */
   async #withStoredBraces(project: Project): Promise<Project> {
     const known = await this.known();
     if (!known.variables.some(({ value }) => value.includes('{{'))) return project;
@@ -324,7 +337,8 @@ export class ComposeCli {
   }
 
   async #readServiceFiles(): Promise<Named<readonly EnvFile[]>> {
-    const [{ docker, machine }, { directory }] = [this.deps, this.invocation];
+    const { docker, machine } = this.deps;
+    const { directory } = this.invocation;
     const written = mapValues((await this.written()).services, ({ env_file = [] }) =>
       [env_file].flat().map((one) => (typeof one === 'string' ? { path: one } : one)),
     );
@@ -346,13 +360,15 @@ export class ComposeCli {
     );
   }
 
-  #standIns(): Promise<readonly string[]> {
-    return (this.#cached.standIns ??= this.known().then(async ({ variables }) => {
+  /** The path of a Compose file that adds the stored variables to each `env_file`, as a list of at most one. */
+  #envOverrides(): Promise<readonly string[]> {
+    return (this.#cached.envOverrides ??= this.known().then(async ({ variables }) => {
       const byService = variables.length === 0 ? {} : await this.serviceFiles();
-      return [standIns(this.deps, this.invocation.directory, byService, variables) ?? []].flat();
+      return [envOverrides(this.deps, this.invocation.directory, byService, variables) ?? []].flat();
     }));
   }
 
+  /** The `--env-file` flags for interpolation, including a file with the stored variables. */
   #variableFlags(): Promise<readonly string[]> {
     return (this.#cached.flags ??= this.known().then(({ variables }) => {
       const stored = variables.filter(({ file }) => file === DOT_ENV);
@@ -377,14 +393,18 @@ export class ComposeCli {
   }
 
   async #run(words: readonly string[]): Promise<DockerResult> {
-    return this.#runWith(await this.#standIns(), words);
+    return this.#runWith(await this.#envOverrides(), words);
   }
 
-  /** @param last further Compose files. */
+  /**
+   * Runs a Compose command on the project.
+   * @param last Compose files that are merged after the project's own.
+   */
   async #runWith(last: readonly string[], words: readonly string[], options: RunOptions = {}): Promise<DockerResult> {
     const { stack, selection, input } = this.invocation;
     const flags = [`--project-name=${stack}`, ...selection];
-    if (last.length === 0 || selection.some((flag) => flag.startsWith('--file=')))
+    const hasFileFlag = selection.some((flag) => flag.startsWith('--file='));
+    if (last.length === 0 || hasFileFlag)
       return this.#call(flags, [...last.map((path) => `--file=${path}`), ...words], { ...options, input });
     // With --file, Compose would no longer read the .env of the current folder.
     const variables = {
@@ -400,8 +420,8 @@ export class ComposeCli {
   }
 
   /**
-   * Compose 2 leaves out `create_host_path` if it is false, and Compose 5 if it is true. Some builds have no version
-   * number, so a sample tells which one this is.
+   * Makes `create_host_path` explicit. Compose 2 omits it if it is false, and Compose 5 if it is true. Some builds have
+   * no version number, so a sample project shows which rule applies.
    */
   async #withHostPathRules(services: Named<ProjectService>): Promise<Named<ProjectService>> {
     const isUnclear = ({ type, source = '', bind }: Mount): boolean =>
@@ -420,7 +440,10 @@ export class ComposeCli {
     }));
   }
 
-  #judge(warning: string, remarks: Remarks): void {
+  /**
+   * Turns a warning of Compose into a note. Under sudo, an unset variable is refused, because sudo may have hidden it.
+   */
+  #reportWarning(warning: string, remarks: Remarks): void {
     const unset = /"(\w+)" variable is not set/.exec(warning)?.[1];
     if (unset === undefined) {
       if (!OBSOLETE_VERSION.test(warning)) remarks.note('compose-warning', 'docker compose', warning);
@@ -432,6 +455,9 @@ export class ComposeCli {
     }
   }
 
+  /**
+   * Checks the files of secrets or configs, and writes a temporary file for each that has `content` or `environment`.
+   */
   async #withFiles(
     kind: 'secrets' | 'configs',
     payloads: Named<Payload> | undefined,
@@ -458,16 +484,19 @@ export class ComposeCli {
       const text = environment === undefined ? content : (values[environment] ?? raw?.[key]?.['x-#value'] ?? '');
       const remedy = environment === undefined ? 'give it content' : `set ${environment} in .env`;
       if (text === '') remarks.refuse(`${kind}.${key}`, `a swarm has no empty ${kind}: ${remedy}`);
-      return { ...payload, file: this.deps.docker.lend(text) };
+      return { ...payload, file: this.deps.docker.temporaryFile(text) };
     });
   }
 
-  /** Compose prints only the name of a secret's variable. It fills in the value for a project that holds nothing else. */
+  /**
+   * The values that Compose gives these variables, or null if unset. It prints them only as the environment of a
+   * service.
+   */
   async #values(names: readonly string[]): Promise<Named<string | null>> {
     return names.length === 0 ? {} : ((await this.#sample({ environment: [...new Set(names)] })).environment ?? {});
   }
 
-  /** What Compose makes of a service with these keys, in the project's folder and with its variables. */
+  /** Has Compose print a project of one service with these keys, using the real project's folder and variables. */
   async #sample(keys: object, directory = this.invocation.directory): Promise<ProjectService> {
     const { stack } = this.invocation;
     const args = [`--project-name=${stack}`, `--project-directory=${directory}`, '--file=-'];
@@ -476,6 +505,7 @@ export class ComposeCli {
     return printed.services['s'] ?? {};
   }
 
+  /** Parses the output of `docker compose config`, or throws its error with the stored values hidden. */
   async #parsed({ code, out, err }: DockerResult): Promise<{ printed: Project; warnings: string[] }> {
     const warnings = [...new Set(err.split('\n').filter(Boolean).map(messageOf))];
     if (code !== 0) {

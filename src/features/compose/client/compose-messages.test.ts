@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { failureText } from './compose-messages.js';
 
 it.each([

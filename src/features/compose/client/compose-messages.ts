@@ -1,7 +1,9 @@
+/** The message in a log line of Compose, without its time and level. */
 export function messageOf(line: string): string {
   return /^time=.* msg="(.*)"$/.exec(line)?.[1]?.replaceAll('\\"', '"') ?? line;
 }
 
+/** Turns an error of Compose into a message with a remedy. */
 export function failureText(message: string, { isPreview }: { readonly isPreview: boolean }): string {
   if (message.includes('no configuration file provided')) {
     return 'there is no compose.yaml in this folder or above: change to the project, or name its file with --file';

@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-
 import {
   containerOfSpec,
   Control,
@@ -57,7 +56,7 @@ beforeEach(async () => {
       if (args[0] === 'pull' && answers['pull'] === undefined) image ??= WITH_VOLUME;
       return { code: 0, out: '', err: '', ...answers[args.find((word) => word in answers) ?? ''] };
     },
-    lend: () => '/lent',
+    temporaryFile: () => '/lent',
     exists: () => false,
     treeAt: () => [],
     trackedIn: () => undefined,
@@ -187,10 +186,8 @@ it('sends nothing if the user says no', async () => {
 it.each([false, true])('refuses a changed network, and keeps an unchanged one (older leader: %s)', async (isOlder) => {
   world.isOlder = isOlder;
   const deploy = (internal: boolean) => {
-    const [services, networks] = [
-      { web: { image: 'x', networks: { back: null } } },
-      { back: { name: 'shop_back', internal } },
-    ];
+    const services = { web: { image: 'x', networks: { back: null } } };
+    const networks = { back: { name: 'shop_back', internal } };
     answers['config'] = { out: JSON.stringify({ name: 'shop', services, networks }) };
     return world.run('stack deploy shop --yes --detach --take-over --verbose');
   };

@@ -26,7 +26,7 @@ import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { describeProject } from '../model/found-projects.js';
-import { leftBehindLines, openChoice, type LargeFiles } from '../model/left-behind.js';
+import { largeFilesObstacle, leftBehindLines, type LargeFiles } from '../model/left-behind.js';
 import { hostPathsOf } from '../model/mounts.js';
 import { neededServices, unsharedValues } from '../model/named-services.js';
 import { membersOf } from '../model/project.js';
@@ -54,8 +54,9 @@ import { compareWithCompose, fetchImages, takeoverObstacles, takeoverRequest, ta
 import { withInputLabels } from './unchanged-image.js';
 import { variableUses } from './variable-uses.js';
 
+/** The flags of `swarmctl stack deploy` for a Compose project. */
 export interface ProjectOptions extends ProjectFlags, BuildFlags {
-  /** Only these are built and changed. None stands for all. */
+  /** The services to build and change. Absent or empty means all. */
   readonly services?: readonly string[];
   readonly plan?: boolean;
   readonly print?: boolean;
@@ -90,13 +91,16 @@ interface ProjectPlan {
  */
 export type Review = (plan: StackPlan, messages: readonly string[], view: PlanView, isFirst: boolean) => Promise<void>;
 
-/** The project that a command is about, and who sees its plans. */
+/** The project to deploy, and the callbacks that talk to the user. */
 export interface ProjectRequest extends Pick<ProjectDeps, 'offerTakeover'> {
   readonly stack: string;
   readonly flags: ProjectOptions;
   readonly review: Review;
 }
 
+/**
+ * A built project. `agree` plans it, has the plan reviewed and delivers the images; the submission may call it again.
+ */
 interface ReadyProject extends Pick<Submission, 'order' | 'agree'> {
   /** Whether the last plan that was agreed takes over a Compose project. */
   readonly adopts: () => boolean;
@@ -111,7 +115,7 @@ export async function readyProject(
   await checkStack(toolchain, stack, flags);
   const compose = await ComposeCli.open(toolchain, { ...flags, stack });
   const services = flags.services?.length ? flags.services.map(swarmName) : undefined;
-  const tools = {
+  const deps = {
     ...toolchain,
     compose,
     wantsNewDefaults: flags.newDefaults === true,
@@ -121,34 +125,34 @@ export async function readyProject(
     offerTakeover: services === undefined ? offerTakeover : undefined,
     services,
   };
-  const first = await prepare(tools);
-  const spared = await sparedBy(compose, first, flags);
+  const first = await prepare(deps);
+  const spared = await servicesToSpare(compose, first, flags);
   if (isOnlyShown(flags)) {
-    await showOnly(tools, { ...first, flags, spared }, review);
+    await showOnly(deps, { ...first, flags, spared }, review);
     return undefined;
   }
-  const obstacle = first.conflict ?? openChoice(first.opened.takeover?.twins ?? [], flags.largeFiles);
+  const obstacle = first.conflict ?? largeFilesObstacle(first.opened.takeover?.matches ?? [], flags.largeFiles);
   if (obstacle !== undefined) throw refusal(obstacle);
-  let built = await buildImages(tools, first, flags);
-  // A pull could move the tags of the running containers, whose volumes are known anyway.
+  let built = await buildImages(deps, first, flags);
+  // A takeover pulls nothing: that could move the tags of the running containers, whose volumes are known anyway.
   const learnsVolumes =
-    first.opened.takeover === undefined && (await pullNewImages({ ...tools, built }, first.project, first.site));
-  let prepared = learnsVolumes || built.size > 0 ? await prepare(tools, first, built) : first;
+    first.opened.takeover === undefined && (await pullNewImages({ ...deps, built }, first.project, first.deployTarget));
+  let prepared = learnsVolumes || built.size > 0 ? await prepare(deps, first, built) : first;
   const hasStoredVariables = (await compose.known()).variables.length > 0;
   const order = { ...(await newOrder(connection, machine, compose.invocation.directory)), hasStoredVariables };
   let adopts = false;
   const agree = async (isFirst: boolean): Promise<Agreed> => {
-    // What the project becomes depends on what runs.
-    const now = isFirst ? prepared : await prepare(tools, prepared, built);
-    const left = isFirst ? spared : await sparedBy(compose, now, flags);
+    // The translation depends on the deployed services, which have changed if this is a retry.
+    const now = isFirst ? prepared : await prepare(deps, prepared, built);
+    const sparedNow = isFirst ? spared : await servicesToSpare(compose, now, flags);
     const file = withInputLabels({ ...now, file: withImages(now.file, namesOf(built)) }, built);
-    return agreeOn(tools, { ...now, flags, spared: left, file }, { built, isFirst, review }).then(
+    return agreeOn(deps, { ...now, flags, spared: sparedNow, file }, { built, isFirst, review }).then(
       (agreed) => {
         adopts = now.opened.takeover !== undefined;
         return agreed;
       },
       async (error: unknown) => {
-        [prepared, built] = await copiedInstead(tools, prepared, built, error);
+        [prepared, built] = await copiedInstead(deps, prepared, built, error);
         return agree(false);
       },
     );
@@ -156,9 +160,12 @@ export async function readyProject(
   return { order, agree, adopts: () => adopts };
 }
 
-/** An empty plan is refused, and so before the build, if the stack is not the user's, or not of the kind that is asked for. */
+/**
+ * Refuses a stack that the user may not change, or that is a preview where none was asked for, or the reverse. The
+ * leader checks that on an empty plan, so the user learns it before the build.
+ */
 async function checkStack(
-  { connection, machine, isAdmin }: Toolchain,
+  { connection, machine, isAdmin }: Pick<Toolchain, 'connection' | 'machine' | 'isAdmin'>,
   stack: string,
   { previewMs, print }: ProjectOptions,
 ) {
@@ -169,102 +176,107 @@ async function checkStack(
 
 /** Has the plan reviewed, and then delivers the images. */
 async function agreeOn(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   translated: TranslatedProject,
   { built, isFirst, review }: { readonly built: BuiltImages; readonly isFirst: boolean; readonly review: Review },
 ): Promise<Agreed> {
-  const { report, docker } = tools;
-  const { project, flags, site, claims, directories, conflict, opened } = translated;
+  const { report, docker } = deps;
+  const { project, flags, deployTarget, claims, directories, conflict, opened } = translated;
   if (conflict !== undefined) throw refusal(conflict);
-  const finder = new ImageFinder(tools, translated, { ...flags, built: namesOf(built), isPlan: false });
+  const finder = new ImageFinder(deps, translated, { ...flags, built: namesOf(built), isPlan: false });
   const images = deliverableOf(built);
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
   const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
-  const shown = await plan(tools, translated, finder);
-  await reportData(tools, translated, shown.items);
+  const reviewed = await plan(deps, translated, finder);
+  await reportData(deps, translated, reviewed.items);
   await review(
-    shown.planned.plan,
-    [...shown.messages, ...(await pushNotes(images, finder))],
+    reviewed.planned.plan,
+    [...reviewed.messages, ...(await pushNotes(images, finder))],
     viewOf(translated),
     isFirst,
   );
-  await deliverImages(tools, { stack: project.name, images, steps: shown.planned.plan.steps, site }, finder);
-  const { planned, items, messages } = isPushed ? await plan(tools, translated, finder) : shown;
-  if (isPushed && (await shown.planned.isOutdated())) throw new PlanOutdated(project.name);
+  await deliverImages(deps, { stack: project.name, images, steps: reviewed.planned.plan.steps, deployTarget }, finder);
+  const { planned, items, messages } = isPushed ? await plan(deps, translated, finder) : reviewed;
+  if (isPushed && (await reviewed.planned.isOutdated())) throw new PlanOutdated(project.name);
   if (isPushed)
-    await report({ kind: 'replanned', messages: messages.filter((line) => !shown.messages.includes(line)) });
+    await report({ kind: 'replanned', messages: messages.filter((line) => !reviewed.messages.includes(line)) });
   // Compose creates the sources of bind mounts too.
   for (const path of directories) docker.makeDirectory(path);
-  await bindFolders(tools, translated.folders.bound, site);
+  await bindFolders(deps, translated.folders.bound, deployTarget);
   if (opened.takeover !== undefined) {
-    await fetchImages(tools, translated, items, planned.plan);
+    await fetchImages(deps, translated, items, planned.plan);
     await report({ kind: 'takeover-ready', project: describeProject(opened.takeover.found) });
   }
   const byNode = [...Map.groupBy(claims.keys(), (volume) => claims.get(volume) ?? '')];
   return {
     planned,
-    claims: byNode.map(([nodeId, volumes]) => ({ volumes, nodeId, node: site.hostnames.get(nodeId) ?? '' })),
+    claims: byNode.map(([nodeId, volumes]) => ({ volumes, nodeId, node: deployTarget.hostnames.get(nodeId) ?? '' })),
   };
 }
 
-/** Tells what a first deployment begins with. */
-async function reportData(tools: ProjectDeps, prepared: TranslatedProject, items: readonly StackItem[]): Promise<void> {
-  const { report, docker } = tools;
-  const { project, site, opened, folders, directories, flags } = prepared;
-  if (containersOfStack(project.name, site).length > 0) return;
+/** For a first deployment, reports where each volume's data come from, and what a takeover changes. */
+async function reportData(deps: ProjectDeps, prepared: TranslatedProject, items: readonly StackItem[]): Promise<void> {
+  const { report, docker } = deps;
+  const { project, deployTarget, opened, folders, directories, flags } = prepared;
+  if (containersOfStack(project.name, deployTarget).length > 0) return;
   if (opened.takeover !== undefined) {
-    const { found, twins } = opened.takeover;
-    const differences = await compareWithCompose(tools, prepared, twins, items);
+    const { found, matches } = opened.takeover;
+    const differences = await compareWithCompose(deps, prepared, matches, items);
     await report({ kind: 'takeover-planned', project: describeProject(found), differences });
-    await report({ kind: 'left-behind', lines: leftBehindLines(twins, found.node.hostname, flags.largeFiles) });
+    await report({ kind: 'left-behind', lines: leftBehindLines(matches, found.node.hostname, flags.largeFiles) });
   }
   const created = directories.filter((path) => !docker.exists(path));
   const origins = dataOrigins(project, { ...prepared, bound: folders.bound, created });
   if (origins.length > 0) await report({ kind: 'data-origins', origins });
 }
 
-/** Without `--prune` these only word the plan, so a profile that Compose cannot read is then no obstacle. */
-async function sparedBy(
+/**
+ * The deployed services whose profile is off. Without `--prune` they only affect the wording of the plan, so a profile
+ * that Compose cannot read is then ignored.
+ */
+async function servicesToSpare(
   compose: ComposeCli,
-  { project, site }: Prepared,
+  { project, deployTarget }: Prepared,
   { prune }: ProjectOptions,
 ): Promise<readonly string[]> {
   const isLeftOut = (service: Service): boolean =>
     stackOf(service.spec) === project.name && !(nameOf(service).slice(project.name.length + 1) in project.services);
-  if (prune !== true && !site.services.some(isLeftOut)) return [];
+  if (prune !== true && !deployTarget.services.some(isLeftOut)) return [];
   const all = await (prune === true ? compose.allServices() : compose.allServices().catch(() => []));
-  return sparedServices(project, all, site);
+  return sparedServices(project, all, deployTarget);
 }
 
+/** Whether the command only prints a plan or a stack file, and builds and changes nothing. */
 export function isOnlyShown({ plan: isPlan, print }: ProjectOptions): boolean {
   return isPlan === true || print === true;
 }
 
-async function showOnly(tools: ProjectDeps, prepared: TranslatedProject, review: Review): Promise<void> {
-  const { report } = tools;
+async function showOnly(deps: ProjectDeps, prepared: TranslatedProject, review: Review): Promise<void> {
+  const { report } = deps;
   const images = unbuiltImages(prepared);
   if (images.size > 0) await report({ kind: 'not-built', services: [...images.keys()] });
   if (prepared.conflict !== undefined) await report({ kind: 'compose-running', reason: prepared.conflict });
   if (prepared.flags.print === true) {
     return report({ kind: 'stack-file', text: stackText(prepared.file, images), messages: printNotes(prepared.file) });
   }
-  const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPlan: true });
+  const finder = new ImageFinder(deps, prepared, { ...prepared.flags, built: images, isPlan: true });
   const file = withInputLabels({ ...prepared, file: withImages(prepared.file, images) }, new Map());
-  const { planned, items, messages } = await plan(tools, { ...prepared, file }, finder);
-  await reportData(tools, prepared, items);
+  const { planned, items, messages } = await plan(deps, { ...prepared, file }, finder);
+  await reportData(deps, prepared, items);
   await review(planned.plan, [...messages, ...(await pushNotes(images, finder))], viewOf(prepared), true);
 }
 
-async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }: ImageFinder): Promise<ProjectPlan> {
-  const { project, site, claims, flags, file } = translated;
+/** Makes the specs, has the leader plan them, and adds the obstacles and warnings that only the client knows. */
+async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: ImageFinder): Promise<ProjectPlan> {
+  const { project, deployTarget, claims, flags, file } = translated;
   const stack = project.name;
-  const { connection, machine, docker } = tools;
+  const { connection, machine, docker } = deps;
   const read = (path: string, bytesMax: number) => (docker.exists(path) ? machine.readFile(path, bytesMax) : undefined);
-  const deps = { ...machine, clock: connection.clock, signal: connection.signal, read };
-  const loginFor = flags.withRegistryAuth === true ? await machineLogins(deps) : undefined;
-  const { items, messages } = await projectItems(tools, { stack, file, site, find, loginFor });
+  const loginDeps = { ...machine, clock: connection.clock, signal: connection.signal, read };
+  const loginFor = flags.withRegistryAuth === true ? await machineLogins(loginDeps) : undefined;
+  const { items, messages } = await projectItems(deps, { stack, file, deployTarget, find, loginFor });
   const { declared, notes } = declare(items, translated, flags.prune === true ? translated.spared : undefined);
-  const variables = await variableUses(tools, translated);
+  const variables = await variableUses(deps, translated);
   const wanted = {
     stack,
     declared: { ...declared, previewMs: flags.previewMs ?? 0 },
@@ -278,11 +290,11 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
   };
   const planned = await planDeployment(connection, wanted, machine.files.random);
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
-  const deployed = site.services.filter(({ spec }) => stackOf(spec) === stack);
+  const deployed = deployTarget.services.filter(({ spec }) => stackOf(spec) === stack);
   const obstacles = [...planned.plan.obstacles, ...takeoverObstacles(translated, planned.plan)];
   let { steps } = planned.plan;
-  const unshared = tools.services === undefined ? [] : unsharedValues(specs, steps, { project, deployed });
-  if (tools.services !== undefined) {
+  const unshared = deps.services === undefined ? [] : unsharedValues(specs, steps, { project, deployed });
+  if (deps.services !== undefined) {
     obstacles.push(...neededServices(specs, steps, { stack, deployed, all: Object.keys(project.services) }));
     steps = steps.filter(({ action, detail }) => action !== PlannedStep_Action.KEEP || detail !== '');
   }
@@ -292,7 +304,7 @@ async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }:
   ]);
   const before = deployed.flatMap(({ spec }) => spec ?? []);
   const after = [...specs, ...before.filter((spec) => !replaced.has(nameOf({ spec })))];
-  // An older leader does not look for them.
+  // An older leader does not warn of lost data, so the client adds the warnings that the plan lacks.
   const risks = steps.flatMap((step) => step.risks);
   const losses = lossWarnings(before, after, 'deployment').filter((text) => !risks.includes(text));
   return {

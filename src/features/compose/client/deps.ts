@@ -17,6 +17,7 @@ export interface DeployTools extends OrderDeps {
   readonly credentialHelpers?: CredentialHelpers;
 }
 
+/** What the caller of this feature supplies: the connection to a manager, the user's machine, and a sink for events. */
 export interface ComposeDeps {
   readonly connection: Connection;
   readonly manager: ManagerAddress;
@@ -31,18 +32,19 @@ export interface ComposeDeps {
   readonly report: Report<ComposeEvent>;
 }
 
-/** The programs with which a project is built and deployed. */
+/** {@link ComposeDeps} with the docker command and the engine that `openToolchain` has chosen and checked. */
 export interface Toolchain extends ComposeDeps {
-  /** It uses the engine that builds. */
+  /** The docker command, directed at the engine that builds. */
   readonly docker: DockerCommand;
-  /** The engine that builds answers about `/images`, and the manager about all else. */
+  /** The Engine API. Requests for `/images` go to the engine that builds, and all others to the manager. */
   readonly engine: ImageSource;
-  /** That of the manager's engine, for messages. */
+  /** The address of the manager's engine, for messages. */
   readonly address: string;
   /** Only an admin may use the manager's engine. Others build on their own machine. */
   readonly isAdmin: boolean;
 }
 
+/** Progress and results, which the caller prints. */
 export type ComposeEvent =
   | { readonly kind: 'translated'; readonly notes: readonly Note[] }
   | { readonly kind: 'refused' | 'compose-running' | 'send-failed'; readonly reason: string }
@@ -73,5 +75,5 @@ export type ComposeEvent =
   /** The result of the option `print`. */
   | { readonly kind: 'stack-file'; readonly text: string; readonly messages: readonly string[] };
 
-/** Follows the event `refused`, and has the same text. */
+/** The project cannot be deployed. It is thrown after the event `refused`, which has the same text. */
 export class ProjectRefused extends Error {}

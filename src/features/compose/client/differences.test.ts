@@ -1,13 +1,12 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-
 import { create, NodeSchema, ServiceSchema, type ServiceSpecSchema } from '../../../api/index.js';
 import { localImagesOf, withBuildersFirst } from '../model/builds.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Named, Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import { translate } from '../model/translate.js';
-import { checkHiddenVariables } from './hidden-variables.js';
+import { checkHiddenVariables } from './variable-checks.js';
 
 type Spec = MessageInitShape<typeof ServiceSpecSchema>;
 
@@ -58,10 +57,8 @@ it.each<[string, string, object, boolean]>([
 describe('a port', () => {
   const PORT = { target: 5432, published: '5432', protocol: 'tcp' };
   const OPEN = { endpoint: { ports: [{ targetPort: 5432, publishedPort: 5432 }] } };
-  const [shut, ipv6] = [
-    { networks: { back: null }, ports: [PORT] },
-    { ...PORT, host_ip: '::' },
-  ];
+  const shut = { networks: { back: null }, ports: [PORT] };
+  const ipv6 = { ...PORT, host_ip: '::' };
 
   it.each<[string, object, Spec | undefined, string[], string[]]>([
     ['of internal networks', shut, undefined, ['ports.0'], []],

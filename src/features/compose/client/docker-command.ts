@@ -5,16 +5,19 @@ import type { ProjectDisk } from '../model/project-disk.js';
 /** The docker command of this machine, and the files that it reads. `platform/docker-command` has the real one. */
 export interface DockerCommand extends Disposable, ProjectDisk {
   run(args: readonly string[], options: RunOptions, signal: AbortSignal): Promise<DockerResult>;
-  /** The same command with other variables, and the engine that it then uses. */
-  reach(environment: Environment): Reach;
-  /** The same command with the engine of a context, which it reaches through this connection. Absent without a machine. */
-  carry?(connection: Connection, environment: Environment, context: string): Reach;
-  /** Returns a path at which the command can read the text until this is disposed. On Linux no folder has the file. */
-  lend(text: string | Uint8Array): string;
+  /** Returns the docker command with this environment, and the engine that it then uses. */
+  reach(environment: Environment): EngineAccess;
+  /** Like `reach` for a context, but tunnels the Engine API through this connection, which saves further ssh logins. */
+  carry?(connection: Connection, environment: Environment, context: string): EngineAccess;
+  /**
+   * Returns a path at which the command can read the text until this is disposed. On Linux the file is in no folder.
+   */
+  temporaryFile(text: string | Uint8Array): string;
   makeDirectory(path: string): void;
 }
 
-export interface Reach extends Disposable {
+/** The docker command and an API client for one engine. */
+export interface EngineAccess extends Disposable {
   readonly docker: DockerCommand;
   readonly engine: ImageSource;
 }
@@ -38,12 +41,12 @@ const OTHER_ENGINE = /^DOCKER_(HOST|CONTEXT|TLS|TLS_VERIFY|CERT_PATH)$/;
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Variables with which the docker command and its plugins use this context. Only `default` heeds `DOCKER_HOST`. */
+/** The environment in which the docker command and its plugins use this context. Only `default` heeds `DOCKER_HOST`. */
 export function withContext(environment: Environment, context: string): Environment {
   return { ...(context === 'default' ? environment : withoutEngine(environment)), DOCKER_CONTEXT: context };
 }
 
-/** Variables with which the docker command uses the usual socket of this machine. */
+/** The environment in which the docker command uses the default socket of this machine. */
 export function withoutEngine(environment: Environment): Environment {
   const others = Object.entries(environment).filter(([name]) => !OTHER_ENGINE.test(name));
   return { ...Object.fromEntries(others), DOCKER_CONTEXT: 'default' };

@@ -1,10 +1,9 @@
 import { isUtf8 } from 'node:buffer';
-
 import { encodingOf } from '../../../base/index.js';
 
 /**
- * What Compose misreads in a file of variables without saying so. This is no obstacle, because a database may have
- * been given the misread password long ago. The text quotes no value.
+ * Describes what Compose silently misreads in an env file, without quoting a value. This is only a note, because a
+ * database may have been created with the misread password.
  */
 export function misreadingOf(bytes: Uint8Array): string | undefined {
   const text = Buffer.from(bytes).toString('latin1');
@@ -16,7 +15,7 @@ export function misreadingOf(bytes: Uint8Array): string | undefined {
   return `line ${at + 1} is not UTF-8, so its special characters become U+FFFD: save the file as UTF-8`;
 }
 
-/** In the settings of backups, a comment after a password may well be meant as a part of it. */
+/** Describes a `RESTIC_PASSWORD` that ends early at ` #`. The user may mean that comment as a part of the password. */
 export function cutPasswordIn(bytes: Uint8Array): string | undefined {
   const lines = new TextDecoder(encodingOf(bytes)).decode(bytes).split(/\r\n?|\n/);
   const at = lines.findIndex((line) => /^\s*(export\s+)?RESTIC_PASSWORD\s*=\s*[^\s'"#].*\s#/.test(line));

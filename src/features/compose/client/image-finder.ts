@@ -1,20 +1,20 @@
 import { isSwarmImage } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
 import { isSettled, type ImageFacts, type ImageUse } from '../../images/client/image-choice.js';
-import { plainName, referenceIn } from '../../images/model/image-names.js';
 import { findImage, localImage } from '../../images/client/push.js';
 import { ADVICE_MS, askRegistry, failedAnswer, type RegistryAnswer } from '../../images/client/registry.js';
 import type { FindImage } from '../../images/client/stack-images.js';
 import { imageFingerprint } from '../../images/model/image-fingerprint.js';
+import { plainName, referenceIn } from '../../images/model/image-names.js';
 import { TAG_DIGITS } from '../../images/model/stack-image.js';
-import { isDatabase, runningDigest, type Twin } from '../model/adoption.js';
+import { isDatabase, runningDigest, type MatchedContainer } from '../model/adoption.js';
 import type { Images } from '../model/builds.js';
 import { membersOf } from '../model/project.js';
 import type { ProjectDeps } from './compose-cli.js';
+import { refusal } from './environment-checks.js';
 import type { Prepared } from './prepare.js';
-import { refusal } from './surroundings.js';
 
-const FOLLOWING_POLICY = /^(always|daily|weekly|every_)/;
+const ALWAYS_PULL_POLICY = /^(always|daily|weekly|every_)/;
 
 const UNASKED: RegistryAnswer = { kind: 'unasked' };
 
@@ -25,32 +25,37 @@ interface Options {
   readonly withRegistryAuth?: boolean;
 }
 
-/** Finds out what a project's image names stand for. It asks once for each, so the plans before and after a push agree. */
+/**
+ * Resolves the project's image names to digests. Each name is resolved once, so the plans before and after a push
+ * agree.
+ */
 export class ImageFinder {
-  readonly #tools: ProjectDeps;
+  readonly #deps: ProjectDeps;
   readonly #options: Options;
   readonly #nodeId: string;
   readonly #built: ReadonlySet<string>;
-  /** By image name: a service that asks for its newest image. */
-  readonly #followers: ReadonlyMap<string, string>;
+  /** By image name: a service whose `pull_policy` asks for the newest image. */
+  readonly #alwaysPulled: ReadonlyMap<string, string>;
   /** The containers that the deployment takes over. */
-  readonly #twins: readonly Twin[];
+  readonly #matches: readonly MatchedContainer[];
   readonly #facts = new Map<string, Promise<ImageFacts>>();
   readonly #pushed = new Set<string>();
 
   constructor(
-    tools: ProjectDeps,
-    { project, site, opened }: Pick<Prepared, 'project' | 'site' | 'opened'>,
+    deps: ProjectDeps,
+    { project, deployTarget, opened }: Pick<Prepared, 'project' | 'deployTarget' | 'opened'>,
     options: Options,
   ) {
-    [this.#tools, this.#options, this.#nodeId] = [tools, options, site.nodeId];
-    this.#twins = opened.takeover?.twins ?? [];
+    this.#deps = deps;
+    this.#options = options;
+    this.#nodeId = deployTarget.nodeId;
+    this.#matches = opened.takeover?.matches ?? [];
     this.#built = new Set([...options.built.values()].map(plainName));
-    const followers = membersOf(project).filter(
+    const alwaysPulled = membersOf(project).filter(
       ({ name, service: { image = '', pull_policy = '' } }) =>
-        !options.built.has(name) && !image.includes('@') && FOLLOWING_POLICY.test(pull_policy),
+        !options.built.has(name) && !image.includes('@') && ALWAYS_PULL_POLICY.test(pull_policy),
     );
-    this.#followers = new Map(followers.map(({ name, service }) => [plainName(service.image ?? ''), name]));
+    this.#alwaysPulled = new Map(alwaysPulled.map(({ name, service }) => [plainName(service.image ?? ''), name]));
   }
 
   readonly find: FindImage = (use, registryAuth) => {
@@ -60,12 +65,12 @@ export class ImageFinder {
     return facts;
   };
 
-  /** Whether a built image runs in the stack, and its registry still has it. Another push could only move its tag. */
+  /** Whether the stack already runs this built image, and its registry still has it. It is then not pushed again. */
   async isPublished(image: string): Promise<boolean> {
     return (await this.#facts.get(plainName(image)))?.answer.kind === 'found';
   }
 
-  /** A registry knows the digest of a built image only after the push. */
+  /** Forgets the answer for a pushed image, because only now does the registry know its digest. */
   notePush(image: string): void {
     this.#pushed.add(plainName(image));
     this.#facts.delete(plainName(image));
@@ -74,11 +79,12 @@ export class ImageFinder {
   async #examine(use: ImageUse, registryAuth: string): Promise<ImageFacts> {
     const { name } = use;
     const { isPlan } = this.#options;
-    const follower = this.#followers.get(name);
-    const policy = this.#built.has(name) ? 'built' : follower === undefined ? 'keep' : 'follow';
+    const pullingService = this.#alwaysPulled.get(name);
+    const pullPolicy = pullingService === undefined ? 'keep' : 'follow';
+    const policy = this.#built.has(name) ? 'built' : pullPolicy;
     const isNeeded = !isPlan && (policy === 'follow' || !isSettled(use));
-    if (isSwarmImage(name) || name.startsWith('sha256:') || referenceIn(name) === undefined)
-      return { policy, answer: UNASKED };
+    const isInNoRegistry = isSwarmImage(name) || name.startsWith('sha256:') || referenceIn(name) === undefined;
+    if (isInNoRegistry) return { policy, answer: UNASKED };
     if (policy === 'built' && !this.#pushed.has(name)) {
       const answer = isPlan || isNeeded ? UNASKED : await this.#ask(name, registryAuth, false);
       return { policy, answer: answer.kind === 'found' ? answer : UNASKED };
@@ -87,20 +93,26 @@ export class ImageFinder {
     const digest = this.#runningDigest(name, answer);
     if (digest !== undefined) return { policy, answer: { platforms: [], ...answer, kind: 'found', digest } };
     if (answer.kind === 'found' || policy === 'built') return { policy, answer };
-    if (follower !== undefined && !isPlan) return { policy, answer: (await this.#pull(name, follower)) ?? answer };
+    if (pullingService !== undefined && !isPlan)
+      return { policy, answer: (await this.#pull(name, pullingService)) ?? answer };
     return { policy, answer, local: await this.#onManager(name) };
   }
 
-  /** With the containerd image store, even an image that no registry has gets a digest, by which no other node finds it. */
+  /**
+   * The digest of the image that Compose runs under this name, if the name may now mean another image. Otherwise it is
+   * not used: the containerd image store has digests for unpublished images too, and other nodes cannot pull those.
+   */
   #runningDigest(name: string, { kind }: RegistryAnswer): string | undefined {
-    const twins = this.#twins.filter(({ details }) => plainName(details.image) === name);
-    const twin = twins.find(isDatabase) ?? twins[0];
-    const mayDiffer = twin && (kind === 'found' || twin.details.hasTagMoved || (kind === 'failed' && isDatabase(twin)));
-    return mayDiffer ? runningDigest(twin.details) : undefined;
+    const matches = this.#matches.filter(({ details }) => plainName(details.image) === name);
+    const matched = matches.find(isDatabase) ?? matches[0];
+    const mayDiffer =
+      matched && (kind === 'found' || matched.details.hasTagMoved || (kind === 'failed' && isDatabase(matched)));
+    return mayDiffer ? runningDigest(matched.details) : undefined;
   }
 
+  /** Asks the registry. If the answer is only advice and not needed for the specs, the wait is short. */
   async #ask(name: string, registryAuth: string, isNeeded: boolean): Promise<RegistryAnswer> {
-    const { engine, connection } = this.#tools;
+    const { engine, connection } = this.#deps;
     const ask = (signal: AbortSignal): Promise<RegistryAnswer> => askRegistry(engine, name, registryAuth, signal);
     try {
       return await (isNeeded ? ask(connection.signal) : within(connection.clock, ADVICE_MS, connection.signal, ask));
@@ -110,13 +122,13 @@ export class ImageFinder {
     }
   }
 
-  /** The docker command may have a login that the swarm lacks. */
-  async #pull(name: string, follower: string): Promise<RegistryAnswer | undefined> {
-    const { connection, machine, docker, engine } = this.#tools;
+  /** Pulls with the docker command to learn the digest, because it may have a login that the swarm lacks. */
+  async #pull(name: string, pullingService: string): Promise<RegistryAnswer | undefined> {
+    const { connection, machine, docker, engine } = this.#deps;
     const { code } = await docker.run(['pull', '--', name], { isShown: true }, connection.signal);
     if (code !== 0) {
       const remedy = 'correct the name, or see docker login';
-      throw refusal(machine, `services.${follower}.pull_policy: cannot pull ${name}: ${remedy}`);
+      throw refusal(machine, `services.${pullingService}.pull_policy: cannot pull ${name}: ${remedy}`);
     }
     const { RepoDigests } = await localImage(engine, name, connection.signal);
     const prefix = `${name.slice(0, name.lastIndexOf(':'))}@`;
@@ -125,7 +137,7 @@ export class ImageFinder {
   }
 
   async #onManager(name: string): Promise<ImageFacts['local']> {
-    const { connection, engine, isAdmin } = this.#tools;
+    const { connection, engine, isAdmin } = this.#deps;
     // A manager may have no engine.
     const image = isAdmin ? await findImage(engine, name, connection.signal).catch(() => undefined) : undefined;
     return image && { nodeId: this.#nodeId, fingerprint: imageFingerprint(image).slice(0, TAG_DIGITS) };

@@ -1,8 +1,8 @@
 import { isSwarmImage } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
-import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { isImageOf, plainName, referenceIn } from '../../images/model/image-names.js';
+import { CONTAINERS_ABILITY, hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
 import { ADVICE_MS, askRegistry } from '../../images/client/registry.js';
+import { isImageOf, plainName, referenceIn } from '../../images/model/image-names.js';
 import { repositoryOf, withCopied } from '../model/builds.js';
 import { hasComposeDefaults, managersHave } from '../model/defaults.js';
 import { deployedImage, type DeployTarget } from '../model/placement.js';
@@ -10,19 +10,19 @@ import { mapValues, membersOf, type NamedService, type Project } from '../model/
 import type { Remarks } from '../model/remarks.js';
 import type { Toolchain } from './deps.js';
 
-/** With these, Compose builds only what it cannot pull. */
+/** The values of `pull_policy` with which Compose builds an image only if it cannot pull it. */
 const PULLING_POLICY = /^(always|missing|if_not_present|daily|weekly|every_)/;
 
 /** Decides for each `image` beside a `build` whether it is pulled, or built and pushed, or built and copied to the nodes. */
 export async function withImageSources(
-  tools: Toolchain,
+  deps: Toolchain,
   project: Project,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<Project> {
   const builders = membersOf(project).filter(({ service }) => service.build !== undefined && service.image);
   const byImage = [...Map.groupBy(builders, ({ service }) => plainName(service.image ?? ''))];
-  const sources = await Promise.all(byImage.map(([image, members]) => sourceOf(tools, image, members, site)));
+  const sources = await Promise.all(byImage.map(([image, members]) => sourceOf(deps, image, members, deployTarget)));
   const namesWith = (...wanted: readonly Source[]): readonly string[] =>
     byImage.flatMap(([, members], at) => (wanted.includes(sources[at]) ? members.map(({ name }) => name) : []));
   for (const name of namesWith('published')) {
@@ -38,39 +38,48 @@ export async function withImageSources(
   return withCopied({ ...project, services }, namesWith('copied', 'published'));
 }
 
-/** `published`: it is copied from now on, because others may use its repository. Undefined: as its name says. */
+/**
+ * How a service with `build` and `image` gets its image. `published` is like `copied`, for a name that its registry
+ * already has: a push could overwrite an image of others. Undefined: built, and pushed if the name has a registry.
+ */
 type Source = 'pulled' | 'copied' | 'published' | undefined;
 
 async function sourceOf(
-  tools: Toolchain,
+  deps: Toolchain,
   image: string,
   members: readonly NamedService[],
-  site: DeployTarget,
+  deployTarget: DeployTarget,
 ): Promise<Source> {
   const [first] = members;
   if (first === undefined || referenceIn(image) === undefined) return undefined;
   const policies = members.map(({ service }) => service.pull_policy ?? '');
   if (policies.includes('build')) return undefined;
-  const [usual, copied] = [repositoryOf(first), repositoryOf(first, true)];
+  const usual = repositoryOf(first);
+  const copied = repositoryOf(first, true);
   const having = (repository: string): readonly NamedService[] =>
-    members.filter((one) => deployedImage(one, site).startsWith(`${repository}:`) && !isPulled(one));
-  const isPulled = (one: NamedService): boolean => isImageOf(deployedImage(one, site), image);
-  const staysBuilt = [...having(usual), ...having(copied)].some((one) => !hasComposeDefaults(one, site));
+    members.filter((one) => deployedImage(one, deployTarget).startsWith(`${repository}:`) && !isPulled(one));
+  const isPulled = (one: NamedService): boolean => isImageOf(deployedImage(one, deployTarget), image);
+  const staysBuilt = [...having(usual), ...having(copied)].some((one) => !hasComposeDefaults(one, deployTarget));
   const mayPull = policies.some((policy) => PULLING_POLICY.test(policy)) && !staysBuilt;
-  if (mayPull && (members.some(isPulled) || (await isInRegistry(tools, image)))) return 'pulled';
+  if (mayPull && (members.some(isPulled) || (await isInRegistry(deps, image)))) return 'pulled';
   if (isSwarmImage(usual) || having(usual).length > 0) return undefined;
   if (having(copied).length > 0) return 'copied';
-  return !mayPull && canCopy(tools, site) && (await isInRegistry(tools, image)) ? 'published' : undefined;
+  return !mayPull && canCopy(deps, deployTarget) && (await isInRegistry(deps, image)) ? 'published' : undefined;
 }
 
-/** Whether a copy serves as well as a registry. */
-export function canCopy({ isAdmin }: Pick<Toolchain, 'isAdmin'>, site: DeployTarget): boolean {
+/** Whether all nodes can receive an image directly from this user, without a registry. */
+export function canCopy({ isAdmin }: Pick<Toolchain, 'isAdmin'>, deployTarget: DeployTarget): boolean {
   return (
-    site.nodes.every((node) => hasAbility(node, CONTAINERS_ABILITY)) && (isAdmin || managersHave(SINCE_0_11, site))
+    deployTarget.nodes.every((node) => hasAbility(node, CONTAINERS_ABILITY)) &&
+    (isAdmin || managersHave(SINCE_0_11, deployTarget))
   );
 }
 
-export async function isInRegistry({ connection, engine }: Toolchain, image: string): Promise<boolean> {
+/** Whether the registry confirms within a short time that it has the image. */
+export async function isInRegistry(
+  { connection, engine }: Pick<Toolchain, 'connection' | 'engine'>,
+  image: string,
+): Promise<boolean> {
   try {
     await within(connection.clock, ADVICE_MS, connection.signal, (signal) => askRegistry(engine, image, '', signal));
     return true;

@@ -1,5 +1,4 @@
 import { posix } from 'node:path';
-
 import { NodeSpec_Availability, parseSwitch, taskState, TaskState, unlessWrong } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
 import { openTask } from '../../../rpc/index.js';
@@ -35,34 +34,34 @@ interface Inspected {
 }
 
 /**
- * Compose hands the volumes that an image declares on to the next container, but each task would get empty ones. So
- * those of a new service get names, which its spec then remembers. If the service exists or its image is unknown here,
- * the node reports its anonymous volumes, and the leader keeps those.
+ * Turns each `VOLUME` of a new service's image into a named volume. Compose passes such a volume on to the next
+ * container, but each task would get an empty one. For an existing service, or an image that is unknown here, the node
+ * reports the anonymous volumes instead, and the leader keeps them.
  */
 export async function withImageVolumes(
-  tools: ImageVolumeDeps,
+  deps: ImageVolumeDeps,
   project: Project,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<Project> {
   const volumes: Record<string, Declared> = { ...project.volumes };
   const services = { ...project.services };
   const members = membersOf(project).filter((member) => !isJob(member));
-  const localImageOf = localImages(tools, project);
+  const localImageOf = localImages(deps, project);
   const declared = await Promise.all(
-    members.map(async (member) => declaredFor(tools, member, site, await localImageOf(member))),
+    members.map(async (member) => declaredFor(deps, member, deployTarget, await localImageOf(member))),
   );
   for (const [at, member] of members.entries()) {
     const { name, service } = member;
-    const earlier = namedEarlier(member, site);
+    const earlier = namedEarlier(member, deployTarget);
     const mounts = [...(service.volumes ?? [])];
     const targets = [...new Set([...(declared[at] ?? []), ...earlier.keys()])].filter(
       (path) => !isMounted(member, path),
     );
     for (const target of targets.sort()) {
-      if (!earlier.has(target) && isLeftToSwarm(member, target, site)) continue;
+      if (!earlier.has(target) && isLeftToSwarm(member, target, deployTarget)) continue;
       const key = volumeKeyFor(name, target, volumes);
-      const volume = earlier.get(target) ?? (takesNames(member, site) ? `${project.name}_${key}` : '');
+      const volume = earlier.get(target) ?? (getsNamedVolumes(member, deployTarget) ? `${project.name}_${key}` : '');
       if (volume === '' || !isSingle(member)) {
         const remedy = 'to keep files there, mount a named volume, and copy the current ones with swarmctl task cp';
         remarks.note('empty-volume', `services.${name}.image`, 'each new task gets an empty', {
@@ -76,58 +75,71 @@ export async function withImageVolumes(
     }
     const deploy = { ...service.deploy, labels: { [DATA_KEEP_LABEL]: 'true', ...service.deploy?.labels } };
     const hasUnnamed = targets.some((target) => !earlier.has(target));
-    services[name] = { ...service, volumes: mounts, ...(needsLabel(member, site, hasUnnamed) && { deploy }) };
+    services[name] = { ...service, volumes: mounts, ...(needsLabel(member, deployTarget, hasUnnamed) && { deploy }) };
   }
   return { ...project, services, volumes };
 }
 
 /**
- * Pulls the images of new services that this machine lacks, to learn their volumes. It leaves out what could not run
- * here, unless a stock or older node would lose its files. It ignores failures: the nodes may have the image, or a login.
- * @returns whether the project has services whose images' volumes get names.
+ * Pulls the missing images of new services, to learn their volumes. It skips services that may not run on this node,
+ * unless a stock or older node would lose their files. Failures are ignored: the nodes may have the image, or a login.
+ * @returns whether the project has services whose image volumes get names.
  */
-export async function pullNewImages(tools: ImageVolumeDeps, project: Project, site: DeployTarget): Promise<boolean> {
-  const takers = membersOf(project).filter((member) => !isJob(member) && takesNames(member, site));
-  const availability = site.nodes.find(({ id }) => id === site.nodeId)?.spec?.availability;
-  const localImageOf = localImages(tools, project);
-  const mayLeaveOut = allNodesReport(site);
+export async function pullNewImages(
+  deps: ImageVolumeDeps,
+  project: Project,
+  deployTarget: DeployTarget,
+): Promise<boolean> {
+  const newServices = membersOf(project).filter((member) => !isJob(member) && getsNamedVolumes(member, deployTarget));
+  const availability = deployTarget.nodes.find(({ id }) => id === deployTarget.nodeId)?.spec?.availability;
+  const localImageOf = localImages(deps, project);
+  const mayLeaveOut = allNodesReport(deployTarget);
   const pulled = new Set<string>();
-  for (const member of mayLeaveOut && availability === NodeSpec_Availability.DRAIN ? [] : takers) {
+  for (const member of mayLeaveOut && availability === NodeSpec_Availability.DRAIN ? [] : newServices) {
     const { image } = member.service;
     if (image === undefined || pulled.has(image) || (mayLeaveOut && isConstrained(member))) continue;
-    if (tools.services?.includes(member.name) === false || (await localImageOf(member)) !== undefined) continue;
+    if (deps.services?.includes(member.name) === false || (await localImageOf(member)) !== undefined) continue;
     pulled.add(image);
-    await tools.report({ kind: 'pulling', image });
-    await tools.docker.run(['pull', '--quiet', '--', image], {}, tools.connection.signal);
-    await tools.report({ kind: 'pulled', image });
+    await deps.report({ kind: 'pulling', image });
+    await deps.docker.run(['pull', '--quiet', '--', image], {}, deps.connection.signal);
+    await deps.report({ kind: 'pulled', image });
   }
-  return takers.length > 0;
+  return newServices.length > 0;
 }
 
-function takesNames(member: NamedService, site: DeployTarget): boolean {
-  const hasOlderLeader = olderLeaderAmong(site.nodes) !== undefined;
-  return deployedAs(member, site) === undefined && mayKeep(member) && !hasOlderLeader;
+/** Whether the service is new, and may get named volumes for those of its image. */
+function getsNamedVolumes(member: NamedService, deployTarget: DeployTarget): boolean {
+  const hasOlderLeader = olderLeaderAmong(deployTarget.nodes) !== undefined;
+  return deployedAs(member, deployTarget) === undefined && mayKeep(member) && !hasOlderLeader;
 }
 
-/** A name would hide the files that a removed service has left, and would not tie a spread one to its node. */
-function isLeftToSwarm(member: NamedService, target: string, site: DeployTarget): boolean {
+/**
+ * Whether the leader keeps this anonymous volume, so that it must get no name. A name would hide the files that a
+ * removed service has left, and would not pin a spread service to its node.
+ */
+function isLeftToSwarm(member: NamedService, target: string, deployTarget: DeployTarget): boolean {
   if (!mayKeep(member)) return false;
   const service = `${member.project.name}_${member.name}`;
-  if (site.records.some(({ keptFor }) => keptFor?.service === service && keptFor.target === target)) return true;
-  return allNodesReport(site) && (!takesNames(member, site) || isSpread(member));
+  if (deployTarget.records.some(({ keptFor }) => keptFor?.service === service && keptFor.target === target))
+    return true;
+  return allNodesReport(deployTarget) && (!getsNamedVolumes(member, deployTarget) || isSpread(member));
 }
 
-/** Without the defaults, nothing else tells the leader that a service is from a Compose project. */
-function needsLabel(member: NamedService, site: DeployTarget, hasUnnamed: boolean): boolean {
-  if (hasComposeDefaults(member, site) || !isSingle(member)) return false;
-  const hasLabel = deployedAs(member, site)?.spec?.annotations?.labels[DATA_KEEP_LABEL] !== undefined;
-  return hasLabel || (hasUnnamed && managersHave(SINCE_0_13, site));
+/**
+ * Whether the service needs the label that keeps anonymous volumes. One with the Compose defaults keeps them anyway.
+ */
+function needsLabel(member: NamedService, deployTarget: DeployTarget, hasUnnamed: boolean): boolean {
+  if (hasComposeDefaults(member, deployTarget) || !isSingle(member)) return false;
+  const hasLabel = deployedAs(member, deployTarget)?.spec?.annotations?.labels[DATA_KEEP_LABEL] !== undefined;
+  return hasLabel || (hasUnnamed && managersHave(SINCE_0_13, deployTarget));
 }
 
+/** Whether all nodes report the anonymous volumes of their tasks. */
 function allNodesReport({ nodes }: DeployTarget): boolean {
   return nodes.every((node) => hasAbility(node, SINCE_0_13));
 }
 
+/** Whether the service has at most one task, and has not opted out of keeping anonymous volumes. */
 function mayKeep(member: NamedService): boolean {
   const value = member.service.deploy?.labels?.[DATA_KEEP_LABEL] ?? 'true';
   return isSingle(member) && unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
@@ -142,22 +154,22 @@ function isMounted({ service }: NamedService, target: string): boolean {
   return [...(service.volumes ?? []).map((mount) => mount.target), ...tmpfs].some((path) => cleaned(path) === target);
 }
 
-/** The names that an earlier deployment gave, by path. */
-function namedEarlier(member: NamedService, site: DeployTarget): ReadonlyMap<string, string> {
-  const mounts = deployedContainer(member, site)?.mounts ?? [];
+/** The names that an earlier deployment gave to the image's volumes, by mount path. */
+function namedEarlier(member: NamedService, deployTarget: DeployTarget): ReadonlyMap<string, string> {
+  const mounts = deployedContainer(member, deployTarget)?.mounts ?? [];
   const named = mounts.filter(({ volumeOptions }) => volumeOptions?.labels[IMAGE_VOLUME_LABEL] !== undefined);
   return new Map(named.map(({ target, source }) => [target, source]));
 }
 
 /** The paths of the image's volumes. If this machine lacks the image, the container of a task knows them. */
 async function declaredFor(
-  tools: ImageVolumeDeps,
+  deps: ImageVolumeDeps,
   member: NamedService,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   local?: Inspected,
 ): Promise<readonly string[]> {
-  const id = deployedAs(member, site)?.id;
-  const found = local ?? (id === undefined ? undefined : await containerOf(tools.connection, id));
+  const id = deployedAs(member, deployTarget)?.id;
+  const found = local ?? (id === undefined ? undefined : await containerOf(deps.connection, id));
   return Object.keys(found?.Config?.Volumes ?? {}).map(cleaned);
 }
 
@@ -176,6 +188,7 @@ function localImages({ engine, connection, built }: ImageVolumeDeps, project: Pr
   };
 }
 
+/** Inspects the container of a running task of the service. */
 async function containerOf(connection: Connection, serviceId: string): Promise<Inspected | undefined> {
   const { tasks } = await connection.control.listTasks({ filters: { serviceIds: [serviceId] } }, connection.call);
   const task = tasks.find((one) => taskState(one) === TaskState.RUNNING && one.desiredState === TaskState.RUNNING);

@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-
 import {
   create,
   imageOfSpec,
@@ -57,12 +56,12 @@ async function putNode(id: string, architecture: string): Promise<void> {
 }
 
 /** Does what Compose and the docker command would. Another deployment builds the usual names right afterwards. */
-function docker([command = '', ...args]: readonly string[], input: string | undefined, lent: string): string {
+function docker([command = '', ...args]: readonly string[], input: string | undefined, temporary: string): string {
   const [first = '', second = ''] = args;
   if (command === 'buildx') images.set(args.find((word) => word.startsWith('--tag='))?.slice(6) ?? '', base);
   if (command === 'compose' && args.includes('build')) {
     duringBuild();
-    const override = JSON.parse(lent) as { services: Named<{ image: string; build: { tags: string[] } }> };
+    const override = JSON.parse(temporary) as { services: Named<{ image: string; build: { tags: string[] } }> };
     for (const { image, build } of Object.values(override.services)) {
       images.set(image, result).set(build.tags[0] ?? '', imageOf('foreign'));
     }
@@ -102,7 +101,7 @@ beforeEach(async () => {
   base = imageOf('base');
   source = 'one';
   duringBuild = () => undefined;
-  let lent = '';
+  let temporary = '';
   world.openDocker = async () => ({
     run: async (args, options) => {
       calls.push({ ...options, line: args.join(' ') });
@@ -110,12 +109,12 @@ beforeEach(async () => {
       if (args[0] === 'push' && isPushDenied) return { code: 1, out: '', err: '' };
       return {
         code: 0,
-        out: docker(args, options.input, lent),
+        out: docker(args, options.input, temporary),
         err: args[0] === 'buildx' ? '#4 [1/1] FROM base\n' : '',
       };
     },
-    lend: (text) => {
-      lent = String(text);
+    temporaryFile: (text) => {
+      temporary = String(text);
       return '/lent';
     },
     exists: (path) => files.includes(path),
@@ -150,7 +149,7 @@ describe('a build', () => {
 
   it('gives the names of its run to bases too, but not to a service that only shares a build', () => {
     const api = { build: { additional_contexts: { first: 'service:base' } } };
-    const all = { web: { build: {} }, base: { build: {} }, twin: { build: {} }, api, db: { image: 'db' } };
+    const all = { web: { build: {} }, base: { build: {} }, matched: { build: {} }, api, db: { image: 'db' } };
     expect([...runImagesOf({ name: 'shop', services: all }, 'run').keys()]).toEqual(['web', 'base', 'api']);
   });
 
@@ -179,7 +178,8 @@ describe('a build', () => {
     async (image) => {
       services = { web: { build: {}, ...(image && { image }) } };
       await deploy();
-      const [first, name] = [result, deployedImage()];
+      const first = result;
+      const name = deployedImage();
       result = imageOf('own', '5.5.1');
       expect((await deploy('--yes --detach --take-over')).out).toContain('shop_web: stays');
       expect([deployedImage(), images.get(name.split('@')[0] ?? '')]).toEqual([name, first]);
@@ -287,7 +287,8 @@ it('names a shared build after the service that takes requests, unless the stack
 });
 
 describe('a build beside the name of a registry', () => {
-  const [IMAGE, COPY] = ['hub.example:5000/vendor/app:1', /^swarmkit.invalid\/hub.example.5000\/vendor\/app:\w{12}$/];
+  const IMAGE = 'hub.example:5000/vendor/app:1';
+  const COPY = /^swarmkit.invalid\/hub.example.5000\/vendor\/app:\w{12}$/;
   const again = () => deploy('--yes --detach --take-over');
   beforeEach(() => void (services = { web: { build: {}, image: IMAGE } }));
 

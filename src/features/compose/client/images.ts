@@ -17,53 +17,61 @@ import {
 } from '../model/builds.js';
 import { managersHave } from '../model/defaults.js';
 import { deployedImage, type DeployTarget } from '../model/placement.js';
-import { BuildInputs, joined } from './build-inputs.js';
+import { BuildInputs, combinedDigest } from './build-inputs.js';
 import type { BuildFlags, ProjectDeps } from './compose-cli.js';
 import { contentTag, earlierTags, settingsDigest, type WholeImage } from './content-name.js';
+import { refusal } from './environment-checks.js';
 import type { ImageFinder } from './image-finder.js';
 import { canCopy } from './image-sources.js';
 import type { Prepared } from './prepare.js';
-import { refusal } from './surroundings.js';
 import { unchangedImage } from './unchanged-image.js';
 
-/** Time to remove the names of a run, also after Ctrl-C. */
+/** Timeout for removing the temporary tags of a build, which also happens after Ctrl-C. */
 const CLEAN_UP_MS = 20_000;
 
 /**
- * Builds, and names each image so that an unchanged one replaces no task. Other deployments may build the same names on
- * this engine meanwhile, so the results are found by names that only this run has.
+ * Builds the project's images, and tags each by its content, so that an unchanged image replaces no task. The build
+ * itself uses unique temporary tags, because other deployments may build the same names on this engine meanwhile.
  */
 export async function buildImages(
-  tools: ProjectDeps,
-  { project, site, file }: Prepared,
+  deps: ProjectDeps,
+  { project, deployTarget, file }: Prepared,
   flags: BuildFlags = {},
 ): Promise<BuiltImages> {
   const local = localImagesOf(project)
     .map((one) => ({ ...one, users: one.users.filter(({ name }) => name in file.services) }))
     .filter(({ users }) => users.length > 0);
   const builders = local.flatMap(({ builder }) => builder ?? []);
-  const runId = newId(tools.machine.files.random);
+  const runId = newId(deps.machine.files.random);
   const own = runImagesOf(project, runId);
-  const inputs = new BuildInputs(tools, project, runId, flags);
+  const inputs = new BuildInputs(deps, project, runId, flags);
   try {
     const digests = new Map<string | undefined, string | undefined>();
     if (builders.length > 0) {
-      await tools.report({ kind: 'building', manager: buildingManager(tools, site), context: tools.manager.context });
+      await deps.report({
+        kind: 'building',
+        manager: buildingManager(deps, deployTarget),
+        context: deps.manager.context,
+      });
       await Promise.all(builders.map(async (name) => digests.set(name, await inputs.digestOf(name))));
-      await build(tools, site, builders, own, flags);
+      await build(deps, deployTarget, builders, own, flags);
       if (inputs.haveFilesChanged()) digests.clear();
     }
     const images = new Map<string, BuiltImage>();
     for (const one of local) {
       const source = own.get(one.builder ?? '')?.image ?? one.name;
-      const whole = await wholeImage(tools, await localImage(tools.engine, source, tools.connection.signal));
-      const digest = joined([digests.get(one.builder), settingsDigest(whole.image)]);
-      const image = await nameImage(tools, one, site, { whole, inputs: digest, isForced: flags.cache === false });
+      const whole = await wholeImage(deps, await localImage(deps.engine, source, deps.connection.signal));
+      const digest = combinedDigest([digests.get(one.builder), settingsDigest(whole.image)]);
+      const image = await nameImage(deps, one, deployTarget, {
+        whole,
+        inputs: digest,
+        isForced: flags.cache === false,
+      });
       for (const user of one.users) images.set(user.name, image);
     }
     return images;
   } finally {
-    await removeNames(tools, [...[...own.values()].map(({ image }) => image), ...inputs.temporaryImages]);
+    await removeNames(deps, [...[...own.values()].map(({ image }) => image), ...inputs.temporaryImages]);
   }
 }
 
@@ -74,21 +82,27 @@ interface BuildResult {
   readonly isForced: boolean;
 }
 
-/** A build without a cache never yields the same image twice. So the deployed one stays if it had the same inputs. */
+/**
+ * Chooses the name under which a built image is deployed. A build without a cache never yields the same image twice, so
+ * the deployed image stays if it was built from the same inputs.
+ */
 async function nameImage(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   local: LocalImage,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   { whole, inputs, isForced }: BuildResult,
 ): Promise<BuiltImage> {
   const facts = { architectures: imageArchitectures(whole.image), inputs };
-  const deployed = inputs === undefined || isForced ? undefined : await unchangedImage(tools, local, site, inputs);
+  const deployed =
+    inputs === undefined || isForced ? undefined : await unchangedImage(deps, local, deployTarget, inputs);
   const isSameContent = deployed?.name.startsWith(`${local.repository}:${contentTag(whole)}`) === true;
-  if (deployed === undefined || isSameContent) return { ...facts, name: await tagByContent(tools, local, site, whole) };
-  await tools.report({ kind: 'build-unchanged', services: local.users.map(({ name }) => name) });
+  if (deployed === undefined || isSameContent)
+    return { ...facts, name: await tagByContent(deps, local, deployTarget, whole) };
+  await deps.report({ kind: 'build-unchanged', services: local.users.map(({ name }) => name) });
   return { ...facts, name: deployed.name, equivalentId: deployed.isHere ? undefined : whole.image.Id };
 }
 
+/** The image name of each service that has a built image. */
 export function namesOf(built: BuiltImages): Images {
   return new Map([...built].map(([service, { name }]) => [service, name]));
 }
@@ -98,22 +112,30 @@ export function deliverableOf(built: BuiltImages): Images {
   return namesOf(new Map([...built].filter(([, { equivalentId }]) => equivalentId === undefined)));
 }
 
-/** Through a context, an admin builds on the manager. Undefined if this machine builds. */
-function buildingManager({ manager, isAdmin }: ProjectDeps, site: DeployTarget): string | undefined {
-  return manager.context !== undefined && isAdmin ? oneLine(site.hostnames.get(site.nodeId) ?? '') : undefined;
+/**
+ * The hostname of the manager that builds, as it does for an admin who uses a context. Undefined if this machine
+ * builds.
+ */
+function buildingManager(
+  { manager, isAdmin }: Pick<ProjectDeps, 'manager' | 'isAdmin'>,
+  deployTarget: DeployTarget,
+): string | undefined {
+  return manager.context !== undefined && isAdmin
+    ? oneLine(deployTarget.hostnames.get(deployTarget.nodeId) ?? '')
+    : undefined;
 }
 
 async function build(
-  tools: ProjectDeps,
-  site: DeployTarget,
+  deps: ProjectDeps,
+  deployTarget: DeployTarget,
   services: readonly string[],
   own: ReadonlyMap<string, RunImage>,
   flags: BuildFlags,
 ): Promise<void> {
-  const { connection, manager: address, machine, compose } = tools;
-  const manager = buildingManager(tools, site);
+  const { connection, manager: address, machine, compose } = deps;
+  const manager = buildingManager(deps, deployTarget);
   if (await compose.build(services, { services: Object.fromEntries(own) }, flags)) return;
-  // If the link has broken, this says so.
+  // If the build failed because the connection broke, this call throws a better error.
   if (manager !== undefined) await connection.health.check({}, connection.call);
   const remedy =
     manager === undefined
@@ -125,64 +147,74 @@ async function build(
   );
 }
 
-/** After a failed build some names are missing, so the result does not count. */
-async function removeNames({ connection, docker }: ProjectDeps, names: readonly string[]): Promise<void> {
+/** Removes temporary tags. Errors are ignored, because some tags do not exist after a failed build. */
+async function removeNames(
+  { connection, docker }: Pick<ProjectDeps, 'connection' | 'docker'>,
+  names: readonly string[],
+): Promise<void> {
   if (names.length === 0) return;
   const remove = (signal: AbortSignal) => docker.run(['rmi', '--no-prune', ...names], {}, signal);
   await within(connection.clock, CLEAN_UP_MS, NEVER, remove).catch(() => undefined);
 }
 
 /**
- * A name that a service has stays if it stands for the same content, whichever release gave it. An image that has the
- * name already keeps it, because the nodes have that one.
+ * Tags an image by its content, and returns the name. A deployed name is kept if it has the same content, whichever
+ * release chose it. An existing image with that name keeps the tag, because the nodes have that very image.
  */
 async function tagByContent(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   local: LocalImage,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   built: WholeImage,
 ): Promise<string> {
-  const { connection, machine, docker, engine, compose, isAdmin } = tools;
+  const { connection, machine, docker, engine, compose, isAdmin } = deps;
   const { repository, users } = local;
   const tag = contentTag(built);
-  const [plain, ofStack] = [`${repository}:${tag}`, inStack(`${repository}:${tag}`, compose.invocation.stack)];
-  const fresh = (isAdmin && site.isPreview !== true) || !isSwarmImage(plain) ? plain : ofStack;
+  const plain = `${repository}:${tag}`;
+  const ofStack = inStack(`${repository}:${tag}`, compose.invocation.stack);
+  const fresh = (isAdmin && deployTarget.isPreview !== true) || !isSwarmImage(plain) ? plain : ofStack;
   const sameContent = [plain, ofStack, ...earlierTags(built).map((one) => `${repository}:${one}`)];
-  const give = async (name: string, { Id }: ImageInspect): Promise<string> => {
+  const tagAs = async (name: string, { Id }: ImageInspect): Promise<string> => {
     const { code, err } = await docker.run(['tag', Id, name], {}, connection.signal);
     if (code !== 0) throw refusal(machine, `docker tag ${local.name}: ${err}`);
     return name;
   };
-  const deployed = users.map((user) => deployedImage(user, site)).filter((name) => name.startsWith(`${repository}:`));
+  const deployed = users
+    .map((user) => deployedImage(user, deployTarget))
+    .filter((name) => name.startsWith(`${repository}:`));
   for (const name of new Set([...deployed, fresh])) {
     const known = await findImage(engine, name, connection.signal);
-    if (known !== undefined && contentTag(await wholeImage(tools, known)) === tag) return give(name, known);
-    if (known === undefined && sameContent.includes(name)) return give(name, built.image);
+    if (known !== undefined && contentTag(await wholeImage(deps, known)) === tag) return tagAs(name, known);
+    if (known === undefined && sameContent.includes(name)) return tagAs(name, built.image);
   }
-  return give(fresh, built.image);
+  return tagAs(fresh, built.image);
 }
 
-async function wholeImage({ connection, engine }: ProjectDeps, image: ImageInspect): Promise<WholeImage> {
+/** Inspects each platform of an image, if it has several. */
+async function wholeImage(
+  { connection, engine }: Pick<ProjectDeps, 'connection' | 'engine'>,
+  image: ImageInspect,
+): Promise<WholeImage> {
   const inspected = platformInspections(image).map((call) => engine.json<ImageInspect>(call, connection.signal));
   // Engines before 28.1 refuse the call.
   return { image, parts: await Promise.all(inspected).catch(() => []) };
 }
 
-/** In place of a build: the images that the services have now. */
-export function unbuiltImages({ project, site, file }: Prepared): Images {
+/** The image names for a plan without a build: those that are deployed, or else the tag `unbuilt`. */
+export function unbuiltImages({ project, deployTarget, file }: Prepared): Images {
   return new Map(
     localImagesOf(project).flatMap(({ repository, users }) =>
       users
         .filter(({ name }) => name in file.services)
         .map((user) => {
-          const present = deployedImage(user, site);
-          return [user.name, present.startsWith(`${repository}:`) ? present : `${repository}:unbuilt`] as const;
+          const deployed = deployedImage(user, deployTarget);
+          return [user.name, deployed.startsWith(`${repository}:`) ? deployed : `${repository}:unbuilt`] as const;
         }),
     ),
   );
 }
 
-/** What the plan says of the images that are pushed. */
+/** The plan's note about the images that the deployment will push. */
 export async function pushNotes(images: Images, finder: ImageFinder): Promise<readonly string[]> {
   const pushed = new Set<string>();
   for (const image of images.values()) {
@@ -191,7 +223,7 @@ export async function pushNotes(images: Images, finder: ImageFinder): Promise<re
   return pushed.size === 0 ? [] : [`note: the deployment pushes ${[...pushed].sort().join(', ')}`];
 }
 
-/** Registries have not taken these images, and copies would serve as well. */
+/** Pushing these images has failed, but they can be copied to the nodes instead. See {@link copiedInstead}. */
 export class PushFailed extends SwarmError {
   constructor(readonly images: readonly string[]) {
     super(Code.FAILED_PRECONDITION, `docker push ${images.join(', ')} failed: see docker login`);
@@ -202,77 +234,81 @@ interface Delivery {
   readonly stack: string;
   readonly images: Images;
   readonly steps: StackPlan['steps'];
-  readonly site: DeployTarget;
+  readonly deployTarget: DeployTarget;
 }
 
 /** Brings the built images to their registry, or to the nodes. */
 export async function deliverImages(
-  tools: ProjectDeps,
-  { stack, images, steps, site }: Delivery,
+  deps: ProjectDeps,
+  { stack, images, steps, deployTarget }: Delivery,
   finder: ImageFinder,
 ): Promise<void> {
-  const { connection, machine, report, docker } = tools;
+  const { connection, machine, report, docker } = deps;
   const failed: string[] = [];
   for (const [image, users] of Map.groupBy(images.keys(), (service) => images.get(service) ?? '')) {
-    // An admin has deployed this very content, and has sent it then.
-    const isAdmins = !tools.isAdmin && isSwarmImage(image) && stackOfImage(image) !== stack;
-    if (isAdmins || (await finder.isPublished(image))) continue;
+    // An image outside the stack's namespace was deployed by an admin, who has sent it already.
+    const wasSentByAdmin = !deps.isAdmin && isSwarmImage(image) && stackOfImage(image) !== stack;
+    if (wasSentByAdmin || (await finder.isPublished(image))) continue;
     await report({ kind: 'sending', image });
     if (isSwarmImage(image)) {
       const services = users.map((name) => `${stack}_${name}`);
-      await sendToNodes(tools, image, site, startingNodes(steps, services));
+      await sendToNodes(deps, image, deployTarget, startingNodes(steps, services));
       continue;
     }
     const { code } = await docker.run(['push', image], { isShown: true }, connection.signal);
     if (code === 0) finder.notePush(image);
-    else if (canCopy(tools, site)) failed.push(image);
+    else if (canCopy(deps, deployTarget)) failed.push(image);
     else throw refusal(machine, `docker push ${image} failed, and no service was changed`);
   }
   if (failed.length > 0) throw new PushFailed(failed);
 }
 
-/** After a failed push: the project, to be prepared again, and its images under the names of copies. Throws other errors. */
+/**
+ * Handles {@link PushFailed}, and rethrows other errors. Returns the project, which must be prepared again, and its
+ * images renamed so that they are copied to the nodes.
+ */
 export async function copiedInstead(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   prepared: Prepared,
   built: BuiltImages,
   error: unknown,
 ): Promise<readonly [Prepared, BuiltImages]> {
   if (!(error instanceof PushFailed)) throw error;
-  const { connection, engine } = tools;
-  await tools.report({ kind: 'push-failed', images: error.images });
+  const { connection, engine } = deps;
+  await deps.report({ kind: 'push-failed', images: error.images });
   const services = [...built].flatMap(([service, { name }]) => (error.images.includes(name) ? service : []));
   const renamed = new Map(built);
   for (const one of localImagesOf(withCopied(prepared.project, services))) {
     const image = one.users.map(({ name }) => built.get(name)).find(Boolean);
     if (image === undefined || !error.images.includes(image.name)) continue;
-    const whole = await wholeImage(tools, await localImage(engine, image.name, connection.signal));
-    const name = await tagByContent(tools, one, prepared.site, whole);
+    const whole = await wholeImage(deps, await localImage(engine, image.name, connection.signal));
+    const name = await tagByContent(deps, one, prepared.deployTarget, whole);
     for (const user of one.users) renamed.set(user.name, { ...image, name });
   }
   return [{ ...prepared, written: withCopied(prepared.written, services) }, renamed];
 }
 
 /**
- * An election, a silent node or a broken one that gets no task must not prevent the deployment: the manager has the
- * image, and a node asks for it when it gets a task.
+ * Copies an image to the nodes. It throws only if a node that the plan needs refuses the image. An election or an
+ * unreachable node is no obstacle: the manager has the image, and a node fetches it when it gets a task.
+ * @param needing the ids of the nodes on which the plan starts tasks with this image.
  */
 async function sendToNodes(
   { connection, manager, machine, report, engine, isAdmin }: ProjectDeps,
   name: string,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   needing: ReadonlySet<string>,
 ): Promise<void> {
   const onProgress = (progress: PushEvent) => report({ kind: 'send-progress', progress });
-  const isBuiltAfar = isAdmin && site.isRemote === true && managersHave(SINCE_0_11, site);
-  const push = { name, nodes: [], sourceNodeId: isBuiltAfar ? site.nodeId : undefined };
+  const isBuiltOnManager = isAdmin && deployTarget.isRemote === true && managersHave(SINCE_0_11, deployTarget);
+  const push = { name, nodes: [], sourceNodeId: isBuiltOnManager ? deployTarget.nodeId : undefined };
   const sent = await pushImage(connection, push, engine, onProgress).catch(async (error: unknown) => {
     if (!isSwarmError(error) || connection.signal.aborted) throw error;
     await report({ kind: 'send-failed', reason: errorText(error) });
   });
   const failed = sent?.refusers.filter((id) => needing.has(id)) ?? [];
   if (failed.length > 0) {
-    const names = new Map(site.nodes.map((node) => [node.id, shownNodeName(node)]));
+    const names = new Map(deployTarget.nodes.map((node) => [node.id, shownNodeName(node)]));
     const remedy = `fix the errors above, or run ${swarmctlFor(manager)} node drain NODE, and deploy again`;
     throw refusal(
       machine,

@@ -9,24 +9,27 @@ import type { ProjectDeps } from './compose-cli.js';
 import { misreadingOf } from './env-files.js';
 import { distinctFiles, FILE_BYTES_MAX, parseEnvFiles, untrackedFiles, type EnvFile } from './project-variables.js';
 
+/** The file that `swarmctl stack env import` reads. */
 export interface Source {
   /** `-` for standard input. Without it: .env, and each file under `env_file` that git does not track. */
   readonly path: string | undefined;
-  /** The file for which it stands. Default: itself if a service names it, and else .env. */
+  /**
+   * The env file under whose name the variables are stored. Default: the source if a service names it, and else .env.
+   */
   readonly target: string | undefined;
 }
 
-/** The variables in files of this machine. */
+/** Reads the variables to import from files of this machine. */
 export async function localVariables(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   { path, target }: Source,
   remarks: Remarks,
 ): Promise<StackVariable[]> {
-  const { compose, machine } = tools;
+  const { compose, machine } = deps;
   const { stack, envFiles, directory } = compose.invocation;
   const { variables: stored } = await compose.known();
   const parse = async (file: string, files: readonly Omit<EnvFile, 'path'>[], known: readonly StackVariable[] = []) => {
-    const { variables, hasUnsetReference } = await parseEnvFiles(tools, files, { stack, file, known });
+    const { variables, hasUnsetReference } = await parseEnvFiles(deps, files, { stack, file, known });
     const unset = 'a $ in it names a variable that is not set, and so empty: to keep a $, use single quotes';
     for (const one of files) {
       const text = hasUnsetReference ? unset : one.bytes?.includes(0) === false && misreadingOf(one.bytes);
@@ -46,20 +49,23 @@ export async function localVariables(
     return parse(file, [{ ...named, file: source, bytes }], known);
   }
   for (const { file, bytes } of envFiles) checkFileSize(file, bytes);
-  const files = untrackedFiles(tools, await compose.serviceFiles()).filter(({ bytes }) => bytes !== undefined);
+  const files = untrackedFiles(deps, await compose.serviceFiles()).filter(({ bytes }) => bytes !== undefined);
   for (const { file, bytes } of files) checkFileSize(file, bytes);
   if (envFiles.length + files.length === 0) throw invalid(`${directory} has no ${DOT_ENV}: name the file to import`);
   const own = await parse(DOT_ENV, envFiles);
   return merged(own, ...(await Promise.all(files.map((one) => parse(one.file, [one], merged(stored, own))))));
 }
 
-/** The variables in the files of a project's server. From now on, Compose reads the project as if they were stored. */
+/**
+ * Reads the variables from the env files on the node of a takeover. From then on, Compose reads the project as if they
+ * were stored.
+ */
 export async function adoptVariables(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   { node, name: project, directory }: FoundProject,
   remarks: Remarks,
 ): Promise<StackVariable[]> {
-  const { connection, compose, manager } = tools;
+  const { connection, compose, manager } = deps;
   const { stack } = compose.invocation;
   const { variables: stored } = await compose.known();
   const adopt = async (wanted?: EnvFile): Promise<StackVariable[]> => {
@@ -73,7 +79,7 @@ export async function adoptVariables(
     for (const { file, bytes } of files) checkFileSize(file, bytes);
     const known = wanted === undefined ? [] : (await compose.known()).variables;
     const parsing = { stack, file: wanted?.file ?? DOT_ENV, known, shell: { PWD: directory } };
-    const { variables } = await parseEnvFiles(tools, files, parsing);
+    const { variables } = await parseEnvFiles(deps, files, parsing);
     if (variables.length === 0) return [];
     const key = files.map(({ file }) => file).join(', ');
     const text = 'the takeover stores these variables in the swarm, where they override later edits of env files';
@@ -87,7 +93,7 @@ export async function adoptVariables(
   // The paths under env_file may depend on these.
   const own = await adopt();
   await compose.assume(own);
-  const others = (await Promise.all(untrackedFiles(tools, await compose.serviceFiles()).map(adopt))).flat();
+  const others = (await Promise.all(untrackedFiles(deps, await compose.serviceFiles()).map(adopt))).flat();
   await compose.assume(others);
   checkVariables(merged(own, others, stored));
   return merged(own, others);

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { Remarks } from '../model/remarks.js';
 import { checkKeysInBuilds } from './keys-in-builds.js';
 

@@ -1,5 +1,4 @@
 import { relative, resolve } from 'node:path';
-
 import { encodingOf } from '../../../base/index.js';
 import { SECRET_FILE } from '../../backups/model/index.js';
 import { isWithin } from '../model/mounts.js';
@@ -10,8 +9,8 @@ import type { Remarks } from '../model/remarks.js';
 export type ReadFile = (path: string) => Promise<Uint8Array | undefined>;
 
 /**
- * Whoever can read an image with the keys of a repository can destroy its backups. So a build that copies the file is
- * refused, and one that only gets it with its context has a note.
+ * Refuses a build that copies restic.env into the image, and notes one that only has it in its context. Whoever can
+ * read such an image can destroy the backups.
  */
 export async function checkKeysInBuilds(
   project: Project,
@@ -26,11 +25,13 @@ export async function checkKeysInBuilds(
   for (const [name, { build }] of Object.entries(project.services)) {
     const { context, dockerfile = 'Dockerfile', dockerfile_inline: inline } = build ?? {};
     if (context === undefined || !isWithin(file, context)) continue;
-    const [path, recipe] = [relative(context, file), resolve(context, dockerfile)];
+    const path = relative(context, file);
+    const recipe = resolve(context, dockerfile);
     const ownList = await textOf(`${recipe}.dockerignore`);
     const list = ownList === undefined ? resolve(context, '.dockerignore') : `${recipe}.dockerignore`;
     if (isIgnored(path, ownList ?? (await textOf(list)) ?? '')) continue;
-    const [key, remedy] = [`services.${name}.build`, `add the line ${path} to ${list}`];
+    const key = `services.${name}.build`;
+    const remedy = `add the line ${path} to ${list}`;
     if (sourcesIn(inline ?? (await textOf(recipe)) ?? '').some((source) => covers(source, path))) {
       remarks.refuse(key, `it would copy ${SECRET_FILE} into the image, with the keys of your backups: ${remedy}`);
     } else {
@@ -39,7 +40,10 @@ export async function checkKeysInBuilds(
   }
 }
 
-/** The last line that matches decides. Source: Docker's manual on the build context. */
+/**
+ * Whether a `.dockerignore` excludes the path. The last matching line decides. Source: Docker's manual on build
+ * contexts.
+ */
 function isIgnored(path: string, list: string): boolean {
   const lines = list.split(/\r?\n/).flatMap((line) => (line.startsWith('#') ? [] : line.trim() || []));
   return lines.findLast((line) => line !== '.' && covers(line.replace(/^!\s*/, ''), path))?.startsWith('!') === false;
@@ -63,10 +67,9 @@ function sourcesIn(dockerfile: string): readonly string[] {
 function covers(pattern: string, path: string): boolean {
   const parts = resolve('/', pattern).split('/').filter(Boolean);
   const wild: Readonly<Record<string, string>> = { '*': '[^/]*', '?': '[^/]' };
+  const escape = (piece: string): string => wild[piece] ?? (piece.length > 1 ? piece : `[\\${piece}]`);
   const expressions = parts.map((part) =>
-    part === '**'
-      ? '(/.+)?'
-      : `/${part.replace(/\[\^?[\w.]+\]|[^\w-]/g, (piece) => wild[piece] ?? (piece.length > 1 ? piece : `[\\${piece}]`))}`,
+    part === '**' ? '(/.+)?' : `/${part.replace(/\[\^?[\w.]+\]|[^\w-]/g, escape)}`,
   );
   return new RegExp(`^${expressions.join('')}(/|$)`).test(`/${path}`);
 }

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { NEVER } from '../../../base/index.js';
 import { SimClock } from '../../../sim/index.js';
 import { machineLogins } from './machine-logins.js';

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-
 import { parseImageReference } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
@@ -68,7 +67,7 @@ function parsed(text: string, source: string): DockerSettings {
   }
 }
 
-/** Old entries are named by a URL. */
+/** The login for a registry in `auths`. Old entries have a URL as their key. */
 function storedIn({ auths = {} }: DockerSettings, server: string): RegistryCredentials | undefined {
   const hostOf = (name: string): string | undefined => name.replace(/^https?:\/\//, '').split('/')[0];
   const entry = auths[server] ?? Object.entries(auths).find(([name]) => hostOf(name) === server)?.[1];

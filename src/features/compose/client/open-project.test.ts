@@ -1,6 +1,5 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
-
 import {
   AdoptedProjectSchema,
   Adoptions,
@@ -32,7 +31,9 @@ import { emptyEntry } from '../model/project-disk.js';
 type Details = Exclude<MessageInitShape<typeof ContainerDetailsSchema>, { $typeName: string }>;
 type OnNode = Exclude<MessageInitShape<typeof NodeInventorySchema>, { $typeName: string }>;
 
-const [RUNNING, NEWEST, ANONYMOUS] = [`sha256:${'1'.repeat(64)}`, `sha256:${'2'.repeat(64)}`, 'a'.repeat(64)];
+const RUNNING = `sha256:${'1'.repeat(64)}`;
+const NEWEST = `sha256:${'2'.repeat(64)}`;
+const ANONYMOUS = 'a'.repeat(64);
 const DATA = '/var/lib/postgresql/data';
 const DB = { image: 'postgres:15', volumes: [{ type: 'volume', source: 'pg', target: DATA }] };
 const PG = { name: 'shop_pg', driver: 'local' };
@@ -141,7 +142,7 @@ beforeEach(async () => {
             : '';
       return { code: 0, out, err: '' };
     },
-    lend: () => '/lent',
+    temporaryFile: () => '/lent',
     exists: (path) => /\/(key|compose(\.prod)?\.yaml)$/.test(path),
     treeAt: (path) => (path.endsWith('/key') ? [KEY] : []),
     filesAt: (path) => (path.endsWith('/key') ? [KEY] : undefined),

@@ -1,5 +1,4 @@
 import { posix } from 'node:path';
-
 import {
   nodeName,
   type AdoptedProject,
@@ -14,7 +13,13 @@ import { withoutTag } from '../../data/model/index.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { swarmctlFor } from '../../manager-address.js';
 import { withAdopted } from '../model/adopted.js';
-import { adoptionOf, composeFilesOf, runningDigest, twinsOf, type Twin } from '../model/adoption.js';
+import {
+  adoptionOf,
+  composeFilesOf,
+  matchContainers,
+  runningDigest,
+  type MatchedContainer,
+} from '../model/adoption.js';
 import { asPreview } from '../model/as-preview.js';
 import { managersHave } from '../model/defaults.js';
 import { containersOfStack, type ProjectPaths } from '../model/folder-roots.js';
@@ -26,7 +31,7 @@ import {
   projectsOn,
   type FoundProject,
 } from '../model/found-projects.js';
-import { checkExternalBridges, checkGuests } from '../model/local-networks.js';
+import { checkExternalBridges, checkOutsideContainers } from '../model/local-networks.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
@@ -36,88 +41,110 @@ import { isInRegistry } from './image-sources.js';
 import { adoptVariables } from './import-variables.js';
 import { checkEnvFiles, noteOverrides } from './variable-checks.js';
 
-/** The project of the files, joined with what Compose has made of it on the nodes. */
+/** The project as its files describe it, adjusted to what `docker compose up` has created on the nodes. */
 export interface OpenedProject {
   readonly project: Project;
-  readonly target: Pick<DeployTarget, 'homeId' | 'isRemote' | 'isPreview' | 'inventory' | 'leaving' | 'adopted'>;
+  /** What opening the project adds to the {@link DeployTarget}. */
+  readonly targetFacts: Pick<
+    DeployTarget,
+    'projectNodeId' | 'isRemote' | 'isPreview' | 'inventory' | 'takeoverContainers' | 'adopted'
+  >;
   /** Set if this deployment takes a project over. */
-  readonly takeover?: { readonly found: FoundProject; readonly twins: readonly Twin[] };
-  /** Otherwise, the running projects that may be this one. */
+  readonly takeover?: { readonly found: FoundProject; readonly matches: readonly MatchedContainer[] };
+  /** Running Compose projects that may be this one, if none is taken over. */
   readonly candidates: readonly FoundProject[];
-  /** Those that a takeover stores. */
+  /** The variables from the node's env files, which a takeover stores in the swarm. */
   readonly variables: StackVariable[];
   readonly envFiles: UsedEnvFile[];
 }
 
-/** Only a first deployment asks the nodes. Later ones follow the record of the takeover, if there was one. */
-export async function openProject(tools: ProjectDeps, site: DeployTarget, remarks: Remarks): Promise<OpenedProject> {
-  const { connection, compose, isAdmin } = tools;
-  const isFirst = containersOfStack(compose.invocation.stack, site).length === 0;
-  if (tools.isPreview === true) return openPreview(tools, site, isFirst, remarks);
-  // It may fail for lack of variables that a takeover brings.
-  const reading = read(tools);
-  const [early, inventory] = await Promise.all([
+/**
+ * Reads the project, and decides whether it takes over a running Compose project. Only a first deployment asks the
+ * nodes. Later ones follow the record of the takeover, if there was one.
+ */
+export async function openProject(
+  deps: ProjectDeps,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): Promise<OpenedProject> {
+  const { connection, compose, isAdmin } = deps;
+  const isFirst = containersOfStack(compose.invocation.stack, deployTarget).length === 0;
+  if (deps.isPreview === true) return openPreview(deps, deployTarget, isFirst, remarks);
+  // This first reading may fail for lack of variables that only a takeover supplies.
+  const reading = read(deps);
+  const [firstReading, inventory] = await Promise.all([
     reading.catch(() => undefined),
     isFirst && isAdmin ? listInventory(connection, { compose: true }) : undefined,
   ]);
-  if (inventory === undefined) checkWithoutNodes(tools, site, isFirst);
-  const { chosen, candidates = [] } = inventory === undefined ? {} : await choose(tools, early?.project, inventory);
-  const variables = chosen === undefined ? [] : await adoptVariables(tools, chosen, remarks);
-  const { project, said } = await (variables.length === 0 ? reading : read(tools));
-  remarks.add(said);
-  const envFiles = await checkEnvFiles(tools, project, isFirst, remarks);
+  if (inventory === undefined) checkWithoutNodes(deps, deployTarget, isFirst);
+  const { chosen, candidates = [] } =
+    inventory === undefined ? {} : await chooseTakeover(deps, firstReading?.project, inventory);
+  const variables = chosen === undefined ? [] : await adoptVariables(deps, chosen, remarks);
+  const { project, readRemarks } = await (variables.length === 0 ? reading : read(deps));
+  remarks.add(readRemarks);
+  const envFiles = await checkEnvFiles(deps, project, isFirst, remarks);
   const opened =
     chosen === undefined
-      ? { ...(await continued(tools, project, { ...site, inventory }, remarks)), candidates }
-      : await takenOver(tools, project, chosen, site, remarks);
-  const target = { ...opened.target, inventory };
-  checkExternalBridges(project, { ...site, ...target }, remarks);
-  return { ...opened, target, variables, envFiles };
+      ? { ...(await openWithoutTakeover(deps, project, { ...deployTarget, inventory }, remarks)), candidates }
+      : await openForTakeover(deps, project, chosen, deployTarget, remarks);
+  const targetFacts = { ...opened.targetFacts, inventory };
+  checkExternalBridges(project, { ...deployTarget, ...targetFacts }, remarks);
+  return { ...opened, targetFacts, variables, envFiles };
 }
 
-/** A preview gets copies of the project's files, as from another machine, and nothing of what Compose has run. */
+/**
+ * Opens the project as a preview. It gets copies of the project's files, as from another machine, and takes over
+ * nothing.
+ */
 async function openPreview(
-  tools: ProjectDeps,
-  site: DeployTarget,
+  deps: ProjectDeps,
+  deployTarget: DeployTarget,
   isFirst: boolean,
   remarks: Remarks,
 ): Promise<OpenedProject> {
-  if (!managersHave(SINCE_0_13, site))
+  if (!managersHave(SINCE_0_13, deployTarget))
     throw refusal('--preview: a manager runs stock Docker or an older swarmd: upgrade or demote it');
-  for (const node of site.nodes.filter((one) => hasAbility(one, SINCE_0_11) && !hasAbility(one, SINCE_0_13))) {
+  for (const node of deployTarget.nodes.filter((one) => hasAbility(one, SINCE_0_11) && !hasAbility(one, SINCE_0_13))) {
     const text = 'requests to a preview fail if they pass a proxy on';
     remarks.note('older-node', '--preview', text, { about: nodeName(node), remedy: 'upgrade swarmd there' });
   }
-  for (const node of site.nodes.filter((one) => hasAbility(one, SINCE_0_13) && !hasAbility(one, SINCE_0_14))) {
+  for (const node of deployTarget.nodes.filter((one) => hasAbility(one, SINCE_0_13) && !hasAbility(one, SINCE_0_14))) {
     const text = 'a preview does not yield to other stacks under the older swarmd of';
     remarks.note('older-node', '--preview', text, { about: nodeName(node), remedy: 'upgrade swarmd there' });
   }
-  const { project, said } = await read(tools);
-  remarks.add(said);
-  const envFiles = await checkEnvFiles(tools, project, isFirst, remarks);
-  const target = { isPreview: true, isRemote: true, adopted: undefined };
-  return { project: asPreview(project, remarks), target, candidates: [], variables: [], envFiles };
+  const { project, readRemarks } = await read(deps);
+  remarks.add(readRemarks);
+  const envFiles = await checkEnvFiles(deps, project, isFirst, remarks);
+  const targetFacts = { isPreview: true, isRemote: true, adopted: undefined };
+  return { project: asPreview(project, remarks), targetFacts, candidates: [], variables: [], envFiles };
 }
 
-async function read(tools: ProjectDeps): Promise<{ readonly project: Project; readonly said: Remarks }> {
-  const [said, overrides] = [new Remarks(), new Remarks()];
-  const [project] = await Promise.all([tools.compose.read(said, tools.only), noteOverrides(tools, overrides)]);
-  said.add(overrides);
-  return { project, said };
+async function read(deps: ProjectDeps): Promise<{ readonly project: Project; readonly readRemarks: Remarks }> {
+  const readRemarks = new Remarks();
+  const overrides = new Remarks();
+  const [project] = await Promise.all([deps.compose.read(readRemarks, deps.only), noteOverrides(deps, overrides)]);
+  readRemarks.add(overrides);
+  return { project, readRemarks };
 }
 
-/** After a takeover, the same command is an ordinary deployment. */
-function checkWithoutNodes({ adopt, isAdmin, compose, manager }: ProjectDeps, site: DeployTarget, isFirst: boolean) {
+/** Refuses `--adopt` where the nodes were not asked. After a takeover the same flag is accepted, and has no effect. */
+function checkWithoutNodes(
+  { adopt, isAdmin, compose, manager }: Pick<ProjectDeps, 'adopt' | 'isAdmin' | 'compose' | 'manager'>,
+  deployTarget: DeployTarget,
+  isFirst: boolean,
+) {
   if (adopt === undefined) return;
   const { stack } = compose.invocation;
   if (isFirst) throw refusal(`--adopt needs ${isAdmin ? 'a newer leader: upgrade the managers' : 'the role admin'}`);
-  if (site.adopted !== undefined && (adopt === true || adopt.split('@')[0] === site.adopted.project)) return;
+  if (deployTarget.adopted !== undefined && (adopt === true || adopt.split('@')[0] === deployTarget.adopted.project))
+    return;
   const remove = commandLine(argv`swarmctl stack rm ${stack}`, swarmctlFor(manager));
   throw refusal(`--adopt: the stack ${stack} exists already: choose another name, or run ${remove} first`);
 }
 
-async function choose(
-  { adopt, offerTakeover, compose }: ProjectDeps,
+/** Finds the project that `--adopt` names, or else offers the running ones with the same name or the same services. */
+async function chooseTakeover(
+  { adopt, offerTakeover, compose }: Pick<ProjectDeps, 'adopt' | 'offerTakeover' | 'compose'>,
   project: Project | undefined,
   nodes: readonly NodeInventory[],
 ): Promise<{ readonly chosen?: FoundProject; readonly candidates?: readonly FoundProject[] }> {
@@ -136,45 +163,51 @@ async function choose(
   return { candidates };
 }
 
-async function takenOver(
-  tools: ProjectDeps,
+async function openForTakeover(
+  deps: ProjectDeps,
   project: Project,
   found: FoundProject,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<Omit<OpenedProject, 'variables' | 'envFiles'>> {
-  const { connection, docker } = tools;
+  const { connection, docker } = deps;
   const request = { nodeId: found.node.nodeId, project: found.name };
   const { containers } = await connection.adoptions.inspectProject(request, longCall(connection));
-  const twins = await Promise.all(twinsOf(project, containers, remarks).map((twin) => withRegistrysImage(tools, twin)));
-  checkComposeFiles(composeFilesOf(twins), await checkoutOf(tools), found.node.hostname, remarks);
-  checkGuests(project, found, remarks);
-  const home = homeAt(site, { ...request, directory: found.directory });
-  const target = { ...home, leaving: twins.map(({ container }) => container) };
-  const paths = await pathsOf(tools, project, { ...site, ...target }, true);
-  const adopted = adoptionOf(project, found, twins, { ...paths, disk: docker }, remarks);
+  const matches = await Promise.all(
+    matchContainers(project, containers, remarks).map((matched) => withRegistrysImage(deps, matched)),
+  );
+  checkComposeFiles(composeFilesOf(matches), await checkoutOf(deps), found.node.hostname, remarks);
+  checkOutsideContainers(project, found, remarks);
+  const projectNode = projectNodeAt(deployTarget, { ...request, directory: found.directory });
+  const targetFacts = { ...projectNode, takeoverContainers: matches.map(({ container }) => container) };
+  const paths = await pathsOf(deps, project, { ...deployTarget, ...targetFacts }, true);
+  const adopted = adoptionOf(project, found, matches, { ...paths, disk: docker }, remarks);
   return {
     project: withAdopted(project, adopted, paths, remarks),
-    target: { ...target, adopted },
-    takeover: { found, twins },
+    targetFacts: { ...targetFacts, adopted },
+    takeover: { found, matches },
     candidates: [],
   };
 }
 
 /** Asks the registry about a running image for which its engine lists no digest. */
-async function withRegistrysImage(tools: ProjectDeps, twin: Twin): Promise<Twin> {
-  const { member, details } = twin;
-  if (member.service.build !== undefined || runningDigest(details) !== undefined) return twin;
+async function withRegistrysImage(deps: ProjectDeps, matched: MatchedContainer): Promise<MatchedContainer> {
+  const { member, details } = matched;
+  if (member.service.build !== undefined || runningDigest(details) !== undefined) return matched;
   // The containerd image store lists none for an image that has lost its tag, but there the id is the digest.
   const byDigest = `${withoutTag(details.image)}@${details.imageId}`;
-  if (details.hasTagMoved && details.imageId !== '' && (await isInRegistry(tools, byDigest)))
-    return { ...twin, details: { ...details, imageDigests: [byDigest] } };
+  if (details.hasTagMoved && details.imageId !== '' && (await isInRegistry(deps, byDigest)))
+    return { ...matched, details: { ...details, imageDigests: [byDigest] } };
   // An image that was loaded from a file has none, and a node would pull another under its name.
-  const hasTagMoved = details.hasTagMoved || (await isInRegistry(tools, details.image));
-  return { ...twin, details: { ...details, hasTagMoved } };
+  const hasTagMoved = details.hasTagMoved || (await isInRegistry(deps, details.image));
+  return { ...matched, details: { ...details, hasTagMoved } };
 }
 
-async function checkoutOf({ compose, docker, machine }: ProjectDeps): Promise<ComposeFiles> {
+async function checkoutOf({
+  compose,
+  docker,
+  machine,
+}: Pick<ProjectDeps, 'compose' | 'docker' | 'machine'>): Promise<ComposeFiles> {
   return {
     read: await compose.files(),
     directory: compose.invocation.directory,
@@ -183,43 +216,53 @@ async function checkoutOf({ compose, docker, machine }: ProjectDeps): Promise<Co
   };
 }
 
-async function continued(
-  tools: ProjectDeps,
+/**
+ * Applies the record of an earlier takeover, or else finds the node on which Compose has left containers or volumes.
+ */
+async function openWithoutTakeover(
+  deps: ProjectDeps,
   project: Project,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
-): Promise<Pick<OpenedProject, 'project' | 'target'>> {
-  const { adopted, inventory = [] } = site;
+): Promise<Pick<OpenedProject, 'project' | 'targetFacts'>> {
+  const { adopted, inventory = [] } = deployTarget;
   if (adopted !== undefined) {
-    if (adopted.composeFiles.length > 0) noteUnreadFiles(adopted.composeFiles, await checkoutOf(tools), remarks);
-    const target = homeAt(site, adopted);
-    const paths = await pathsOf(tools, project, { ...site, ...target }, adopted.binds.length > 0);
-    return { project: withAdopted(project, adopted, paths, remarks), target };
+    if (adopted.composeFiles.length > 0) noteUnreadFiles(adopted.composeFiles, await checkoutOf(deps), remarks);
+    const targetFacts = projectNodeAt(deployTarget, adopted);
+    const paths = await pathsOf(deps, project, { ...deployTarget, ...targetFacts }, adopted.binds.length > 0);
+    return { project: withAdopted(project, adopted, paths, remarks), targetFacts };
   }
-  const names = [project.name, posix.basename(site.directory).toLowerCase()];
-  const traced = inventory.filter((node) =>
+  const names = [project.name, posix.basename(deployTarget.directory).toLowerCase()];
+  const nodesWithProject = inventory.filter((node) =>
     [...node.containers, ...node.volumes].some((one) => names.includes(one.project)),
   );
-  const { nodeId = site.nodeId } = traced.find((node) => node.nodeId === site.nodeId) ?? traced[0] ?? {};
-  return { project, target: homeAt(site, { nodeId, directory: site.directory }) };
+  const { nodeId = deployTarget.nodeId } =
+    nodesWithProject.find((node) => node.nodeId === deployTarget.nodeId) ?? nodesWithProject[0] ?? {};
+  return { project, targetFacts: projectNodeAt(deployTarget, { nodeId, directory: deployTarget.directory }) };
 }
 
-/** A checkout on another manager, or in another folder, counts as a laptop's. */
-function homeAt(site: DeployTarget, { nodeId, directory }: Pick<AdoptedProject, 'nodeId' | 'directory'>) {
+/**
+ * The project's node, and whether this checkout is remote. One on another manager, or in another folder, counts as
+ * remote.
+ */
+function projectNodeAt(
+  deployTarget: DeployTarget,
+  { nodeId, directory }: Pick<AdoptedProject, 'nodeId' | 'directory'>,
+) {
   return {
-    homeId: site.hostnames.has(nodeId) ? nodeId : site.nodeId,
-    isRemote: site.isRemote === true || nodeId !== site.nodeId || directory !== site.directory,
+    projectNodeId: deployTarget.hostnames.has(nodeId) ? nodeId : deployTarget.nodeId,
+    isRemote: deployTarget.isRemote === true || nodeId !== deployTarget.nodeId || directory !== deployTarget.directory,
   };
 }
 
 async function pathsOf(
-  { machine, compose }: ProjectDeps,
+  { machine, compose }: Pick<ProjectDeps, 'machine' | 'compose'>,
   project: Project,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   needsRelativePaths: boolean,
 ): Promise<ProjectPaths> {
-  const where = { directory: site.directory, home: machine.environment['HOME'] ?? '/' };
+  const where = { directory: deployTarget.directory, home: machine.environment['HOME'] ?? '/' };
   const relativePaths = needsRelativePaths ? await compose.relativePaths(project) : new Map<string, string>();
   // Wrong settings are reported where the folders are read.
-  return { ...where, site, relativePaths, settings: folderSettingsOf(project, where, new Remarks()) };
+  return { ...where, deployTarget, relativePaths, settings: folderSettingsOf(project, where, new Remarks()) };
 }

@@ -1,12 +1,14 @@
+import { findImage } from '../../images/client/push.js';
 import { checkHostPaths } from '../model/as-preview.js';
-import type { BuiltImages } from '../model/builds.js';
+import { localImagesOf, withBuildersFirst, type BuiltImages } from '../model/builds.js';
+import { withExternalNetworks } from '../model/closed-ports.js';
 import { describeProject } from '../model/found-projects.js';
 import { checkLeader, checkUsersImages } from '../model/leader.js';
-import { noteLeftVolumes } from '../model/left-volumes.js';
-import { isWithin } from '../model/mounts.js';
+import { noteLeftVolumes } from '../model/left-behind.js';
+import { isWithin, withNamedVolumes } from '../model/mounts.js';
 import { checkNameLengths } from '../model/name-lengths.js';
 import { withNamedServices } from '../model/named-services.js';
-import { homeOf, type DeployTarget } from '../model/placement.js';
+import { deployedImage, pinnedNodeOf, type DeployTarget } from '../model/placement.js';
 import { withProjectFiles } from '../model/project-files.js';
 import { membersOf, type Project } from '../model/project.js';
 import { Remarks, type Note } from '../model/remarks.js';
@@ -15,29 +17,34 @@ import { stackItems } from '../model/stack-items.js';
 import { translate } from '../model/translate.js';
 import { builtArchitecturesOf } from './architectures.js';
 import { withBackups } from './backup-jobs.js';
-import { noteDifferentSchedules, withInheritedBackups } from './service-backups.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { ProjectRefused, type ComposeDeps } from './deps.js';
-import { noteEditedFiles } from './edited-files.js';
-import { checkHeldPorts } from './held-ports.js';
+import { readDeployTarget } from './environment-checks.js';
+import { withImageSources } from './image-sources.js';
 import { withImageVolumes } from './image-volumes.js';
-import { looseVolumesOf } from './loose-volumes.js';
 import { findData, type NodeData } from './node-data.js';
 import { openProject, type OpenedProject } from './open-project.js';
+import { checkHeldPorts, noteEditedFiles } from './project-checks.js';
 import { hasSameFiles, readFolders, type ProjectFolders } from './project-folders.js';
-import { imageArchitecturesOf, readProject } from './read-project.js';
-import { readSite } from './surroundings.js';
+import { noteDifferentSchedules, withInheritedBackups } from './service-backups.js';
+import { unpinnedVolumesOf } from './unpinned-volumes.js';
+import { checkHiddenVariables } from './variable-checks.js';
 
-/** A project that can be deployed. */
+/** A translated and checked project, with the facts from which it was translated. */
 export interface Prepared extends NodeData {
   readonly opened: OpenedProject;
   readonly folders: ProjectFolders;
-  /** Without the volumes of its images. */
+  /**
+   * The project before the volumes of its images and its read-only files were added. Those steps are repeated after a
+   * build.
+   */
   readonly written: Project;
+  /** The project as it was translated. */
   readonly project: Project;
-  readonly site: DeployTarget;
+  readonly deployTarget: DeployTarget;
+  /** The stack file with the services that this deployment changes. */
   readonly file: StackFile;
-  /** With the services that this deployment does not name. */
+  /** The stack file with all services, also those that the command does not name. */
   readonly whole: StackFile;
   /** Sources of bind mounts to create, as Compose would. */
   readonly directories: readonly string[];
@@ -45,75 +52,84 @@ export interface Prepared extends NodeData {
 }
 
 /**
- * Reads and translates the project, and changes nothing. Reports all obstacles in one message, or else the notes.
- * @param earlier the result from before the images were there. Its notes are not reported again, and its project is
- * read again only if somebody has sent other files since.
+ * Reads and translates the project, and changes nothing. It reports all obstacles in one message, or else the notes.
+ * @param earlier the result of an earlier call. Its notes are not reported again, and the project is read again only if
+ * another deployment has changed the stack's files since.
  */
 export async function prepare(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   earlier?: Prepared,
   built: BuiltImages = new Map(),
 ): Promise<Prepared> {
-  const { connection, compose, isAdmin } = tools;
-  const [read] = await Promise.all([readSite(tools, compose.invocation), compose.known()]);
+  const { connection, compose, isAdmin } = deps;
+  const [current] = await Promise.all([readDeployTarget(deps, compose.invocation), compose.known()]);
   const remarks = new Remarks();
-  const valid = earlier && hasSameFiles(earlier.project.name, earlier.site, read) ? earlier : undefined;
-  const opened = valid?.opened ?? (await openProject(tools, read, remarks));
-  const swarm = { ...read, ...opened.target, wantsNewDefaults: tools.wantsNewDefaults === true };
+  const reusable = earlier && hasSameFiles(earlier.project.name, earlier.deployTarget, current) ? earlier : undefined;
+  const opened = reusable?.opened ?? (await openProject(deps, current, remarks));
+  const swarm = { ...current, ...opened.targetFacts, wantsNewDefaults: deps.wantsNewDefaults === true };
   const folders =
-    valid?.folders ??
-    (await readFolders(tools, await readProject(tools, opened.project, swarm, remarks), swarm, remarks));
+    reusable?.folders ??
+    (await readFolders(deps, await readProject(deps, opened.project, swarm, remarks), swarm, remarks));
   const written =
-    valid?.written ?? (tools.only === undefined ? await withBackups(tools, folders.project, remarks) : folders.project);
-  const mounted = withInheritedBackups(await withImageVolumes({ ...tools, built }, written, swarm, remarks), remarks);
+    reusable?.written ??
+    (deps.only === undefined ? await withBackups(deps, folders.project, remarks) : folders.project);
+  const mounted = withInheritedBackups(await withImageVolumes({ ...deps, built }, written, swarm, remarks), remarks);
   noteDifferentSchedules(mounted, remarks);
-  const site = {
+  const deployTarget = {
     ...swarm,
-    imageArchitectures: await imageArchitecturesOf(tools, mounted),
-    builtArchitectures: await builtArchitecturesOf(tools, { project: mounted, site: swarm, built }, remarks),
-    looseVolumes: await looseVolumesOf(connection, mounted, swarm, remarks),
+    imageArchitectures: await imageArchitecturesOf(deps, mounted),
+    builtArchitectures: await builtArchitecturesOf(deps, { project: mounted, deployTarget: swarm, built }, remarks),
+    unpinnedVolumes: await unpinnedVolumesOf(connection, mounted, swarm, remarks),
   };
-  const project = withProjectFiles(mounted, { ...folders, site, docker: folders.checkout }, remarks);
-  if (site.isRemote !== true) await noteEditedFiles(tools, project, site, remarks);
-  if (site.isPreview === true) checkHostPaths(project, remarks);
-  noteLeftVolumes(project, site, remarks);
-  const whole = translate(project, site, remarks);
-  const file = tools.services === undefined ? whole : withNamedServices(whole, tools.services, remarks);
+  const project = withProjectFiles(mounted, { ...folders, deployTarget }, remarks);
+  if (deployTarget.isRemote !== true) await noteEditedFiles(deps, project, deployTarget, remarks);
+  if (deployTarget.isPreview === true) checkHostPaths(project, remarks);
+  noteLeftVolumes(project, deployTarget, remarks);
+  const whole = translate(project, deployTarget, remarks);
+  const file = deps.services === undefined ? whole : withNamedServices(whole, deps.services, remarks);
   // The specs are made after the build, but wrong values are refused before it.
   const items = stackItems(file, { stack: project.name }, remarks);
   checkNameLengths(items, project.name, remarks);
-  await checkHeldPorts(tools, { items, site }, remarks);
-  checkLeader(project, file, site.nodes, remarks);
-  if (!isAdmin) checkUsersImages(project, site, remarks);
-  const data = await findData(tools, project, site, folders, remarks);
-  const directories = site.isRemote === true ? [] : missingDirectories(tools, project, site, remarks);
+  await checkHeldPorts(deps, { items, deployTarget }, remarks);
+  checkLeader(project, file, deployTarget.nodes, remarks);
+  if (!isAdmin) checkUsersImages(project, deployTarget, remarks);
+  const data = await findData(deps, project, deployTarget, folders, remarks);
+  const directories = deployTarget.isRemote === true ? [] : missingDirectories(deps, project, deployTarget, remarks);
   directories.push(...folders.bound.flatMap(({ directory, isHere }) => (isHere ? directory : [])));
   for (const found of opened.candidates) {
     const text = `if this is ${describeProject(found)}, add ${found.flag} to take it over with its data`;
     if (remarks.obstacles.length > 0) remarks.refuse('--adopt', text);
     else if (data.conflict === undefined) remarks.note('compose-project', '--adopt', text);
   }
-  await refuseObstacles(tools, project.name, remarks);
+  await refuseObstacles(deps, project.name, remarks);
   const notes = remarks.noted;
-  const said = new Set(earlier?.notes.map((note) => JSON.stringify(note)));
-  await tools.report({ kind: 'translated', notes: notes.filter((note) => !said.has(JSON.stringify(note))) });
-  return { ...data, opened, folders, written, project, site, file, whole, directories, notes };
+  const reported = new Set(earlier?.notes.map((note) => JSON.stringify(note)));
+  await deps.report({ kind: 'translated', notes: notes.filter((note) => !reported.has(JSON.stringify(note))) });
+  return { ...data, opened, folders, written, project, deployTarget, file, whole, directories, notes };
 }
 
-export async function refuseObstacles({ report }: ComposeDeps, stack: string, { obstacles }: Remarks): Promise<void> {
+/** Reports and throws {@link ProjectRefused} if the remarks have obstacles. */
+export async function refuseObstacles(
+  { report }: Pick<ComposeDeps, 'report'>,
+  stack: string,
+  { obstacles }: Remarks,
+): Promise<void> {
   if (obstacles.length === 0) return;
   const text = [`cannot deploy ${stack}:`, ...obstacles.toSorted()].join('\n  ');
   await report({ kind: 'refused', reason: text });
   throw new ProjectRefused(text);
 }
 
+/** The sources of bind mounts on this machine that do not exist. It refuses those that Compose would not create. */
 function missingDirectories(
-  { docker, machine }: ProjectDeps,
+  { docker, machine }: Pick<ProjectDeps, 'docker' | 'machine'>,
   project: Project,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): string[] {
-  const local = membersOf(project).filter((member) => homeOf(member, site)?.nodeId === site.nodeId);
+  const local = membersOf(project).filter(
+    (member) => pinnedNodeOf(member, deployTarget)?.nodeId === deployTarget.nodeId,
+  );
   return local.flatMap(({ name, service }) =>
     (service.volumes ?? []).flatMap(({ type, source = '', bind }, at) => {
       if (type !== 'bind' || source.includes('{{') || docker.exists(source)) return [];
@@ -126,4 +142,36 @@ function missingDirectories(
       return [source];
     }),
   );
+}
+
+/**
+ * Completes the project with what the swarm and the registries know: external networks, image sources and volume names.
+ */
+export async function readProject(
+  deps: ProjectDeps,
+  opened: Project,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): Promise<Project> {
+  const { connection, machine, compose } = deps;
+  const written = await withExternalNetworks(connection, opened);
+  const read = await withImageSources(deps, written, deployTarget, remarks);
+  if (machine.environment['SUDO_USER'] !== undefined) await checkHiddenVariables(compose, read, deployTarget, remarks);
+  return withNamedVolumes(
+    withBuildersFirst(read, (member) => deployedImage(member, deployTarget)),
+    remarks,
+  );
+}
+
+/** The architectures of the images that this machine gives to the nodes without building them, by name. */
+export async function imageArchitecturesOf(
+  { connection, engine }: Pick<ProjectDeps, 'connection' | 'engine'>,
+  project: Project,
+): Promise<ReadonlyMap<string, string>> {
+  const found = new Map<string, string>();
+  for (const { name, builder } of localImagesOf(project)) {
+    const image = builder === undefined ? await findImage(engine, name, connection.signal) : undefined;
+    if (image?.Architecture !== undefined) found.set(name, image.Architecture);
+  }
+  return found;
 }

@@ -11,9 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-
 import { afterAll, expect, it } from 'vitest';
-
 import { create, Mount_Type, ServiceSchema } from '../../../api/index.js';
 import { processDocker } from '../../../platform/docker-command/process-docker.js';
 import { Checkout } from '../model/checkout.js';
@@ -43,7 +41,7 @@ for (const [path, text] of Object.entries(FILES)) {
 }
 symlinkSync('a', `${root}/shop/linked/b`);
 
-const SITE: DeployTarget = {
+const TARGET: DeployTarget = {
   directory: `${root}/shop`,
   nodeId: 'n1',
   isRemote: true,
@@ -59,17 +57,17 @@ const bind = (path: string, read_only = true) => ({ type: 'bind', source: `${roo
 
 function sent(
   service: ProjectService,
-  site: Partial<DeployTarget> = {},
+  deployTarget: Partial<DeployTarget> = {},
   volumes: Project['volumes'] = { pg: { name: 'shop_pg' } },
 ) {
   using docker = processDocker();
   const remarks = new Remarks();
   const facts = {
-    site: { ...SITE, ...site },
-    docker: new Checkout(
+    deployTarget: { ...TARGET, ...deployTarget },
+    checkout: new Checkout(
       docker,
       { folders: undefined, earlier: [], kept: new Map(), deleted: new Set() },
-      { ...SITE, home: '/' },
+      { ...TARGET, home: '/' },
     ),
     relativePaths: new Map([[`${root}/shared/a.conf`, '../shared/a.conf']]),
   };
@@ -119,11 +117,11 @@ it('keeps bind mounts on a manager, except those that have travelled', () => {
   expect(sent(service, { isRemote: false })).toMatchObject({ web: service, notes: '', obstacles: '' });
   const { web, configs } = sent(service);
   const configName = `${Object.values(configs ?? {})[0]?.name}.v2`;
-  const site = deployed({
+  const deployTarget = deployed({
     mounts: [{ type: Mount_Type.TMPFS, target: '/t' }],
     configs: [{ configName, target: { case: 'file', value: { name: '/t/1.sql' } } }],
   });
-  expect(sent(service, { ...site, isRemote: false })).toEqual({ web, configs, notes: '', obstacles: '' });
+  expect(sent(service, { ...deployTarget, isRemote: false })).toEqual({ web, configs, notes: '', obstacles: '' });
 });
 
 it("hides the image's files in a folder, but replaces no tasks for that unless it is asked to", () => {
@@ -131,16 +129,21 @@ it("hides the image's files in a folder, but replaces no tasks for that unless i
   const { web, configs } = sent(service);
   expect(web?.volumes).toMatchObject([{ type: 'tmpfs', target: '/t', read_only: true }]);
   const configName = Object.values(configs ?? {})[0]?.name;
-  const site = deployed({ configs: [{ configName, target: { case: 'file', value: { name: '/t/1.sql' } } }] });
-  expect(sent(service, site)).toMatchObject({ web: { volumes: [] }, notes: expect.stringContaining('--new-defaults') });
-  expect(sent(service, { ...site, wantsNewDefaults: true })).toMatchObject({ web, notes: '' });
+  const deployTarget = deployed({ configs: [{ configName, target: { case: 'file', value: { name: '/t/1.sql' } } }] });
+  expect(sent(service, deployTarget)).toMatchObject({
+    web: { volumes: [] },
+    notes: expect.stringContaining('--new-defaults'),
+  });
+  expect(sent(service, { ...deployTarget, wantsNewDefaults: true })).toMatchObject({ web, notes: '' });
 });
 
 it('keeps a service on its node if only its files had tied it to its other data', () => {
-  const [site, volumes] = [deployed({}, ['node.id==n2']), [bind('shop/nginx.conf'), PG]];
-  const placement = (service: ProjectService, more = {}) => sent(service, { ...site, ...more }).web?.deploy?.placement;
+  const deployTarget = deployed({}, ['node.id==n2']);
+  const volumes = [bind('shop/nginx.conf'), PG];
+  const placement = (service: ProjectService, more = {}) =>
+    sent(service, { ...deployTarget, ...more }).web?.deploy?.placement;
   expect(placement({ volumes })).toBeUndefined();
-  expect(placement({ volumes }, { looseVolumes: new Set(['shop_pg']) })).toEqual({ constraints: ['node.id==n2'] });
+  expect(placement({ volumes }, { unpinnedVolumes: new Set(['shop_pg']) })).toEqual({ constraints: ['node.id==n2'] });
   expect(placement({ volumes, deploy: { placement: { max_replicas_per_node: 1 } } })?.constraints).toEqual([
     'node.id==n2',
   ]);
@@ -150,7 +153,7 @@ it('keeps a service on its node if only its files had tied it to its other data'
 
 it('lends a text without /dev/shm, in a private folder that it removes', () => {
   const docker = processDocker(`${root}/none`);
-  const path = docker.lend('sesame');
+  const path = docker.temporaryFile('sesame');
   expect([readFileSync(path, 'utf8'), statSync(dirname(path)).mode & 0o777]).toEqual(['sesame', 0o700]);
   docker[Symbol.dispose]();
   expect(existsSync(dirname(path))).toBe(false);

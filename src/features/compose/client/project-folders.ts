@@ -7,61 +7,66 @@ import { folderSettingsOf } from '../model/folder-settings.js';
 import { withFolders, type BoundFolder, type WithFolders } from '../model/folders.js';
 import type { EngineInventory } from '../model/local-data.js';
 import { hostPathsOf, isWithin } from '../model/mounts.js';
-import { homeIdOf, type DeployTarget } from '../model/placement.js';
+import { projectNodeIdOf, type DeployTarget } from '../model/placement.js';
 import { membersOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { openCheckout } from './checkout.js';
 import type { ProjectDeps } from './compose-cli.js';
 
+/** The project after its folders have become volumes, with the checkout from which their files come. */
 export interface ProjectFolders extends WithFolders, Pick<FolderFacts, 'relativePaths'> {
   readonly checkout: Checkout;
 }
 
-/** {@link withFolders}, with what this machine and the manager have. */
+/** Collects the facts for {@link withFolders} from this machine and the manager, and calls it. */
 export async function readFolders(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   project: Project,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<ProjectFolders> {
-  const { connection, machine, docker, compose, isAdmin, mayBindFolders = false } = tools;
+  const { connection, machine, docker, compose, isAdmin, mayBindFolders = false } = deps;
   const paths = membersOf(project).flatMap(hostPathsOf);
-  const engine = isAdmin && paths.length > 0 ? await engineFacts(tools) : undefined;
-  const hasOuterFolders = knownFolders(project, { site, engine }).some(({ path }) => /^(\.\.|~)/.test(path));
+  const engine = isAdmin && paths.length > 0 ? await engineFacts(deps) : undefined;
+  const hasOuterFolders = knownFolders(project, { deployTarget, engine }).some(({ path }) => /^(\.\.|~)/.test(path));
   const isUnclear =
-    (site.isRemote === true || hasOuterFolders) && paths.some((path) => !isWithin(path, site.directory));
+    (deployTarget.isRemote === true || hasOuterFolders) &&
+    paths.some((path) => !isWithin(path, deployTarget.directory));
   const relativePaths = isUnclear ? await compose.relativePaths(project) : new Map<string, string>();
-  const where = { directory: site.directory, home: machine.environment['HOME'] ?? '/' };
-  const facts = { ...where, site, relativePaths, settings: folderSettingsOf(project, where, remarks) };
-  if (site.isPreview === true && engine !== undefined && tools.manager.context === undefined)
+  const where = { directory: deployTarget.directory, home: machine.environment['HOME'] ?? '/' };
+  const facts = { ...where, deployTarget, relativePaths, settings: folderSettingsOf(project, where, remarks) };
+  if (deployTarget.isPreview === true && engine !== undefined && deps.manager.context === undefined)
     checkFoldersUnused(bindsOf(project, facts), engine, remarks);
-  const checkout = await openCheckout(connection, project, { ...facts, docker });
-  const folders = withFolders(project, { ...facts, docker: checkout, engine, mayBindFolders }, remarks);
+  const checkout = await openCheckout(connection, project, { ...facts, disk: docker });
+  const folders = withFolders(project, { ...facts, checkout, engine, mayBindFolders }, remarks);
   return { ...folders, relativePaths, checkout };
 }
 
 /** Whether the stack has the same files in both states of the swarm. What a checkout sends depends on them. */
 export function hasSameFiles(stack: string, one: DeployTarget, other: DeployTarget): boolean {
-  const idsIn = (site: DeployTarget): string =>
-    containersOfStack(stack, site)
+  const idsIn = (deployTarget: DeployTarget): string =>
+    containersOfStack(stack, deployTarget)
       .flatMap(({ secrets, configs }) => [
         ...secrets.map(({ secretId }) => secretId),
         ...configs.map(({ configId }) => configId),
       ])
       .sort()
       .join();
-  const isNewIn = (site: DeployTarget): boolean => containersOfStack(stack, site).length === 0;
+  const isNewIn = (deployTarget: DeployTarget): boolean => containersOfStack(stack, deployTarget).length === 0;
   return idsIn(one) === idsIn(other) && isNewIn(one) === isNewIn(other);
 }
 
-/** The specs name only the volume, so they stay the same wherever the next deployment comes from, and after a move. */
+/**
+ * Creates the volumes that are bound to directories of the project's node. The specs name only the volume, so they stay
+ * the same wherever the next deployment comes from, and after the data have moved.
+ */
 export async function bindFolders(
-  { connection, docker }: ProjectDeps,
+  { connection, docker }: Pick<ProjectDeps, 'connection' | 'docker'>,
   bound: readonly BoundFolder[],
-  site: DeployTarget,
+  deployTarget: DeployTarget,
 ): Promise<void> {
-  const nodeId = homeIdOf(site);
-  if (bound.length > 0 && (site.leaving !== undefined || nodeId !== site.nodeId)) {
+  const nodeId = projectNodeIdOf(deployTarget);
+  if (bound.length > 0 && (deployTarget.takeoverContainers !== undefined || nodeId !== deployTarget.nodeId)) {
     await connection.adoptions.prepareTakeover({ nodeId, folders: [...bound] }, connection.call);
     return;
   }
@@ -74,7 +79,10 @@ export async function bindFolders(
   }
 }
 
-async function engineFacts({ engine, connection }: ProjectDeps): Promise<FolderFacts['engine']> {
+async function engineFacts({
+  engine,
+  connection,
+}: Pick<ProjectDeps, 'engine' | 'connection'>): Promise<FolderFacts['engine']> {
   const get = <T>(path: string): Promise<T> => engine.json<T>({ method: 'GET', path }, connection.signal);
   try {
     const [{ Volumes }, containers] = await Promise.all([

@@ -21,10 +21,11 @@ import { externalsOf, filesOf, stackItems } from '../model/stack-items.js';
 import type { ComposeDeps } from './deps.js';
 import { refuseObstacles } from './prepare.js';
 
+/** What the specs of a project are made from. */
 export interface ItemSource {
   readonly stack: string;
   readonly file: StackFile;
-  readonly site: DeployTarget;
+  readonly deployTarget: DeployTarget;
   readonly find: FindImage;
   /** The `X-Registry-Auth` header for an image. Without it, services keep the logins that they have. */
   readonly loginFor: ((image: string) => Promise<string>) | undefined;
@@ -35,18 +36,22 @@ interface Stored {
   readonly spec?: { readonly annotations?: Annotations | undefined } | undefined;
 }
 
-/** The specs of a translated project, with its files, logins and exact images, and the warnings about them. */
+/**
+ * Makes the final specs of a translated project, with file contents, logins and image digests, and the warnings about
+ * them.
+ */
 export async function projectItems(
   deps: ComposeDeps,
-  { stack, file, site, find, loginFor }: ItemSource,
+  { stack, file, deployTarget, find, loginFor }: ItemSource,
 ): Promise<{ readonly items: readonly StackItem[]; readonly messages: readonly string[] }> {
   const remarks = new Remarks();
   const [contents, configIds] = await Promise.all([readFiles(deps, file, remarks), findExternals(deps, file, remarks)]);
   const given = stackItems(file, { stack, contents, configIds }, remarks);
   await refuseObstacles(deps, stack, remarks);
-  const deployed = site.services.filter(({ spec }) => stackOf(spec) === stack);
+  const deployed = deployTarget.services.filter(({ spec }) => stackOf(spec) === stack);
   const logins = new Map(deployed.map((one) => [nameOf(one), containerOfSpec(one.spec?.task)?.pullOptions]));
-  const [items, warnings]: [StackItem[], string[]] = [[], []];
+  const items: StackItem[] = [];
+  const warnings: string[] = [];
   for (const item of given) {
     if (item.object.case !== 'service') {
       items.push(item);
@@ -58,7 +63,7 @@ export async function projectItems(
         ? logins.get(spec.annotations?.name ?? '')
         : create(ContainerSpec_PullOptionsSchema, { registryAuth: await loginFor(imageOfSpec(spec.task)) });
     items.push({ ...item, object: { case: 'service', value: withPullOptions(spec, login) } });
-    const warning = withoutMesh(spec, site.nodes, 'mode: host');
+    const warning = withoutMesh(spec, deployTarget.nodes, 'mode: host');
     if (warning !== undefined) warnings.push(warning);
   }
   const exact = await withExactImages(items, deployed, { find, command: swarmctlFor(deps.manager) });
@@ -66,7 +71,7 @@ export async function projectItems(
 }
 
 async function readFiles(
-  { machine }: ComposeDeps,
+  { machine }: Pick<ComposeDeps, 'machine'>,
   file: StackFile,
   remarks: Remarks,
 ): Promise<ReadonlyMap<string, Uint8Array>> {
@@ -83,7 +88,7 @@ async function readFiles(
 
 /** Refuses what is declared as external and missing. Returns the ids of the configs that credential specs can name. */
 async function findExternals(
-  { connection: { control, call }, manager }: ComposeDeps,
+  { connection: { control, call }, manager }: Pick<ComposeDeps, 'connection' | 'manager'>,
   file: StackFile,
   remarks: Remarks,
 ): Promise<ReadonlyMap<string, string>> {

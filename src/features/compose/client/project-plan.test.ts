@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { create, PlannedStepSchema, PlanServiceResponseSchema } from '../../../api/index.js';
 import { shownPlan } from '../../explain/manager/index.js';
 import { projectSteps } from './project-plan.js';

@@ -9,7 +9,9 @@ import { isJob, membersOf, type Project } from '../model/project.js';
 const ENVIRONMENT = 'task.container.env';
 const PAYLOADS = ['task.container.secrets', 'task.container.configs'];
 
-/** Adapts the steps of a project's plan. */
+/**
+ * Returns a function that adapts a step of the leader's plan for display: it marks jobs, and splits lists into fields.
+ */
 export function projectSteps(project: Project): (step: ShownStep) => ShownStep {
   const jobs = membersOf(project)
     .filter(isJob)
@@ -33,7 +35,7 @@ function backedUpVolume({ name: stack, services, volumes = {} }: Project, servic
   return folder === undefined ? key : writtenPath(folder.path);
 }
 
-/** The JSON of a project's plan has a field for each variable, secret and config. */
+/** Splits a change for the plan's JSON, which has one field for each variable, secret and config. */
 function inJson(change: FieldChange, differences: readonly Change[]): readonly FieldChange[] {
   if (change.field === `annotations.labels["${AUTO_LABEL}"]`) return [];
   if (PAYLOADS.includes(change.field)) return asNewData(change) ?? [change];
@@ -50,7 +52,8 @@ function inJson(change: FieldChange, differences: readonly Change[]): readonly F
 
 /** One field for each secret or config of which the service gets another version; undefined if more changes. */
 function asNewData(change: FieldChange): readonly FieldChange[] | undefined {
-  const [before, after] = [referencesIn(change.before), referencesIn(change.after)];
+  const before = referencesIn(change.before);
+  const after = referencesIn(change.after);
   if (before.map(({ file }) => file).join() !== after.map(({ file }) => file).join()) return undefined;
   return after
     .filter(({ id }, at) => id !== before[at]?.id)

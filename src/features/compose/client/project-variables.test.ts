@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { create, Deployment_Origin, DeploymentSchema } from '../../../api/index.js';
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
@@ -10,8 +9,8 @@ import { knownVariables, parseEnvFiles } from './project-variables.js';
 /** @param errorFor what Compose prints for a project, if it fails. */
 function parse(errorFor: (input: string) => string): Promise<unknown> {
   const run = async (_: unknown, { input = '' }) => ({ code: errorFor(input) ? 1 : 0, out: '', err: errorFor(input) });
-  const tools = { docker: { run, lend: () => '/lent' }, connection: { signal: NEVER } } as unknown as Toolchain;
-  return parseEnvFiles(tools, [{ file: '.env', bytes: Buffer.from('A=1') }], { stack: 'shop', file: '.env' });
+  const deps = { docker: { run, temporaryFile: () => '/lent' }, connection: { signal: NEVER } } as unknown as Toolchain;
+  return parseEnvFiles(deps, [{ file: '.env', bytes: Buffer.from('A=1') }], { stack: 'shop', file: '.env' });
 }
 
 it('blames an env file only if Compose works without it, and quotes no value', async () => {
@@ -35,6 +34,6 @@ it('tells a user without the stack so, and does not blame the leader', async () 
     deployments: { planStack: refuse },
     control: { listResources: async () => ({ resources: [deploymentResource(deployment)] }) },
   };
-  const tools = { connection, machine: { files: { random: new SeededRandom(1) } }, isAdmin: false };
-  await expect(knownVariables(tools as unknown as Toolchain, 'shop')).rejects.toThrow('stack shop is not granted');
+  const deps = { connection, machine: { files: { random: new SeededRandom(1) } }, isAdmin: false };
+  await expect(knownVariables(deps as unknown as Toolchain, 'shop')).rejects.toThrow('stack shop is not granted');
 });

@@ -1,5 +1,4 @@
 import { join, relative, resolve, sep } from 'node:path';
-
 import { Deployment_Origin, needsNewerLeader, type StackVariable } from '../../../api/index.js';
 import { decodeText, encodingOf, invalid } from '../../../base/index.js';
 import { emptyStack, planDeployment } from '../../deployments/client/index.js';
@@ -26,9 +25,9 @@ export interface EnvFile {
   readonly format?: string | undefined;
 }
 
-/** Refuses a stack whose stored variables cannot be read. */
+/** Reads the stack's stored variables. Throws if it has some, and the leader is too old to return them. */
 export async function knownVariables(
-  { connection, machine, isAdmin }: Toolchain,
+  { connection, machine, isAdmin }: Pick<Toolchain, 'connection' | 'machine' | 'isAdmin'>,
   stack: string,
 ): Promise<KnownVariables> {
   const known = await askForVariables(connection, stack);
@@ -44,7 +43,10 @@ export async function knownVariables(
   throw needsNewerLeader(`read the stored variables of ${stack}`);
 }
 
-/** Compose prints only whole paths. One that has nothing in common with the project's was written that way. */
+/**
+ * The name of an env file in the swarm: its path from the project. Compose prints only absolute paths, so one that
+ * shares no folder with the project is taken to be written as absolute, and stays so.
+ */
 export function fileName(directory: string, path: string): string {
   return path.split(sep)[1] === directory.split(sep)[1] ? relative(directory, path) : path;
 }
@@ -55,7 +57,11 @@ function needsDecoding(bytes: Uint8Array): boolean {
 }
 
 /** The files that Compose reads for interpolation without `--env-file`. */
-export function usualFiles({ machine, docker }: Toolchain, directory: string, hasFileFlag: boolean): string[] {
+export function usualFiles(
+  { machine, docker }: Pick<Toolchain, 'machine' | 'docker'>,
+  directory: string,
+  hasFileFlag: boolean,
+): string[] {
   const { COMPOSE_ENV_FILES, COMPOSE_DISABLE_ENV_FILE = '' } = machine.environment;
   if (COMPOSE_ENV_FILES) return COMPOSE_ENV_FILES.split(',').filter(Boolean);
   if (/^(1|t|true)$/i.test(COMPOSE_DISABLE_ENV_FILE)) return [];
@@ -64,51 +70,63 @@ export function usualFiles({ machine, docker }: Toolchain, directory: string, ha
     .filter((path) => docker.exists(path) && !docker.exists(`${path}/.`));
 }
 
-/** Makes a copy for Compose where that needs one. A pipe can be read only once. */
-export async function openEnvFile({ machine, docker }: Toolchain, directory: string, path: string) {
+/**
+ * Reads an env file. Compose gets a copy if it cannot decode the file, or if that is a pipe, which can be read only
+ * once.
+ */
+export async function openEnvFile(
+  { machine, docker }: Pick<Toolchain, 'machine' | 'docker'>,
+  directory: string,
+  path: string,
+) {
   const bytes = await machine.readFile(path, FILE_BYTES_MAX);
   const file = fileName(directory, machine.files.absolute(path));
   if (!needsDecoding(bytes) && !path.startsWith('/dev/')) return { file, path, bytes, isCopy: false };
   const text = decodeText(bytes, path);
-  return { file, path: docker.lend(text), bytes: Buffer.from(text), isCopy: true };
+  return { file, path: docker.temporaryFile(text), bytes: Buffer.from(text), isCopy: true };
 }
 
+/** The names of the variables that an env file sets. */
 export function namesOfFile({ bytes }: EnvFile): string[] {
   return namesIn(new TextDecoder().decode(bytes));
 }
 
 /**
- * The files for interpolation, with the stored variables. The last value of a name counts, but a reference within a
- * file takes that of an earlier file. So the stored ones also come before .env.
+ * The paths of the env files for interpolation, including a file with the stored variables. That file comes first, so
+ * that references in .env find the stored values. Unless `--env-file` was given, it also comes last, so that they win.
  */
 export function withStored(
-  { docker }: Toolchain,
+  { docker }: Pick<Toolchain, 'docker'>,
   { envFiles, areEnvFilesGiven }: { readonly envFiles: readonly EnvFile[]; readonly areEnvFilesGiven: boolean },
   stored: readonly StackVariable[],
 ): readonly string[] {
   const overridden = new Set(areEnvFilesGiven ? envFiles.flatMap(namesOfFile) : []);
-  const lent = docker.lend(envFileText(stored.filter(({ name }) => !overridden.has(name))));
-  return [lent, ...envFiles.map(({ path }) => path), ...(areEnvFilesGiven ? [] : [lent])];
+  const temporary = docker.temporaryFile(envFileText(stored.filter(({ name }) => !overridden.has(name))));
+  return [temporary, ...envFiles.map(({ path }) => path), ...(areEnvFilesGiven ? [] : [temporary])];
 }
 
-/** A Compose file that puts the stored variables after each `env_file` that has some. Undefined if none has. */
-export function standIns(
-  { docker }: Toolchain,
+/**
+ * Writes a Compose file that adds the stored variables to each `env_file` that has some, and returns its path.
+ * Undefined if none has.
+ */
+export function envOverrides(
+  { docker }: Pick<Toolchain, 'docker'>,
   directory: string,
   byService: Named<readonly EnvFile[]>,
   stored: readonly StackVariable[],
 ): string | undefined {
   const byPath = Map.groupBy(stored, ({ file }) => resolve(directory, file));
   const entriesOf = ({ path, required = true, format }: EnvFile): readonly object[] => {
-    const [own, variables] = [{ path: path.replaceAll('$', () => '$$'), required, format }, byPath.get(path)];
+    const own = { path: path.replaceAll('$', () => '$$'), required, format };
+    const variables = byPath.get(path);
     if (variables === undefined) return [own];
-    const lent = () => ({ path: docker.lend(envFileText(variables)) });
-    return docker.exists(path) ? [lent(), own, lent()] : [lent()];
+    const temporary = () => ({ path: docker.temporaryFile(envFileText(variables)) });
+    return docker.exists(path) ? [temporary(), own, temporary()] : [temporary()];
   };
   const lines = Object.entries(byService)
     .filter(([, files]) => files.some(({ path }) => byPath.has(path)))
     .map(([name, files]) => `  "${name}": { env_file: !override ${JSON.stringify(files.flatMap(entriesOf))} }`);
-  return lines.length === 0 ? undefined : docker.lend(['services:', ...lines].join('\n'));
+  return lines.length === 0 ? undefined : docker.temporaryFile(['services:', ...lines].join('\n'));
 }
 
 interface Parsing {
@@ -120,7 +138,7 @@ interface Parsing {
   readonly shell?: Environment;
 }
 
-/** Has Compose read env files. Its own messages would quote values. */
+/** Has Compose parse env files. Its errors are replaced, because they would quote values. */
 export async function parseEnvFiles(
   { docker, connection }: Pick<Toolchain, 'docker' | 'connection'>,
   files: readonly Omit<EnvFile, 'path'>[],
@@ -128,11 +146,11 @@ export async function parseEnvFiles(
 ): Promise<{ readonly variables: StackVariable[]; readonly hasUnsetReference: boolean }> {
   const entries = files.flatMap(({ file: name, bytes, format }) => {
     if (bytes === undefined) return [];
-    const path = docker.lend(needsDecoding(bytes) ? decodeText(bytes, name) : bytes);
+    const path = docker.temporaryFile(needsDecoding(bytes) ? decodeText(bytes, name) : bytes);
     return [format === undefined ? path : { path, format }];
   });
   if (entries.length === 0) return { variables: [], hasUnsetReference: false };
-  const context = docker.lend(envFileText(known.filter((one) => one.file === DOT_ENV)));
+  const context = docker.temporaryFile(envFileText(known.filter((one) => one.file === DOT_ENV)));
   const read = (interpolating: string, env_file: typeof entries) => {
     const flags = [`--project-name=${stack}`, '--file=-', `--env-file=${interpolating}`];
     const input = JSON.stringify({ services: { s: { image: 'i', env_file } } });
@@ -141,7 +159,7 @@ export async function parseEnvFiles(
   const { code, out, err } = await read(context, entries);
   if (code !== 0) {
     // If Compose fails without any variable too, the files are not to blame, and its message can quote no value.
-    const bare = await read(docker.lend(''), []);
+    const bare = await read(docker.temporaryFile(''), []);
     if (bare.code !== 0) throw invalid(`docker compose: ${messageOf(bare.err.trim())}`);
     const names = files.map((one) => one.file).join(', ');
     const where = /line \d+/.exec(err)?.[0] ?? 'it';
@@ -158,12 +176,16 @@ export async function parseEnvFiles(
   };
 }
 
-/** Each file once. Those that git tracks come with every checkout, and their edits must keep counting. */
-export function untrackedFiles({ docker }: Toolchain, byService: Named<readonly EnvFile[]>): EnvFile[] {
+/**
+ * The env files of services that git does not track. Tracked ones come with every checkout, and their edits must keep
+ * counting.
+ */
+export function untrackedFiles({ docker }: Pick<Toolchain, 'docker'>, byService: Named<readonly EnvFile[]>): EnvFile[] {
   const files = distinctFiles(byService).filter(({ file }) => file !== DOT_ENV);
   return files.filter(({ path }) => !docker.exists(path) || (docker.trackedIn(path)?.size ?? 0) === 0);
 }
 
+/** The env files of all services, each once. */
 export function distinctFiles(byService: Named<readonly EnvFile[]>): EnvFile[] {
   return [
     ...new Map(Object.values(byService).flatMap((files) => files.map((one) => [one.path, one] as const))).values(),

@@ -26,17 +26,20 @@ import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
 import { openToolchain } from './toolchain.js';
 
-/** For the removal of what was made for one run, which an interrupt must not cut short. */
+/** Call options for creating and removing the secrets and configs of one run. Ctrl-C must not cancel these calls. */
 const UNINTERRUPTED = { signal: NEVER, timeoutMs: 30_000 };
 
-interface Wanted extends ProjectFlags {
+interface InactiveRequest extends ProjectFlags {
   readonly stack: string;
   readonly name: string;
   /** The services that the stack has. */
   readonly deployed: readonly Service[];
 }
 
-/** A service that exists only in this program, with the secrets and configs that were made for it. */
+/**
+ * A service that exists only in this process, with the secrets and configs that were created for it. Disposing removes
+ * them.
+ */
 export interface InactiveService extends AsyncDisposable {
   readonly service: Service;
 }
@@ -46,45 +49,48 @@ export interface InactiveService extends AsyncDisposable {
  * a revision. Undefined if there is no such service, or if the project is not that of the stack.
  */
 export async function openInactive(
-  deps: ComposeDeps,
-  { name, deployed, ...flags }: Wanted,
+  base: ComposeDeps,
+  { name, deployed, ...flags }: InactiveRequest,
 ): Promise<InactiveService | undefined> {
-  const { connection, machine, report } = deps;
+  const { connection, machine, report } = base;
   const { stack } = flags;
-  using toolchain = await openToolchain(deps).catch(() => undefined);
+  using toolchain = await openToolchain(base).catch(() => undefined);
   if (toolchain === undefined) return undefined;
   const compose = await ComposeCli.open(toolchain, { ...flags, profile: ['*'] });
   const all = await compose.allServices().catch((error: unknown): readonly string[] => {
     if (flags.file?.length) throw error;
     return [];
   });
-  if (!all.includes(swarmName(name)) || !deployed.some((one) => all.includes(nameOf(one).slice(stack.length + 1))))
-    return undefined;
+  const isProjectOfStack = deployed.some((one) => all.includes(nameOf(one).slice(stack.length + 1)));
+  if (!all.includes(swarmName(name)) || !isProjectOfStack) return undefined;
   await report({ kind: 'inactive-service', service: `${stack}_${name}`, directory: compose.invocation.directory });
-  const tools = { ...toolchain, compose, only: name, isPreview: (await readPreview(connection, stack)) !== undefined };
-  const first = await prepare(tools);
+  const deps = { ...toolchain, compose, only: name, isPreview: (await readPreview(connection, stack)) !== undefined };
+  const first = await prepare(deps);
   if (first.conflict !== undefined) throw refusal(first.conflict);
-  // No plan names a push here, so there is none while copies serve.
-  const copied = canCopy(tools, first.site) ? [swarmName(name)] : [];
+  // No plan would announce a push, so the image is copied to the nodes if that is possible.
+  const copied = canCopy(deps, first.deployTarget) ? [swarmName(name)] : [];
   const source = { ...first, written: withCopied(first.written, copied), project: withCopied(first.project, copied) };
-  const built = await buildImages(tools, source);
-  const prepared = built.size > 0 ? await prepare(tools, source, built) : first;
-  const { site, claims, directories } = prepared;
+  const built = await buildImages(deps, source);
+  const prepared = built.size > 0 ? await prepare(deps, source, built) : first;
+  const { deployTarget, claims, directories } = prepared;
   const images = namesOf(built);
-  const finder = new ImageFinder(tools, prepared, { built: images, isPlan: false });
-  await deliverImages(tools, { stack, images: deliverableOf(built), steps: [], site }, finder);
+  const finder = new ImageFinder(deps, prepared, { built: images, isPlan: false });
+  await deliverImages(deps, { stack, images: deliverableOf(built), steps: [], deployTarget }, finder);
   const file = withImages(prepared.file, images);
-  const { items } = await projectItems(tools, { stack, file, site, find: finder.find, loginFor: undefined });
+  const { items } = await projectItems(deps, { stack, file, deployTarget, find: finder.find, loginFor: undefined });
   for (const path of directories) toolchain.docker.makeDirectory(path);
-  await bindFolders(tools, prepared.folders.bound, site);
+  await bindFolders(deps, prepared.folders.bound, deployTarget);
   for (const [volume, nodeId] of claims) {
     await connection.data.assignData({ volumes: [volume], nodeId, keepOutdated: true }, connection.call);
   }
-  return made(connection, items, { stack, prefix: `${stack}_run-${newId(machine.files.random).slice(0, 8)}` });
+  return createForRun(connection, items, { stack, prefix: `${stack}_run-${newId(machine.files.random).slice(0, 8)}` });
 }
 
-/** The leader fills in the ids only for a deployment. Networks stay in the stack, as under Compose. */
-async function made(
+/**
+ * Creates the networks, secrets and configs of a one-off run, and puts their ids into the spec, as the leader does in a
+ * deployment. The networks stay afterwards, as under Compose.
+ */
+async function createForRun(
   connection: Connection,
   items: readonly StackItem[],
   { stack, prefix }: { readonly stack: string; readonly prefix: string },
@@ -114,16 +120,17 @@ async function made(
       const { secret } = await control.createSecret({ spec: { data, templating, driver, annotations } }, UNINTERRUPTED);
       if (secret === undefined) continue;
       known.secret.set(name, secret);
-      undo.defer(() => removing(control.removeSecret({ secretId: secret.id }, UNINTERRUPTED)));
+      undo.defer(() => ignoringFailure(control.removeSecret({ secretId: secret.id }, UNINTERRUPTED)));
     } else if (object.case === 'config') {
       const { data, templating } = object.value;
       const { config } = await control.createConfig({ spec: { data, templating, annotations } }, UNINTERRUPTED);
       if (config === undefined) continue;
       known.config.set(name, config);
-      undo.defer(() => removing(control.removeConfig({ configId: config.id }, UNINTERRUPTED)));
+      undo.defer(() => ignoringFailure(control.removeConfig({ configId: config.id }, UNINTERRUPTED)));
     }
   }
-  const [task, given] = [spec?.task, containerOfSpec(spec?.task)];
+  const task = spec?.task;
+  const given = containerOfSpec(spec?.task);
   if (spec === undefined || task === undefined || given === undefined) throw new Error('the project has no service');
   const container: ContainerSpec = {
     ...given,
@@ -146,8 +153,8 @@ async function made(
   return { service, [Symbol.asyncDispose]: () => kept.disposeAsync() };
 }
 
-/** What a job that was left behind still uses goes with the stack. */
-function removing(call: Promise<unknown>): Promise<void> {
+/** A secret or config that a leftover job still uses cannot be removed now. It is removed with the stack. */
+function ignoringFailure(call: Promise<unknown>): Promise<void> {
   return call.then(
     () => undefined,
     () => undefined,

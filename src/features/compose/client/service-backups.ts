@@ -7,8 +7,8 @@ import { membersOf, type Project, type ProjectService } from '../model/project.j
 import type { Remarks } from '../model/remarks.js';
 
 /**
- * To its user, an image's volume below a labelled one is a folder of that. So it gets a copy of that volume's job, and
- * either of the two may be empty.
+ * Copies the backup job of a labelled volume to each image volume that is mounted below it, because the user sees that
+ * as a folder of the labelled one. Both jobs then accept an empty volume.
  */
 export function withInheritedBackups(project: Project, remarks: Remarks): Project {
   const services = { ...project.services };
@@ -37,7 +37,9 @@ export function withInheritedBackups(project: Project, remarks: Remarks): Projec
   return { ...project, services };
 }
 
-/** Only backups that run at the same time share a pause. */
+/**
+ * Notes services whose volumes have different backup schedules. Only backups that run at the same time share a pause.
+ */
 export function noteDifferentSchedules(project: Project, remarks: Remarks): void {
   for (const { name, service } of membersOf(project)) {
     const written = (service.volumes ?? []).filter(({ read_only }) => read_only !== true);
@@ -57,9 +59,10 @@ function isBackupJob(service: ProjectService | undefined): boolean {
   return service?.deploy?.labels?.[BACKUP_OF_LABEL] !== undefined && service.environment?.['BACKUP_PATH'] !== undefined;
 }
 
-/** The user's commands for a dump stay with the volume that has them. */
+/** The job for the volume `key`, copied from that for `from`. The commands for a dump are not copied. */
 function copiedJob(job: ProjectService, from: string, key: string, project: Project): ProjectService {
-  const [volume = '', { path }] = [project.volumes?.[key]?.name, seriesOf(project.name, key)];
+  const volume = project.volumes?.[key]?.name ?? '';
+  const { path } = seriesOf(project.name, key);
   const { BACKUP_DUMP: _dump, BACKUP_LOAD: _load, ...environment } = job.environment ?? {};
   const turn = Object.values(project.services).filter(isBackupJob).length;
   return {

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import type { StackPlan } from '../../../api/index.js';
 import type { Prepared } from './prepare.js';
 import { takeoverObstacles, takeoverTimeMs } from './takeover.js';
@@ -10,9 +9,14 @@ const FOLDER = { type: 'bind', source: '/srv/data', target: '/data' };
 /** Compose runs `db` on w1. */
 function obstacles(volumes: object[], nodeId: string): readonly string[] {
   const project = { name: 'shop', services: { db: { volumes } }, volumes: { pg: { name: 'app_pg' } } };
-  const site = { homeId: 'w1', leaving: [], adopted: { services: ['db'] }, hostnames: new Map([['w1', 'w1']]) };
+  const deployTarget = {
+    projectNodeId: 'w1',
+    takeoverContainers: [],
+    adopted: { services: ['db'] },
+    hostnames: new Map([['w1', 'w1']]),
+  };
   const steps = [{ name: 'shop_db', plan: { slots: [{ start: { nodeId, hostname: nodeId } }] } }];
-  return takeoverObstacles({ project, site } as unknown as Prepared, { steps } as StackPlan);
+  return takeoverObstacles({ project, deployTarget } as unknown as Prepared, { steps } as StackPlan);
 }
 
 it.each([VOLUME, FOLDER])('refuses a takeover that would start a service away from its $type', (mount) => {

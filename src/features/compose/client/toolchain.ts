@@ -3,13 +3,13 @@ import type { Connection } from '../../connection.js';
 import type { ImageSource } from '../../images/client/image-source.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import type { ComposeDeps, Toolchain } from './deps.js';
-import { withContext, withoutEngine, type DockerCommand, type Reach } from './docker-command.js';
-import { checkEngine, checkTools } from './surroundings.js';
+import { withContext, withoutEngine, type DockerCommand, type EngineAccess } from './docker-command.js';
+import { checkEngine, checkTools } from './environment-checks.js';
 
-/** How BuildKit names what engines call otherwise. */
+/** BuildKit's names for the architectures that engines report. */
 const PLATFORMS: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armv7l: 'arm/v7' };
 
-/** On a manager, or through a docker context. */
+/** Opens and checks the docker command and the engine that builds, on a manager or through a docker context. */
 export async function openToolchain(deps: ComposeDeps): Promise<Toolchain & Disposable> {
   const { manager, machine } = deps;
   using opened = new DisposableStack();
@@ -27,6 +27,7 @@ async function onManager(deps: ComposeDeps, docker: DockerCommand, opened: Dispo
   return { ...deps, docker, engine: opened.use(deps.machine.openEngine(address)), address, isAdmin: true };
 }
 
+/** An admin builds on the manager's engine. Other users build on their own machine, for the manager's architecture. */
 async function throughContext(
   deps: ComposeDeps,
   docker: DockerCommand,
@@ -34,26 +35,33 @@ async function throughContext(
   opened: DisposableStack,
 ): Promise<Toolchain> {
   const { connection, machine } = deps;
-  const [{ signal }, { environment }] = [connection, machine];
+  const { signal } = connection;
+  const { environment } = machine;
   const inspect = ['context', 'inspect', '--format={{.Endpoints.docker.Host}}', '--', context];
-  // The login takes longest, and its call has the best words for a context that does not work.
-  const login = Promise.all([connection.health.check({}, connection.call), carriesEngine(connection)]);
+  // The login takes longest, so it starts first. Its error also explains a broken context best.
+  const login = Promise.all([connection.health.check({}, connection.call), tunnelsEngine(connection)]);
   login.catch(() => undefined);
   const [usual, inspected] = await Promise.all([checkTools(deps, docker), docker.run(inspect, {}, signal)]);
-  const [, carries] = await login;
+  const [, canTunnel] = await login;
   const address = inspected.out.trim();
-  const carried =
-    carries && address.startsWith('ssh://') ? docker.carry?.(connection, environment, context) : undefined;
-  const manager = opened.use(carried ?? docker.reach(withContext(environment, context)));
-  const { Role } = carried
+  const tunnelled =
+    canTunnel && address.startsWith('ssh://') ? docker.carry?.(connection, environment, context) : undefined;
+  const manager = opened.use(tunnelled ?? docker.reach(withContext(environment, context)));
+  const { Role } = tunnelled
     ? { Role: 'admin' }
     : await manager.engine.json<ToldUser>({ method: 'GET', path: USER_PATH }, signal);
   if (Role === 'admin') return { ...deps, docker: manager.docker, engine: manager.engine, address, isAdmin: true };
   const variables = usual === address ? withoutEngine(environment) : environment;
   const own = opened.use(docker.reach(variables));
-  const [wanted, present] = await Promise.all([architectureOf(manager, signal), architectureOf(own, signal)]);
+  const [swarmArchitecture, localArchitecture] = await Promise.all([
+    architectureOf(manager, signal),
+    architectureOf(own, signal),
+  ]);
   // Without it, a laptop with another processor would build images that no node can run.
-  const platform = wanted && present && wanted !== present ? `linux/${PLATFORMS[wanted] ?? wanted}` : undefined;
+  const platform =
+    swarmArchitecture && localArchitecture && swarmArchitecture !== localArchitecture
+      ? `linux/${PLATFORMS[swarmArchitecture] ?? swarmArchitecture}`
+      : undefined;
   const builder = platform ? opened.use(docker.reach({ ...variables, DOCKER_DEFAULT_PLATFORM: platform })) : own;
   const engineFor = (path: string): ImageSource => (path.startsWith('/images/') ? own : manager).engine;
   const engine: ImageSource = {
@@ -64,8 +72,11 @@ async function throughContext(
   return { ...deps, docker: builder.docker, engine, address, isAdmin: false };
 }
 
-/** Older managers do not, and none does for a user with a certificate. */
-async function carriesEngine({ engineConnections, call }: Connection): Promise<boolean> {
+/**
+ * Whether the manager tunnels its Engine API through this connection. Older ones do not, nor any for a user with a
+ * certificate.
+ */
+async function tunnelsEngine({ engineConnections, call }: Connection): Promise<boolean> {
   const attempt = async (): Promise<true> => {
     for await (const _ of engineConnections.connect(ReadableStream.from([]), call));
     return true;
@@ -74,7 +85,7 @@ async function carriesEngine({ engineConnections, call }: Connection): Promise<b
 }
 
 /** Undefined without an engine, which a project needs only for builds. */
-function architectureOf({ engine }: Reach, signal: AbortSignal): Promise<string | undefined> {
+function architectureOf({ engine }: EngineAccess, signal: AbortSignal): Promise<string | undefined> {
   return engine.json<{ readonly Architecture: string }>({ method: 'GET', path: '/info' }, signal).then(
     ({ Architecture }) => engineArchitecture(Architecture),
     () => undefined,

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import {
   create,
   DataRecordSchema,
@@ -10,7 +9,7 @@ import {
 } from '../../../api/index.js';
 import { abilityLabels, SINCE_0_10 } from '../../../specs/abilities.js';
 import { localImagesOf } from '../model/builds.js';
-import { rivalsOf, VolumeHolders, volumesToClaim } from '../model/local-data.js';
+import { conflictingProjects, VolumeHolders, volumesToClaim } from '../model/local-data.js';
 import { withNamedVolumes } from '../model/mounts.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Named, Project } from '../model/project.js';
@@ -18,7 +17,7 @@ import { Remarks } from '../model/remarks.js';
 import { stackText } from '../model/stack-file.js';
 import { translate } from '../model/translate.js';
 
-const SITE: DeployTarget = {
+const TARGET: DeployTarget = {
   directory: '/srv/shop',
   nodeId: 'n1',
   architecture: 'x86_64',
@@ -38,9 +37,9 @@ const projectOf = (services: Named<object>): Project => ({
   volumes: { pg: { name: 'shop_pg' } },
 });
 
-function translated(services: Named<object>, site = SITE) {
+function translated(services: Named<object>, deployTarget = TARGET) {
   const remarks = new Remarks();
-  const text = stackText(translate(withNamedVolumes(projectOf(services), remarks), site, remarks), new Map());
+  const text = stackText(translate(withNamedVolumes(projectOf(services), remarks), deployTarget, remarks), new Map());
   return { ...(JSON.parse(text) as { services: Named<Named<unknown>> }), text, obstacles: remarks.obstacles };
 }
 
@@ -130,14 +129,18 @@ it.each<[string, object, number[][], boolean]>([
   const web = { ...service, user: 'app' };
   const before = translated({ web }).services['web'];
   const labelled = { ...before, deploy: { labels: { 'com.swarmkit.restart': 'unless-completed' } } };
-  expect(translated({ web }, { ...SITE, nodes }).services['web']).toEqual(isLabelled ? labelled : before);
+  expect(translated({ web }, { ...TARGET, nodes }).services['web']).toEqual(isLabelled ? labelled : before);
 });
 
 it('does not take a service away from its files when another manager deploys', () => {
   const spec = { annotations: { name: 'shop_db' }, task: on('node.id==n2') };
-  const site = { ...SITE, services: [create(ServiceSchema, { spec })] };
-  expect(translated({ db: { volumes: [bind('/data')] } }, site).services['db']?.['deploy']).toEqual(on('node.id==n2'));
-  expect(translated({ db: { volumes: [bind('/srv/shop/a')] } }, site).obstacles.join()).toContain('files on m2 now');
+  const deployTarget = { ...TARGET, services: [create(ServiceSchema, { spec })] };
+  expect(translated({ db: { volumes: [bind('/data')] } }, deployTarget).services['db']?.['deploy']).toEqual(
+    on('node.id==n2'),
+  );
+  expect(translated({ db: { volumes: [bind('/srv/shop/a')] } }, deployTarget).obstacles.join()).toContain(
+    'files on m2 now',
+  );
 });
 
 it.each([
@@ -146,13 +149,16 @@ it.each([
   ['192.0.2.2', 'n2', []],
   ['192.0.2.1', 'n1', []],
 ])('ties a service with the address %s and a volume on n2 to %s, after %j', (host_ip, nodeId, earlier) => {
-  const site = {
-    ...SITE,
+  const deployTarget = {
+    ...TARGET,
     nodes: [1, 2].map((at) => create(NodeSchema, { id: `n${at}`, status: { addr: `192.0.2.${at}` } })),
     records: [create(DataRecordSchema, { volume: 'shop_pg', nodeId: 'n2' })],
     services: [create(ServiceSchema, { spec: { annotations: { name: 'shop_db' }, task: on(...earlier) } })],
   };
-  const { services, obstacles } = translated({ db: { volumes: [PG], ports: [{ target: 5432, host_ip }] } }, site);
+  const { services, obstacles } = translated(
+    { db: { volumes: [PG], ports: [{ target: 5432, host_ip }] } },
+    deployTarget,
+  );
   expect([services['db']?.['deploy'], obstacles]).toMatchObject([on(`node.id==${nodeId}`), []]);
 });
 
@@ -201,10 +207,10 @@ it.each<[string, string, string[], Named<object>, string[]]>([
   ['Compose filled under another name', 'app_pg', [], {}, [expect.stringContaining('give it "name: app_pg"')]],
 ])('decides about a volume that %s', (_what, Name, recorded, others, wanted) => {
   const remarks = new Remarks();
-  const node = create(NodeInventorySchema, { nodeId: SITE.nodeId, volumes: [{ name: Name, driver: 'local' }] });
-  const site = { ...SITE, records: recorded.map((volume) => create(DataRecordSchema, { volume })) };
+  const node = create(NodeInventorySchema, { nodeId: TARGET.nodeId, volumes: [{ name: Name, driver: 'local' }] });
+  const deployTarget = { ...TARGET, records: recorded.map((volume) => create(DataRecordSchema, { volume })) };
   const facts = { holders: new VolumeHolders([node], new Map()), usualName: 'app', isAdmin: true };
-  const claims = volumesToClaim(projectOf({ db: { volumes: [PG] }, ...others }), site, facts, remarks);
+  const claims = volumesToClaim(projectOf({ db: { volumes: [PG] }, ...others }), deployTarget, facts, remarks);
   expect([...claims.keys(), ...remarks.obstacles]).toEqual(wanted);
 });
 
@@ -214,5 +220,5 @@ it('finds the Compose project whose database still has the volume open', () => {
     Mounts: [{ Name: 'shop_pg' }],
   });
   const containers = [container('app'), container('shop', { 'com.docker.swarm.task.id': 't' })];
-  expect(rivalsOf(projectOf({ db: {} }), { containers, volumes: [], networks: [] })).toEqual(['app']);
+  expect(conflictingProjects(projectOf({ db: {} }), { containers, volumes: [], networks: [] })).toEqual(['app']);
 });

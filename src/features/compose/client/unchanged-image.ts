@@ -22,18 +22,18 @@ import { isInRegistry } from './image-sources.js';
  * `isHere` says whether the engine that builds has it too.
  */
 export async function unchangedImage(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   { repository, users }: LocalImage,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   inputs: string,
 ): Promise<{ readonly name: string; readonly isHere: boolean } | undefined> {
   const name = users
-    .filter((user) => recordedInputs(deployedAs(user, site)) === inputs)
-    .map((user) => deployedImage(user, site))
+    .filter((user) => recordedInputs(deployedAs(user, deployTarget)) === inputs)
+    .map((user) => deployedImage(user, deployTarget))
     .find((image) => image.startsWith(`${repository}:`));
   if (name === undefined) return undefined;
-  const isHere = (await findImage(tools.engine, name, tools.connection.signal)) !== undefined;
-  return isHere || (await isSupplied(tools, name, site)) ? { name, isHere } : undefined;
+  const isHere = (await findImage(deps.engine, name, deps.connection.signal)) !== undefined;
+  return isHere || (await isSupplied(deps, name, deployTarget)) ? { name, isHere } : undefined;
 }
 
 /**
@@ -41,13 +41,17 @@ export async function unchangedImage(
  * it never causes an update by itself.
  */
 export function withInputLabels(
-  { file, project, site }: { readonly file: StackFile; readonly project: Project; readonly site: DeployTarget },
+  {
+    file,
+    project,
+    deployTarget,
+  }: { readonly file: StackFile; readonly project: Project; readonly deployTarget: DeployTarget },
   built: BuiltImages,
 ): StackFile {
   const services = mapValues(file.services, (service, name) => {
     const member = { name, project, service: project.services[name] ?? {} };
-    const keepsImage = deployedImage(member, site) === service.image;
-    const inputs = keepsImage ? recordedInputs(deployedAs(member, site)) : built.get(name)?.inputs;
+    const keepsImage = deployedImage(member, deployTarget) === service.image;
+    const inputs = keepsImage ? recordedInputs(deployedAs(member, deployTarget)) : built.get(name)?.inputs;
     if (inputs === undefined) return service;
     return { ...service, deploy: { ...service.deploy, labels: { ...service.deploy.labels, [INPUTS_LABEL]: inputs } } };
   });
@@ -59,17 +63,17 @@ function recordedInputs(service: Service | undefined): string | undefined {
 }
 
 /** Whether a registry or a manager has an image that the engine that builds lacks. */
-async function isSupplied(tools: ProjectDeps, name: string, site: DeployTarget): Promise<boolean> {
-  const { connection, docker, isAdmin } = tools;
+async function isSupplied(deps: ProjectDeps, name: string, deployTarget: DeployTarget): Promise<boolean> {
+  const { connection, docker, isAdmin } = deps;
   if (!isSwarmImage(name)) {
-    if (await isInRegistry(tools, name)) return true;
+    if (await isInRegistry(deps, name)) return true;
     // The docker command may have a login that the swarm lacks.
     const { code } = await docker.run(['buildx', 'imagetools', 'inspect', '--raw', name], {}, connection.signal);
     return code === 0;
   }
   // An admin builds on the manager. Other users may not look into its engine, and go by what the swarm reports.
   if (isAdmin) return false;
-  const services = site.services.filter(({ spec }) => imageOfSpec(spec?.task) === name);
+  const services = deployTarget.services.filter(({ spec }) => imageOfSpec(spec?.task) === name);
   try {
     return services.length > 0 && !(await seemsLost(connection, name, services));
   } catch (error) {
@@ -79,8 +83,8 @@ async function isSupplied(tools: ProjectDeps, name: string, site: DeployTarget):
 }
 
 /**
- * Every role can read the ongoing findings in the history. After a restore of the swarm on new servers, nodes reject the
- * tasks before the finding appears.
+ * Whether no manager seems to have the image. It goes by the findings in the history, which every role may read, and by
+ * rejected tasks: after a restore of the swarm on new servers, those appear before the finding.
  */
 async function seemsLost(connection: Connection, image: string, services: readonly Service[]): Promise<boolean> {
   const { control, history, clock, call } = connection;

@@ -2,22 +2,21 @@ import { create, UsedEnvFileSchema, type StackVariable, type UsedEnvFile } from 
 import { argv, commandLine, shellWord } from '../../../base/index.js';
 import { swarmctlFor } from '../../manager-address.js';
 import { differing, DOT_ENV, merged, variableOf } from '../../variables/model/variables.js';
-import type { Project } from '../model/project.js';
+import { deployedContainer, type DeployTarget } from '../model/placement.js';
+import { membersOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { swarmName } from '../model/swarm-names.js';
-import type { ProjectDeps } from './compose-cli.js';
+import type { ComposeCli, ProjectDeps } from './compose-cli.js';
 import { distinctFiles, namesOfFile, parseEnvFiles, type EnvFile } from './project-variables.js';
 
-/** Names the stored variables that have another value on this machine, and says which value counts. */
-export async function noteOverrides(tools: ProjectDeps, remarks: Remarks): Promise<void> {
-  const { compose, machine, manager } = tools;
+/** Notes the stored variables that have another value on this machine, and says which value wins. */
+export async function noteOverrides(deps: ProjectDeps, remarks: Remarks): Promise<void> {
+  const { compose, machine, manager } = deps;
   const { stack, envFiles, areEnvFilesGiven } = compose.invocation;
   const { variables: stored } = await compose.known();
   if (stored.length === 0) return;
   const read = async (file: string, files: readonly EnvFile[], known: readonly StackVariable[] = []) =>
-    stored.some((one) => one.file === file)
-      ? (await parseEnvFiles(tools, files, { stack, file, known })).variables
-      : [];
+    stored.some((one) => one.file === file) ? (await parseEnvFiles(deps, files, { stack, file, known })).variables : [];
   const note = (key: string, given: readonly StackVariable[], wins: boolean): void => {
     const names = differing(given, stored)
       .map(({ name }) => name)
@@ -39,16 +38,16 @@ export async function noteOverrides(tools: ProjectDeps, remarks: Remarks): Promi
 }
 
 /**
- * Refuses to lose values because this machine lacks an env file of the last deployment. Returns the files that the
- * next deployment is checked against.
+ * Refuses a deployment that would lose values because this machine lacks an env file of the last one. Returns the env
+ * files to record, against which the next deployment is checked.
  */
 export async function checkEnvFiles(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   project: Project,
   isFirst: boolean,
   remarks: Remarks,
 ): Promise<UsedEnvFile[]> {
-  const { compose, manager } = tools;
+  const { compose, manager } = deps;
   const { stack, envFiles, areEnvFilesGiven } = compose.invocation;
   const ofServices = distinctFiles(await compose.serviceFiles());
   const lacking = (isFirst ? [] : (await compose.known()).files).filter(({ file, interpolates }) =>
@@ -57,7 +56,7 @@ export async function checkEnvFiles(
       : ofServices.some((one) => one.file === file && one.bytes === undefined),
   );
   for (const used of lacking) {
-    const lost = await lostNames(tools, project, used);
+    const lost = await lostNames(deps, project, used);
     if (lost.length === 0) continue;
     const { file, interpolates } = used;
     const store = commandLine(argv`swarmctl stack env import ${stack} ${file}`, swarmctlFor(manager));
@@ -69,13 +68,18 @@ export async function checkEnvFiles(
         `${bring}, or run ${store} where it is. To deploy without these values, ${waive}`,
     );
   }
-  const present = [...envFiles, ...ofServices].map((one) =>
+  const existing = [...envFiles, ...ofServices].map((one) =>
     create(UsedEnvFileSchema, { file: one.file, interpolates: envFiles.includes(one), names: namesOfFile(one) }),
   );
-  return [...lacking, ...present];
+  return [...lacking, ...existing];
 }
 
-async function lostNames({ compose }: ProjectDeps, { services }: Project, used: UsedEnvFile): Promise<string[]> {
+/** The variables of a missing env file that nothing else sets now. */
+async function lostNames(
+  { compose }: Pick<ProjectDeps, 'compose'>,
+  { services }: Project,
+  used: UsedEnvFile,
+): Promise<string[]> {
   if (!used.interpolates) {
     const users = Object.entries(await compose.serviceFiles()).flatMap(([name, files]) =>
       files.some(({ file }) => file === used.file) ? (services[swarmName(name)] ?? []) : [],
@@ -87,4 +91,33 @@ async function lostNames({ compose }: ProjectDeps, { services }: Project, used: 
   );
   const unset = await compose.defaulted(['COMPOSE_FILE', ...passedOn]);
   return used.names.filter((name) => unset.includes(name));
+}
+
+/** Reports the variables that sudo may have hidden, and about which Compose does not warn. */
+export async function checkHiddenVariables(
+  compose: Pick<ComposeCli, 'defaulted'>,
+  project: Project,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): Promise<void> {
+  for (const member of membersOf(project)) {
+    const deployed = deployedContainer(member, deployTarget);
+    for (const [name, value] of Object.entries(member.service.environment ?? {})) {
+      if (value !== null) continue;
+      const key = `services.${member.name}.environment.${name}`;
+      const remedy = `use sudo --preserve-env=${name}, set it in .env, or remove it`;
+      const runsWithout = deployed?.env.every((entry) => !entry.startsWith(`${name}=`)) === true;
+      const text = `it is not set, and sudo hides the variables of your shell: ${remedy}`;
+      if (runsWithout) remarks.note('hidden-variable', key, text);
+      else remarks.refuse(key, text);
+    }
+  }
+  const names = await compose.defaulted();
+  if (names.length === 0) return;
+  const remedy = `if your shell has other values, use sudo --preserve-env=${names.join(',')}`;
+  remarks.note(
+    'hidden-variable',
+    'sudo',
+    `these variables are not set, and take their defaults: ${names.join(', ')}; ${remedy}`,
+  );
 }

@@ -18,7 +18,9 @@ import { variableReaders, type VariableReaders } from '../model/variable-readers
 import type { ProjectDeps } from './compose-cli.js';
 import { namesOfFile, type EnvFile } from './project-variables.js';
 
-/** Pairs of a variable and a service. The record is written in one transaction with the deployment's own. */
+/**
+ * The most pairs of a variable and a service to record. The record must fit into one transaction with the deployment.
+ */
 const PAIRS_MAX = 4_000;
 
 /** A project with all its services translated, also those that a deployment leaves out. */
@@ -28,14 +30,14 @@ interface Translation {
 }
 
 /**
- * What reads the project's variables, for the swarm's record, and notes about the stored ones that nothing reads.
- * There is no record if Compose does not print the project as written, or if it would be too large.
+ * Returns the record of which service reads which variable, and notes about stored variables that nothing reads. There
+ * is no record if Compose cannot print the project before interpolation, or if it would be too large.
  */
 export async function variableUses(
-  tools: ProjectDeps,
+  deps: ProjectDeps,
   translation: Translation,
 ): Promise<{ readonly uses: VariableUses | undefined; readonly notes: readonly string[] }> {
-  const { compose } = tools;
+  const { compose } = deps;
   const written = await compose.written();
   if (written.services === undefined) return { uses: undefined, notes: [] };
   const { variables: stored } = await compose.known();
@@ -50,16 +52,19 @@ export async function variableUses(
   });
   const isSmall = readers.reduce((pairs, { services }) => pairs + Math.max(1, services.length), 0) <= PAIRS_MAX;
   const values = new Map((isSmall ? stored : []).map((one) => [keyOf(one), one]));
-  const uses = readers.map((one) => recorded(tools, translation, one, values.get(keyOf(one))));
+  const uses = readers.map((one) => recorded(deps, translation, one, values.get(keyOf(one))));
   const unused = stored.filter((one) => useOf(uses, one) === undefined);
   return {
     uses: isSmall ? create(VariableUsesSchema, { uses }) : undefined,
-    notes: [...Map.groupBy(unused, ({ file }) => file)].map(([file, own]) => unusedNote(tools, file, own)),
+    notes: [...Map.groupBy(unused, ({ file }) => file)].map(([file, own]) => unusedNote(deps, file, own)),
   };
 }
 
+/**
+ * The record for one variable. For a stored one it has a fingerprint, by which a later change of the value is detected.
+ */
 function recorded(
-  { compose, machine, services: named }: ProjectDeps,
+  { compose, machine, services: named }: Pick<ProjectDeps, 'compose' | 'machine' | 'services'>,
   { project, whole }: Translation,
   { file, name, services }: VariableReaders,
   stored: StackVariable | undefined,
@@ -85,7 +90,11 @@ function environmentOf({ services }: StackFile, key: string): Environment {
   return new Map(entries.map(([name, value]) => [name, withPlainBraces(value ?? '')]));
 }
 
-function unusedNote({ compose, manager }: ProjectDeps, file: string, unused: readonly StackVariable[]): string {
+function unusedNote(
+  { compose, manager }: Pick<ProjectDeps, 'compose' | 'manager'>,
+  file: string,
+  unused: readonly StackVariable[],
+): string {
   const names = listOf(
     unused.map(({ name }) => name),
     10,

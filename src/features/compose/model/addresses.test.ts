@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-
 import { create, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
 import { abilityLabels, SINCE_0_11 } from '../../../specs/abilities.js';
 import type { DeployTarget } from './placement.js';

@@ -15,15 +15,20 @@ import { hasAddress, wantsRelay } from './ports.js';
 import { isGlobal, isJob, membersOf, replicasOf, type Named, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The container's labels with which its names, addresses and ports mean what they mean under Compose. */
-export function addressLabels(member: NamedService, site: DeployTarget, remarks: Remarks): Named<string | undefined> {
+/** The container labels that make the service's names, addresses and ports behave as under Compose. */
+export function addressLabels(
+  member: NamedService,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): Named<string | undefined> {
   const { name, service } = member;
   if (service.network_mode !== undefined) return {};
   const { ports = [], labels = {} } = service;
-  const hasDefaults = hasComposeDefaults(member, site);
-  // A container that passes connections on by NAT, as Docker in Docker does, could not answer clients that it sees.
+  const hasDefaults = hasComposeDefaults(member, deployTarget);
+  // A privileged container may forward connections by NAT, as Docker in Docker does. With real client addresses,
+  // its replies would be lost.
   const wantsClients = service.privileged !== true && ports.some((port) => !hasAddress(port) && port.mode !== 'host');
-  if (wantsClients && !hasDefaults && labels[CLIENT_IP_LABEL] === undefined && managersHave(SINCE_0_11, site)) {
+  if (wantsClients && !hasDefaults && labels[CLIENT_IP_LABEL] === undefined && managersHave(SINCE_0_11, deployTarget)) {
     remarks.note('client-ip', `services.${name}.ports`, "the server sees a node's address instead of its clients'", {
       remedy: 'deploy once with --new-defaults, which replaces the tasks',
     });
@@ -31,21 +36,25 @@ export function addressLabels(member: NamedService, site: DeployTarget, remarks:
   const relayed = ports.filter(wantsRelay).map(({ published, protocol = 'tcp' }) => `${published}/${protocol}`);
   return {
     [ADDRESS_LABEL]:
-      checkedAddresses(member, site, remarks).join(',') || (ownsAddress(member, site) ? ANY_ADDRESS : undefined),
+      checkedAddresses(member, deployTarget, remarks).join(',') ||
+      (ownsAddress(member, deployTarget) ? ANY_ADDRESS : undefined),
     [CLIENT_IP_LABEL]: hasDefaults && wantsClients ? 'prefer' : undefined,
     [IPV6_LABEL]: hasDefaults && relayed.length > 0 ? [...new Set(relayed)].join() : undefined,
     [LISTEN_LABEL]: hasDefaults && ports.length > 0 ? 'hostname' : undefined,
   };
 }
 
-/** Whether the service's names stand for its one task from its start. Its `deploy` section may ask for a swarm's ways. */
-export function ownsAddress(member: NamedService, site: DeployTarget): boolean {
+/**
+ * Whether the service's names resolve to its only task from the start, instead of to a load balancer. `endpoint_mode:
+ * vip` or `order: start-first` turns that off.
+ */
+export function ownsAddress(member: NamedService, deployTarget: DeployTarget): boolean {
   if (writtenAddressesOf(member).length > 0) return true;
   const { deploy, network_mode } = member.service;
   const startsFirst = [deploy?.update_config?.order, deploy?.rollback_config?.order].includes('start-first');
   const wantsBalancer = startsFirst || deploy?.endpoint_mode === 'vip';
   const isServer = hasOneTask(member) && !isJob(member) && network_mode === undefined;
-  return isServer && !wantsBalancer && hasComposeDefaults(member, site);
+  return isServer && !wantsBalancer && hasComposeDefaults(member, deployTarget);
 }
 
 /** The `ipv4_address` of each service that has one in this network. */
@@ -71,24 +80,30 @@ function hasOneTask({ service }: NamedService): boolean {
   return !isGlobal(service) && replicasOf(service) <= 1 && service.deploy?.labels?.[CRON_LABEL] === undefined;
 }
 
-function checkedAddresses(member: NamedService, site: DeployTarget, remarks: Remarks): readonly string[] {
+function checkedAddresses(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): readonly string[] {
   return writtenAddressesOf(member).map((fixed) => {
-    const problem = problemOf(fixed, member, site);
+    const problem = problemOf(fixed, member, deployTarget);
     if (problem !== undefined)
       remarks.refuse(`services.${member.name}.networks.${fixed.network}.ipv4_address`, problem);
     return fixed.address;
   });
 }
 
-/** The leader checks the rest, such as the subnets of external networks. */
-function problemOf({ network, address }: FixedAddress, member: NamedService, site: DeployTarget): string | undefined {
+/**
+ * Why the service cannot have this fixed address. The leader checks the rest, such as the subnets of external networks.
+ */
+function problemOf(
+  { network, address }: FixedAddress,
+  member: NamedService,
+  deployTarget: DeployTarget,
+): string | undefined {
   const { name, project } = member;
-  if (!managersHave(SINCE_0_11, site)) {
+  if (!managersHave(SINCE_0_11, deployTarget)) {
     return 'a stock or older manager gives no fixed addresses: upgrade or demote it, or remove the address';
   }
   if (!hasOneTask(member)) return 'an address belongs to one task, and the service has several: remove it, or run one';
-  const rivals = fixedAddressesIn(project, network).filter((one) => one.address === address && one.service !== name);
-  if (rivals.length > 0) return `${listOf(rivals.map(({ service }) => service))} has ${address} too: choose another`;
+  const others = fixedAddressesIn(project, network).filter((one) => one.address === address && one.service !== name);
+  if (others.length > 0) return `${listOf(others.map(({ service }) => service))} has ${address} too: choose another`;
   const { external, ipam } = project.networks?.[network] ?? {};
   const subnets = (ipam?.config ?? []).flatMap(({ subnet }) => subnet ?? []);
   if (external === true || subnets.some((subnet) => isInSubnet(address, subnet))) return undefined;

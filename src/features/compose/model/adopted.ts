@@ -1,17 +1,17 @@
 import type { AdoptedProject } from '../../../api/index.js';
-import { projectPath } from '../../folders/model/folder-names.js';
 import { cleanPath } from '../../data/model/index.js';
+import { projectPath } from '../../folders/model/folder-names.js';
 import type { ProjectPaths } from './folder-roots.js';
 import { HERE, settingText } from './folder-settings.js';
 import { isWithin, localVolumesOf, volumeKeyFor } from './mounts.js';
 import { mountedPayloads } from './payloads.js';
 import {
   deployedImage,
-  homeIdOf,
   isConstrained,
   isSpread,
   namesItsNode,
   nodePathOf,
+  projectNodeIdOf,
   type DeployTarget,
 } from './placement.js';
 import {
@@ -26,7 +26,10 @@ import {
 } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Gives the project the volumes, files, images and names that its stack has taken over, as if its files named them. */
+/**
+ * Applies the record of a takeover: the project gets the volumes, files, images and aliases that Compose's containers
+ * had.
+ */
 export function withAdopted(given: Project, adopted: AdoptedProject, paths: ProjectPaths, remarks: Remarks): Project {
   const volumes: Record<string, Declared> = mapValues(given.volumes, (volume) => ({
     ...volume,
@@ -37,8 +40,8 @@ export function withAdopted(given: Project, adopted: AdoptedProject, paths: Proj
     (member) => withAnonymousVolumes(member, adopted, volumes),
     (member) => withNodeFiles(member, adopted, paths, remarks),
     (member) => withAliases(member, adopted),
-    (member) => withRunningImage(member, adopted, paths.site, remarks),
-    (member) => onProjectNode(member, adopted, paths.site),
+    (member) => withRunningImage(member, adopted, paths.deployTarget, remarks),
+    (member) => onProjectNode(member, adopted, paths.deployTarget),
   ];
   const services = mapValues(given.services, (written, name) =>
     steps.reduce((service, step) => step({ name, service, project }), written),
@@ -47,19 +50,25 @@ export function withAdopted(given: Project, adopted: AdoptedProject, paths: Proj
   return { ...changed, secrets: mountedPayloads(changed, 'secrets'), configs: mountedPayloads(changed, 'configs') };
 }
 
-/** The same on every machine that has the project. */
-export function writtenSource(source: string, { site, relativePaths }: ProjectPaths): string {
-  return isWithin(source, site.directory) ? projectPath(source, site) : (relativePaths.get(source) ?? source);
+/** The source of a bind mount as the files write it, which is the same on every machine that has the project. */
+export function writtenSource(source: string, { deployTarget, relativePaths }: ProjectPaths): string {
+  return isWithin(source, deployTarget.directory)
+    ? projectPath(source, deployTarget)
+    : (relativePaths.get(source) ?? source);
 }
 
-/** Compose mounts the file of a secret or config. */
+/** The bind mount with which Compose provides the file of a secret or config. */
 export function mountOfPayload(project: Project, kind: 'secrets' | 'configs', use: PayloadUse): Mount {
   const { source, target = source } = use;
-  const folder = target.startsWith('/') ? '' : kind === 'secrets' ? '/run/secrets/' : '/';
+  const defaultFolder = kind === 'secrets' ? '/run/secrets/' : '/';
+  const folder = target.startsWith('/') ? '' : defaultFolder;
   return { type: 'bind', source: project[kind]?.[source]?.file ?? '', target: folder + target, read_only: true };
 }
 
-/** Declares them in `volumes`. A named volume or a folder that the files mount there later comes first. */
+/**
+ * Mounts the anonymous volumes that were taken over, and adds them to `volumes`. A named volume, folder or tmpfs that
+ * the files now have at the same path takes precedence.
+ */
 function withAnonymousVolumes(
   { name, service }: NamedService,
   { anonymousVolumes }: AdoptedProject,
@@ -78,6 +87,7 @@ function withAnonymousVolumes(
   return { ...service, volumes: mounts };
 }
 
+/** Mounts the node's own files where the takeover kept them, instead of sending those of this checkout. */
 function withNodeFiles(
   { service, project }: NamedService,
   { binds, nodeId }: AdoptedProject,
@@ -88,7 +98,7 @@ function withNodeFiles(
     const { type, source = '' } = mount;
     const kept = type === 'bind' ? binds.find(({ written }) => written === writtenSource(source, paths)) : undefined;
     if (kept === undefined || paths.settings.get(source)?.from === HERE) return undefined;
-    const hostname = paths.site.hostnames.get(nodeId);
+    const hostname = paths.deployTarget.hostnames.get(nodeId);
     const text =
       hostname === undefined
         ? 'nothing is sent, and its server has left the swarm, so a task fails unless its own node has a copy of'
@@ -117,18 +127,21 @@ function withAliases({ name, service }: NamedService, { aliases }: AdoptedProjec
   return { ...service, networks };
 }
 
-/** Once a service has run another image, it never gets this one back: a database may have upgraded its files. */
+/**
+ * Keeps the image that the service ran under Compose. Once the service has run another image, it never gets this one
+ * back, because a database may have upgraded its files.
+ */
 function withRunningImage(
   member: NamedService,
   { images }: AdoptedProject,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): ProjectService {
   const { build, pull_policy = '', ...rest } = member.service;
   const kept = images.find(({ service, written }) => service === member.name && written === (rest.image ?? ''));
   const policy = build === undefined ? 'always' : 'build';
-  const isReleased = pull_policy === policy && site.leaving === undefined;
-  if (kept === undefined || isReleased || ![kept.image, ''].includes(deployedImage(member, site)))
+  const isReleased = pull_policy === policy && deployTarget.takeoverContainers === undefined;
+  if (kept === undefined || isReleased || ![kept.image, ''].includes(deployedImage(member, deployTarget)))
     return member.service;
   remarks.note('running-image', `services.${member.name}`, 'keeps the image that it ran under Compose,', {
     about: kept.image,
@@ -137,16 +150,18 @@ function withRunningImage(
   return { ...rest, image: kept.image };
 }
 
-/** Compose ignores a placement. In a swarm, it would let a service leave the files that only this node has. */
-function onProjectNode(member: NamedService, { services }: AdoptedProject, site: DeployTarget): ProjectService {
+/** Pins a service to the project's node if its placement, which Compose ignored, would let it leave its files there. */
+function onProjectNode(member: NamedService, { services }: AdoptedProject, deployTarget: DeployTarget): ProjectService {
   const { name, service } = member;
   const { deploy } = service;
-  const travels = ({ source = '', read_only, 'x-on-node': isOnNode }: Mount): boolean =>
-    isOnNode !== true && isWithin(source, site.directory) && (read_only === true || !isSpread(member));
-  const fixed = { ...member, service: { volumes: (service.volumes ?? []).filter((mount) => !travels(mount)) } };
+  const movesWithTask = ({ source = '', read_only, 'x-on-node': isOnNode }: Mount): boolean =>
+    isOnNode !== true && isWithin(source, deployTarget.directory) && (read_only === true || !isSpread(member));
+  const fixed = { ...member, service: { volumes: (service.volumes ?? []).filter((mount) => !movesWithTask(mount)) } };
   const hasPath = nodePathOf(fixed) !== undefined;
-  const isLoose = isSpread(member) ? hasPath || localVolumesOf(member).length > 0 : hasPath && isConstrained(member);
-  if (!isLoose || !services.includes(name) || isGlobal(service) || namesItsNode(member)) return service;
-  const constraints = [...(deploy?.placement?.constraints ?? []), `node.id==${homeIdOf(site)}`];
+  const mayLeaveFiles = isSpread(member)
+    ? hasPath || localVolumesOf(member).length > 0
+    : hasPath && isConstrained(member);
+  if (!mayLeaveFiles || !services.includes(name) || isGlobal(service) || namesItsNode(member)) return service;
+  const constraints = [...(deploy?.placement?.constraints ?? []), `node.id==${projectNodeIdOf(deployTarget)}`];
   return { ...service, deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } };
 }

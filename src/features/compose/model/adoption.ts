@@ -1,5 +1,4 @@
 import { posix } from 'node:path';
-
 import {
   AdoptedProjectSchema,
   create,
@@ -24,8 +23,8 @@ import { isGlobal, isJob, replicasOf, type Mount, type NamedService, type Projec
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
 
-/** A service of the files, with a container that Compose has made for it. */
-export interface Twin {
+/** A container that Compose has created, with the service of the project's files that will replace it. */
+export interface MatchedContainer {
   readonly member: NamedService;
   readonly container: ComposeContainer;
   readonly details: ContainerDetails;
@@ -33,9 +32,16 @@ export interface Twin {
 
 type Facts = ProjectPaths & { readonly disk: ProjectDisk };
 
-/** Running containers come first. One that the files lack is refused, since the stack would cut it off. */
-export function twinsOf(project: Project, all: readonly ContainerDetails[], remarks: Remarks): readonly Twin[] {
-  const twins = all.flatMap((details): Twin | [] => {
+/**
+ * Matches Compose's containers with the project's services, running ones first. A running container without a service
+ * is refused, because the takeover would cut it off.
+ */
+export function matchContainers(
+  project: Project,
+  all: readonly ContainerDetails[],
+  remarks: Remarks,
+): readonly MatchedContainer[] {
+  const matches = all.flatMap((details): MatchedContainer | [] => {
     const { container } = details;
     if (container === undefined) return [];
     const name = swarmName(container.service);
@@ -48,27 +54,30 @@ export function twinsOf(project: Project, all: readonly ContainerDetails[], rema
     if (container.isRunning) remarks.refuse(`container ${container.name}`, `${cause}, or run ${stop} on its node`);
     return [];
   });
-  return twins.toSorted((a, b) => Number(b.container.isRunning) - Number(a.container.isRunning));
+  return matches.toSorted((a, b) => Number(b.container.isRunning) - Number(a.container.isRunning));
 }
 
 /** The running containers, and one for each service that has none. */
-export function comparedTwins(twins: readonly Twin[]): readonly Twin[] {
-  const isFirstOfService = (twin: Twin): boolean =>
-    twins.find(({ member }) => member.name === twin.member.name) === twin;
-  return twins.filter((twin) => twin.container.isRunning || isFirstOfService(twin));
+export function comparedContainers(matches: readonly MatchedContainer[]): readonly MatchedContainer[] {
+  const isFirstOfService = (matched: MatchedContainer): boolean =>
+    matches.find(({ member }) => member.name === matched.member.name) === matched;
+  return matches.filter((matched) => matched.container.isRunning || isFirstOfService(matched));
 }
 
-/** What the stack must use instead of what the files name, so that it continues where the containers stop. */
+/**
+ * Makes the record of a takeover: what the stack must use instead of what the files name, to continue with the same
+ * data.
+ */
 export function adoptionOf(
   project: Project,
   { name, node, directory }: FoundProject,
-  twins: readonly Twin[],
+  matches: readonly MatchedContainer[],
   facts: Facts,
   remarks: Remarks,
 ): AdoptedProject {
-  const byService = Map.groupBy(twins, ({ member }) => member.name);
+  const byService = Map.groupBy(matches, ({ member }) => member.name);
   const firsts = [...byService.values()].flatMap(([first]) => first ?? []);
-  for (const twin of firsts) checkMounts(twin, remarks);
+  for (const matched of firsts) checkMounts(matched, remarks);
   const volumes = Object.entries(project.volumes ?? {}).flatMap(([key, { name: written }]) => {
     const isOfKey = ({ type, source }: Mount): boolean => type === 'volume' && source === key;
     const mounted = new Set(
@@ -91,12 +100,12 @@ export function adoptionOf(
     anonymousVolumes: [...byService.values()].flatMap((replicas) => anonymousVolumesOf(replicas, remarks)),
     binds: keptBinds(project, firsts, facts),
     images: firsts.flatMap(keptImage),
-    aliases: twins.flatMap(keptName),
-    composeFiles: composeFilesOf(twins).flatMap(({ path, isMissing }) => (isMissing ? [] : path)),
+    aliases: matches.flatMap(keptName),
+    composeFiles: composeFilesOf(matches).flatMap(({ path, isMissing }) => (isMissing ? [] : path)),
   });
 }
 
-/** What the container has in the place of a mount of the files, if it is of the same type. */
+/** The container's mount with the same path and type as this mount of the files. */
 export function mountedAs({ mounts }: ComposeContainer, { type, target }: Mount): ComposeContainer_Mount | undefined {
   return mounts.find((one) => one.type === type && cleanPath(one.target) === cleanPath(target));
 }
@@ -107,7 +116,8 @@ export function runningDigest({ image, imageDigests }: ContainerDetails): string
   return digestOf(imageDigests.find((one) => plainName(one).startsWith(`${repository}@`)) ?? '');
 }
 
-export function isDatabase({ member, container, details: { image, entrypoint, command } }: Twin): boolean {
+/** Whether the container seems to be a database server, judged by its writable mounts, its command and its image. */
+export function isDatabase({ member, container, details: { image, entrypoint, command } }: MatchedContainer): boolean {
   const written = container.mounts.filter(({ readOnly }) => !readOnly);
   // A program that is built on a database's image inherits its VOLUME.
   const hasPath = written.some(({ source, target }) => databaseAt(target) !== undefined && !isAnonymousName(source));
@@ -117,9 +127,12 @@ export function isDatabase({ member, container, details: { image, entrypoint, co
   return !isJob(member) && written.length > 0 && (hasPath || isServer);
 }
 
-/** Compose keeps a container whose settings have not changed, so each may know only some of the project's files. */
-export function composeFilesOf(twins: readonly Twin[]): readonly ContainerDetails_ComposeFile[] {
-  const lists = comparedTwins(twins).map(({ details }) => details.composeFiles);
+/**
+ * All Compose files that the containers were created from. Compose keeps unchanged containers, so each may list only
+ * some.
+ */
+export function composeFilesOf(matches: readonly MatchedContainer[]): readonly ContainerDetails_ComposeFile[] {
+  const lists = comparedContainers(matches).map(({ details }) => details.composeFiles);
   const files = lists.toSorted((a, b) => b.length - a.length).flat();
   return [...new Map(files.map((file) => [file.path, file])).values()];
 }
@@ -130,8 +143,8 @@ function writtenAt({ service }: NamedService, target: string): Mount | undefined
   return service.volumes?.find((mount) => cleanPath(mount.target) === cleanPath(target));
 }
 
-/** Refuses files with which a service would leave its data behind. */
-function checkMounts({ member, container }: Twin, remarks: Remarks): void {
+/** Refuses a container's writable mount that the project's files lack, because the service would lose those data. */
+function checkMounts({ member, container }: MatchedContainer, remarks: Remarks): void {
   for (const { type, source, target, readOnly } of container.mounts) {
     const written = writtenAt(member, target);
     if (readOnly || type === 'tmpfs' || (written?.type ?? 'volume') === type) continue;
@@ -140,8 +153,11 @@ function checkMounts({ member, container }: Twin, remarks: Remarks): void {
   }
 }
 
-/** Also those of the image, and named ones that the files no longer list. */
-function anonymousVolumesOf(replicas: readonly Twin[], remarks: Remarks) {
+/**
+ * The volumes of a service's container that the files do not name: anonymous ones, those of the image, and named ones
+ * that were removed from the files. Only a service with one replica keeps them.
+ */
+function anonymousVolumesOf(replicas: readonly MatchedContainer[], remarks: Remarks) {
   return replicas.flatMap(({ member, container }) =>
     container.mounts.flatMap(({ type, source, target }) => {
       const written = writtenAt(member, target);
@@ -160,18 +176,22 @@ function anonymousVolumesOf(replicas: readonly Twin[], remarks: Remarks) {
   );
 }
 
-/** Writable folders become volumes. Any other path stays the node's, unless this checkout has the same files. */
-function keptBinds(project: Project, twins: readonly Twin[], facts: Facts) {
-  const { site, disk } = facts;
+/**
+ * The bind mounts that keep the node's path, because this checkout lacks the same files. Writable folders become
+ * volumes instead.
+ */
+function keptBinds(project: Project, matches: readonly MatchedContainer[], facts: Facts) {
+  const { deployTarget, disk } = facts;
   const own = bindsOf(project, facts);
   const writable = own.flatMap(({ mount, source }) => (mount.read_only === true ? [] : source));
-  return twins.flatMap(({ member: { service }, container, details: { fileTargets, fileDigests } }) => {
+  return matches.flatMap(({ member: { service }, container, details: { fileTargets, fileDigests } }) => {
     const payloads = (['secrets', 'configs'] as const).flatMap((kind) =>
       (service[kind] ?? []).map((use) => mountOfPayload(project, kind, use)),
     );
     const isKept = (mount: Mount, running: ComposeContainer_Mount): boolean => {
-      const [source, isPayload] = [cleanPath(mount.source ?? ''), payloads.includes(mount)];
-      const isSent = site.isRemote === true && (isPayload || own.some((bind) => bind.mount === mount));
+      const source = cleanPath(mount.source ?? '');
+      const isPayload = payloads.includes(mount);
+      const isSent = deployTarget.isRemote === true && (isPayload || own.some((bind) => bind.mount === mount));
       if (!isSent) return source !== cleanPath(running.source);
       if (!isPayload && writable.some((folder) => folder !== source && isWithin(source, folder))) return false;
       if (writable.includes(source)) return fileTargets.includes(running.target);
@@ -187,24 +207,24 @@ function keptBinds(project: Project, twins: readonly Twin[], facts: Facts) {
 }
 
 /**
- * A service keeps the image that it runs while the files have the same name for it. A digest or its tag usually sees to
- * that, and otherwise its id. A database keeps its image in any case.
+ * The image to record, so that the service keeps what it runs. Usually its tag or digest finds it, and no record is
+ * needed. A database keeps its image even if the files now name another.
  */
-function keptImage(twin: Twin) {
-  const { member, details } = twin;
+function keptImage(matched: MatchedContainer) {
+  const { member, details } = matched;
   const { image, imageId, hasTagMoved } = details;
   const written = member.service.image ?? '';
   const digest = runningDigest(details);
   const isFromHere = repositoryFor(member) !== undefined;
   const hasSameName = !isFromHere && plainName(written) === plainName(image);
   const isFoundByName = !isFromHere && (digest !== undefined || !hasTagMoved);
-  const needsRecord = hasSameName ? !isFoundByName : isDatabase(twin);
+  const needsRecord = hasSameName ? !isFoundByName : isDatabase(matched);
   if (!needsRecord || imageId === '') return [];
   const exact = digest === undefined || image.includes('@') ? image : `${image}@${digest}`;
   return { service: member.name, written, image: isFoundByName ? exact : imageId };
 }
 
-/** A name such as `shop-db-1` may be in a variable, a database, or the settings of another project. */
-function keptName({ member, container }: Twin) {
+/** The container's name as an alias. A name such as `shop-db-1` may be in a variable, a database or another project. */
+function keptName({ member, container }: MatchedContainer) {
   return container.name === member.service.container_name ? [] : { service: member.name, name: container.name };
 }

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { containerOfSpec, create, ServiceSchema, type ServiceSpec } from '../../../api/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { asDeployed } from './as-deployed.js';
@@ -91,10 +90,10 @@ it('names what a printed stack file cannot say', () => {
 it('spares the services whose profile is off, with the backups of their volumes', () => {
   const backup = (key: string) =>
     specOf({ deploy: { labels: { 'com.swarmkit.backup.of': `shop_${key}` } } }, `${key}-backup`);
-  const site = {
+  const deployTarget = {
     services: [specOf(partOf()), backup('pg'), backup('gone')].map((spec) => create(ServiceSchema, { spec })),
   };
-  expect(sparedServices({ name: 'shop', services: { web: {} } }, ['db', 'web'], site)).toEqual([
+  expect(sparedServices({ name: 'shop', services: { web: {} } }, ['db', 'web'], deployTarget)).toEqual([
     'shop_db',
     'shop_pg-backup',
   ]);

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-
 import {
   containerOfSpec,
   nsFromDuration,
@@ -19,15 +18,15 @@ import type { Remarks } from './remarks.js';
 /** The only mode of a tmpfs that releases up to 0.9.0 took. They did not pass it on. */
 const DROPPED_MODE = 0o1777;
 
-/** The value of the label for defaults while a service keeps a whole volume in the place of its `subpath`. */
+/** The value of the defaults label while a service mounts a whole volume instead of its `subpath`. */
 const EXCEPT_SUBPATH = 'except-subpath';
 
 const HEALTH_DURATIONS = ['interval', 'timeout', 'startPeriod', 'startInterval'] as const;
 
 /**
- * The spec with what must stay of the deployed one, so that an unchanged project replaces no task: whichever release
- * and docker command wrote that, and whatever they lost.
- * @param key that of the service in the project.
+ * Adjusts a spec to the deployed one, so that an unchanged project replaces no task. Earlier releases and docker
+ * commands ordered lists differently, and dropped some settings.
+ * @param key the service's key in the project, for notes.
  */
 export function asDeployed(
   spec: ServiceSpec,
@@ -38,14 +37,17 @@ export function asDeployed(
   const { task, endpoint, annotations } = spec;
   const deployed = containerOfSpec(old && withoutKeptMounts(old).task);
   if (task?.runtime.case !== 'container' || annotations === undefined || deployed === undefined) return spec;
-  const [defaults, earlierDefaults] = [annotations.labels[DEFAULTS_LABEL], old?.annotations?.labels[DEFAULTS_LABEL]];
+  const defaults = annotations.labels[DEFAULTS_LABEL];
+  const earlierDefaults = old?.annotations?.labels[DEFAULTS_LABEL];
   const exact = inEarlierForm(task.runtime.value, deployed);
   const mayHaveLostSubpath = earlierDefaults === undefined || earlierDefaults === EXCEPT_SUBPATH;
   const mounts = mayHaveLostSubpath ? withWholeVolumes(exact.mounts, deployed, key, remarks) : exact.mounts;
   const isMarked = defaults !== undefined && !isDeepStrictEqual(mounts, exact.mounts);
   const value =
-    defaults === undefined ? withEarlierLosses({ ...exact, mounts }, deployed, key, remarks) : { ...exact, mounts };
-  // A limit on processes alone came with empty limits if the service was created with it, and else without.
+    defaults === undefined
+      ? withoutSettingsNeverDeployed({ ...exact, mounts }, deployed, key, remarks)
+      : { ...exact, mounts };
+  // With only a pids limit, the docker command wrote empty limits when it created a service, and none in an update.
   const { nanoCpus, memoryBytes } = task.resources?.limits ?? {};
   const staysUnlimited = nanoCpus === 0n && memoryBytes === 0n && old?.task?.resources?.limits === undefined;
   return {
@@ -76,7 +78,10 @@ function inEarlierForm(container: ContainerSpec, deployed: ContainerSpec): Conta
   };
 }
 
-/** The leader gives each run the program of its own release, so a newer one in the job is no reason to change it. */
+/**
+ * Whether both are the same backup job. Its command need not be updated, because the leader gives each run its own
+ * script.
+ */
 function isSameBackup(container: ContainerSpec, deployed: ContainerSpec): boolean {
   return (
     [container, deployed].every(runsBackup) && isDeepStrictEqual(container.env.toSorted(), deployed.env.toSorted())
@@ -115,8 +120,11 @@ function withWholeVolumes(mounts: readonly Mount[], deployed: ContainerSpec, key
   });
 }
 
-/** What a service has run without replaces no task by itself. The service gets it with its next change. */
-function withEarlierLosses(
+/**
+ * Leaves out the settings that earlier releases dropped, if nothing else changes. The service gets them with its next
+ * change.
+ */
+function withoutSettingsNeverDeployed(
   exact: ContainerSpec,
   deployed: ContainerSpec,
   key: string,
@@ -128,7 +136,7 @@ function withEarlierLosses(
     return { ...mount, tmpfsOptions: options.sizeBytes === 0n ? undefined : { ...options, mode: 0 } };
   });
   const lossy = { ...exact, mounts, env: exact.env.filter((entry) => entry.includes('=')), oomScoreAdj: 0n };
-  if (!isDeepStrictEqual(essenceOf(lossy), essenceOf(deployed))) return exact;
+  if (!isDeepStrictEqual(replacingFieldsOf(lossy), replacingFieldsOf(deployed))) return exact;
   const late = { tmpfs: !isDeepStrictEqual(mounts, exact.mounts), oom_score_adj: exact.oomScoreAdj !== 0n };
   for (const [name, isLate] of Object.entries(late)) {
     const text =
@@ -139,8 +147,8 @@ function withEarlierLosses(
   return lossy;
 }
 
-/** If this differs from what is deployed, the tasks are replaced anyway. */
-function essenceOf({ image, env, command, args, mounts, oomScoreAdj }: ContainerSpec): unknown {
+/** The fields of which a change replaces the tasks anyway. */
+function replacingFieldsOf({ image, env, command, args, mounts, oomScoreAdj }: ContainerSpec): unknown {
   const mounted = mounts.map(({ target, source, tmpfsOptions }) => `${target} ${source} ${tmpfsOptions?.mode ?? 0}`);
   return [image, env.toSorted(), [...command], [...args], mounted.sort(), oomScoreAdj];
 }

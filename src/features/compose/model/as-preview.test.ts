@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { asPreview, checkHostPaths } from './as-preview.js';
 import type { Project } from './project.js';
 import { Remarks } from './remarks.js';

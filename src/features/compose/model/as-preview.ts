@@ -23,7 +23,9 @@ import type { Remarks } from './remarks.js';
 
 const IN_OVERRIDE = 'in a second Compose file for previews';
 
-/** The project without what a second copy must not share with production, or do beside it. */
+/**
+ * Turns the project into a preview: it loses all that it would share with production, such as ports, names and backups.
+ */
 export function asPreview(project: Project, remarks: Remarks): Project {
   const own = <T extends Declared>(kind: string, declared: Named<T> | undefined): Named<T> =>
     mapValues(declared, (one, key) => ownDeclared(one, `${project.name}_${key}`, `${kind}.${key}`, remarks));
@@ -46,7 +48,10 @@ export function asPreview(project: Project, remarks: Remarks): Project {
   };
 }
 
-/** For a project whose own files have become volumes and configs. */
+/**
+ * Refuses host paths and volume drivers in a preview. Call it after the project's own files have become volumes and
+ * configs.
+ */
 export function checkHostPaths(project: Project, remarks: Remarks): void {
   for (const { name, service } of membersOf(project)) {
     for (const { type, source = '', read_only } of service.volumes ?? []) {
@@ -64,7 +69,10 @@ export function checkHostPaths(project: Project, remarks: Remarks): void {
   }
 }
 
-/** A preview begins with a copy of the project's folders, and on a server these may hold the data of production. */
+/**
+ * Refuses folders that other containers write to. A preview starts with a copy, which would hold the data of
+ * production.
+ */
 export function checkFoldersUnused(
   binds: readonly Bind[],
   { volumes, containers }: Pick<EngineInventory, 'volumes' | 'containers'>,
@@ -80,6 +88,7 @@ export function checkFoldersUnused(
   }
 }
 
+/** Gives a network, volume, secret or config the preview's own name, and refuses an external one. */
 function ownDeclared<T extends Declared>(declared: T, name: string, key: string, remarks: Remarks): T {
   if (declared.external === true) {
     const remedy = `declare it without external, with !override, ${IN_OVERRIDE}`;
@@ -107,10 +116,10 @@ function previewService(member: NamedService, remarks: Remarks): ProjectService 
   if (rest.mem_reservation !== undefined) noteLeftOut(`${key}.mem_reservation`, remarks);
   if (deploy?.resources?.reservations !== undefined) noteLeftOut(`${key}.deploy.resources.reservations`, remarks);
   const hosts = deploy?.labels?.[HOST_LABEL]?.replaceAll(/(?<=^|[\s,])[^\s,:/]+/g, (name) => {
-    const about = previewHost(name, member.project.name);
+    const previewName = previewHost(name, member.project.name);
     const text = "a host name must have the preview's name in it, so it gets";
-    if (about !== name) remarks.note('preview-host', key, text, { about });
-    return about;
+    if (previewName !== name) remarks.note('preview-host', key, text, { about: previewName });
+    return previewName;
   });
   return {
     ...rest,
@@ -123,7 +132,9 @@ function previewService(member: NamedService, remarks: Remarks): ProjectService 
   };
 }
 
-/** A build must not move a tag of production, in a registry or on the machine that builds. */
+/**
+ * Renames a built image, because a preview's build must not move a tag of production, in a registry or on the builder.
+ */
 function withOwnImage({ service, project }: NamedService): ProjectService {
   const { pull_policy: _, image, ...rest } = service;
   if (image === undefined) return service;

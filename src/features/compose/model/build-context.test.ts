@@ -1,9 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-
 import { expect, it, onTestFinished } from 'vitest';
-
 import { treeAt } from '../../../platform/local-files/tree.js';
 import { contextFiles } from './build-context.js';
 

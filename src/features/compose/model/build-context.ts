@@ -1,5 +1,4 @@
 import { posix } from 'node:path';
-
 import type { LocalFile, ProjectDisk } from './project-disk.js';
 
 /** Larger contexts would take too long, or too much memory, to hash in every deployment. */
@@ -7,7 +6,10 @@ const ENTRIES_MAX = 100_000;
 const CONTEXT_BYTES_MAX = 2 ** 30;
 const FILE_BYTES_MAX = 256 * 2 ** 20;
 
-/** These differ between clones of one commit. `HEAD` and the refs remain, and they determine the objects that matter. */
+/**
+ * Files in `.git` that differ between clones of one commit. `HEAD` and the refs are hashed, and they determine the
+ * rest.
+ */
 const OF_ONE_CLONE = /(^|\/)\.git\/(modules\/[^/]+\/)?(index|logs|objects|hooks|FETCH_HEAD|ORIG_HEAD)$/;
 
 /** One step of a path, or `**` for any number of them. */
@@ -17,11 +19,12 @@ type Pattern = readonly Segment[];
 /** `covered`: the pattern names the path or a folder above it. `above`: it may name something below the path. */
 type Match = 'covered' | 'above' | 'none';
 
+/** A folder that a build reads. */
 export interface BuildContext {
   readonly directory: string;
   /** The text of its `.dockerignore`. */
   readonly ignoreList: string;
-  /** What the Dockerfile takes from it, as patterns. */
+  /** Patterns for the files that the Dockerfile takes from it. */
   readonly sources: readonly string[];
 }
 
@@ -59,7 +62,7 @@ export function contextFiles(
 
 /**
  * Returns a function that tells whether the builder may get a path (`covered`), or only something below it (`above`).
- * An exception counts wherever it stands in the list, because builders differ in how later lines override it.
+ * An exception applies regardless of its position, because builders differ in how later lines override it.
  */
 function ignoreRules(list: string): (path: string) => Match {
   const lines = list

@@ -7,9 +7,10 @@ import { isJob, mapValues, membersOf, type NamedService, type Project } from './
 /** The name of an image for each service. */
 export type Images = ReadonlyMap<string, string>;
 
-/** By service: the image that it gets from this machine, under the name that it has in the swarm. */
+/** The images that come from this machine, by service. */
 export type BuiltImages = ReadonlyMap<string, BuiltImage>;
 
+/** An image from this machine, under the name that it has in the swarm. */
 export interface BuiltImage {
   readonly name: string;
   readonly architectures: readonly string[];
@@ -23,13 +24,14 @@ export interface BuiltImage {
 export interface LocalImage {
   /** Its name on this machine's engine. */
   readonly name: string;
-  /** The service for which Compose builds it. Undefined if it is there already. */
+  /** The service for which Compose builds it. Undefined if it is not built, as with `pull_policy: never`. */
   readonly builder: string | undefined;
   /** Its name in the swarm, without the tag. */
   readonly repository: string;
   readonly users: readonly NamedService[];
 }
 
+/** The images that this machine supplies, each with the services that use it. */
 export function localImagesOf(project: Project): readonly LocalImage[] {
   const bySource = Map.groupBy(membersOf(project), (member) => sourceOf(member)?.name);
   return membersOf(project).flatMap((source) => {
@@ -40,15 +42,15 @@ export function localImagesOf(project: Project): readonly LocalImage[] {
   });
 }
 
-/** What overrides the keys of a service for one build. */
+/** The keys that override a service during one build. */
 export interface RunImage {
   readonly image: string;
   readonly build: { readonly tags: readonly string[] };
 }
 
 /**
- * By service: a name that only this run builds, which `service:` contexts then use too. The image gets its usual name
- * as well, because Dockerfiles may begin with that.
+ * Gives each built service a temporary image name that is unique to this run, and that `service:` contexts use too. The
+ * image also gets its usual name, because other Dockerfiles may name that in `FROM`.
  */
 export function runImagesOf(project: Project, runId: string): ReadonlyMap<string, RunImage> {
   const contexts = membersOf(project).flatMap(({ service }) => Object.values(service.build?.additional_contexts ?? {}));
@@ -70,39 +72,39 @@ export function builtNamesOf(project: Project): readonly string[] {
   return builders.flatMap((one) => [localNameOf(one), ...(one.service.build?.tags ?? [])]).map(plainName);
 }
 
-/** Undefined if the image does not come from this machine. */
+/** The swarm's name, without a tag, for the service's image. Undefined if the image does not come from this machine. */
 export function repositoryFor(member: NamedService): string | undefined {
   const source = sourceOf(member);
   return source && repositoryOf(source);
 }
 
+/** Whether the service's image is built without a named platform, and so for that of the builder. */
 export function isBuiltForThisMachine(member: NamedService): boolean {
   const { build, platform } = sourceOf(member)?.service ?? {};
   return build !== undefined && platform === undefined && !('platforms' in build);
 }
 
 /**
- * The architectures of an image that is copied to the nodes, where `platform` and this machine do not tell them. Empty
- * if they are not known, and undefined for other images.
- * @param present those of the images on this machine, by name.
+ * The architectures of an image that is copied to the nodes. Empty if they are unknown, and undefined for other images.
+ * @param localImages the architectures of the images on this machine, by name.
  */
 export function copiedArchitecturesOf(
   member: NamedService,
-  present: ReadonlyMap<string, string> | undefined,
+  localImages: ReadonlyMap<string, string> | undefined,
 ): readonly string[] | undefined {
   const source = sourceOf(member);
   if (source === undefined || !isSwarmImage(repositoryOf(source))) return undefined;
   const { build, platform } = source.service;
   const platforms = platform === undefined ? build?.platforms : [platform];
-  const found = present?.get(localNameOf(source));
+  const found = localImages?.get(localNameOf(source));
   return platforms?.flatMap((one) => one.split('/')[1] ?? []) ?? (found === undefined ? [] : [found]);
 }
 
 /**
- * Of services with the same build, the first gives the image its name and labels. This puts those first that did so in
- * an earlier deployment, so that a service which is added replaces no task of the others. A new stack prefers a service
- * that takes requests, so that its shared image is called shop-web and not shop-mailer.
- * @param deployed the image that a service has in the swarm.
+ * Orders the services. Of those with the same build, the first gives the image its name and labels. The one that did so
+ * before stays first, so that adding a service replaces no task of the others. A new stack prefers a service that takes
+ * requests, so that the image is called shop-web and not shop-mailer.
+ * @param deployed returns the image that a service has in the swarm.
  */
 export function withBuildersFirst(project: Project, deployed: (member: NamedService) => string): Project {
   const deployedImages = membersOf(project).map(deployed);
@@ -112,14 +114,17 @@ export function withBuildersFirst(project: Project, deployed: (member: NamedServ
     if (build === undefined) return 0;
     if (isNewStack) return Number(ports.length > 0 || HOST_LABEL in { ...labels, ...deploy?.labels });
     const hasItsName = (image: string): boolean => image.startsWith(`${repositoryOf(one)}:`);
-    // Others run its image without it if a deployment has named only those.
+    // Other services may run its image while it does not, if a deployment has named only those.
     return hasItsName(deployed(one)) ? 2 : Number(deployedImages.some(hasItsName));
   };
   const members = membersOf(project).toSorted((a, b) => rankOf(b) - rankOf(a));
   return { ...project, services: Object.fromEntries(members.map(({ name, service }) => [name, service])) };
 }
 
-/** Services with the same build or name share one image, so that a migration runs the very code that follows it. */
+/**
+ * The service that supplies this one's image, if that comes from this machine. Services with the same build or image
+ * name share one image, so that a migration runs the same code as the server after it.
+ */
 function sourceOf({ name, project }: NamedService): NamedService | undefined {
   return sourcesIn(project).get(name);
 }
@@ -136,14 +141,14 @@ const sourcesIn = cached((project: Project): ReadonlyMap<string, NamedService | 
     ]),
   );
   const built = Map.groupBy(builders, localNameOf);
-  const present = Map.groupBy(
+  const localImages = Map.groupBy(
     members.filter(({ service }) => service.pull_policy === 'never'),
     localNameOf,
   );
   return new Map(
     members.map((member) => {
       const builder = member.service.build === undefined ? built.get(localNameOf(member))?.[0] : member;
-      return [member.name, builder ? byRecipe.get(recipeOf(builder)) : present.get(localNameOf(member))?.[0]];
+      return [member.name, builder ? byRecipe.get(recipeOf(builder)) : localImages.get(localNameOf(member))?.[0]];
     }),
   );
 });
@@ -152,7 +157,7 @@ function localNameOf({ name, service, project }: NamedService): string {
   return (service.image ?? `${project.name}-${name}`.toLowerCase()).replace(/:latest$/, '');
 }
 
-/** The builds of these services are copied to the nodes in place of a push. */
+/** Marks the builds of these services to be copied to the nodes instead of pushed. */
 export function withCopied(project: Project, names: readonly string[]): Project {
   const services = mapValues(project.services, (service, name) =>
     service.build !== undefined && names.includes(name)
@@ -163,8 +168,9 @@ export function withCopied(project: Project, names: readonly string[]): Project 
 }
 
 /**
- * A name such as shop/web is not taken as a request to publish the image on Docker Hub. A copy in place of a push keeps
- * the registry in its name, which tells later deployments of it.
+ * The swarm's name, without a tag, for an image from this machine. Only a name with an explicit registry is pushed, so
+ * shop/web is not published on Docker Hub. A copied image keeps the registry in its path, which later deployments
+ * recognise.
  */
 export function repositoryOf(source: NamedService, isCopied = source.service.build?.isCopied === true): string {
   const name = localNameOf(source);

@@ -1,22 +1,23 @@
 import { posix } from 'node:path';
-
 import type { ListedFile, SentFolder } from '../../../api/index.js';
 import { compareTexts } from '../../../base/index.js';
 import { digestOfContent } from '../../data/model/sent-files.js';
-import { pathsDownTo } from '../../folders/model/merge.js';
 import type { FileChange } from '../../folders/model/changes.js';
 import { projectPath } from '../../folders/model/folder-names.js';
-import { emptyEntry, type LocalFile, type ProjectDisk, type FoundFile } from './project-disk.js';
-import { settingText, type Whereabouts } from './folder-settings.js';
+import { pathsDownTo } from '../../folders/model/merge.js';
+import { settingText, type ProjectLocation } from './folder-settings.js';
 import { isWithin } from './mounts.js';
+import { emptyEntry, type FoundFile, type LocalFile, type ProjectDisk } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 
-/** What the swarm has of a project's files. Maps and sets go by the path on this machine. */
+/** The project's files that the swarm already has. The maps and sets use paths on this machine. */
 export interface SentBefore {
   /** Undefined while a manager is too old to list them. */
   readonly folders: readonly SentFolder[] | undefined;
   readonly earlier: readonly EarlierFiles[];
+  /** Sent files that this checkout lacks, and that are sent again unchanged. */
   readonly kept: ReadonlyMap<string, KeptFile>;
+  /** Sent files that were deleted from the project. */
   readonly deleted: ReadonlySet<string>;
 }
 
@@ -26,12 +27,12 @@ export interface EarlierFiles {
   readonly isReadOnly: boolean;
   /** Undefined if they are configs. */
   readonly folder?: SentFolder;
-  /** By their path from `source`, which is empty for that itself. */
+  /** By path relative to `source`. The path is empty if `source` is the file. */
   readonly files: ReadonlyMap<string, EarlierFile>;
 }
 
 export interface EarlierFile extends ListedFile {
-  /** That of a config. */
+  /** Set if the file is stored in a config. */
   readonly content?: Uint8Array | undefined;
 }
 
@@ -41,8 +42,8 @@ export interface KeptFile extends LocalFile {
 }
 
 /**
- * The files of this machine, completed by those that only another checkout has. So all checkouts of a commit make the
- * same mounts, configs and archives. It also collects what is sent, for the plan.
+ * The project's files on this machine, plus the sent files that only another checkout has. With these, all checkouts of
+ * a commit produce the same mounts, configs and archives. It also records what is sent, for the plan.
  */
 export class Checkout {
   readonly #earlier = new Map<string, ListedFile & Pick<EarlierFiles, 'isReadOnly'>>();
@@ -55,14 +56,14 @@ export class Checkout {
   constructor(
     private readonly disk: ProjectDisk,
     readonly before: SentBefore,
-    private readonly where: Whereabouts,
+    private readonly where: ProjectLocation,
   ) {
     for (const { source, files, isReadOnly } of before.earlier)
       for (const [path, file] of files) this.#earlier.set(posix.join(source, path), { ...file, isReadOnly });
     this.#keptPaths = new Set([...before.kept.keys()].flatMap(pathsDownTo));
   }
 
-  /** With `/.` at its end, the path must be a folder. */
+  /** Whether the path exists. If it ends in `/.`, it must be a folder. */
   exists(path: string): boolean {
     const source = posix.resolve(path);
     if (!this.#keptPaths.has(source)) return this.disk.exists(path);
@@ -86,14 +87,14 @@ export class Checkout {
       : merged([...(local ?? []), ...kept]);
   }
 
-  lend(content: Uint8Array): string {
-    return this.disk.lend(content);
+  temporaryFile(content: Uint8Array): string {
+    return this.disk.temporaryFile(content);
   }
 
-  /** The path at which this program can read a file. */
+  /** A path at which the file can be read: its own, or that of a temporary copy of a kept file. */
   readable(source: string): string {
     const kept = this.before.kept.get(source);
-    return kept === undefined ? source : this.lend(kept.read());
+    return kept === undefined ? source : this.temporaryFile(kept.read());
   }
 
   /** The files that git tracks, and the folders above them. Undefined unless git knows the root. */
@@ -105,7 +106,7 @@ export class Checkout {
     return this.#tracked.get(root);
   }
 
-  /** Without git, a file stays what it was. */
+  /** Whether git tracks the file. Without git, the answer is that of the last deployment. */
   isTracked(root: string, path: string): boolean {
     const source = posix.join(root, path);
     const kept = this.before.kept.get(source);
@@ -116,18 +117,22 @@ export class Checkout {
     return this.#earlier.has(source);
   }
 
-  /** Enters the settings of a file or folder into the plan, or the data that fill its volume. */
+  /** Records files for the plan: the settings of a file or folder, or the data that fill its new volume. */
   send(root: string, files: readonly LocalFile[], isData = false): void {
     this.#roots.add(posix.resolve(root));
     for (const file of files) this.#sent.set(posix.resolve(root, file.path), { ...file, isData });
   }
 
-  /** Against what was sent last. A folder is named only if it is new and empty. */
+  /**
+   * How the recorded files differ from those sent last. A folder is listed only if it is new and empty.
+   * @param roots limits the result to these paths.
+   */
   changes(roots?: readonly string[]): readonly FileChange[] {
     const isMeant = ([source]: readonly [string, unknown]) => roots?.some((root) => isWithin(source, root)) ?? true;
     const parents = new Set([...this.#sent.keys()].map((source) => posix.dirname(source)));
     const written = [...this.#sent].filter(isMeant).flatMap(([source, file]): FileChange | [] => {
-      const [path, earlier] = [projectPath(source, this.where), this.#earlier.get(source)];
+      const path = projectPath(source, this.where);
+      const earlier = this.#earlier.get(source);
       if (file.kind === 'folder')
         return earlier !== undefined || file.isData || parents.has(source) ? [] : { path: `${path}/`, action: 'add' };
       if (earlier === undefined || file.isData) return { path, action: file.isData ? 'fill' : 'add' };
@@ -158,7 +163,10 @@ export class Checkout {
   }
 }
 
-/** Checkouts of one commit differ in owners, times and who else may write, so these do not count. */
+/**
+ * Compares kind, content and permissions. Owners, times and others' write bits differ between checkouts, and are
+ * ignored.
+ */
 export function isSameFile(file: Pick<LocalFile, 'kind' | 'mode' | 'size' | 'read'>, earlier: ListedFile): boolean {
   if (file.kind !== earlier.kind || file.kind === 'folder') return file.kind === earlier.kind;
   return ((file.mode ^ earlier.mode) & 0o755) === 0 && hasContentOf(file, earlier);
@@ -168,7 +176,7 @@ export function hasContentOf(file: Pick<LocalFile, 'size' | 'read'>, earlier: Li
   return file.size === earlier?.size && digestOfContent(file.read()) === earlier.digest;
 }
 
-/** The last of each path, in the order in which a disk is read. */
+/** Keeps the last entry for each path, and sorts each folder before its content. */
 function merged<T extends { readonly path: string }>(files: readonly T[]): readonly T[] {
   const byPath = new Map(files.map((file) => [file.path.replaceAll('/', '\0'), file]));
   return [...byPath].sort(([a], [b]) => compareTexts(a, b)).map(([, file]) => file);

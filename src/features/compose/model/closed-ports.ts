@@ -7,11 +7,11 @@ import { hasAddress, wantsRelay } from './ports.js';
 import { mapValues, type NamedService, type Port, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Says of the project's external networks too whether they are internal. */
-export async function withExternalNetworks(session: Connection, project: Project): Promise<Project> {
+/** Sets `internal` on the project's external networks, as the swarm has them. */
+export async function withExternalNetworks(connection: Connection, project: Project): Promise<Project> {
   const names = Object.values(project.networks ?? {}).flatMap(({ name, external }) => (external === true ? name : []));
   if (names.length === 0) return project;
-  const found = (await session.control.listNetworks({ filters: { names } }, session.call)).networks;
+  const found = (await connection.control.listNetworks({ filters: { names } }, connection.call)).networks;
   const internal = found.flatMap(({ spec }) => (spec?.internal === true ? spec.annotations?.name : []));
   const networks = mapValues(project.networks, (one) =>
     one.external === true ? { ...one, internal: internal.includes(one.name) } : one,
@@ -20,18 +20,18 @@ export async function withExternalNetworks(session: Connection, project: Project
 }
 
 /**
- * Refuses ports that the routing mesh would open to clients which Compose keeps out. One that is open already stays so,
- * with a note: clients may rely on it by now.
+ * Refuses ports that the routing mesh would open to clients which Compose keeps out. A port that is already open only
+ * gets a note, because clients may rely on it by now.
  */
-export function checkClosedPorts(member: NamedService, site: DeployTarget, remarks: Remarks): void {
+export function checkClosedPorts(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
   const { name, service, project } = member;
   const ports = service.network_mode === 'host' ? [] : (service.ports ?? []);
   const networks = Object.keys(service.networks ?? {});
-  const isShut = networks.length > 0 && networks.every((key) => project.networks?.[key]?.internal === true);
+  const isInternalOnly = networks.length > 0 && networks.every((key) => project.networks?.[key]?.internal === true);
   for (const [at, port] of ports.entries()) {
     const key = `services.${name}.ports.${at}`;
-    const isOpen = isPublished(port, member, site);
-    if (isShut) {
+    const isOpen = isPublished(port, member, deployTarget);
+    if (isInternalOnly) {
       const cause = 'the service has only internal networks, so Compose keeps this port closed';
       const remedy = 'remove it, or add a network that is not internal';
       if (isOpen)
@@ -39,7 +39,7 @@ export function checkClosedPorts(member: NamedService, site: DeployTarget, remar
       else remarks.refuse(key, `${cause}, and a swarm would open it: ${remedy}`);
     } else if (port.host_ip === '::') {
       const hasIpv4 = ports.some((other) => other.host_ip !== '::' && !hasAddress(other) && isSame(other, port));
-      const isRelayed = wantsRelay(port) && hasComposeDefaults(member, site);
+      const isRelayed = wantsRelay(port) && hasComposeDefaults(member, deployTarget);
       checkIpv6(port, { key, isOpen, hasIpv4, isRelayed }, remarks);
     }
   }
@@ -65,9 +65,9 @@ function isSame(a: Port, b: Port): boolean {
   return a.target === b.target && a.published === b.published && a.protocol === b.protocol;
 }
 
-function isPublished(port: Port, member: NamedService, site: DeployTarget): boolean {
+function isPublished(port: Port, member: NamedService, deployTarget: DeployTarget): boolean {
   const { target, published = 0, protocol = 'tcp' } = port;
-  return (hasAddress(port) ? [] : (deployedAs(member, site)?.spec?.endpoint?.ports ?? [])).some(
+  return (hasAddress(port) ? [] : (deployedAs(member, deployTarget)?.spec?.endpoint?.ports ?? [])).some(
     (one) =>
       one.targetPort === target &&
       one.publishedPort === Number(published) &&

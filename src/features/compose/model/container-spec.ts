@@ -31,6 +31,7 @@ const ISOLATIONS: Readonly<Record<string, ContainerSpec_Isolation>> = { process:
 /** A spec holds the options of a tmpfs as the JSON text of the Engine API. */
 const EXECUTABLE_TMPFS = '[["exec"]]';
 
+/** The container spec for a service of a stack file. */
 export function containerSpecOf(service: StackService, scope: StackScope, values: Values): ContainerSpec {
   const { dns = [], dns_search = [], dns_opt = [] } = service;
   const credential = credentialOf(service, scope, values.at('credential_spec'));
@@ -76,14 +77,14 @@ export function containerSpecOf(service: StackService, scope: StackScope, values
   });
 }
 
-/** A name without a value removes the image's variable. */
+/** The sorted entries of `env`. A name without a value removes the image's variable. */
 function variablesOf({ environment = {} }: StackService): string[] {
   const entries = Object.entries(environment);
   const set = entries.flatMap(([name, value]) => (value === null ? [] : `${name}=${value}`));
   return [...sortedBy(set, String), ...entries.flatMap(([name, value]) => (value === null ? name : [])).sort()];
 }
 
-/** Engines store an absent duration as 0, but for the newest one. */
+/** An absent duration becomes 0, as engines store it. Only `start_interval`, which is newer, stays absent. */
 function healthCheckOf(given: StackHealthCheck, values: Values) {
   const check = given.disable === true ? { test: ['NONE'] } : given;
   return {
@@ -155,7 +156,7 @@ function credentialOf({ credential_spec: given }: StackService, scope: StackScop
   };
 }
 
-/** `ALL` stands for the rest of its list, and what is added is not dropped. */
+/** Normalises the capabilities: `ALL` replaces the rest of its list, and one that is added is not dropped. */
 function capabilitiesOf({ cap_add = [], cap_drop = [] }: StackService) {
   const standard = (given: readonly string[]): string[] => {
     const names = given.map((name) => name.trim().toUpperCase()).filter((name) => name !== 'RESET');

@@ -5,11 +5,11 @@ import type { BoundFolder } from './folders.js';
 import { unansweredOf } from './found-projects.js';
 import type { VolumeHolders } from './local-data.js';
 import { localVolumesOf } from './mounts.js';
-import { homeIdOf, homeOf, type DeployTarget } from './placement.js';
+import { pinnedNodeOf, projectNodeIdOf, type DeployTarget } from './placement.js';
 import { membersOf, type NamedService, type Project } from './project.js';
 
 interface Facts {
-  readonly site: DeployTarget;
+  readonly deployTarget: DeployTarget;
   readonly holders: VolumeHolders;
   readonly claims: ReadonlyMap<string, string>;
   readonly bound: readonly BoundFolder[];
@@ -19,11 +19,13 @@ interface Facts {
 
 const EMPTY = 'nowhere, so it starts empty';
 
-/** One line for each local volume and writable path: where its data come from. */
+/**
+ * Returns a line for each local volume and writable path, which says where its data come from in a first deployment.
+ */
 export function dataOrigins(project: Project, facts: Facts): readonly string[] {
-  const { site, holders, created } = facts;
+  const { deployTarget, holders, created } = facts;
   const lines = membersOf(project).flatMap((member) => {
-    const node = site.hostnames.get(homeOf(member, site)?.nodeId ?? '') ?? 'the node of its task';
+    const node = deployTarget.hostnames.get(pinnedNodeOf(member, deployTarget)?.nodeId ?? '') ?? 'the node of its task';
     const paths = (member.service.volumes ?? []).flatMap(({ type, source = '', read_only }) =>
       type === 'bind' && read_only !== true && !source.endsWith('.sock') ? source : [],
     );
@@ -41,12 +43,17 @@ export function dataOrigins(project: Project, facts: Facts): readonly string[] {
   return [...new Set(lines.sort()), ...doubts.map((text) => `warning: ${text}, and may have data too`)];
 }
 
-function originOf(volume: string, { service }: NamedService, { site, holders, claims, bound, created }: Facts): string {
-  const nameOf = (id: string): string => site.hostnames.get(id) ?? 'a node that has left';
+function originOf(
+  volume: string,
+  { service }: NamedService,
+  { deployTarget, holders, claims, bound, created }: Facts,
+): string {
+  const nameOf = (id: string): string => deployTarget.hostnames.get(id) ?? 'a node that has left';
   const directory = bound.find((folder) => folder.volume === volume)?.directory;
-  if (directory !== undefined) return created.includes(directory) ? EMPTY : `${directory} on ${nameOf(homeIdOf(site))}`;
+  if (directory !== undefined)
+    return created.includes(directory) ? EMPTY : `${directory} on ${nameOf(projectNodeIdOf(deployTarget))}`;
   const having = holders.of(volume);
-  const record = site.records.find((one) => one.volume === volume);
+  const record = deployTarget.records.find((one) => one.volume === volume);
   const nodeId =
     record?.isNew === false ? record.nodeId : having.find((id) => id === (record?.nodeId ?? claims.get(volume)));
   if (nodeId !== undefined) return `the volume ${volume} on ${nameOf(nodeId)}`;

@@ -8,12 +8,12 @@ import { Remarks } from './remarks.js';
 import { keysLostByDocker, type StackFile } from './stack-file.js';
 
 /**
- * The stack to send.
- * @param spared undefined if nothing is to be pruned.
+ * Makes the stack that is sent to the leader, with each spec adjusted to the deployed one.
+ * @param spared the services that pruning keeps. Undefined if nothing is pruned.
  */
 export function declare(
   given: readonly StackItem[],
-  { project, site }: { readonly project: Project; readonly site: DeployTarget },
+  { project, deployTarget }: { readonly project: Project; readonly deployTarget: DeployTarget },
   spared: readonly string[] | undefined,
 ): { readonly declared: DeclaredStack; readonly notes: readonly string[] } {
   const remarks = new Remarks();
@@ -22,14 +22,16 @@ export function declare(
     if (item.object.case !== 'service') return item;
     const spec = item.object.value;
     const member = members.get(spec.annotations?.name ?? '');
-    const value = member ? asDeployed(spec, deployedAs(member, site)?.spec, `services.${member.name}`, remarks) : spec;
+    const value = member
+      ? asDeployed(spec, deployedAs(member, deployTarget)?.spec, `services.${member.name}`, remarks)
+      : spec;
     return { ...item, object: { case: 'service', value } };
   });
   const declared = create(DeclaredStackSchema, { items, prune: spared !== undefined, spared: [...(spared ?? [])] });
   return { declared, notes: remarks.notes.map((note) => `note: ${note}`) };
 }
 
-/** For a user who will hand the stack file to the docker command. */
+/** Notes for `--print`: the settings that `docker stack deploy` would lose or refuse. */
 export function printNotes({ services, networks }: StackFile): readonly string[] {
   const remarks = new Remarks();
   for (const [name, service] of Object.entries(services)) {
@@ -56,13 +58,13 @@ export function sparedServices(
   { services }: Pick<DeployTarget, 'services'>,
 ): readonly string[] {
   const off = all.filter((name) => !(name in project.services)).map((name) => `${project.name}_${name}`);
-  const resting = services.filter(({ spec }) => off.includes(spec?.annotations?.name ?? ''));
+  const inactive = services.filter(({ spec }) => off.includes(spec?.annotations?.name ?? ''));
   const active = Object.values(project.volumes ?? {}).map(({ name }) => name);
   const jobs = services.flatMap(({ spec }) => {
     const volume = spec?.annotations?.labels[BACKUP_OF_LABEL];
-    const isResting =
-      volume !== undefined && !active.includes(volume) && resting.some((one) => mountsVolume(one, volume));
-    return isResting ? (spec?.annotations?.name ?? []) : [];
+    const isInactive =
+      volume !== undefined && !active.includes(volume) && inactive.some((one) => mountsVolume(one, volume));
+    return isInactive ? (spec?.annotations?.name ?? []) : [];
   });
   return [...off, ...jobs];
 }

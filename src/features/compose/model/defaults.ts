@@ -1,20 +1,23 @@
 import { NodeRole } from '../../../api/index.js';
-import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
+import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { deployedAs, type DeployTarget } from './placement.js';
 import type { NamedService } from './project.js';
 
 /**
- * Whether the service gets the settings with which it behaves as under Compose. One that was deployed without them stays
- * so until the user asks, because they replace its tasks.
+ * Whether the service gets the settings that make it behave as under Compose. One that was deployed without them gets
+ * them only with `--new-defaults`, because they replace its tasks.
  */
-export function hasComposeDefaults(member: NamedService, site: DeployTarget): boolean {
-  const deployed = deployedAs(member, site);
+export function hasComposeDefaults(member: NamedService, deployTarget: DeployTarget): boolean {
+  const deployed = deployedAs(member, deployTarget);
   if (deployed?.spec?.annotations?.labels[DEFAULTS_LABEL] !== undefined) return true;
-  return (deployed === undefined || site.wantsNewDefaults === true) && managersHave(SINCE_0_11, site);
+  return (deployed === undefined || deployTarget.wantsNewDefaults === true) && managersHave(SINCE_0_11, deployTarget);
 }
 
-/** Earlier managers would report a label that they do not know as a mistake, and refuse it from users with a role. */
+/**
+ * Whether all managers have an ability. Ask before writing a new label: older managers report an unknown label as a
+ * mistake, and refuse it from users with a role.
+ */
 export function managersHave(ability: number, { nodes }: Pick<DeployTarget, 'nodes'>): boolean {
   const managers = nodes.filter(({ role }) => role === NodeRole.MANAGER);
   return managers.length > 0 && managers.every((node) => hasAbility(node, ability));

@@ -1,20 +1,24 @@
+import { SINCE_0_10, SINCE_0_13 } from '../../../specs/abilities.js';
 import { UNLESS_COMPLETED } from '../../../specs/completion.js';
 import { RESTART_LABEL } from '../../../specs/labels.js';
 import { DATA_LABEL } from '../../data/model/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { AFTER_LABEL, AFTER_START_LABEL } from '../../start-order/model/index.js';
 import { CONTAINER_NAME_LABEL } from '../../tunnels/model/labels.js';
-import { SINCE_0_10, SINCE_0_13 } from '../../../specs/abilities.js';
 import { hasComposeDefaults, managersHave } from './defaults.js';
 import { staysWithData, type DeployTarget } from './placement.js';
-import { awaitedBy, isGlobal, isJob, type NamedService, type Named, type ProjectService } from './project.js';
+import { awaitedBy, isGlobal, isJob, type Named, type NamedService, type ProjectService } from './project.js';
 import type { StackDeploy } from './stack-file.js';
 
 /** Retries of a job whose `restart` has no limit. Without one, a failing migration would never count as failed. */
 const JOB_RETRIES = 2;
 
-/** The key `deploy` of a service. What the user wrote there comes before what other keys imply. */
-export function deploySection(member: NamedService, site: DeployTarget, constraints: readonly string[]): StackDeploy {
+/** The `deploy` section of a service. What the user wrote there overrides what other keys imply. */
+export function deploySection(
+  member: NamedService,
+  deployTarget: DeployTarget,
+  constraints: readonly string[],
+): StackDeploy {
   const { service } = member;
   const { deploy = {} } = service;
   const job = {
@@ -27,46 +31,50 @@ export function deploySection(member: NamedService, site: DeployTarget, constrai
     ...deploy,
     ...(isJob(member) ? job : {}),
     replicas: isGlobal(service) ? undefined : (deploy.replicas ?? service.scale),
-    labels: labelsOf(member, site),
+    labels: labelsOf(member, deployTarget),
     restart_policy: deploy.restart_policy ?? restartPolicyOf(member),
     resources: resourcesOf(service),
     placement: { ...deploy.placement, constraints },
   };
 }
 
-function labelsOf(member: NamedService, site: DeployTarget): Named<string | undefined> {
+function labelsOf(member: NamedService, deployTarget: DeployTarget): Named<string | undefined> {
   const { deploy, depends_on } = member.service;
   const needed = awaitedBy(member);
   const written: readonly string[] = deploy?.labels?.[AFTER_LABEL]?.match(/[^\s,]+/g) ?? [];
-  const hasDefaults = hasComposeDefaults(member, site);
+  const hasDefaults = hasComposeDefaults(member, deployTarget);
   const startOnly = needed.filter(
     (name) => depends_on?.[name]?.condition === 'service_started' && !written.includes(name),
   );
   return {
     [DEFAULTS_LABEL]: hasDefaults ? 'true' : undefined,
     [AFTER_START_LABEL]: (hasDefaults && startOnly.join(',')) || undefined,
-    [DATA_LABEL]: staysWithData(member, site) ? 'stay' : undefined,
-    [RESTART_LABEL]: mayRunOnce(member, site) ? UNLESS_COMPLETED : undefined,
-    [CONTAINER_NAME_LABEL]: nameWithoutAlias(member, site),
+    [DATA_LABEL]: staysWithData(member, deployTarget) ? 'stay' : undefined,
+    [RESTART_LABEL]: mayRunOnce(member, deployTarget) ? UNLESS_COMPLETED : undefined,
+    [CONTAINER_NAME_LABEL]: nameWithoutAlias(member, deployTarget),
     ...deploy?.labels,
     [AFTER_LABEL]: [...new Set([...needed, ...written])].join(',') || undefined,
   };
 }
 
-/** The `container_name`, if no network alias of its own shows it. */
-function nameWithoutAlias(member: NamedService, site: DeployTarget): string | undefined {
+/** The `container_name` to record in a label, if the service gets no network alias for it. */
+function nameWithoutAlias(member: NamedService, deployTarget: DeployTarget): string | undefined {
   const { container_name, network_mode } = member.service;
   const hasAlias = container_name !== member.name && network_mode === undefined;
-  return hasAlias || isJob(member) || !managersHave(SINCE_0_13, site) ? undefined : container_name;
+  return hasAlias || isJob(member) || !managersHave(SINCE_0_13, deployTarget) ? undefined : container_name;
 }
 
-function mayRunOnce(member: NamedService, site: DeployTarget): boolean {
+/** Whether the service has no restart policy, so that a task which exits with 0 stays stopped, as under Compose. */
+function mayRunOnce(member: NamedService, deployTarget: DeployTarget): boolean {
   const { restart, deploy } = member.service;
   if (restart !== undefined || deploy?.restart_policy !== undefined || isJob(member)) return false;
-  return managersHave(SINCE_0_10, site);
+  return managersHave(SINCE_0_10, deployTarget);
 }
 
-/** Without `restart` a service keeps the default of the swarm, or a lost node would end it permanently. */
+/**
+ * Translates `restart`. Without that key a service keeps the swarm's default, or the loss of a node would end it for
+ * good.
+ */
 function restartPolicyOf(member: NamedService): object | undefined {
   const [kind, attempts] = member.service.restart?.split(':') ?? [];
   if (kind === 'no' || (kind === undefined && isJob(member))) return { condition: 'none' };

@@ -9,8 +9,8 @@ import type { Remarks } from './remarks.js';
 /** Words in the names of services that fill a database. A command alone does not tell them from workers. */
 const SEED_NAME = /(^|[._-])(seed(s|er)?|fixtures?|migrat(e|ions?|or)|init|setup|bootstrap)($|[._-])/;
 
-/** Notes the keys that a swarm takes, but follows in another way than Compose. */
-export function noteDifferences(member: NamedService, site: DeployTarget, remarks: Remarks): void {
+/** Notes the keys that a swarm accepts, but applies differently from Compose. */
+export function noteDifferences(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
   const { name, service, project } = member;
   const key = `services.${name}`;
   const linked = (service.links ?? []).map((link) => link.split(':')[0]);
@@ -29,20 +29,23 @@ export function noteDifferences(member: NamedService, site: DeployTarget, remark
       });
     }
   }
-  const reserves = service.mem_reservation !== undefined && site.isPreview !== true;
+  const reserves = service.mem_reservation !== undefined && deployTarget.isPreview !== true;
   if (reserves && service.deploy?.resources?.reservations?.memory === undefined) {
     const text = 'it is not a soft limit here: a task waits for a node with that much unreserved';
     remarks.note('memory-reservation', `${key}.mem_reservation`, text);
   }
   for (const [at, { type, bind }] of (service.volumes ?? []).entries()) {
-    if (site.hasSelinux !== true || type !== 'bind' || bind?.selinux === undefined) continue;
+    if (deployTarget.hasSelinux !== true || type !== 'bind' || bind?.selinux === undefined) continue;
     remarks.note('selinux', `${key}.volumes.${at}`, 'tasks relabel no files', { remedy: 'use chcon' });
   }
   noteCopiesOnNodes(member, remarks);
-  if (deployedAs(member, site) === undefined) noteOnce(member, site, remarks);
+  if (deployedAs(member, deployTarget) === undefined) noteOnce(member, deployTarget, remarks);
 }
 
-/** No record can name the node of a volume that replicas on several nodes mount by one name. */
+/**
+ * Notes volumes that replicas on several nodes mount by one name. Each node has its own, so no replica is pinned to its
+ * files.
+ */
 function noteCopiesOnNodes(member: NamedService, remarks: Remarks): void {
   const { name, service } = member;
   const volumes = localVolumesOf(member).filter(({ driver_opts }) => driver_opts === undefined);
@@ -57,12 +60,12 @@ function noteCopiesOnNodes(member: NamedService, remarks: Remarks): void {
   }
 }
 
-/** What holds for many services, and needs no remedy, is said only when they are new. */
-function noteOnce(member: NamedService, site: DeployTarget, remarks: Remarks): void {
+/** Notes for a new service only. They apply to many services, and would be noise in every deployment. */
+function noteOnce(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
   const { name, service } = member;
   const { healthcheck, deploy, network_mode } = service;
   const isChecked = healthcheck !== undefined && healthcheck.disable !== true && healthcheck.test?.[0] !== 'NONE';
-  if (isChecked && !hasComposeDefaults(member, site)) {
+  if (isChecked && !hasComposeDefaults(member, deployTarget)) {
     const text = 'others reach a task only once it is healthy, and an unhealthy one is stopped';
     remarks.note('health-check', `services.${name}.healthcheck`, text);
   }
@@ -82,7 +85,7 @@ function noteOnce(member: NamedService, site: DeployTarget, remarks: Remarks): v
   }
 }
 
-/** Each further attempt may write its rows again. */
+/** Whether the service seems to fill a database once. A restart after a failure may then write its rows twice. */
 function mayBeSeed(member: NamedService): boolean {
   const { restart, deploy, healthcheck, ports = [], depends_on = {} } = member.service;
   const isServer = healthcheck !== undefined || ports.length > 0 || deploy !== undefined;

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { dockerfileInputs } from './dockerfile.js';
 
 /** The images, and then the sources. */

@@ -42,7 +42,7 @@ const VARIABLE = /\$(?:(\w+)|\{(\w+)(?::-([^${}]*))?\})/g;
 const NEEDS_EXPANSION = /["'\\$]/;
 const REMOTE_SOURCE = /:\/\/|^[\w.-]+@[\w.-]+:/;
 
-/** The builder knows these, so `FROM --platform` keeps them. */
+/** Variables that the builder sets itself. They stay unexpanded in `FROM --platform`. */
 const PLATFORM_VARIABLE = /^\$\{?(BUILD|TARGET)PLATFORM\}?$/;
 
 /**
@@ -180,7 +180,7 @@ function baseOf(from: Instruction, variables: ReadonlyMap<string, string | undef
   return platform === undefined ? undefined : { name, platform };
 }
 
-/** Undefined stands for something that cannot be known. */
+/** What an instruction reads. An undefined entry stands for an input that cannot be known. */
 function readsOf({ keyword, flags, text }: Instruction): readonly (Read | undefined)[] {
   if (keyword === 'ONBUILD') return [undefined];
   if (keyword !== 'RUN' && keyword !== 'COPY' && keyword !== 'ADD') return [];

@@ -1,16 +1,18 @@
 import { posix } from 'node:path';
-
 import type { Config, ConfigReference, SentFolder } from '../../../api/index.js';
 import { listedFile } from '../../data/model/sent-files.js';
+import { folderOfVolume, keyOfFile } from '../../folders/model/folder-names.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { EarlierFile, EarlierFiles } from './checkout.js';
-import { folderOfVolume, keyOfFile } from '../../folders/model/folder-names.js';
 import { containersOfStack, type Bind, type ProjectPaths } from './folder-roots.js';
 import { sourceOfPath } from './folder-settings.js';
 import { isWithin } from './mounts.js';
 import { deployedContainer } from './placement.js';
 
-/** Those of the volumes that the project still mounts. A writable volume takes over the paths of a copy. */
+/**
+ * The files that were sent into volumes which the project still mounts. A path in both a writable volume and a
+ * read-only copy belongs to the writable one.
+ */
 export function earlierInVolumes(
   stack: string,
   folders: readonly SentFolder[],
@@ -35,15 +37,15 @@ export function earlierInVolumes(
 }
 
 /**
- * The deployed configs that stand for the files of each mounted path, by their path from there. A service that was left
- * behind, or that had another name, counts only if no other has them.
+ * Finds the deployed configs that hold the files of each bind mount, with their paths relative to its source. Configs
+ * of other services, such as renamed or removed ones, are used only if the mounting services have none.
  */
 export function configsOfBinds(
   stack: string,
   binds: readonly Bind[],
-  { site }: ProjectPaths,
+  { deployTarget }: ProjectPaths,
 ): ReadonlyMap<string, readonly (readonly [string, ConfigReference])[]> {
-  const all = containersOfStack(stack, site).flatMap(({ configs }) => configs);
+  const all = containersOfStack(stack, deployTarget).flatMap(({ configs }) => configs);
   const found = [...Map.groupBy(binds, ({ source }) => source)].map(([source, own]) => {
     const withPath = (reference: ConfigReference) => {
       const steps = reference.target.case === 'file' ? reference.target.value.name.split('/') : [];
@@ -51,19 +53,24 @@ export function configsOfBinds(
       const path = steps
         .map((_, at) => steps.slice(at + 1).join('/'))
         .find(
-          (end) => name === `${stack}_${keyOfFile(stack, posix.relative(site.directory, posix.join(source, end)))}`,
+          (end) =>
+            name === `${stack}_${keyOfFile(stack, posix.relative(deployTarget.directory, posix.join(source, end)))}`,
         );
       return path === undefined ? [] : [[path, reference] as const];
     };
-    const active = own.flatMap(({ member }) => deployedContainer(member, site)?.configs ?? []).flatMap(withPath);
+    const active = own
+      .flatMap(({ member }) => deployedContainer(member, deployTarget)?.configs ?? [])
+      .flatMap(withPath);
     return [source, active.length > 0 ? active : all.flatMap(withPath)] as const;
   });
   return new Map(found.filter(([, references]) => references.length > 0));
 }
 
+/** The file that a deployed config holds. */
 export function earlierInConfig({ target }: ConfigReference, { spec }: Config): EarlierFile {
   const { mode = 0o644, uid = '', gid = '' } = target.case === 'file' ? target.value : {};
-  const [content, tracked] = [spec?.data ?? new Uint8Array(), spec?.annotations?.labels[TRACKED_LABEL]];
+  const content = spec?.data ?? new Uint8Array();
+  const tracked = spec?.annotations?.labels[TRACKED_LABEL];
   const facts = { mode, uid: Number(uid), gid: Number(gid), ...(tracked && { isTracked: tracked === 'true' }) };
   return { ...listedFile({ path: '', kind: 'file', content, ...facts }), content };
 }

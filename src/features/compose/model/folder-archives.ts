@@ -1,9 +1,8 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
-
 import type { SentFolder } from '../../../api/index.js';
 import { humanSize, listOf } from '../../../base/index.js';
-import { SINCE_0_11, SINCE_0_12, hasAbility } from '../../../specs/abilities.js';
+import { hasAbility, SINCE_0_11, SINCE_0_12 } from '../../../specs/abilities.js';
 import {
   packed,
   partsOf,
@@ -13,26 +12,26 @@ import {
   type Sending,
   type UnreadFile,
 } from '../../data/model/sent-files.js';
+import { writtenPath } from '../../folders/model/folder-names.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { isSameFile } from './checkout.js';
 import { FolderContents, type SentRoot, type Unsent } from './folder-contents.js';
-import { writtenPath } from '../../folders/model/folder-names.js';
 import { containersOfStack, type FolderFacts } from './folder-roots.js';
-import { emptyEntry, type LocalFile } from './project-disk.js';
 import { sendingOf, settingText } from './folder-settings.js';
+import { emptyEntry, type LocalFile } from './project-disk.js';
 import type { Payload, PayloadUse } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** A secret has less than 500 KiB. */
+/** The size of one part of an archive. A secret must be under 500 KiB. */
 const PART_BYTES = 480 * 2 ** 10;
 
-/** Managers keep secrets in memory, and take stacks of 64 MiB. */
+/** The limit for all archives of a project. Managers keep secrets in memory, and accept stacks of up to 64 MiB. */
 const PROJECT_BYTES_MAX = 32 * 2 ** 20;
 
-/** In the name of a secret whose files git has chosen. */
+/** Appears in the name of a secret if git decided which of the folder's files are settings. */
 const BY_GIT = 'git';
 
-/** Packs the files of one folder after the other into secrets. */
+/** Packs the files of a project's folders into archives, and splits those into secrets. */
 export class FolderArchives {
   readonly secrets: Record<string, Payload> = {};
   readonly unsent: Unsent[] = [];
@@ -44,7 +43,7 @@ export class FolderArchives {
     private readonly remarks: Remarks,
   ) {}
 
-  /** What the folder's tasks have now. */
+  /** The secrets that the folder's tasks already have. */
   kept(root: SentRoot, sendings: readonly Sending[] = ['once', 'always']): readonly PayloadUse[] {
     return sendings.flatMap((sending) =>
       this.#deployed(root, sending).map((name, at) => this.#declare(root, sending, at, { name, external: true })),
@@ -52,12 +51,12 @@ export class FolderArchives {
   }
 
   /**
-   * What the folder's tasks need. A checkout that lacks the folder changes nothing.
-   * @param isOnNode whether its data are in a directory of a node.
+   * The secrets that the folder's tasks need. A checkout that lacks the folder changes nothing.
+   * @param isOnNode whether the folder's data are already in a directory of a node.
    */
   sent(root: SentRoot, isOnNode: boolean): readonly PayloadUse[] {
     const contents = new FolderContents(root, this.facts);
-    const isMissing = !this.facts.docker.exists(root.source) && root.inner.length === 0;
+    const isMissing = !this.facts.checkout.exists(root.source) && root.inner.length === 0;
     if (isMissing && root.kind === 'copy') {
       const text = 'neither this checkout nor the stack has it, so the services may get an empty folder';
       const remedy = 'if they need it, deploy once from a checkout that has it';
@@ -68,10 +67,13 @@ export class FolderArchives {
     return [...(root.kind === 'copy' ? [] : this.#seed(contents, isOnNode)), ...this.#settings(contents)];
   }
 
-  /** The data are sent until the volume exists. Its tasks keep those secrets, or the next deployment would replace them. */
+  /**
+   * The secrets with the data that fill a new volume. Once it exists, the tasks keep the same secrets, because a change
+   * would replace them.
+   */
   #seed(contents: FolderContents, isOnNode: boolean): readonly PayloadUse[] {
     const { root, data } = contents;
-    const record = this.facts.site.records.find(({ volume }) => volume === root.volume);
+    const record = this.facts.deployTarget.records.find(({ volume }) => volume === root.volume);
     const files = data.map((file) => contents.asData(file));
     const [deployed] = this.#deployed(root, 'once');
     const isSame = obstacleIn(data) === undefined && deployed?.includes(`.${digestOf(files)}-`) === true;
@@ -82,33 +84,37 @@ export class FolderArchives {
       return this.kept(root, ['once']);
     }
     const archive = data.length > 0 && this.#canSend(root, data) ? this.#pack(root, files) : undefined;
-    this.facts.docker.send(root.source, data, true);
+    this.facts.checkout.send(root.source, data, true);
     return archive === undefined ? [] : this.#split(root, 'once', digestOf(files), archive);
   }
 
+  /** The secrets with the folder's settings. The deployed ones are kept if no file has changed. */
   #settings(contents: FolderContents): readonly PayloadUse[] {
     const { root, settings, last } = contents;
-    const { docker } = this.facts;
-    const word = this.#isChosenByGit(contents) ? BY_GIT : 'all';
+    const { checkout } = this.facts;
+    const tag = this.#isChosenByGit(contents) ? BY_GIT : 'all';
     if (!this.#canSend(root, settings)) return [];
     const files = [...settings, ...this.#mountPoints(root)].map((file) => contents.asSetting(file));
-    docker.send(root.source, settings);
+    checkout.send(root.source, settings);
     if (last !== undefined && isAsSent(files, last)) return this.kept(root, ['always']);
-    const isRenewed = this.#deployed(root, 'always').length > 0 && (root.kind === 'copy' || word === BY_GIT);
+    const isRenewed = this.#deployed(root, 'always').length > 0 && (root.kind === 'copy' || tag === BY_GIT);
     if (files.length === 0 && last === undefined && !isRenewed) return [];
     if (root.isKnown) this.#noteOlderNodes(root);
-    const archive = this.#pack(root, files, docker.before.folders && this.#sequel(contents, files));
-    return archive === undefined ? [] : this.#split(root, 'always', word, archive);
+    const archive = this.#pack(root, files, checkout.before.folders && this.#removalsSinceLast(contents, files));
+    return archive === undefined ? [] : this.#split(root, 'always', tag, archive);
   }
 
-  /** Refuses a checkout without git where git has chosen before, because new settings would be taken for data. */
+  /**
+   * Whether git decides which files are settings. If it did before, a checkout without git is refused, because new
+   * settings would be taken for data.
+   */
   #isChosenByGit({ root, settings, data }: FolderContents): boolean {
-    const { docker } = this.facts;
+    const { checkout } = this.facts;
     if (root.kind !== 'folder' || sendingOf(root.source, this.facts.settings) !== undefined) return false;
-    if (docker.trackedIn(root.source) !== undefined) return true;
+    if (checkout.trackedIn(root.source) !== undefined) return true;
     if (this.#deployed(root, 'always')[0]?.includes(`.${BY_GIT}-`) !== true) return false;
     const isLocal = ({ kind, path }: LocalFile): boolean =>
-      kind !== 'folder' && !docker.before.kept.has(posix.join(root.source, path));
+      kind !== 'folder' && !checkout.before.kept.has(posix.join(root.source, path));
     if ([...settings, ...data].some(isLocal)) {
       const remedy = `deploy from a checkout with git installed, or if it holds no data, write ${settingText(writtenPath(root.path), 'send', 'always')}`;
       this.#refuse(root, `git determined which files are settings, and does not know this folder: ${remedy}`);
@@ -116,20 +122,23 @@ export class FolderArchives {
     return true;
   }
 
-  /** A read-only volume must have the folders on which others are mounted. */
+  /** Empty entries for the paths at which other volumes are mounted. A read-only volume must contain them. */
   #mountPoints({ kind, inner, source }: SentRoot): readonly LocalFile[] {
     return (kind === 'copy' ? inner : []).map((path) => {
-      const [found] = this.facts.docker.treeAt(path, Boolean);
+      const [found] = this.facts.checkout.treeAt(path, Boolean);
       return emptyEntry(posix.relative(source, path), found?.kind === 'file' ? 'file' : 'folder');
     });
   }
 
-  /** What becomes of the files that earlier archives had. A node may have missed any of those, so the lists carry over. */
-  #sequel(contents: FolderContents, files: readonly UnreadFile[]): Omit<Archive, 'files'> {
+  /**
+   * Lists the files of earlier archives that this one lacks: those that the node removes, and those that it spares. The
+   * lists carry over, because a node may have missed any earlier archive.
+   */
+  #removalsSinceLast(contents: FolderContents, files: readonly UnreadFile[]): Omit<Archive, 'files'> {
     const { root, last } = contents;
     const sent = new Set(files.flatMap(({ path }) => pathsDownTo(path)));
     const { spared = [], removed = [] } = Object.groupBy(last?.settings ?? [], ({ path }) =>
-      root.kind === 'copy' || this.facts.docker.before.deleted.has(posix.join(root.source, path))
+      root.kind === 'copy' || this.facts.checkout.before.deleted.has(posix.join(root.source, path))
         ? 'removed'
         : 'spared',
     );
@@ -153,7 +162,7 @@ export class FolderArchives {
   }
 
   #noteOlderNodes({ path }: SentRoot): void {
-    const { nodes, hostnames } = this.facts.site;
+    const { nodes, hostnames } = this.facts.deployTarget;
     const older = nodes.filter((node) => hasAbility(node, SINCE_0_11) && !hasAbility(node, SINCE_0_12));
     if (older.length === 0) return;
     const text = 'an older swarmd may overwrite what services wrote there, or remove files that this checkout lacks';
@@ -175,10 +184,10 @@ export class FolderArchives {
     return archive;
   }
 
-  #split(root: SentRoot, sending: Sending, word: string, archive: Uint8Array): readonly PayloadUse[] {
+  #split(root: SentRoot, sending: Sending, tag: string, archive: Uint8Array): readonly PayloadUse[] {
     return Array.from({ length: Math.ceil(archive.length / PART_BYTES) }, (_, at) => {
-      const file = this.facts.docker.lend(archive.subarray(at * PART_BYTES, (at + 1) * PART_BYTES));
-      return this.#declare(root, sending, at, { name: `${this.stack}_files.${idOf(root)}.${word}-${at}`, file });
+      const file = this.facts.checkout.temporaryFile(archive.subarray(at * PART_BYTES, (at + 1) * PART_BYTES));
+      return this.#declare(root, sending, at, { name: `${this.stack}_files.${idOf(root)}.${tag}-${at}`, file });
     });
   }
 
@@ -188,15 +197,18 @@ export class FolderArchives {
     return { source, target: partTarget(root.volume, sending, at), mode: 0o400 };
   }
 
+  /** The names of the deployed secrets with this folder's data (`once`) or settings (`always`). */
   #deployed({ volume }: SentRoot, sending: Sending): readonly string[] {
-    const last = this.facts.docker.before.folders?.find((folder) => folder.volume === volume);
+    const last = this.facts.checkout.before.folders?.find((folder) => folder.volume === volume);
     if (sending === 'always' && last !== undefined) return last.secretNames;
-    const all = containersOfStack(this.stack, this.facts.site).map((container) => partsOf(container, volume, sending));
+    const all = containersOfStack(this.stack, this.facts.deployTarget).map((container) =>
+      partsOf(container, volume, sending),
+    );
     return all.find((parts) => parts.length > 0)?.map(({ secretName }) => secretName) ?? [];
   }
 
   #isMounted({ volume }: SentRoot): boolean {
-    const mounts = containersOfStack(this.stack, this.facts.site).flatMap((container) => container.mounts);
+    const mounts = containersOfStack(this.stack, this.facts.deployTarget).flatMap((container) => container.mounts);
     return mounts.some(({ source }) => source === volume);
   }
 
@@ -210,7 +222,9 @@ export class FolderArchives {
   }
 }
 
-/** Release 0.11.0 did not say what git tracked. That alone is no reason to replace tasks. */
+/**
+ * Whether the settings equal those sent last. Release 0.11.0 did not record what git tracked, so that may be unknown.
+ */
 function isAsSent(files: readonly UnreadFile[], { settings, isOutdated }: SentFolder): boolean {
   const byPath = new Map(settings.map((file) => [file.path, file]));
   const isSame = (file: UnreadFile): boolean => {

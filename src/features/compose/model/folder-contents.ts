@@ -1,40 +1,43 @@
 import { posix } from 'node:path';
-
 import type { SentFolder } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
 import { isText, SENT_BYTES_MAX, type UnreadFile } from '../../data/model/sent-files.js';
+import { PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { hasContentOf } from './checkout.js';
-import { PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import type { FolderFacts, Root } from './folder-roots.js';
-import { emptyEntry, type LocalFile } from './project-disk.js';
 import { sendingOf, settingText } from './folder-settings.js';
+import { emptyEntry, type LocalFile } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 
-/** The files with which a node keeps track of a volume come into a project with `swarmctl task cp`. */
+/** Git's folder, and the files with which a node tracks a volume. `swarmctl task cp` may copy those into a project. */
 const NEVER_SENT = /(^|\/)\.(git|swarmkit-(sent|partial|kept-\w+))$/;
 
-/** More unsent files than this are hardly settings, and advice names their folders. */
+/** The most unsent files that a note names. More are unlikely to be settings, so the note names their folders. */
 const ADVISED_MAX = 3;
 
+/** A {@link Root} with the name of its volume. */
 export interface SentRoot extends Root {
   readonly volume: string;
   /** The paths of other volumes below it. */
   readonly inner: readonly string[];
 }
 
-/** All by their paths in the project. */
+/** Changed files of a folder that are not sent, because they count as data. All paths are relative to the project. */
 export interface Unsent {
   readonly paths: readonly string[];
-  /** They hold these files, and no setting. */
+  /** A few paths that contain these files and no setting, for the note's advice. */
   readonly covering: readonly string[];
   /** Those that may be settings. */
   readonly texts: readonly string[];
 }
 
-/** Tells the settings of a folder from its data. A node makes a wrong guess harmless. */
+/**
+ * Splits a folder's files into settings, which every deployment sends, and data, which only fill a new volume. A wrong
+ * guess loses nothing, because the node keeps the other version aside.
+ */
 export class FolderContents {
-  /** Both go by the path from the root's source, and hold the folders above their files. */
+  /** In both lists, paths are relative to the root's source, and the folders above the files are included. */
   readonly settings: readonly LocalFile[];
   readonly data: readonly LocalFile[];
   /** What the volume was sent last. */
@@ -48,10 +51,10 @@ export class FolderContents {
     readonly root: SentRoot,
     private readonly facts: FolderFacts,
   ) {
-    this.last = facts.docker.before.folders?.find(({ volume }) => volume === root.volume);
+    this.last = facts.checkout.before.folders?.find(({ volume }) => volume === root.volume);
     this.#named = new Set(root.binds.map(({ source }) => posix.relative(root.source, source)));
     this.#seeded = new Map(this.last?.data.map((file) => [file.path, file]));
-    const tree = facts.docker.treeAt(root.source, (path) => this.#isLeftOut(path));
+    const tree = facts.checkout.treeAt(root.source, (path) => this.#isLeftOut(path));
     this.#settingPaths = new Set(tree.filter((file) => this.#isSetting(file)).flatMap(({ path }) => pathsDownTo(path)));
     this.settings = tree.filter(({ path, kind }) => this.#settingPaths.has(path) && (path !== '' || kind !== 'folder'));
     const data = tree.filter(({ path, kind }) => kind === 'folder' || !this.#settingPaths.has(path));
@@ -59,24 +62,28 @@ export class FolderContents {
     this.data = root.kind === 'file' && tree.length === 0 ? [{ ...emptyEntry('', 'file'), mode: 0o644 }] : data;
   }
 
+  /** The archive entry for a data file, which keeps its owner, permissions and time. */
   asData(file: LocalFile): UnreadFile {
     const { mode, uid, gid, changedMs } = file;
     return { ...this.#unread(file), mode: mode & 0o777, uid, gid, changedMs };
   }
 
-  /** It belongs to the owner of its folder, unless it is mounted by its name or others may not read it. */
+  /**
+   * The archive entry for a setting. It keeps its owner only if it is mounted by name or is private, and else gets its
+   * folder's.
+   */
   asSetting(file: LocalFile): UnreadFile {
     const { path, kind, mode, uid, gid } = file;
-    const { docker } = this.facts;
+    const { checkout } = this.facts;
     const plain = { ...this.#unread(file), mode: mode & 0o755 };
     // Under older managers, only an archive with the same bytes leaves the tasks alone.
-    if (docker.before.folders === undefined) return plain;
+    if (checkout.before.folders === undefined) return plain;
     const isOwned = kind === 'file' && (this.#named.has(path) || (mode & 0o004) === 0);
     return {
       ...plain,
       ...(isOwned && { uid, gid, mode: mode & 0o777 }),
       ...(this.#sendingOf(path) === 'always' && { isForced: true }),
-      isTracked: docker.isTracked(this.root.source, path),
+      isTracked: checkout.isTracked(this.root.source, path),
     };
   }
 
@@ -85,7 +92,7 @@ export class FolderContents {
     return this.#outermost([...this.#leftOut, ...this.data.map(({ path }) => path)]);
   }
 
-  /** The data that differ from those with which the volume was filled, unless the project says that they are data. */
+  /** The data that differ from those that filled the volume, except where the project sets `send` for them. */
   unsent(): Unsent {
     const unsent = this.data
       .filter(({ size, path }) => size > 0 && this.#sendingOf(path) === undefined)
@@ -110,18 +117,19 @@ export class FolderContents {
 
   #isSetting(file: LocalFile): boolean {
     const { root, last } = this;
-    const { docker } = this.facts;
-    const [source, path] = [this.#sourceOf(file.path), this.#pathInVolume(file)];
+    const { checkout } = this.facts;
+    const source = this.#sourceOf(file.path);
+    const path = this.#pathInVolume(file);
     const sending = root.kind === 'copy' ? 'always' : this.#sendingOf(file.path);
     if (sending !== undefined) return sending === 'always';
-    if (docker.before.kept.has(source)) return true;
-    const isTracked = docker.isTracked(root.source, file.path);
+    if (checkout.before.kept.has(source)) return true;
+    const isTracked = checkout.isTracked(root.source, file.path);
     // A folder that only a placeholder keeps in git may be added after the volume was filled.
     if (file.kind === 'folder') {
-      const isFilled = root.isKnown && docker.before.folders !== undefined;
+      const isFilled = root.isKnown && checkout.before.folders !== undefined;
       return isTracked && isFilled && path !== '' && !this.#seeded.has(path);
     }
-    if (docker.wasSent(source)) return isTracked || isTextFile(file);
+    if (checkout.wasSent(source)) return isTracked || isTextFile(file);
     if (file.kind !== 'file' || !this.#named.has(file.path)) return isTracked;
     const wasData = this.#seeded.has(path) || (file.size === 0 && last?.spared.includes(path) === true);
     return isTextFile(file) && (!wasData || (isTracked && file.size > 0));
@@ -150,6 +158,7 @@ export class FolderContents {
   }
 }
 
+/** Notes the changed files that were not sent, with the setting that sends them or silences the note. */
 export function noteUnsent(all: readonly Unsent[], remarks: Remarks): void {
   const texts = all.flatMap((one) => one.texts);
   const silencing = settingText(
@@ -165,7 +174,7 @@ export function noteUnsent(all: readonly Unsent[], remarks: Remarks): void {
     });
 }
 
-/** That of a single file in its volume. */
+/** The name that a single mounted file has in its volume. */
 export function nameOf({ source }: Pick<Root, 'source'>): string {
   return posix.basename(source);
 }

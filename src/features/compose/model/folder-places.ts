@@ -1,14 +1,13 @@
 import { posix } from 'node:path';
-
 import { containerOfSpec, Mount_Type, stackOf, type ComposeContainer, type Service } from '../../../api/index.js';
+import { PLACEHOLDER, writtenPath } from '../../folders/model/folder-names.js';
 import { composeContainerOf, engineVolumeOf } from '../../inventory/model/index.js';
 import { mountedAs } from './adoption.js';
 import { hasComposeDefaults } from './defaults.js';
-import { PLACEHOLDER, writtenPath } from '../../folders/model/folder-names.js';
 import { containersOfStack, type FolderFacts, type Root } from './folder-roots.js';
 import { HERE, settingText } from './folder-settings.js';
 import { isWithin } from './mounts.js';
-import { deployedContainer, homeIdOf, isSpread } from './placement.js';
+import { deployedContainer, isSpread, projectNodeIdOf } from './placement.js';
 import { membersOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
@@ -16,63 +15,75 @@ import { swarmName } from './swarm-names.js';
 /** The first Docker Engine that mounts a part of a volume. */
 const SUBPATH_MAJOR_MIN = 26;
 
-/** The path on a node at which a folder of the project is. */
-export interface Place {
+/** The directory on a node that holds a folder of the project. */
+export interface NodeDirectory {
   readonly directory: string;
   /** Undefined if its service could run on any node. */
   readonly nodeId: string | undefined;
 }
 
-/** Where the data of a folder without a volume are. Undefined if no node has any. */
-export function placeOf(project: Project, root: Root, facts: FolderFacts, remarks: Remarks): Place | undefined {
-  const { site, docker, settings } = facts;
-  if (site.isPreview === true) return undefined;
+/** Finds the directory that holds the data of a folder without a volume. Undefined if no node has any. */
+export function placeOf(project: Project, root: Root, facts: FolderFacts, remarks: Remarks): NodeDirectory | undefined {
+  const { deployTarget, checkout, settings } = facts;
+  if (deployTarget.isPreview === true) return undefined;
   const { from } = settings.get(root.source) ?? {};
-  if (from !== undefined && from !== HERE) return { directory: from, nodeId: homeIdOf(site) };
-  if (site.leaving !== undefined && site.isRemote === true) {
-    const directory = from === HERE || root.kind === 'copy' ? undefined : directoryIn(site.leaving, root);
-    return directory === undefined ? undefined : { directory, nodeId: homeIdOf(site) };
+  if (from !== undefined && from !== HERE) return { directory: from, nodeId: projectNodeIdOf(deployTarget) };
+  if (deployTarget.takeoverContainers !== undefined && deployTarget.isRemote === true) {
+    const directory =
+      from === HERE || root.kind === 'copy' ? undefined : directoryIn(deployTarget.takeoverContainers, root);
+    return directory === undefined ? undefined : { directory, nodeId: projectNodeIdOf(deployTarget) };
   }
   const earlier = from === HERE ? undefined : earlierPlace(project, root, facts);
-  if (site.isRemote !== true) {
+  if (deployTarget.isRemote !== true) {
     // The project may have been moved with its data, or checked out again without them.
     const isEmpty =
-      docker.filesAt(root.source, 3)?.every(({ path }) => PLACEHOLDER.test(path)) ?? !docker.exists(root.source);
-    return earlier !== undefined && isEmpty ? earlier : { nodeId: site.nodeId, ...earlier, directory: root.source };
+      checkout.filesAt(root.source, 3)?.every(({ path }) => PLACEHOLDER.test(path)) ?? !checkout.exists(root.source);
+    return earlier !== undefined && isEmpty
+      ? earlier
+      : { nodeId: deployTarget.nodeId, ...earlier, directory: root.source };
   }
-  const isComplete = root.kind === 'copy' && docker.exists(root.source);
-  const trace = earlier === undefined && from === undefined && !isComplete ? traceOf(project, root, facts) : undefined;
-  if (trace !== undefined) {
+  const isComplete = root.kind === 'copy' && checkout.exists(root.source);
+  const evidence =
+    earlier === undefined && from === undefined && !isComplete ? evidenceOfData(project, root, facts) : undefined;
+  if (evidence !== undefined) {
     const path = writtenPath(root.path);
-    const remedy = `to continue with them, write ${settingText(path, 'from', trace.directory)}; to leave them, write "from: ${HERE}"`;
-    remarks.refuse(root.binds[0]?.key ?? path, `${trace.cause}, so that node may have the data of ${path}: ${remedy}`);
+    const remedy = `to continue with them, write ${settingText(path, 'from', evidence.directory)}; to leave them, write "from: ${HERE}"`;
+    remarks.refuse(
+      root.binds[0]?.key ?? path,
+      `${evidence.cause}, so that node may have the data of ${path}: ${remedy}`,
+    );
   }
   return earlier;
 }
 
-/** Whether a volume can stand for the place. The alternative is a bind mount, which only ties its services to the node. */
+/**
+ * Whether a volume can be bound to the directory. Otherwise it stays a bind mount, which pins its services to the node.
+ */
 export function takesVolume(
   { kind, source, binds }: Root,
-  { nodeId }: Place,
-  { site, engine, mayBindFolders }: FolderFacts,
+  { nodeId }: NodeDirectory,
+  { deployTarget, engine, mayBindFolders }: FolderFacts,
 ): boolean {
-  const version = site.nodes.find(({ id }) => id === nodeId)?.description?.engine?.engineVersion ?? '';
+  const version = deployTarget.nodes.find(({ id }) => id === nodeId)?.description?.engine?.engineVersion ?? '';
   const hasSubpaths = !(Number.parseInt(version) < SUBPATH_MAJOR_MIN);
-  if (kind !== 'folder' || engine === undefined || !mayBindFolders || nodeId !== homeIdOf(site)) return false;
+  if (kind !== 'folder' || engine === undefined || !mayBindFolders || nodeId !== projectNodeIdOf(deployTarget))
+    return false;
   return binds.every(
     ({ member, mount, source: own }) =>
-      hasComposeDefaults(member, site) &&
+      hasComposeDefaults(member, deployTarget) &&
       !isSpread(member) &&
       (own === source || hasSubpaths) &&
       (mount.bind?.propagation ?? 'rprivate') === 'rprivate',
   );
 }
 
-/** A bind mount of the stack whose source ends in the folder's path, whichever service has it and wherever it is mounted. */
-function earlierPlace(project: Project, root: Root, { site }: FolderFacts): Place | undefined {
+/**
+ * Finds the folder among the stack's deployed bind mounts: one whose source ends in the folder's path, in any service.
+ */
+function earlierPlace(project: Project, root: Root, { deployTarget }: FolderFacts): NodeDirectory | undefined {
   const written = new Set(membersOf(project).flatMap(({ service }) => service.volumes?.map(({ source }) => source)));
   const endOf = (path: string): string => posix.resolve('/', path.replace(/^~/, '.')).replace(/^\/$/, '');
-  const placeIn = ({ spec }: Service): readonly Place[] => {
+  const placeIn = ({ spec }: Service): readonly NodeDirectory[] => {
     const nodeId = spec?.task?.placement?.constraints.findLast((one) => one.startsWith('node.id=='))?.split('==')[1];
     const binds = (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type }) => type === Mount_Type.BIND);
     return binds.flatMap(({ source: mounted, target, readonly }) => {
@@ -85,11 +96,11 @@ function earlierPlace(project: Project, root: Root, { site }: FolderFacts): Plac
       return { nodeId, directory: posix.resolve(source, posix.relative(same.source, root.source)) };
     });
   };
-  const places = site.services.filter(({ spec }) => stackOf(spec) === project.name).flatMap(placeIn);
+  const places = deployTarget.services.filter(({ spec }) => stackOf(spec) === project.name).flatMap(placeIn);
   return places.find(({ directory }) => directory === root.source) ?? places[0];
 }
 
-/** Where the containers of its services have the folder. */
+/** The directory from which Compose's containers mount the folder. */
 function directoryIn(containers: readonly ComposeContainer[], { binds, source }: Root): string | undefined {
   const directories = binds.flatMap(({ member, mount, source: own }) =>
     containers.flatMap((container) => {
@@ -100,31 +111,33 @@ function directoryIn(containers: readonly ComposeContainer[], { binds, source }:
   return directories[0];
 }
 
-/** A sign that a node has the data, which does not tell for certain where. */
-function traceOf(
+/**
+ * Finds a sign that a node has the folder's data, with a guess at the directory. The user must confirm it with `from`.
+ */
+function evidenceOfData(
   project: Project,
   { binds, source, path }: Root,
-  { site, engine }: FolderFacts,
+  { deployTarget, engine }: FolderFacts,
 ): Readonly<Record<'cause' | 'directory', string>> | undefined {
-  const names: readonly unknown[] = [project.name, posix.basename(site.directory).toLowerCase()];
-  const cause = `docker compose has run this project on ${site.hostnames.get(homeIdOf(site))}`;
-  const { containers, volumes } = site.inventory?.find(
-    ({ nodeId }) => nodeId === site.homeId && nodeId !== site.nodeId,
+  const names: readonly unknown[] = [project.name, posix.basename(deployTarget.directory).toLowerCase()];
+  const cause = `docker compose has run this project on ${deployTarget.hostnames.get(projectNodeIdOf(deployTarget))}`;
+  const { containers, volumes } = deployTarget.inventory?.find(
+    ({ nodeId }) => nodeId === deployTarget.projectNodeId && nodeId !== deployTarget.nodeId,
   ) ?? {
     containers: engine?.containers.flatMap((entry) => composeContainerOf(entry) ?? []) ?? [],
     volumes: engine?.volumes.map(engineVolumeOf) ?? [],
   };
-  const twins = containers.filter((one) => names.includes(one.project));
+  const composeContainers = containers.filter((one) => names.includes(one.project));
   for (const { member, mount, source: own } of binds.filter((bind) => bind.mount.read_only !== true)) {
     const above = (directory: string): string => posix.resolve(directory, posix.relative(own, source));
-    const earlier = deployedContainer(member, site)?.mounts.find(({ target }) => target === mount.target);
+    const earlier = deployedContainer(member, deployTarget)?.mounts.find(({ target }) => target === mount.target);
     if (earlier?.type === Mount_Type.BIND && !earlier.readonly) {
       return { cause: `the service mounts ${earlier.source} of its node there now`, directory: above(earlier.source) };
     }
-    const [found] = twins.flatMap((twin) => mountedAs(twin, mount) ?? []);
+    const [found] = composeContainers.flatMap((container) => mountedAs(container, mount) ?? []);
     if (found !== undefined) return { cause, directory: above(found.source) };
   }
   const hasVolumes = volumes.some((one) => names.includes(one.project));
-  const isFirst = containersOfStack(project.name, site).length === 0;
+  const isFirst = containersOfStack(project.name, deployTarget).length === 0;
   return hasVolumes && isFirst ? { cause, directory: posix.join('/PROJECT', path) } : undefined;
 }

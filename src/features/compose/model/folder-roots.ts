@@ -1,20 +1,21 @@
 import { posix } from 'node:path';
-
 import { containerOfSpec, stackOf, type ContainerSpec } from '../../../api/index.js';
 import { folderOfVolume, type FolderName } from '../../folders/model/folder-names.js';
-import { sourceOfPath, type FolderSettings, type Whereabouts } from './folder-settings.js';
+import { sourceOfPath, type FolderSettings, type ProjectLocation } from './folder-settings.js';
 import type { EngineInventory } from './local-data.js';
 import { isWithin } from './mounts.js';
 import type { DeployTarget } from './placement.js';
-import { membersOf, type Mount, type NamedService, type Project } from './project.js';
 import type { FileFacts } from './project-files.js';
+import { membersOf, type Mount, type NamedService, type Project } from './project.js';
 
-export interface ProjectPaths extends Whereabouts, Omit<FileFacts, 'docker'> {
+/** What is needed to resolve the paths that a project mounts. */
+export interface ProjectPaths extends ProjectLocation, Omit<FileFacts, 'checkout'> {
   readonly settings: ReadonlyMap<string, FolderSettings>;
 }
 
+/** All that decides what a project's folders become. */
 export interface FolderFacts extends ProjectPaths, FileFacts {
-  /** Of the manager, with its stopped containers. Undefined for users who may not see it. */
+  /** The manager's volumes and containers, including stopped ones. Undefined for users who may not see them. */
   readonly engine: Pick<EngineInventory, 'volumes' | 'containers'> | undefined;
   /** False if nobody will create the volumes, as for a stack file that is only printed. */
   readonly mayBindFolders: boolean;
@@ -24,12 +25,15 @@ export interface FolderFacts extends ProjectPaths, FileFacts {
 export interface Bind {
   readonly member: NamedService;
   readonly mount: Mount;
+  /** Its key in the project, for messages. */
   readonly key: string;
+  /** The absolute path on this machine. */
   readonly source: string;
+  /** The path relative to the project's folder or to `~`. */
   readonly path: string;
 }
 
-/** What one volume holds. Mounts of the paths below it are subpaths. */
+/** A file or folder of the project that becomes one volume. Mounts of paths below it use `subpath`. */
 export interface Root extends FolderName {
   readonly source: string;
   /** Whether the swarm has its volume already. */
@@ -37,20 +41,22 @@ export interface Root extends FolderName {
   readonly binds: readonly Bind[];
 }
 
-export function bindsOf(project: Project, { site, relativePaths, home }: ProjectPaths): readonly Bind[] {
+/** The bind mounts of the project's own files, as opposed to paths of a node. */
+export function bindsOf(project: Project, { deployTarget, relativePaths, home }: ProjectPaths): readonly Bind[] {
   return membersOf(project).flatMap((member) =>
     (member.service.volumes ?? []).flatMap((mount, at) => {
       const written = relativePaths.get(mount.source ?? '');
       const source = posix.resolve(mount.source ?? '/');
-      const isOwn = written !== undefined || isWithin(source, site.directory);
+      const isOwn = written !== undefined || isWithin(source, deployTarget.directory);
       if (mount.type !== 'bind' || !isOwn || mount['x-on-node'] === true) return [];
-      const [start, base] = written?.startsWith('~') === true ? ['~', home] : ['.', site.directory];
+      const [start, base] = written?.startsWith('~') === true ? ['~', home] : ['.', deployTarget.directory];
       const path = posix.join(start, posix.relative(base, source));
       return { member, mount, key: `services.${member.name}.volumes.${at}`, source, path };
     }),
   );
 }
 
+/** The container specs of the stack's deployed services. Empty before its first deployment. */
 export function containersOfStack(stack: string, { services }: DeployTarget): readonly ContainerSpec[] {
   return services.flatMap(({ spec }) => (stackOf(spec) === stack ? (containerOfSpec(spec?.task) ?? []) : []));
 }
@@ -58,11 +64,11 @@ export function containersOfStack(stack: string, { services }: DeployTarget): re
 /** The folders of the project for which the swarm has a volume, also after the stack was removed. */
 export function knownFolders(
   project: Project,
-  { site, engine }: Pick<FolderFacts, 'site' | 'engine'>,
+  { deployTarget, engine }: Pick<FolderFacts, 'deployTarget' | 'engine'>,
 ): readonly FolderName[] {
   const volumes = new Set([
-    ...containersOfStack(project.name, site).flatMap(({ mounts }) => mounts.map(({ source }) => source)),
-    ...site.records.map(({ volume }) => volume),
+    ...containersOfStack(project.name, deployTarget).flatMap(({ mounts }) => mounts.map(({ source }) => source)),
+    ...deployTarget.records.map(({ volume }) => volume),
     ...(engine?.volumes ?? []).map(({ Name }) => Name),
   ]);
   for (const { name } of Object.values(project.volumes ?? {})) volumes.delete(name);
@@ -70,17 +76,19 @@ export function knownFolders(
 }
 
 /**
- * What services may write to. A volume keeps its path forever, whatever is mounted later, so that no files get hidden.
- * Other paths belong to the outermost writable mount above them.
+ * Finds the writable roots. An existing volume always keeps its path, whatever is mounted later, so that none of its
+ * files get hidden. Every other path belongs to the outermost writable mount above it.
  */
 export function rootsOf(project: Project, binds: readonly Bind[], facts: FolderFacts): readonly Root[] {
-  const { docker, settings } = facts;
-  const kindAt = (source: string): 'file' | 'folder' | undefined =>
-    docker.exists(source) ? (docker.exists(`${source}/.`) ? 'folder' : 'file') : undefined;
+  const { checkout, settings } = facts;
+  const kindAt = (source: string): 'file' | 'folder' | undefined => {
+    if (!checkout.exists(source)) return undefined;
+    return checkout.exists(`${source}/.`) ? 'folder' : 'file';
+  };
   const roots = new Map<string, Omit<Root, 'binds'>>();
   for (const { kind, path } of knownFolders(project, facts)) {
     const source = sourceOfPath(path, facts);
-    // A file that was forgotten initially has been taken for a folder.
+    // A file that was missing in the first deployment got the volume of a folder, which no longer applies.
     if (kind === 'copy' || (kindAt(source) ?? kind) !== kind) continue;
     if (kind === 'file' || !roots.has(source)) roots.set(source, { kind, path, source, isKnown: true });
   }
@@ -91,7 +99,8 @@ export function rootsOf(project: Project, binds: readonly Bind[], facts: FolderF
   };
   for (const { mount, source, path } of binds.toSorted((a, b) => a.source.length - b.source.length)) {
     const isNamed = settings.get(source)?.name !== undefined;
-    if (isNamed ? roots.has(source) : mount.read_only === true || rootAbove(source) !== undefined) continue;
+    const needsRoot = isNamed ? !roots.has(source) : mount.read_only !== true && rootAbove(source) === undefined;
+    if (!needsRoot) continue;
     roots.set(source, { kind: kindAt(source) ?? 'folder', path, source, isKnown: isNamed });
   }
   const byRoot = Map.groupBy(binds, ({ source }) => rootAbove(source));

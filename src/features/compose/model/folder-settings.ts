@@ -1,10 +1,10 @@
 import { posix } from 'node:path';
-
 import { isObject } from '../../../base/index.js';
 import { isWithin } from './mounts.js';
 import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
+/** The top-level key under which a Compose file has settings for its folders. */
 export const FOLDERS_KEY = 'x-swarmkit-folders';
 
 /** The value of `from` with which a folder begins with the files of the deploying machine. */
@@ -15,8 +15,9 @@ export interface FolderSettings {
   readonly send?: 'always' | 'once' | 'never';
   /** The directory on the manager that has the data, or {@link HERE}. */
   readonly from?: string;
-  /** Both are those of its volume. */
+  /** The name of its volume. */
   readonly name?: string;
+  /** The labels of its volume. */
   readonly labels?: Named<string>;
 }
 
@@ -30,19 +31,20 @@ const RULES: Named<readonly [(value: unknown) => boolean, string]> = {
 };
 
 /** Where the project's paths are on this machine. */
-export interface Whereabouts {
+export interface ProjectLocation {
   readonly directory: string;
   readonly home: string;
 }
 
-export function sourceOfPath(path: string, { directory, home }: Whereabouts): string {
+/** The absolute path on this machine for a path relative to the project or to `~`. */
+export function sourceOfPath(path: string, { directory, home }: ProjectLocation): string {
   return /^~(\/|$)/.test(path) ? posix.resolve(home, `.${path.slice(1)}`) : posix.resolve(directory, path);
 }
 
-/** By path on this machine. */
+/** Reads and checks {@link FOLDERS_KEY}. The result is keyed by absolute path, with the longest first. */
 export function folderSettingsOf(
   project: Project,
-  where: Whereabouts,
+  where: ProjectLocation,
   remarks: Remarks,
 ): ReadonlyMap<string, FolderSettings> {
   const { [FOLDERS_KEY]: written = {} } = project as { readonly [FOLDERS_KEY]?: unknown };
@@ -60,7 +62,7 @@ export function folderSettingsOf(
   return new Map(settings.sort(([a], [b]) => b.length - a.length));
 }
 
-/** The nearest folder above a file decides. */
+/** The `send` setting for a path: its own, or that of the nearest folder above it. */
 export function sendingOf(source: string, settings: ReadonlyMap<string, FolderSettings>): FolderSettings['send'] {
   for (const [path, { send }] of settings) if (send !== undefined && isWithin(source, path)) return send;
   return undefined;
@@ -74,6 +76,7 @@ export function settingText(paths: string | readonly string[], key: keyof Folder
   return `"${FOLDERS_KEY}: { ${entries.join(', ')} }"`;
 }
 
+/** Quotes a text for YAML if it needs that. */
 function scalar(text: string): string {
   if (/^[\w./~-]+$/.test(text) && text !== '~') return text;
   return /\p{Cc}/u.test(text) ? JSON.stringify(text) : `'${text.replaceAll("'", "''")}'`;

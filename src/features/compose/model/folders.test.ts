@@ -3,11 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, resolve } from 'node:path';
-
 import { afterAll, describe, expect, it } from 'vitest';
-
-import { needsProgram } from '../../../base/needs.test-helper.js';
 import { create, DataRecordSchema, Mount_Type, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
+import { needsProgram } from '../../../base/needs.test-helper.js';
 import { processDocker } from '../../../platform/docker-command/process-docker.js';
 import { abilityLabels, SINCE_0_11 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
@@ -18,10 +16,10 @@ import { Checkout } from './checkout.js';
 import type { FolderFacts } from './folder-roots.js';
 import { folderSettingsOf } from './folder-settings.js';
 import { withFolders } from './folders.js';
-import { createsSource } from './node-paths.js';
 import type { DeployTarget } from './placement.js';
 import { mapValues, type Named, type Project } from './project.js';
 import { Remarks } from './remarks.js';
+import { createsSource } from './translate.js';
 
 const base = mkdtempSync(`${tmpdir()}/folders-`);
 const docker = processDocker();
@@ -44,12 +42,12 @@ interface Trial {
   readonly files?: Named<string | Uint8Array | number>;
   readonly tracked?: readonly string[];
   readonly settings?: unknown;
-  readonly site?: Partial<DeployTarget>;
+  readonly deployTarget?: Partial<DeployTarget>;
   readonly engine?: Partial<FolderFacts['engine']>;
 }
 
 /** Translates a fresh checkout, by default through a context. */
-function tried({ mounts, files = {}, tracked, settings, site: given, engine }: Trial) {
+function tried({ mounts, files = {}, tracked, settings, deployTarget: given, engine }: Trial) {
   const directory = mkdtempSync(`${base}/`);
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(`${directory}/${path}`), { recursive: true });
@@ -71,12 +69,13 @@ function tried({ mounts, files = {}, tracked, settings, site: given, engine }: T
   }));
   const written = { name: 'shop', services, 'x-swarmkit-folders': settings } as Project;
   const swarm = { nodeId: 'n1', hostnames: new Map([['n1', 'm1']]), nodes: [manager([SINCE_0_11])] };
-  const site = { ...swarm, directory, isRemote: true, architecture: '', services: [], records: [], ...given };
-  const [remarks, where] = [new Remarks(), { directory, home: '/home/me' }];
+  const deployTarget = { ...swarm, directory, isRemote: true, architecture: '', services: [], records: [], ...given };
+  const remarks = new Remarks();
+  const where = { directory, home: '/home/me' };
   const facts = {
     ...where,
-    site,
-    docker: new Checkout(docker, { folders: undefined, earlier: [], kept: new Map(), deleted: new Set() }, where),
+    deployTarget,
+    checkout: new Checkout(docker, { folders: undefined, earlier: [], kept: new Map(), deleted: new Set() }, where),
     mayBindFolders: true,
     relativePaths: new Map([[`${base}/media`, '../media']]),
     settings: folderSettingsOf(written, where, remarks),
@@ -91,7 +90,8 @@ function tried({ mounts, files = {}, tracked, settings, site: given, engine }: T
       [source.replace(directory, '.'), volume?.subpath, target].filter(Boolean).join(' '),
     ),
   );
-  const [notes, obstacles] = [remarks.notes.join('\n'), remarks.obstacles.join('\n')];
+  const notes = remarks.notes.join('\n');
+  const obstacles = remarks.obstacles.join('\n');
   return { project, bound, directory, shown, notes, obstacles };
 }
 
@@ -183,22 +183,24 @@ describe('through a context', () => {
     const first = tried(source);
     const seeds = ({ project }: typeof first) =>
       Object.entries(project.secrets ?? {}).filter(([key]) => key.includes('once'));
-    expect(tried({ ...source, site: after(first) }).notes).toMatch(
+    expect(tried({ ...source, deployTarget: after(first) }).notes).toMatch(
       /^\.: an older swarmd may overwrite[^\n]*upgrade m1$/,
     );
-    const later = tried({ ...source, files: { ...files, 'local/b': '2' }, site: after(first) });
+    const later = tried({ ...source, files: { ...files, 'local/b': '2' }, deployTarget: after(first) });
     expect(seeds(later)).toEqual(seeds(first).map(([key, { name }]) => [key, { name, external: true }]));
     expect(later.notes).toContain('./local/b: not sent, because they count as data');
   });
 
   it('does not take a checkout without git for one without settings', needsProgram('git'), () => {
-    expect(tried({ mounts: source.mounts, files, site: after(tried(source)) }).obstacles).toContain('git installed');
+    expect(tried({ mounts: source.mounts, files, deployTarget: after(tried(source)) }).obstacles).toContain(
+      'git installed',
+    );
   });
 
   it('keeps a volume when a folder above or below it is mounted, also on a manager and after the stack has gone', () => {
     for (const isRemote of [true, false]) {
-      const site = { isRemote, records: recordsOf('shop_folder.data--db') };
-      expect(tried({ mounts: { app: ['./data:/data', './data/db/wal:/wal'] }, site }).shown['app']).toEqual([
+      const deployTarget = { isRemote, records: recordsOf('shop_folder.data--db') };
+      expect(tried({ mounts: { app: ['./data:/data', './data/db/wal:/wal'] }, deployTarget }).shown['app']).toEqual([
         'folder.data /data',
         'folder.data--db /data/db',
         'folder.data--db wal /wal',
@@ -210,7 +212,7 @@ describe('through a context', () => {
     ['.send: write always, once or never', { settings: { './data': { send: 'twice' } } }],
     ['.backup: a folder takes send, from, name, labels', { settings: { './data': { backup: '@daily' } } }],
     ['a part of the volume of ./data', { settings: { './data/a': { labels: {} } } }],
-    ['a manager is too old', { site: { nodes: [manager([])] } }],
+    ['a manager is too old', { deployTarget: { nodes: [manager([])] } }],
     [
       "{ './a,b [1]''s': { send: never } }",
       { mounts: { app: ["./a,b [1]'s:/a"] }, files: { "a,b [1]'s/large": 2 ** 29 } },
@@ -231,26 +233,28 @@ describe('a folder that the manager has', () => {
     const { project, shown, bound, directory, notes } = tried({
       mounts,
       files: { 'data/a': 'a' },
-      site: { isRemote: false },
+      deployTarget: { isRemote: false },
     });
     expect([shown['app'], project.secrets, notes]).toEqual([['folder.data /data'], {}, '']);
     expect(bound).toEqual([{ volume: 'shop_folder.data', directory: `${directory}/data`, isHere: true }]);
   });
 
   it.each([true, false])('stays the bind mount of an earlier release, from any checkout (remote: %s)', (isRemote) => {
-    const site = { isRemote, services: earlier('/srv/shop/data', '/other') };
-    const { project, shown, notes } = tried({ mounts, site });
+    const deployTarget = { isRemote, services: earlier('/srv/shop/data', '/other') };
+    const { project, shown, notes } = tried({ mounts, deployTarget });
     expect(shown['app']).toEqual(['/srv/shop/data /data']);
     expect(project.services['app']?.deploy?.placement?.constraints).toEqual(['node.id==n1']);
     expect(notes).toContain('--new-defaults');
-    expect(tried({ mounts, site: { ...site, wantsNewDefaults: true } }).bound).toMatchObject([
+    expect(tried({ mounts, deployTarget: { ...deployTarget, wantsNewDefaults: true } }).bound).toMatchObject([
       { directory: '/srv/shop/data' },
     ]);
   });
 
   it('stays for a reader, although this machine lacks it', () => {
-    const site = { services: earlier('/srv/shop/data') };
-    expect(tried({ mounts: { app: ['./data:/data:ro'] }, site }).shown['app']).toEqual(['/srv/shop/data /data']);
+    const deployTarget = { services: earlier('/srv/shop/data') };
+    expect(tried({ mounts: { app: ['./data:/data:ro'] }, deployTarget }).shown['app']).toEqual([
+      '/srv/shop/data /data',
+    ]);
   });
 
   it('is outdated for a rollback once its volume has moved', () => {
@@ -270,7 +274,7 @@ describe('a folder that the manager has', () => {
   const Mounts = [{ Type: 'bind', Source: '/srv/data', Destination: '/data' }];
 
   it.each<[string, Partial<Trial>]>([
-    ['/mnt/pg', { site: { services: earlier('/mnt/pg') } }],
+    ['/mnt/pg', { deployTarget: { services: earlier('/mnt/pg') } }],
     ['/srv/data', { engine: { containers: [{ Labels, Mounts }] } }],
     ['/PROJECT/data', { engine: { volumes: [{ Name: 'shop_cache', Driver: 'local', Labels }] } }],
   ])('is not replaced by an empty one unless the file says so: %s', (from, more) => {
@@ -291,7 +295,7 @@ it.each([
 ])('lets the node create a missing path for %s: %s', (_name, isCreated, keys, deploy, services) => {
   const mount = { type: 'bind', source: '/mnt/a', target: '/a', bind: {}, ...keys };
   const member = { name: 'app', service: { volumes: [mount], deploy }, project: { name: 'shop', services: {} } };
-  const site = {
+  const deployTarget = {
     directory: base,
     nodeId: 'n1',
     architecture: '',
@@ -300,5 +304,5 @@ it.each([
     records: [],
     services,
   };
-  expect(createsSource(member, mount, site)).toBe(isCreated);
+  expect(createsSource(member, mount, deployTarget)).toBe(isCreated);
 });

@@ -1,39 +1,39 @@
 import { posix } from 'node:path';
-
 import { argv, commandLine } from '../../../base/index.js';
 import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { COPY_LABEL } from '../../data/model/index.js';
+import { keyOfFolder, projectPath, writtenPath } from '../../folders/model/folder-names.js';
 import { managersHave } from './defaults.js';
 import { FolderArchives } from './folder-archives.js';
 import { nameOf, noteUnsent, type SentRoot } from './folder-contents.js';
-import { keyOfFolder, projectPath, writtenPath } from '../../folders/model/folder-names.js';
-import { placeOf, takesVolume, type Place } from './folder-places.js';
+import { placeOf, takesVolume, type NodeDirectory } from './folder-places.js';
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
-import { HERE, FOLDERS_KEY, settingText, sourceOfPath } from './folder-settings.js';
+import { FOLDERS_KEY, HERE, settingText, sourceOfPath } from './folder-settings.js';
 import type { ExpectedFolder } from './local-data.js';
 import { isWithin } from './mounts.js';
+import { FILES_NOTE, fitsInConfigs, isDeployedAsConfigs } from './project-files.js';
 import { mapValues, type Declared, type Mount, type PayloadUse, type Project, type ProjectService } from './project.js';
-import { FILES_NOTE, hasTravelled, travelsAsConfigs } from './project-files.js';
 import type { Remarks } from './remarks.js';
 
 /** A volume to create on the project's node, bound to the directory that has a folder's files. */
 export interface BoundFolder {
   readonly volume: string;
   readonly directory: string;
-  /** Whether that is on this machine, which creates it if need be. */
+  /** Whether the directory is on this machine, which then creates it if it is missing. */
   readonly isHere: boolean;
 }
 
+/** A project whose folders have become volumes. */
 export interface WithFolders {
   readonly project: Project;
   readonly bound: readonly BoundFolder[];
   readonly expected: readonly ExpectedFolder[];
 }
 
-/** How the services get the files of a root: by its volume, or by bind mounts of its place. */
-interface Settled extends SentRoot {
-  readonly place?: Place | undefined;
+/** A root, and how the services get its files: through its volume, or through bind mounts of a node's directory. */
+interface ResolvedRoot extends SentRoot {
+  readonly place?: NodeDirectory | undefined;
   readonly hasVolume: boolean;
   /** Whether the services use this machine's own files. */
   readonly isHere: boolean;
@@ -41,27 +41,27 @@ interface Settled extends SentRoot {
 }
 
 /**
- * Turns the project's writable files and folders into volumes, and so the read-only ones that configs cannot carry. A
- * folder that a node has already stays where it is.
+ * Turns the project's writable files and folders into volumes, and also the read-only ones that do not fit into
+ * configs. Data that a node already has stay where they are.
  */
 export function withFolders(project: Project, facts: FolderFacts, remarks: Remarks): WithFolders {
   const binds = bindsOf(project, facts).filter((bind) => isUsable(bind, facts, remarks));
   const written = rootsOf(project, binds, facts);
   const archives = new FolderArchives(project.name, facts, remarks);
-  const settle = (root: Root): Settled => {
+  const resolve = (root: Root): ResolvedRoot => {
     const volume = facts.settings.get(root.source)?.name ?? `${project.name}_${keyOfFolder(root)}`;
     const inner = written.flatMap(({ source }) => (isBelow(source, root.source) ? source : []));
-    return settled(project, { ...root, volume, inner }, { facts, archives }, remarks);
+    return resolveRoot(project, { ...root, volume, inner }, { facts, archives }, remarks);
   };
-  const roots = written.map(settle);
-  const all = [...roots, ...copiesOf(project, binds, roots, facts).map(settle)];
+  const roots = written.map(resolve);
+  const all = [...roots, ...copiesOf(project, binds, roots, facts).map(resolve)];
   noteUnsent(archives.unsent, remarks);
   checkSettings(all, facts, remarks);
-  const held = all.filter(({ hasVolume }) => hasVolume);
-  noteNewVolumes(project.name, held, remarks);
+  const withVolume = all.filter(({ hasVolume }) => hasVolume);
+  noteNewVolumes(project.name, withVolume, remarks);
   if (all.length === 0) return { project, bound: [], expected: [] };
   const rootOf = new Map(all.flatMap((root) => root.binds.map(({ mount }) => [mount, root])));
-  const volumes = Object.fromEntries(held.map((root) => [keyOfFolder(root), declared(root, facts)]));
+  const volumes = Object.fromEntries(withVolume.map((root) => [keyOfFolder(root), declared(root, facts)]));
   return {
     project: {
       ...project,
@@ -69,48 +69,53 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
       volumes: { ...project.volumes, ...volumes },
       secrets: { ...project.secrets, ...archives.secrets },
     },
-    expected: held.flatMap(({ volume, source, path, place }) => {
+    expected: withVolume.flatMap(({ volume, source, path, place }) => {
       const { from = HERE, name } = facts.settings.get(source) ?? {};
       return from === HERE || place !== undefined || name !== undefined
         ? []
         : { volume, directory: from, path: writtenPath(path) };
     }),
-    bound: held.flatMap(({ volume, source, place, isHere }) =>
-      place !== undefined || (isHere && !facts.docker.exists(source))
+    bound: withVolume.flatMap(({ volume, source, place, isHere }) =>
+      place !== undefined || (isHere && !facts.checkout.exists(source))
         ? { volume, directory: place?.directory ?? source, isHere }
         : [],
     ),
   };
 }
 
-/** A template stands for several paths, which only a node can resolve. */
-function isUsable({ key, source, mount }: Bind, { site, docker }: FolderFacts, remarks: Remarks): boolean {
+/**
+ * Whether the mount's source exists or will be created. One with a template is not usable, because only a node can
+ * resolve it.
+ */
+function isUsable({ key, source, mount }: Bind, { deployTarget, checkout }: FolderFacts, remarks: Remarks): boolean {
   const isTemplate = source.includes('{{');
-  if (!isTemplate && (docker.exists(source) || (mount.bind !== undefined && mount.bind.create_host_path !== false))) {
+  if (!isTemplate && (checkout.exists(source) || (mount.bind !== undefined && mount.bind.create_host_path !== false))) {
     return true;
   }
   const text = isTemplate ? 'has a template: use a named volume with that template' : 'does not exist: create it';
-  if (site.isRemote === true) remarks.refuse(key, `${source} ${text}`);
+  if (deployTarget.isRemote === true) remarks.refuse(key, `${source} ${text}`);
   return false;
 }
 
-function settled(
+function resolveRoot(
   project: Project,
   root: SentRoot,
   { facts, archives }: { readonly facts: FolderFacts; readonly archives: FolderArchives },
   remarks: Remarks,
-): Settled {
-  const { site } = facts;
-  const [path, [first]] = [writtenPath(root.path), root.binds];
-  const isSettled = (root.isKnown && site.leaving === undefined) || (root.kind === 'copy' && site.isRemote !== true);
-  const place = isSettled ? undefined : placeOf(project, root, facts, remarks);
+): ResolvedRoot {
+  const { deployTarget } = facts;
+  const path = writtenPath(root.path);
+  const [first] = root.binds;
+  const isDecided =
+    (root.isKnown && deployTarget.takeoverContainers === undefined) ||
+    (root.kind === 'copy' && deployTarget.isRemote !== true);
+  const place = isDecided ? undefined : placeOf(project, root, facts, remarks);
   const directory = place?.directory ?? directoryOf(root, facts, remarks);
-  const isHere = site.isRemote !== true && directory === root.source;
-  const node = site.hostnames.get(place?.nodeId ?? '') ?? 'its node';
-  if (
-    place !== undefined &&
-    !(takesVolume(root, place, facts) && isWithin(root.source, isHere ? site.directory : '/'))
-  ) {
+  const isHere = deployTarget.isRemote !== true && directory === root.source;
+  const node = deployTarget.hostnames.get(place?.nodeId ?? '') ?? 'its node';
+  const isOutsideProject = isHere && !isWithin(root.source, deployTarget.directory);
+  const staysBindMount = place !== undefined && (!takesVolume(root, place, facts) || isOutsideProject);
+  if (staysBindMount) {
     const remedy =
       root.kind === 'folder'
         ? 'to make folders volumes, with their files in place, an admin can deploy through that node with --new-defaults'
@@ -119,7 +124,7 @@ function settled(
     if (!isHere) remarks.note('project-files', path, text, { about: place.directory, remedy });
     return { ...root, place, hasVolume: false, isHere, parts: [] };
   }
-  if (!managersHave(SINCE_0_11, site)) {
+  if (!managersHave(SINCE_0_11, deployTarget)) {
     const remedy = 'upgrade it, or use a named volume, or add :ro to a small file that the service only reads';
     remarks.refuse(first?.key ?? path, `${path} is on this machine, and a manager is too old to keep it: ${remedy}`);
   }
@@ -127,8 +132,8 @@ function settled(
   return { ...root, place, hasVolume: true, isHere, parts };
 }
 
-function noteNewVolumes(stack: string, held: readonly Settled[], remarks: Remarks): void {
-  const fresh = held.filter(
+function noteNewVolumes(stack: string, withVolume: readonly ResolvedRoot[], remarks: Remarks): void {
+  const fresh = withVolume.filter(
     ({ isKnown, isHere, kind, parts }) => !isKnown && !isHere && (kind !== 'copy' || parts.length > 0),
   );
   const example = fresh.find(({ kind, binds }) => kind !== 'copy' && binds.length > 0);
@@ -149,48 +154,65 @@ function noteNewVolumes(stack: string, held: readonly Settled[], remarks: Remark
   }
 }
 
-/** The directory of the manager to which the volume is bound, unless the data have moved on. */
+/**
+ * The manager's directory to which the folder's volume is bound. Undefined if there is none, or the data have moved
+ * away.
+ */
 function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, remarks: Remarks): string | undefined {
-  const { site, engine, docker, settings } = facts;
+  const { deployTarget, engine, checkout, settings } = facts;
   const device = engine?.volumes.find(({ Name }) => Name === volume)?.Options?.['device'];
-  const { nodeId = site.nodeId } = site.records.find((record) => record.volume === volume) ?? {};
-  if (device === undefined || nodeId !== site.nodeId) return undefined;
+  const { nodeId = deployTarget.nodeId } = deployTarget.records.find((record) => record.volume === volume) ?? {};
+  if (device === undefined || nodeId !== deployTarget.nodeId) return undefined;
   const { from = HERE } = settings.get(source) ?? {};
-  const isGone = site.isRemote !== true && !docker.exists(device) && device !== source;
+  const isGone = deployTarget.isRemote !== true && !checkout.exists(device) && device !== source;
   if (isGone || ![HERE, device].includes(from)) {
     const steps = [argv`swarmctl data forget ${volume}`, argv`docker volume rm ${volume}`].map((step) =>
       commandLine(step),
     );
     const remedy = `for another directory, remove its services, and run ${steps.join(' and ')}, which remove no files`;
     remarks.refuse(writtenPath(path), `its volume is bound to ${device}${isGone ? ', which is gone' : ''}: ${remedy}`);
-  } else if (site.isRemote !== true && device !== source) {
+  } else if (deployTarget.isRemote !== true && device !== source) {
     remarks.note('project-files', writtenPath(path), 'the services keep the files in', { about: device });
   }
   return device;
 }
 
-/** A copy stays one, also on a manager, where its bind mount would tie the service to that node. */
-function copiesOf(project: Project, binds: readonly Bind[], roots: readonly Settled[], facts: FolderFacts): Root[] {
-  const { site, docker } = facts;
+/**
+ * The read-only paths that get a volume with a copy. An existing copy stays one even when deployed from a manager,
+ * because a bind mount would pin the service to that node.
+ */
+function copiesOf(
+  project: Project,
+  binds: readonly Bind[],
+  roots: readonly ResolvedRoot[],
+  facts: FolderFacts,
+): Root[] {
+  const { deployTarget, checkout } = facts;
   const taken = new Set(roots.flatMap((root) => root.binds));
-  const known = knownFolders(project, { site, engine: undefined }).filter(({ kind }) => kind === 'copy');
+  const known = knownFolders(project, { deployTarget, engine: undefined }).filter(({ kind }) => kind === 'copy');
   const rest = binds.filter((bind) => !taken.has(bind));
   return [...Map.groupBy(rest, ({ source }) => source)].flatMap(([source, own]) => {
     const path = own[0]?.path ?? '';
     const isKnown = known.some((one) => one.path === path);
     const below = roots.filter((root) => isBelow(root.source, source));
-    const fitsNot = (bind: Bind): boolean =>
-      (site.isRemote === true || hasTravelled(bind, site)) && !travelsAsConfigs(bind, site, docker);
+    const needsVolume = (bind: Bind): boolean =>
+      (deployTarget.isRemote === true || isDeployedAsConfigs(bind, deployTarget)) &&
+      !fitsInConfigs(bind, deployTarget, checkout);
     const hasData = below.some(({ isHere }) => !isHere);
-    return isKnown || hasData || own.some(fitsNot) ? { kind: 'copy' as const, path, source, isKnown, binds: own } : [];
+    return isKnown || hasData || own.some(needsVolume)
+      ? { kind: 'copy' as const, path, source, isKnown, binds: own }
+      : [];
   });
 }
 
-function checkSettings(roots: readonly Settled[], facts: FolderFacts, remarks: Remarks): void {
-  const { settings, site, docker } = facts;
+/** Refuses or notes folder settings that have no effect. */
+function checkSettings(roots: readonly ResolvedRoot[], facts: FolderFacts, remarks: Remarks): void {
+  const { settings, deployTarget, checkout } = facts;
   for (const [source, { name, labels, from }] of settings) {
-    const key = `${FOLDERS_KEY}.${projectPath(source, site)}`;
-    if (from === HERE && site.adopted?.binds.some(({ written }) => sourceOfPath(written, facts) === source)) continue;
+    const key = `${FOLDERS_KEY}.${projectPath(source, deployTarget)}`;
+    const overridesTakeover =
+      from === HERE && deployTarget.adopted?.binds.some(({ written }) => sourceOfPath(written, facts) === source);
+    if (overridesTakeover) continue;
     const own = roots.find(
       (root) => root.source === source && (root.kind !== 'copy' || (name ?? labels) === undefined),
     );
@@ -203,32 +225,33 @@ function checkSettings(roots: readonly Settled[], facts: FolderFacts, remarks: R
       remarks.refuse(key, `it is a part of the volume of ${writtenPath(above.path)}: write that path`);
     } else if (
       own === undefined &&
-      (isOfVolume || (above === undefined && (docker.exists(source) || !docker.wasSent(source))))
+      (isOfVolume || (above === undefined && (checkout.exists(source) || !checkout.wasSent(source))))
     ) {
       remarks.note('project-files', key, 'it has no effect, because no active service may write there');
     }
   }
 }
 
-function declared(root: Settled, { settings }: FolderFacts): Declared {
+function declared(root: ResolvedRoot, { settings }: FolderFacts): Declared {
   const labels = root.kind === 'copy' ? { [COPY_LABEL]: 'true' } : settings.get(root.source)?.labels;
   return { name: root.volume, ...(labels && { labels }) };
 }
 
+/** Replaces the service's bind mounts by the volumes of their roots, and adds the secrets that fill those. */
 function withMounts(
   service: ProjectService,
-  rootOf: ReadonlyMap<Mount, Settled>,
-  { roots, facts }: { readonly roots: readonly Settled[]; readonly facts: FolderFacts },
+  rootOf: ReadonlyMap<Mount, ResolvedRoot>,
+  { roots, facts }: { readonly roots: readonly ResolvedRoot[]; readonly facts: FolderFacts },
 ): ProjectService {
   const { volumes: written = [], deploy } = service;
-  const used = new Set<Settled>();
-  const mountOf = (root: Settled, mount: Mount, source: string): Mount => {
+  const used = new Set<ResolvedRoot>();
+  const mountOf = (root: ResolvedRoot, mount: Mount, source: string): Mount => {
     const { target, read_only } = mount;
     used.add(root);
     const below = posix.relative(root.source, source);
     if (!root.hasVolume && root.isHere) return mount;
     if (!root.hasVolume) return { ...mount, source: posix.join(root.place?.directory ?? '', below), 'x-on-node': true };
-    const isFile = root.kind === 'file' || (facts.docker.exists(source) && !facts.docker.exists(`${source}/.`));
+    const isFile = root.kind === 'file' || (facts.checkout.exists(source) && !facts.checkout.exists(`${source}/.`));
     const subpath = below || (isFile ? nameOf(root) : '');
     const volume = { nocopy: true, ...(subpath !== '' && { subpath }) };
     return { type: 'volume', source: keyOfFolder(root), target, ...(read_only === true && { read_only }), volume };
@@ -244,7 +267,7 @@ function withMounts(
       .map(({ inner, target }) => mountOf(inner, { ...mount, source: inner.source, target }, inner.source));
     return [mountOf(root, mount, source), ...nested];
   });
-  const held = [...used].filter(({ hasVolume }) => hasVolume);
+  const withVolume = [...used].filter(({ hasVolume }) => hasVolume);
   const nodeIds = [...used].flatMap((root) => (!root.hasVolume && !root.isHere && root.place?.nodeId) || []);
   const constraints = [
     ...new Set([...(deploy?.placement?.constraints ?? []), ...nodeIds.map((id) => `node.id==${id}`)]),
@@ -253,9 +276,9 @@ function withMounts(
     ...service,
     ...(used.size > 0 && { volumes }),
     ...(nodeIds.length > 0 && { deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } }),
-    ...(held.length > 0 && {
-      labels: { ...service.labels, [FOLDERS_LABEL]: held.map(({ volume }) => volume).join(',') },
-      secrets: [...(service.secrets ?? []), ...held.flatMap(({ parts }) => parts)],
+    ...(withVolume.length > 0 && {
+      labels: { ...service.labels, [FOLDERS_LABEL]: withVolume.map(({ volume }) => volume).join(',') },
+      secrets: [...(service.secrets ?? []), ...withVolume.flatMap(({ parts }) => parts)],
     }),
   };
 }

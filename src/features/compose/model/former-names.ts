@@ -1,15 +1,14 @@
 import { posix } from 'node:path';
-
 import type { DataRecord, VolumeUse } from '../../../api/index.js';
 import { DATABASES, withoutTag } from '../../data/model/index.js';
 import type { DeployTarget } from './placement.js';
 import type { Project } from './project.js';
 
 /**
- * By key: the volumes that this project has left behind under another name of its stack. Many projects have a volume
- * `data` or a service `db`, so every volume of that stack must fit, with its services, their images and their paths.
- * Unrelated projects run the same databases too. So the stack must also have had a volume of another program, or the
- * name of the project's folder.
+ * Finds, by key, the volumes that this project left behind when its stack was renamed. Many projects have a volume
+ * `data` or a service `db`, so every volume of the old stack must match in services, images and paths. Unrelated
+ * projects also run the same databases, so the old stack must have a volume of another program, or the name of the
+ * project's folder.
  */
 export function formerNamesOf(
   project: Project,
@@ -17,10 +16,11 @@ export function formerNamesOf(
   isUnused: (volume: string) => boolean,
 ): ReadonlyMap<string, string> {
   const named = records.filter(({ stack, volume }) => stack !== project.name && volume.startsWith(`${stack}_`));
-  const isTelling = (record: DataRecord): boolean =>
+  const isDistinctive = (record: DataRecord): boolean =>
     record.stack === posix.basename(directory).toLowerCase() || !holdsDatabase(record);
   const former = [...Map.groupBy(named, ({ stack }) => stack).values()].find(
-    (ofStack) => ofStack.every((record) => isUnused(record.volume) && fits(project, record)) && ofStack.some(isTelling),
+    (ofStack) =>
+      ofStack.every((record) => isUnused(record.volume) && fits(project, record)) && ofStack.some(isDistinctive),
   );
   return new Map(former?.map((record) => [keyOf(record), record.volume]));
 }

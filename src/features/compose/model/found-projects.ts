@@ -10,10 +10,11 @@ export interface FoundProject {
   readonly directory: string;
   readonly containers: readonly ComposeContainer[];
   readonly isRunning: boolean;
-  /** The flag that chooses it. */
+  /** The `--adopt` flag that selects it. */
   readonly flag: string;
 }
 
+/** The Compose projects in the nodes' inventories, one for each name and node. */
 export function projectsOn(nodes: readonly NodeInventory[]): readonly FoundProject[] {
   return nodes.flatMap((node) =>
     [...Map.groupBy(node.containers, ({ project }) => project)].map(([name, containers]) => {
@@ -30,14 +31,17 @@ export function projectsOn(nodes: readonly NodeInventory[]): readonly FoundProje
   );
 }
 
-/** @param names each is `PROJECT` or `PROJECT@NODE`. Running projects come before stopped ones of the same name. */
+/**
+ * The projects with the first of these names that matches. Running projects take precedence over stopped ones.
+ * @param names each is `PROJECT` or `PROJECT@NODE`.
+ */
 export function projectsNamed(found: readonly FoundProject[], names: readonly string[]): readonly FoundProject[] {
   const byName = names.map((one) => found.filter(({ name, node }) => [name, `${name}@${node.hostname}`].includes(one)));
   const running = byName.map((alike) => alike.filter(({ isRunning }) => isRunning));
   return [...running, ...byName].find((alike) => alike.length > 0) ?? [];
 }
 
-/** Unrelated projects may have the same services, so only the user can tell whether it is this one. */
+/** Whether both have the same service names. Unrelated projects may too, so the user must confirm a takeover. */
 export function hasSameServices({ containers }: FoundProject, { services }: Project): boolean {
   const names = new Set(containers.flatMap(({ service, isOneOff }) => (isOneOff ? [] : swarmName(service))));
   return names.symmetricDifference(new Set(Object.keys(services))).size === 0;
@@ -60,6 +64,7 @@ export function choiceObstacle(nodes: readonly NodeInventory[], names: readonly 
   return `${[cause, ...unansweredOf(nodes)].join('; ')}: ${remedy}${others}`;
 }
 
+/** Says which nodes could not be asked, with one text for each reason. */
 export function unansweredOf(nodes: readonly NodeInventory[]): readonly string[] {
   return [...Map.groupBy(nodes, ({ unanswered }) => unanswered)].flatMap(([why, silent]) =>
     why === '' ? [] : `${listOf(silent.map(({ hostname }) => hostname))} could not be asked (${why})`,

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-
 import {
   create,
   DataRecordSchema,
@@ -36,7 +35,7 @@ function translated(services: Named<object>, records: Named<string> = {}, existi
   const engineOf = (id: string) => ({
     labels: abilityLabels(['labels', 'run-once', 'compose', 'containers', ...(id === 'w1' ? ['privileged'] : [])]),
   });
-  const site: DeployTarget = {
+  const deployTarget: DeployTarget = {
     directory: '/srv/shop',
     nodeId: 'm1',
     architecture: 'x86_64',
@@ -54,7 +53,7 @@ function translated(services: Named<object>, records: Named<string> = {}, existi
     networks: { back: { name: 'shop_back' }, front: { name: 'shop_front' }, web: { name: 'web', external: true } },
   };
   const remarks = new Remarks();
-  const file = translate(project, site, remarks);
+  const file = translate(project, deployTarget, remarks);
   const groups = Object.values(file.services).map(({ deploy }) => deploy.labels['com.swarmkit.group'] ?? '-');
   return { file, remarks, groups: groups.join(' ') };
 }

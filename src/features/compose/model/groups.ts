@@ -12,11 +12,10 @@ import { argv, commandLine, compareTexts, listOf } from '../../../base/index.js'
 import { GROUP_LABEL } from '../../../specs/labels.js';
 import { meetsNeeds, rightsNeeds } from '../../../specs/needs.js';
 import { hasComposeDefaults } from './defaults.js';
-import { hostDependencyConstraints } from './host-dependencies.js';
-import { hostPortConstraints } from './host-ports.js';
-import { lostHomeOf, reportLostHome } from './lost-home.js';
+import { pinToDownNode, reportDownNodePin } from './down-node.js';
+import { hostDependencyConstraints, hostPortConstraints } from './host-dependencies.js';
 import { networkModeSettings, ownerOf } from './network-mode.js';
-import { isConstrained, isSpread, staysWithData, tyingVolumesOf, type DeployTarget } from './placement.js';
+import { isConstrained, isSpread, pinningVolumesOf, staysWithData, type DeployTarget } from './placement.js';
 import { mapValues, membersOf, type NamedService, type Project } from './project.js';
 import { Proxies } from './proxies.js';
 import type { Remarks } from './remarks.js';
@@ -25,12 +24,12 @@ import type { StackFile, StackService } from './stack-file.js';
 const LOOPBACK = /^(127\.|::1$)/;
 
 /** Services that belong on one node. */
-interface Tie {
+interface Affinity {
   readonly members: readonly NamedService[];
-  /** Follows "they share". */
+  /** What they share. It completes the message "…, because they share". */
   readonly cause: string;
-  /** Set if they only may need each other. A service that is bound to another node then stays out. */
-  readonly isGuess?: boolean;
+  /** Set if they may not need each other. A service that is pinned to another node then stays out of the group. */
+  readonly isPreferred?: boolean;
 }
 
 interface Group {
@@ -40,10 +39,13 @@ interface Group {
   nodes: readonly Node[];
 }
 
-/** Gives the services what lets them share a machine as under Compose: groups, network modes and labels for proxies. */
-export function withGroups(file: StackFile, project: Project, site: DeployTarget, remarks: Remarks): StackFile {
+/**
+ * Adds what lets services share a node as under Compose: group labels, constraints, network modes and labels for
+ * proxies.
+ */
+export function withGroups(file: StackFile, project: Project, deployTarget: DeployTarget, remarks: Remarks): StackFile {
   const members = membersOf(project);
-  const proxies = new Proxies(project, site);
+  const proxies = new Proxies(project, deployTarget);
   const added = new Map(
     members.map((member) => {
       const mode = networkModeSettings(member, remarks);
@@ -54,27 +56,30 @@ export function withGroups(file: StackFile, project: Project, site: DeployTarget
     }),
   );
   const nodesOf = ({ name }: NamedService): readonly Node[] =>
-    nodesMeeting(added.get(name)?.constraints ?? [], file.services[name]?.labels ?? {}, site);
-  const ties = [
-    ...writtenTies(members),
-    ...volumeTies(members, site),
-    ...sidecarTies(members),
-    ...socketTies(members, site, { proxies, remarks }),
-    ...loopbackTies(members, site),
+    nodesMeeting(added.get(name)?.constraints ?? [], file.services[name]?.labels ?? {}, deployTarget);
+  const affinities = [
+    ...labelAffinities(members),
+    ...volumeAffinities(members, deployTarget),
+    ...sidecarAffinities(members),
+    ...socketAffinities(members, deployTarget, { proxies, remarks }),
+    ...loopbackAffinities(members, deployTarget),
   ];
   const names = new Map<string, string | undefined>();
-  for (const group of joined(members, ties, (member) => withItsData(nodesOf(member), member, site))) {
+  for (const group of mergeIntoGroups(members, affinities, (member) =>
+    withItsData(nodesOf(member), member, deployTarget),
+  )) {
     const [first, second] = group.members;
     const name = group.members.map(writtenGroupOf).find(Boolean) ?? (second && first?.name);
     for (const member of group.members) names.set(member.name, name);
-    const lostHome = lostHomeOf(group.members, nodesOf, site);
-    if (lostHome !== undefined) reportLostHome(lostHome, recordsOf(group.members, site), site, remarks);
+    const downNodePin = pinToDownNode(group.members, nodesOf, deployTarget);
+    if (downNodePin !== undefined)
+      reportDownNodePin(downNodePin, recordsOf(group.members, deployTarget), deployTarget, remarks);
     else if (second !== undefined || added.get(first?.name ?? '')?.needsProxy === true)
-      checkOneNode(group, nodesOf, site, remarks);
+      checkOneNode(group, nodesOf, deployTarget, remarks);
     for (const member of group.members) {
       const ofHost = new Set([
-        ...hostPortConstraints(member, group, site, remarks),
-        ...hostDependencyConstraints(member, group, site, remarks),
+        ...hostPortConstraints(member, group, deployTarget, remarks),
+        ...hostDependencyConstraints(member, group, deployTarget, remarks),
       ]);
       added.get(member.name)?.constraints.unshift(...ofHost);
     }
@@ -91,7 +96,7 @@ export function withGroups(file: StackFile, project: Project, site: DeployTarget
   return { ...file, services };
 }
 
-function writtenTies(members: readonly NamedService[]): readonly Tie[] {
+function labelAffinities(members: readonly NamedService[]): readonly Affinity[] {
   return [...Map.groupBy(members, writtenGroupOf)].flatMap(([name, alike]) =>
     name === undefined ? [] : { members: alike, cause: `the label ${GROUP_LABEL}` },
   );
@@ -101,18 +106,24 @@ function writtenGroupOf({ service }: NamedService): string | undefined {
   return service.deploy?.labels?.[GROUP_LABEL];
 }
 
-/** Each slot's own volume joins nothing: such replicas are meant for several nodes. */
-function volumeTies(members: readonly NamedService[], site: DeployTarget): readonly Tie[] {
+/**
+ * Services that share a local volume. Volumes with a template do not count, because such replicas are meant for several
+ * nodes.
+ */
+function volumeAffinities(members: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
   const uses = members
-    .filter((member) => staysWithData(member, site) && !volumesOf(member, site).some((name) => name.includes('{{')))
-    .flatMap((member) => volumesOf(member, site).map((volume) => ({ volume, member })));
+    .filter(
+      (member) =>
+        staysWithData(member, deployTarget) && !volumesOf(member, deployTarget).some((name) => name.includes('{{')),
+    )
+    .flatMap((member) => volumesOf(member, deployTarget).map((volume) => ({ volume, member })));
   return [...Map.groupBy(uses, ({ volume }) => volume)]
     .map(([volume, users]) => ({ members: users.map(({ member }) => member), cause: `volume ${volume}` }))
-    .filter((tie) => tie.members.some((member) => hasComposeDefaults(member, site)));
+    .filter((affinity) => affinity.members.some((member) => hasComposeDefaults(member, deployTarget)));
 }
 
-/** A global owner is on every node. */
-function sidecarTies(members: readonly NamedService[]): readonly Tie[] {
+/** A sidecar and the service whose network it uses. A global service is on every node, and needs no group. */
+function sidecarAffinities(members: readonly NamedService[]): readonly Affinity[] {
   return members.flatMap((member) => {
     const owner = ownerOf(member);
     if (owner === undefined || isSpread(owner) || isSpread(member)) return [];
@@ -120,67 +131,74 @@ function sidecarTies(members: readonly NamedService[]): readonly Tie[] {
   });
 }
 
-/** In the network of the machine no service has a name, so these find each other at localhost. */
-function loopbackTies(members: readonly NamedService[], site: DeployTarget): readonly Tie[] {
-  const free = members.filter((member) => isFree(member, site));
+/** Services on the host's network, and those that they may reach at localhost. That network has no service names. */
+function loopbackAffinities(members: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
+  const free = members.filter((member) => isFree(member, deployTarget));
   const onHost = free.filter(({ service }) => service.network_mode === 'host');
   const listening = free.filter(({ service }) => service.ports?.some(({ host_ip = '' }) => LOOPBACK.test(host_ip)));
   return onHost.map((member) => {
     const needed = onHost.filter(({ name }) => member.service.depends_on?.[name] !== undefined);
-    return { members: [member, ...listening, ...needed], cause: "the machine's loopback address", isGuess: true };
+    return { members: [member, ...listening, ...needed], cause: "the machine's loopback address", isPreferred: true };
   });
 }
 
-/** An engine lists only its own containers. A backend that no proxy finds is of no use, whatever its constraints. */
-function socketTies(
+/**
+ * Services that read the engine's socket, and those that they must find there: an engine lists only its own containers.
+ * A proxy's backend joins whatever its constraints are, because it is useless elsewhere.
+ */
+function socketAffinities(
   members: readonly NamedService[],
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   { proxies, remarks }: { readonly proxies: Proxies; readonly remarks: Remarks },
-): readonly Tie[] {
+): readonly Affinity[] {
   const readers = proxies.readers.filter((reader) => !isSpread(reader));
   if (readers.length === 0) return [];
   const joins = (member: NamedService): boolean =>
-    isFree(member, site) || (proxies.isBackend(member) && !isSpread(member) && hasComposeDefaults(member, site));
+    isFree(member, deployTarget) ||
+    (proxies.isBackend(member) && !isSpread(member) && hasComposeDefaults(member, deployTarget));
   const others = members.filter(({ name }) => !proxies.readers.some((reader) => reader.name === name));
   proxies.noteMissed(
     others.filter((member) => !joins(member)),
     remarks,
   );
   const all = [...readers, ...others.filter(joins)];
-  if (!all.some((member) => hasComposeDefaults(member, site))) return [];
+  if (!all.some((member) => hasComposeDefaults(member, deployTarget))) return [];
   const cause = `the engine whose socket ${readers[0]?.name} reads`;
   const backends = all.filter((member) => proxies.isBackend(member));
   // Of several readers, such as a proxy and a collector of logs, the file does not tell which one routes.
   const certain = readers.length === 1 ? [...readers, ...backends] : backends;
   return [
     { members: certain, cause },
-    { members: all, cause, isGuess: true },
+    { members: all, cause, isPreferred: true },
   ];
 }
 
-/** Whether the file leaves the choice of the node to us, and the service may get today's defaults. */
-function isFree(member: NamedService, site: DeployTarget): boolean {
-  const hasOwnVolumes = volumesOf(member, site).some((name) => name.includes('{{'));
-  return !isSpread(member) && !isConstrained(member) && !hasOwnVolumes && hasComposeDefaults(member, site);
+/** Whether the service has the Compose defaults, and its file leaves the choice of the node open. */
+function isFree(member: NamedService, deployTarget: DeployTarget): boolean {
+  const hasOwnVolumes = volumesOf(member, deployTarget).some((name) => name.includes('{{'));
+  return !isSpread(member) && !isConstrained(member) && !hasOwnVolumes && hasComposeDefaults(member, deployTarget);
 }
 
-/** Every service is in one of the groups, perhaps alone. Members are sorted by name. */
-function joined(
+/**
+ * Merges services with affinities into groups. Every service is in one group, perhaps alone. Members are sorted by
+ * name.
+ */
+function mergeIntoGroups(
   members: readonly NamedService[],
-  ties: readonly Tie[],
+  affinities: readonly Affinity[],
   nodesOf: (member: NamedService) => readonly Node[],
 ): readonly Group[] {
   const groups = new Map<string, Group>(
     members.map((member) => [member.name, { members: [member], causes: new Set(), nodes: nodesOf(member) }]),
   );
-  for (const { members: tied, cause, isGuess } of ties) {
+  for (const { members: tied, cause, isPreferred } of affinities) {
     const group = groups.get(tied[0]?.name ?? '');
     for (const { name } of tied) {
       const other = groups.get(name);
       if (group === undefined || other === undefined || other === group) continue;
       const allowed = new Set(other.nodes);
       const nodes = group.nodes.filter((node) => allowed.has(node));
-      if (isGuess === true && nodes.length === 0) continue;
+      if (isPreferred === true && nodes.length === 0) continue;
       group.nodes = nodes;
       group.members.push(...other.members);
       for (const one of [...other.causes, cause]) group.causes.add(one);
@@ -193,8 +211,8 @@ function joined(
 }
 
 /**
- * The nodes that meet the constraints, and have what the labels need, such as a device. All if there is none: the plan
- * then says that the service waits for one, which may still join.
+ * The nodes that meet the constraints, and have what the labels need, such as a device. If none does, it returns all:
+ * the plan then says that the service waits for such a node to join.
  */
 function nodesMeeting(
   constraints: readonly string[],
@@ -208,61 +226,66 @@ function nodesMeeting(
   return meeting.length === 0 ? nodes : meeting;
 }
 
-function withItsData(nodes: readonly Node[], member: NamedService, site: DeployTarget): readonly Node[] {
-  const records = recordsOf([member], site);
+/** Narrows the nodes to the one that has the service's volumes. */
+function withItsData(nodes: readonly Node[], member: NamedService, deployTarget: DeployTarget): readonly Node[] {
+  const records = recordsOf([member], deployTarget);
   return nodes.filter(({ id }) => records.every(({ nodeId }) => nodeId === id));
 }
 
-/** Those on nodes that have left the swarm have their own finding. */
-function recordsOf(members: readonly NamedService[], site: DeployTarget): readonly DataRecord[] {
-  const volumes = new Set(members.flatMap((member) => volumesOf(member, site)));
-  return site.records.filter(({ volume, nodeId }) => volumes.has(volume) && site.hostnames.has(nodeId));
+/**
+ * The records of the members' volumes. Those on nodes that have left the swarm are skipped, because the doctor reports
+ * them.
+ */
+function recordsOf(members: readonly NamedService[], deployTarget: DeployTarget): readonly DataRecord[] {
+  const volumes = new Set(members.flatMap((member) => volumesOf(member, deployTarget)));
+  return deployTarget.records.filter(({ volume, nodeId }) => volumes.has(volume) && deployTarget.hostnames.has(nodeId));
 }
 
 /** Refuses a group whose members, or whose volumes, are bound to different nodes. */
 function checkOneNode(
   group: Group,
   nodesOf: (member: NamedService) => readonly Node[],
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): void {
-  if (group.nodes.length > 0 || site.nodes.length === 0) return;
+  if (group.nodes.length > 0 || deployTarget.nodes.length === 0) return;
   const names = listOf(group.members.map(({ name }) => name));
-  const must =
+  const requirement =
     group.members.length === 1
       ? 'it must run beside its proxy'
       : `${names} need one node, because they share ${listOf([...group.causes])}`;
-  let allowed = site.nodes;
-  let narrower: string | undefined;
+  let allowed = deployTarget.nodes;
+  let narrowestService: string | undefined;
   for (const member of group.members) {
-    const [{ name }, own] = [member, nodesOf(member)];
+    const { name } = member;
+    const own = nodesOf(member);
     const common = allowed.filter((node) => own.includes(node));
     if (common.length === 0) {
-      const text = `${must}, but ${name} may run only on ${nodeNames(own)}, and ${narrower} only on ${nodeNames(allowed)}`;
+      const text = `${requirement}, but ${name} may run only on ${nodeNames(own)}, and ${narrowestService} only on ${nodeNames(allowed)}`;
       return remarks.refuse(
         `services.${name}.deploy.placement`,
         `${text}: change their constraints, or allow their devices on one node`,
       );
     }
-    if (common.length < allowed.length) narrower = name;
+    if (common.length < allowed.length) narrowestService = name;
     allowed = common;
   }
-  const records = recordsOf(group.members, site);
+  const records = recordsOf(group.members, deployTarget);
   const target = allowed.find(({ id }) => records.some(({ nodeId }) => nodeId === id)) ?? allowed[0];
-  const apart = records.filter(({ nodeId }) => nodeId !== target?.id);
-  if (target === undefined || apart[0] === undefined) return;
+  const elsewhere = records.filter(({ nodeId }) => nodeId !== target?.id);
+  if (target === undefined || elsewhere[0] === undefined) return;
   const held = records.find(({ nodeId }) => nodeId === target.id);
   const reason =
     held === undefined
-      ? `${narrower} may run only on ${nodeNames(allowed)}`
+      ? `${narrowestService} may run only on ${nodeNames(allowed)}`
       : `${held.volume} is on ${nodeName(target)}`;
-  const move = commandLine(argv`swarmctl data move ${apart.map(({ volume }) => volume)} --to ${nodeName(target)}`);
-  const text = `${must}, but volume ${apart[0].volume} is on ${site.hostnames.get(apart[0].nodeId)}, and ${reason}`;
-  remarks.refuse(`services.${narrower ?? group.members[0]?.name}`, `${text}: first run ${move}`);
+  const move = commandLine(argv`swarmctl data move ${elsewhere.map(({ volume }) => volume)} --to ${nodeName(target)}`);
+  const text = `${requirement}, but volume ${elsewhere[0].volume} is on ${deployTarget.hostnames.get(elsewhere[0].nodeId)}, and ${reason}`;
+  remarks.refuse(`services.${narrowestService ?? group.members[0]?.name}`, `${text}: first run ${move}`);
 }
 
-function volumesOf(member: NamedService, site: DeployTarget): readonly string[] {
-  return [...new Set(tyingVolumesOf(member, site).map(({ name }) => name))];
+function volumesOf(member: NamedService, deployTarget: DeployTarget): readonly string[] {
+  return [...new Set(pinningVolumesOf(member, deployTarget).map(({ name }) => name))];
 }
 
 function constraintsIn(service: StackService | undefined): readonly string[] {

@@ -1,5 +1,5 @@
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../../devices/model/index.js';
-import type { NamedService, Named } from './project.js';
+import type { Named, NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The container labels for `devices`, `gpus` and `privileged`. */
@@ -24,6 +24,7 @@ function devicesOf({ name, service }: NamedService, remarks: Remarks): readonly 
   });
 }
 
+/** The number of GPUs that the service asks for, or `all`. Undefined if it asks for none. */
 function gpusOf({ name, service }: NamedService, remarks: Remarks): string | undefined {
   const requests = {
     gpus: service.gpus,

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-
 import {
   AdoptedProjectSchema,
   create,
@@ -22,7 +21,7 @@ const ADOPTED = create(AdoptedProjectSchema, {
   services: ['a'],
   binds: [{ written: './a.ini', source: '/srv/app/a.ini' }],
 });
-const TAKEOVER = { homeId: 'w1', adopted: ADOPTED, leaving: [] };
+const TAKEOVER = { projectNodeId: 'w1', adopted: ADOPTED, takeoverContainers: [] };
 
 function node(id: string, { availability = NodeSpec_Availability.ACTIVE, state = NodeStatus_State.READY } = {}) {
   const engine = { labels: abilityLabels(['labels', 'run-once', 'compose', 'containers', 'privileged']) };
@@ -39,7 +38,7 @@ const dataOn = (nodeId: string) => ({ records: [create(DataRecordSchema, { volum
 const placed = (constraint: string) => ({ deploy: { placement: { constraints: [constraint] } } });
 
 function translated(services: Named<object>, more: Partial<DeployTarget> = {}) {
-  const site: DeployTarget = {
+  const deployTarget: DeployTarget = {
     directory: '/home/shop',
     nodeId: 'm1',
     architecture: 'x86_64',
@@ -50,7 +49,7 @@ function translated(services: Named<object>, more: Partial<DeployTarget> = {}) {
     ...more,
   };
   const remarks = new Remarks();
-  const file = translate({ name: 'shop', services, volumes: { x: { name: 'x' } } }, site, remarks);
+  const file = translate({ name: 'shop', services, volumes: { x: { name: 'x' } } }, deployTarget, remarks);
   const { notes, obstacles } = remarks;
   return { constraints: file.services['a']?.deploy.placement?.constraints, notes: notes.join('\n'), obstacles };
 }
@@ -66,8 +65,8 @@ describe('a service that depends on its host', () => {
     ['the log driver fluentd', { logging: { driver: 'fluentd' } }],
     ['an image that no registry has', { image: `sha256:${'1'.repeat(64)}` }],
   ])("stays on the project's node for %s, also in later deployments", (cause, a) => {
-    for (const site of [TAKEOVER, { adopted: ADOPTED, ...deployed('node.id==w1') }]) {
-      expect(translated({ a }, site)).toMatchObject({
+    for (const deployTarget of [TAKEOVER, { adopted: ADOPTED, ...deployed('node.id==w1') }]) {
+      expect(translated({ a }, deployTarget)).toMatchObject({
         constraints: ['node.id==w1'],
         notes: expect.stringContaining(`runs only on w1, because it uses ${cause}`),
       });
@@ -75,16 +74,16 @@ describe('a service that depends on its host', () => {
   });
 
   it('stays on the manager in an ordinary deployment, and with --new-defaults', () => {
-    for (const site of [{}, { ...deployed(), wantsNewDefaults: true }])
-      expect(translated({ a: GATEWAY }, site).constraints).toEqual(['node.id==m1']);
+    for (const deployTarget of [{}, { ...deployed(), wantsNewDefaults: true }])
+      expect(translated({ a: GATEWAY }, deployTarget).constraints).toEqual(['node.id==m1']);
   });
 
   it.each<[string, Partial<DeployTarget>]>([
     ['it was deployed without the tie', deployed()],
     ['its data are on another node', dataOn('w1')],
     ['the manager is drained', { nodes: [node('m1', { availability: NodeSpec_Availability.DRAIN }), node('w1')] }],
-  ])('gets only a note if %s', (_, site) => {
-    expect(translated({ a: { ...GATEWAY, volumes: [VOLUME] } }, site)).toEqual({
+  ])('gets only a note if %s', (_, deployTarget) => {
+    expect(translated({ a: { ...GATEWAY, volumes: [VOLUME] } }, deployTarget)).toEqual({
       constraints: [],
       notes: expect.stringContaining('may change their node, although it uses host-gateway'),
       obstacles: [],
@@ -103,20 +102,24 @@ describe('a service that depends on its host', () => {
     [GATEWAY, { isPreview: true }],
     [{ environment: { TRUSTED: '172.17.0.1/16', OTHER: '172.17.0.12' } }, TAKEOVER],
     [{ logging: { driver: 'syslog', options: { 'syslog-address': 'udp://logs:514' } } }, TAKEOVER],
-  ])('is not assumed for %j', (a, site) => {
-    expect(translated({ a }, site)).toMatchObject({ constraints: [], notes: '' });
+  ])('is not assumed for %j', (a, deployTarget) => {
+    expect(translated({ a }, deployTarget)).toMatchObject({ constraints: [], notes: '' });
   });
 });
 
 describe('a service with a file of a node that is down', () => {
   const file = { type: 'bind', source: '/srv/app/a.ini', target: '/a.ini', read_only: true };
-  const site = { homeId: 'w1', adopted: ADOPTED, nodes: [node('m1'), node('w1', { state: NodeStatus_State.DOWN })] };
+  const deployTarget = {
+    projectNodeId: 'w1',
+    adopted: ADOPTED,
+    nodes: [node('m1'), node('w1', { state: NodeStatus_State.DOWN })],
+  };
   const a = { volumes: [file, VOLUME] };
 
   it.each([{ a }, { a: { volumes: [file, VOLUME] }, b: { volumes: [VOLUME] } }])(
     'is refused with both ways out once its volume is restored elsewhere',
     (services) => {
-      expect(translated(services, { ...site, ...dataOn('m1') }).obstacles).toEqual([
+      expect(translated(services, { ...deployTarget, ...dataOn('m1') }).obstacles).toEqual([
         'services.a: it uses /srv/app/a.ini of w1, which is down, and volume x is on m1: ' +
           'provide that on m1, and write the constraint node.hostname==m1; ' +
           `or, to use this checkout's files, write "x-swarmkit-folders: { ./a.ini: { from: here } }"`,
@@ -126,11 +129,11 @@ describe('a service with a file of a node that is down', () => {
 
   it('is deployed with the advised constraint', () => {
     const corrected = { a: { ...a, ...placed('node.hostname==m1') } };
-    expect(translated(corrected, { ...site, ...dataOn('m1') }).obstacles).toEqual([]);
+    expect(translated(corrected, { ...deployTarget, ...dataOn('m1') }).obstacles).toEqual([]);
   });
 
   it('may wait for that node while its volume is there too', () => {
-    const outcome = translated({ a }, { ...site, ...dataOn('w1') });
+    const outcome = translated({ a }, { ...deployTarget, ...dataOn('w1') });
     expect(outcome).toMatchObject({ obstacles: [], notes: expect.stringContaining('of w1, which is down') });
   });
 });

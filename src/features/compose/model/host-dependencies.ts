@@ -1,18 +1,26 @@
-import { acceptsTasks } from '../../../api/index.js';
+import {
+  acceptsTasks,
+  NodeSpec_Availability,
+  PortConfig_Protocol,
+  PortConfig_PublishMode,
+  type Node,
+  type PortConfig,
+  type Service,
+} from '../../../api/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import type { Group } from './host-ports.js';
+import { localVolumesOf } from './mounts.js';
 import {
   deployedAs,
-  earlierHomeOf,
-  homeIdOf,
-  homeOf,
+  deployedPinOf,
   isConstrained,
   isSpread,
   namesItsNode,
+  pinnedNodeOf,
+  projectNodeIdOf,
   staysWithData,
   type DeployTarget,
 } from './placement.js';
-import type { NamedService, ProjectService } from './project.js';
+import { replicasOf, type NamedService, type Port, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The ways in which a container addresses its own machine: by Docker's word for it, or by the default bridge. */
@@ -25,52 +33,59 @@ const LOCAL_ADDRESS = /localhost|127\.0\.0\.1|\[::1\]|^unix/;
 const LOCAL_LOG_DRIVERS = ['syslog', 'fluentd', 'gelf'];
 
 /**
- * Ties a service to the project's node if it needs something of that machine besides paths and ports, unless the file
- * places it.
+ * Pins a service to the project's node if it needs something of that machine besides paths and ports, unless the file
+ * has a placement for it.
  */
 export function hostDependencyConstraints(
   member: NamedService,
-  group: Group,
-  site: DeployTarget,
+  group: PlacementGroup,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): readonly string[] {
-  const cause = hostDependencyOf(member, site);
-  if (cause === undefined || namesItsNode(member) || homeOf(member, site) !== undefined) return [];
+  const cause = hostDependencyOf(member, deployTarget);
+  if (cause === undefined || namesItsNode(member) || pinnedNodeOf(member, deployTarget) !== undefined) return [];
   const key = `services.${member.name}`;
   const isPlaced = isSpread(member) || isConstrained(member);
-  const nodeId = isPlaced ? undefined : nodeFor(member, group, site);
+  const nodeId = isPlaced ? undefined : nodeForDependency(member, group, deployTarget);
   const remedy = 'to choose its node, write a constraint on node.hostname';
   if (nodeId !== undefined) {
-    const text = `runs only on ${site.hostnames.get(nodeId)}, because it uses`;
-    if (site.nodes.length > 1) remarks.note('host-dependency', key, text, { about: cause, remedy });
+    const text = `runs only on ${deployTarget.hostnames.get(nodeId)}, because it uses`;
+    if (deployTarget.nodes.length > 1) remarks.note('host-dependency', key, text, { about: cause, remedy });
     return [`node.id==${nodeId}`];
   }
-  // Compose ignores a placement, so a takeover is the first time that it counts.
-  const isSurprise = !isPlaced || site.leaving !== undefined;
-  if (isSurprise && site.nodes.length > 1)
+  // Compose ignores a placement, so it takes effect for the first time in a takeover.
+  const isSurprise = !isPlaced || deployTarget.takeoverContainers !== undefined;
+  if (isSurprise && deployTarget.nodes.length > 1)
     remarks.note('host-dependency', key, 'its tasks may change their node, although it uses', { about: cause, remedy });
   return [];
 }
 
-function nodeFor(member: NamedService, { members, nodes }: Group, site: DeployTarget): string | undefined {
-  if (site.leaving !== undefined) return homeIdOf(site);
-  const earlier = earlierHomeOf(member, site);
-  const id = earlier ?? members.map((one) => earlierHomeOf(one, site)).find(Boolean) ?? homeIdOf(site);
+function nodeForDependency(
+  member: NamedService,
+  { members, nodes }: PlacementGroup,
+  deployTarget: DeployTarget,
+): string | undefined {
+  if (deployTarget.takeoverContainers !== undefined) return projectNodeIdOf(deployTarget);
+  const earlier = deployedPinOf(member, deployTarget);
+  const id =
+    earlier ?? members.map((one) => deployedPinOf(one, deployTarget)).find(Boolean) ?? projectNodeIdOf(deployTarget);
   const node = nodes.find((one) => one.id === id);
   if (node === undefined) return undefined;
   if (earlier !== undefined) return id;
-  // Services that were deployed without the tie stay so until the user asks, because their tasks may have to move.
-  const mayMove = site.wantsNewDefaults === true || members.every((one) => deployedAs(one, site) === undefined);
+  // Deployed services are pinned only with --new-defaults, because their tasks may have to move.
+  const mayMove =
+    deployTarget.wantsNewDefaults === true || members.every((one) => deployedAs(one, deployTarget) === undefined);
   return mayMove && acceptsTasks(node) && hasAbility(node, CONTAINERS_ABILITY) ? id : undefined;
 }
 
-function hostDependencyOf(member: NamedService, site: DeployTarget): string | undefined {
+/** Names what the service needs of its machine, for a message. Undefined if it needs nothing. */
+function hostDependencyOf(member: NamedService, deployTarget: DeployTarget): string | undefined {
   const { name, service } = member;
-  if (site.isPreview === true) return undefined;
+  if (deployTarget.isPreview === true) return undefined;
   const address = hostAddressIn(service);
-  if (address !== undefined || site.adopted?.services.includes(name) !== true) return address;
+  if (address !== undefined || deployTarget.adopted?.services.includes(name) !== true) return address;
   // A move of its volumes takes the image along.
-  const needsNodesImage = service.image?.startsWith('sha256:') === true && !staysWithData(member, site);
+  const needsNodesImage = service.image?.startsWith('sha256:') === true && !staysWithData(member, deployTarget);
   return machinePartOf(service) ?? (needsNodesImage ? 'an image that no registry has' : undefined);
 }
 
@@ -78,7 +93,10 @@ function hostAddressIn({ extra_hosts, dns, environment, command }: ProjectServic
   return HOST_ADDRESS.exec(JSON.stringify([extra_hosts, dns, environment, command]))?.[0];
 }
 
-/** Other nodes may have these too, so they tie only a service that has used those of one server. */
+/**
+ * Names a setting that reaches into the machine. Other nodes may serve as well, so this pins only a service that was
+ * taken over.
+ */
 function machinePartOf(service: ProjectService): string | undefined {
   const { network_mode, devices = [], privileged } = service;
   if (network_mode === 'host' || network_mode === 'bridge') return `network_mode: ${network_mode}`;
@@ -90,4 +108,88 @@ function machinePartOf(service: ProjectService): string | undefined {
 function logsToMachine({ logging: { driver = '', options = {} } = {} }: ProjectService): boolean {
   const address = options[`${driver}-address`] ?? 'localhost';
   return LOCAL_LOG_DRIVERS.includes(driver) && LOCAL_ADDRESS.test(String(address));
+}
+
+/** The services that share a node, and the nodes that their constraints and volumes allow. */
+export interface PlacementGroup {
+  readonly members: readonly NamedService[];
+  readonly nodes: readonly Node[];
+}
+
+/**
+ * Pins a service that has a port with `mode: host` to the project's node, where Compose would open that port. It is not
+ * pinned if something else needs another node.
+ */
+export function hostPortConstraints(
+  member: NamedService,
+  group: PlacementGroup,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): readonly string[] {
+  const isPlaced = isSpread(member) || isConstrained(member) || pinnedNodeOf(member, deployTarget) !== undefined;
+  if (hostPortsOf(member).length === 0 || isPlaced) return [];
+  const key = `services.${member.name}`;
+  const nodeId = needsSeveralNodes(member) ? undefined : nodeForPorts(member, group, deployTarget);
+  if (nodeId !== undefined) {
+    const text = `runs only on ${deployTarget.hostnames.get(nodeId)}, because it uses`;
+    remarks.note('home', key, text, { about: 'a port with mode: host' });
+    return [`node.id==${nodeId}`];
+  }
+  if (deployTarget.nodes.length > 1) {
+    remarks.note('host-port', `${key}.ports`, 'with mode: host, a port answers only on the node of its task', {
+      remedy: 'to open it on every node, remove the mode; to choose the node, write a constraint',
+    });
+  }
+  return [];
+}
+
+function nodeForPorts(
+  member: NamedService,
+  { members, nodes }: PlacementGroup,
+  deployTarget: DeployTarget,
+): string | undefined {
+  const earlier = members.map((one) => deployedPinOf(one, deployTarget));
+  const id = earlier.find(Boolean) ?? projectNodeIdOf(deployTarget);
+  const node = nodes.find((one) => one.id === id);
+  if (node === undefined) return undefined;
+  if (deployedPinOf(member, deployTarget) === id) return id;
+  const takesTasks = node.spec?.availability === NodeSpec_Availability.ACTIVE && hasAbility(node, CONTAINERS_ABILITY);
+  return takesTasks && members.every((one) => mayMove(one, deployTarget)) && !isPortTaken(member, deployTarget)
+    ? id
+    : undefined;
+}
+
+/**
+ * Whether the service may change its node. A deployed one may have files there, or clients that know the node's
+ * address.
+ */
+function mayMove(member: NamedService, deployTarget: DeployTarget): boolean {
+  const deployed = deployedAs(member, deployTarget);
+  if (deployed === undefined) return true;
+  return localVolumesOf(member).length === 0 && heldPortsOf(deployed).length === 0;
+}
+
+/** Whether two tasks may run at once, which cannot share a node with the same host port. */
+function needsSeveralNodes({ service }: NamedService): boolean {
+  const { update_config, rollback_config } = service.deploy ?? {};
+  return replicasOf(service) > 1 || [update_config?.order, rollback_config?.order].includes('start-first');
+}
+
+function isPortTaken(member: NamedService, { services }: DeployTarget): boolean {
+  const keyOf = ({ published, protocol = 'tcp' }: Port): string => `${published}/${protocol.toUpperCase()}`;
+  const others = Object.entries(member.project.services).filter(([name]) => name !== member.name);
+  const taken = [
+    ...services.flatMap(heldPortsOf).map((port) => `${port.publishedPort}/${PortConfig_Protocol[port.protocol]}`),
+    ...others.flatMap(([, service]) => hostPortsOf({ service })).map(keyOf),
+  ];
+  return hostPortsOf(member).some((port) => taken.includes(keyOf(port)));
+}
+
+function hostPortsOf({ service: { ports = [], network_mode } }: Pick<NamedService, 'service'>): readonly Port[] {
+  if (network_mode === 'host' || network_mode === 'none') return [];
+  return ports.filter(({ mode, published }) => mode === 'host' && Number(published) > 0);
+}
+
+function heldPortsOf({ spec }: Service): readonly PortConfig[] {
+  return (spec?.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PortConfig_PublishMode.HOST);
 }

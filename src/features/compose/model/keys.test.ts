@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { checkKeys } from './keys.js';
 import { Remarks } from './remarks.js';
 

@@ -12,12 +12,12 @@ const TRANSLATED_KEYS =
   post_start privileged pull_policy restart scale secrets security_opt shm_size tmpfs ulimits volumes`);
 
 /** Compose has applied them already, or they change nothing in a running application. */
-const SPENT_KEYS = words('attach develop env_file expose extends label_file profiles');
+const IGNORED_KEYS = words('attach develop env_file expose extends label_file profiles');
 
-/** The keys that each place may have. `*` is every name or element. Any other key would be lost. */
+/** The keys that are accepted at each location, where `*` is any name or element. Any other key would be lost. */
 const KNOWN_KEYS: Named<readonly string[]> = {
   '': words('name version services networks volumes secrets configs'),
-  'services.*': [...UNCHANGED_KEYS, ...TRANSLATED_KEYS, ...SPENT_KEYS],
+  'services.*': [...UNCHANGED_KEYS, ...TRANSLATED_KEYS, ...IGNORED_KEYS],
   'services.*.deploy.resources.reservations.devices.*': words('capabilities count driver'),
   'services.*.depends_on.*': words('condition required restart'),
   'services.*.gpus.*': words('capabilities count driver'),
@@ -58,8 +58,8 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
 
 /** Refuses every key that a deployment would drop. */
 export function checkKeys(project: Project, remarks: Remarks): void {
-  for (const [place, known] of Object.entries(KNOWN_KEYS)) {
-    for (const { path, key, value } of entriesAt(project, place === '' ? [] : place.split('.'))) {
+  for (const [location, known] of Object.entries(KNOWN_KEYS)) {
+    for (const { path, key, value } of entriesAt(project, location === '' ? [] : location.split('.'))) {
       const isDefault = value === null || value === (key === 'enable_ipv4');
       if (known.includes(key) || key.startsWith('x-') || isDefault) continue;
       remarks.refuse(path, REMEDIES.find(([keys]) => keys.test(key))?.[1] ?? 'a stack has no such setting: remove it');
@@ -67,10 +67,13 @@ export function checkKeys(project: Project, remarks: Remarks): void {
   }
 }
 
-/** The keys that we take and none of these projects has, as in `services.*.ports.*.mode`. */
+/**
+ * The accepted keys that none of these projects uses, such as `services.*.ports.*.mode`. Tests check their coverage
+ * with it.
+ */
 export function keysMissingFrom(projects: readonly object[]): readonly string[] {
-  return Object.entries(KNOWN_KEYS).flatMap(([place, known]) => {
-    const steps = place === '' ? [] : place.split('.');
+  return Object.entries(KNOWN_KEYS).flatMap(([location, known]) => {
+    const steps = location === '' ? [] : location.split('.');
     const used = projects.flatMap((project) => entriesAt(project, steps)).map(({ key }) => key);
     return known.filter((key) => !used.includes(key)).map((key) => [...steps, key].join('.'));
   });

@@ -1,7 +1,7 @@
 import { isSwarmImage, type Node } from '../../../api/index.js';
-import { olderLeaderAmong } from '../../leader-abilities.js';
-import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
+import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
 import { LABEL_RULES } from '../../labels/model/label-rules.js';
+import { olderLeaderAmong } from '../../leader-abilities.js';
 import { localImagesOf } from './builds.js';
 import type { DeployTarget } from './placement.js';
 import type { Project } from './project.js';
@@ -28,7 +28,10 @@ export function checkLeader(project: Project, file: StackFile, nodes: readonly N
   }
 }
 
-/** The manager that serves a user with the role deploy checks the images that it sends, and the leader those that it runs. */
+/**
+ * Refuses copied images from a user with the role deploy while the manager in use or the leader is too old to check
+ * them.
+ */
 export function checkUsersImages(project: Project, { nodes, nodeId }: DeployTarget, remarks: Remarks): void {
   const older = nodes.find(
     (node) => (node.id === nodeId || node.managerStatus?.leader === true) && !hasAbility(node, SINCE_0_11),

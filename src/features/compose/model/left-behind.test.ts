@@ -1,24 +1,29 @@
 import { expect, it } from 'vitest';
-
 import { ComposeContainerSchema, ContainerDetailsSchema, create, type OwnFiles } from '../../../api/index.js';
-import { discardedOf, leftBehindLines, openChoice } from './left-behind.js';
+import { discardedOf, largeFilesObstacle, leftBehindLines } from './left-behind.js';
 
 const GIB = 2 ** 30;
 
-function leaving(id: string, ownFiles?: Partial<Omit<OwnFiles, '$typeName'>>, writtenDirectories: string[] = []) {
+function takeoverContainers(
+  id: string,
+  ownFiles?: Partial<Omit<OwnFiles, '$typeName'>>,
+  writtenDirectories: string[] = [],
+) {
   const container = create(ComposeContainerSchema, { id, name: id });
   return { container, details: create(ContainerDetailsSchema, { ownFiles, writtenDirectories }) };
 }
 
 const ALL = [
-  leaving('db', { filesBytes: GIB, logBytes: 3 * GIB, freeBytes: 5 * GIB }),
-  leaving('web', { filesBytes: 2 * GIB, logBytes: GIB }, ['/srv/ledger']),
+  takeoverContainers('db', { filesBytes: GIB, logBytes: 3 * GIB, freeBytes: 5 * GIB }),
+  takeoverContainers('web', { filesBytes: 2 * GIB, logBytes: GIB }, ['/srv/ledger']),
 ];
 
 it('asks only about what is over 1 GiB', () => {
-  expect(openChoice(ALL, undefined)).toMatch(/^db has a log of 3 GiB, and web has 2 GiB of files .*--large-files keep/);
-  expect(openChoice(ALL, 'keep')).toBeUndefined();
-  expect(openChoice([leaving('db', { filesBytes: GIB, logBytes: GIB })], undefined)).toBeUndefined();
+  expect(largeFilesObstacle(ALL, undefined)).toMatch(
+    /^db has a log of 3 GiB, and web has 2 GiB of files .*--large-files keep/,
+  );
+  expect(largeFilesObstacle(ALL, 'keep')).toBeUndefined();
+  expect(largeFilesObstacle([takeoverContainers('db', { filesBytes: GIB, logBytes: GIB })], undefined)).toBeUndefined();
 });
 
 it('discards only what is large, and only by choice', () => {
@@ -43,5 +48,7 @@ it('says in the plan what each choice means', () => {
 });
 
 it('promises nothing of an older node', () => {
-  expect(leftBehindLines([leaving('web')], 'w1', undefined)).toEqual([expect.stringMatching(/discarded; upgrade w1/)]);
+  expect(leftBehindLines([takeoverContainers('web')], 'w1', undefined)).toEqual([
+    expect.stringMatching(/discarded; upgrade w1/),
+  ]);
 });

@@ -1,16 +1,21 @@
 import type { OwnFiles, TakeoverRequest } from '../../../api/index.js';
 import { humanSize, listOf } from '../../../base/index.js';
 import { LARGE_BYTES, LAST_LOG_LINES, spaceFor } from '../../adoption/model/own-files.js';
-import type { Twin } from './adoption.js';
+import { cleanPath } from '../../data/model/index.js';
+import type { MatchedContainer } from './adoption.js';
+import { localVolumesOf } from './mounts.js';
+import type { DeployTarget } from './placement.js';
+import { membersOf, type Project } from './project.js';
+import type { Remarks } from './remarks.js';
 
 /** The value of `--large-files`. */
 export type LargeFiles = 'keep' | 'discard' | undefined;
 
 /** A container that a takeover removes. Its log and its files outside volumes do not go to the stack. */
-type Leaving = Pick<Twin, 'container' | 'details'>;
+type RemovedContainer = Pick<MatchedContainer, 'container' | 'details'>;
 
 /** Why the user must choose with `--large-files`. Undefined if nothing is large, or if the user has chosen. */
-export function openChoice(all: readonly Leaving[], choice: LargeFiles): string | undefined {
+export function largeFilesObstacle(all: readonly RemovedContainer[], choice: LargeFiles): string | undefined {
   const large = all.flatMap(({ container: { name }, details: { ownFiles } }) => [
     ...(hasLargeFiles(ownFiles) ? [`${name} has ${sizeText(ownFiles.filesBytes)} of files outside its volumes`] : []),
     ...(hasLargeLog(ownFiles) ? [`${name} has a log of ${sizeText(ownFiles.logBytes)}`] : []),
@@ -20,9 +25,11 @@ export function openChoice(all: readonly Leaving[], choice: LargeFiles): string 
   return `${large.join(', and ')}: ${remedy}`;
 }
 
-/** Only what was large in the plan is discarded, whatever has grown since. */
+/**
+ * The containers whose files or logs are discarded. Only what was large in the plan is, even if more has grown since.
+ */
 export function discardedOf(
-  all: readonly Leaving[],
+  all: readonly RemovedContainer[],
   choice: LargeFiles,
 ): Pick<TakeoverRequest, 'discardedFiles' | 'discardedLogs'> {
   const idsWith = (isLarge: (sizes: OwnFiles | undefined) => boolean): string[] =>
@@ -31,20 +38,24 @@ export function discardedOf(
 }
 
 /** The plan's section on what the stack does not get: a heading, and then its lines. */
-export function leftBehindLines(all: readonly Leaving[], hostname: string, choice: LargeFiles): readonly string[] {
+export function leftBehindLines(
+  all: readonly RemovedContainer[],
+  hostname: string,
+  choice: LargeFiles,
+): readonly string[] {
   const isOlderNode = all.some(({ details }) => details.ownFiles === undefined);
   const heading = isOlderNode
     ? `warning: the containers' logs and files outside volumes are discarded; upgrade ${hostname} first to keep them`
     : `the containers' logs and files outside volumes are set aside on ${hostname}, in volumes CONTAINER.swarmkit-old-TIME`;
-  const open = openChoice(all, choice);
+  const open = largeFilesObstacle(all, choice);
   return [
     heading,
-    ...all.flatMap((leaving) => linesOf(leaving, choice)),
+    ...all.flatMap((removed) => linesOf(removed, choice)),
     ...(open === undefined ? spaceWarning(all, hostname, choice) : [`you have to choose, because ${open}`]),
   ];
 }
 
-function linesOf({ container: { name }, details }: Leaving, choice: LargeFiles): string[] {
+function linesOf({ container: { name }, details }: RemovedContainer, choice: LargeFiles): string[] {
   const { writtenDirectories, ownFiles } = details;
   const lines: string[] = [];
   if (writtenDirectories.length > 0)
@@ -58,8 +69,11 @@ function linesOf({ container: { name }, details }: Leaving, choice: LargeFiles):
   return lines;
 }
 
-/** The takeover itself needs none of that space, so a lack of it is no obstacle. */
-function spaceWarning(all: readonly Leaving[], hostname: string, choice: LargeFiles): string[] {
+/**
+ * Warns if the node lacks the space for the copies. That is no obstacle, because the takeover itself does not need
+ * them.
+ */
+function spaceWarning(all: readonly RemovedContainer[], hostname: string, choice: LargeFiles): string[] {
   const sizes = all.flatMap(({ details }) => details.ownFiles ?? []);
   const parts = sizes.flatMap(({ filesBytes, logBytes }) => [filesBytes, logBytes]);
   const kept = parts.filter((bytes) => choice !== 'discard' || bytes <= LARGE_BYTES);
@@ -80,4 +94,29 @@ function hasLargeLog(sizes: OwnFiles | undefined): sizes is OwnFiles {
 
 function sizeText(bytes: number): string {
   return humanSize(BigInt(Math.ceil(bytes)));
+}
+
+/**
+ * Notes the volumes of a removed stack that a new takeover does not use. If Compose was started again without undoing
+ * the first takeover, it may have other volumes than the stack had, such as new anonymous ones.
+ */
+export function noteLeftVolumes(
+  project: Project,
+  { records, takeoverContainers }: DeployTarget,
+  remarks: Remarks,
+): void {
+  if (takeoverContainers === undefined) return;
+  const members = membersOf(project);
+  const mounted = new Set(members.flatMap(localVolumesOf).map(({ name }) => name));
+  const unmounted = records.filter(({ volume }) => !mounted.has(volume));
+  for (const { name, service } of members) {
+    const targets = (service.volumes ?? []).map(({ target }) => cleanPath(target));
+    for (const { volume, uses } of unmounted) {
+      const use = uses.find((one) => one.service === `${project.name}_${name}` && targets.includes(one.target));
+      if (use === undefined) continue;
+      const text = `the stack gets Compose's ${use.target}, and leaves the files that it had there in`;
+      const remedy = 'to continue with those instead, run docker compose down, and deploy without --adopt';
+      remarks.note('left-volume', `services.${name}.volumes`, text, { about: volume, remedy });
+    }
+  }
 }

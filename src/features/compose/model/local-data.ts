@@ -7,11 +7,18 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
-import { formerNamesOf } from './former-names.js';
-import { hasComposeDefaults } from './defaults.js';
 import { folderOfVolume } from '../../folders/model/folder-names.js';
-import { homeIdOf, homeOf, isConstrained, staysWithData, tyingVolumesOf, type DeployTarget } from './placement.js';
-import { membersOf, type Declared, type NamedService, type Named, type Project } from './project.js';
+import { hasComposeDefaults } from './defaults.js';
+import { formerNamesOf } from './former-names.js';
+import {
+  isConstrained,
+  pinnedNodeOf,
+  pinningVolumesOf,
+  projectNodeIdOf,
+  staysWithData,
+  type DeployTarget,
+} from './placement.js';
+import { membersOf, type Declared, type Named, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
 
@@ -46,12 +53,13 @@ export class VolumeHolders {
     this.#byName = Map.groupBy(all, ({ name }) => name);
   }
 
-  /** The ids of the nodes. */
+  /** The ids of the nodes that have the volume, or will get it in this deployment. */
   of(name: string): readonly string[] {
     const bound = this.bound.get(name);
     return bound === undefined ? (this.#byName.get(name)?.map(({ nodeId }) => nodeId) ?? []) : [bound];
   }
 
+  /** The volume with this name on one node. */
   on(nodeId: string, name: string): EngineVolume | undefined {
     return this.#byName.get(name)?.find((volume) => volume.nodeId === nodeId);
   }
@@ -60,74 +68,86 @@ export class VolumeHolders {
 /** A folder with `from: DIRECTORY` whose volume the swarm has already. */
 export type ExpectedFolder = Readonly<Record<'volume' | 'directory' | 'path', string>>;
 
+/** What decides on which node a new volume is claimed. */
 export interface DataFacts {
   readonly holders: VolumeHolders;
   /** The project's name under `docker compose up`. */
   readonly usualName: string;
-  /** Other users assign no volumes. */
+  /** Only an admin may assign volumes to nodes. */
   readonly isAdmin: boolean;
 }
 
-/** A volume that ties services to a node, and that the swarm does not know yet. */
+/** A volume that pins services to a node, and that the swarm does not know yet. */
 interface NewVolume extends Declared {
   readonly key: string;
   readonly users: readonly NamedService[];
 }
 
-/** The volumes to assign before their first task, which could otherwise start on any node, with the id of their node. */
+/**
+ * Returns the volumes to assign to a node, with its id. Without a claim, their first task could start on a node without
+ * the data.
+ */
 export function volumesToClaim(
   project: Project,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   facts: DataFacts,
   remarks: Remarks,
 ): ReadonlyMap<string, string> {
-  const [mounting, recorded] = [new VolumeUsers(site.services), new Set(site.records.map(({ volume }) => volume))];
+  const mounting = new VolumeUsers(deployTarget.services);
+  const recorded = new Set(deployTarget.records.map(({ volume }) => volume));
   const isUnused = (name: string): boolean => mounting.of(name).length === 0;
   // A takeover that has just failed may still be forgetting its records.
   const isNew = ({ name }: { readonly name: string }): boolean =>
-    (site.leaving !== undefined || !recorded.has(name)) && isUnused(name);
+    (deployTarget.takeoverContainers !== undefined || !recorded.has(name)) && isUnused(name);
   const ties = membersOf(project)
-    .filter((member) => staysWithData(member, site))
+    .filter((member) => staysWithData(member, deployTarget))
     .flatMap((member) =>
-      [...new Set(tyingVolumesOf(member, site).map(({ key }) => key))].map((key) => ({ key, member })),
+      [...new Set(pinningVolumesOf(member, deployTarget).map(({ key }) => key))].map((key) => ({ key, member })),
     );
   const tiesByKey = Map.groupBy(ties, ({ key }) => key);
   const volumes = Object.entries(project.volumes ?? {})
     .map(([key, volume]) => ({ ...volume, key, users: (tiesByKey.get(key) ?? []).map(({ member }) => member) }))
     .filter((volume) => volume.users.length > 0 && isVolumeName(volume.name) && isNew(volume));
   const placeOf = (id: string) =>
-    id === site.nodeId && site.isRemote !== true ? 'this machine' : site.hostnames.get(id);
-  const formerNames = formerNamesOf(project, site, isUnused);
+    id === deployTarget.nodeId && deployTarget.isRemote !== true ? 'this machine' : deployTarget.hostnames.get(id);
+  const formerNames = formerNamesOf(project, deployTarget, isUnused);
   const claims = new Map<string, string>();
   for (const volume of volumes) {
     const { key, name, users } = volume;
-    const [nodeId, ...others] = candidatesFor(volume, site, facts.holders);
+    const [nodeId, ...others] = candidatesFor(volume, deployTarget, facts.holders);
     if (nodeId === undefined) {
-      checkAbsent(volume, { ...facts, stack: project.name, place: placeOf(site.nodeId), formerNames }, remarks);
-      if (facts.isAdmin && needsThisNode(users, site, isNew)) claims.set(name, site.nodeId);
+      checkAbsent(volume, { ...facts, stack: project.name, place: placeOf(deployTarget.nodeId), formerNames }, remarks);
+      if (facts.isAdmin && needsThisNode(users, deployTarget, isNew)) claims.set(name, deployTarget.nodeId);
     } else if (others.length > 0 || !facts.isAdmin) {
-      if (site.nodes.filter((node) => mayRunOn(node, users)).length > 1)
-        refuseChoice(volume, [nodeId, ...others], site, remarks);
+      if (deployTarget.nodes.filter((node) => mayRunOn(node, users)).length > 1)
+        refuseChoice(volume, [nodeId, ...others], deployTarget, remarks);
     } else if ((facts.holders.on(nodeId, name)?.driver ?? 'local') === 'local') {
       claims.set(name, nodeId);
-      if (folderOfVolume(project.name, name) !== undefined || site.leaving !== undefined) continue;
+      if (folderOfVolume(project.name, name) !== undefined || deployTarget.takeoverContainers !== undefined) continue;
       const text = `tasks run ${placeOf(nodeId) === 'this machine' ? 'here' : 'there'}, because ${placeOf(nodeId)} already has`;
       remarks.note('present-volume', `volumes.${key}`, text, { about: name });
     }
   }
-  if (site.leaving !== undefined) checkRecords(project, site, remarks);
+  if (deployTarget.takeoverContainers !== undefined) checkRecords(project, deployTarget, remarks);
   return claims;
 }
 
-/** The nodes that have the volume. A takeover has chosen among them, and so may a constraint. */
-function candidatesFor({ name, users }: NewVolume, site: DeployTarget, holders: VolumeHolders): readonly string[] {
+/** The ids of the nodes that have the volume, narrowed by a takeover or by the constraints of its services. */
+function candidatesFor(
+  { name, users }: NewVolume,
+  deployTarget: DeployTarget,
+  holders: VolumeHolders,
+): readonly string[] {
   const having = holders.of(name);
-  if (site.leaving !== undefined) return having.filter((id) => id === homeIdOf(site));
-  const allowed = having.filter((id) => site.nodes.some((node) => node.id === id && mayRunOn(node, users)));
-  return allowed.length > 0 ? allowed : having.filter((id) => id === site.nodeId);
+  if (deployTarget.takeoverContainers !== undefined) return having.filter((id) => id === projectNodeIdOf(deployTarget));
+  const allowed = having.filter((id) => deployTarget.nodes.some((node) => node.id === id && mayRunOn(node, users)));
+  return allowed.length > 0 ? allowed : having.filter((id) => id === deployTarget.nodeId);
 }
 
-/** The leader refuses a constraint that cannot be read. */
+/**
+ * Whether the node meets the constraints of all these services. Invalid ones are ignored here, because the leader
+ * refuses them.
+ */
 function mayRunOn(node: DeployTarget['nodes'][number], users: readonly NamedService[]): boolean {
   const written = users.flatMap(({ service }) => service.deploy?.placement?.constraints ?? []);
   return nodeMatches(unlessWrong(() => parseConstraints(written)) ?? [], node);
@@ -136,10 +156,10 @@ function mayRunOn(node: DeployTarget['nodes'][number], users: readonly NamedServ
 function refuseChoice(
   { key, name }: NewVolume,
   nodeIds: readonly string[],
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): void {
-  const nodes = nodeIds.map((id) => site.hostnames.get(id) ?? id).sort();
+  const nodes = nodeIds.map((id) => deployTarget.hostnames.get(id) ?? id).sort();
   const assign = commandLine(argv`swarmctl data assign ${name} --node ${nodes.length > 1 ? 'NODE' : nodes.join()}`);
   const text =
     nodes.length > 1
@@ -148,50 +168,59 @@ function refuseChoice(
   remarks.refuse(`volumes.${key}`, text);
 }
 
-/** An earlier stack may have used a volume of the same name on another node. */
-function checkRecords({ volumes = {} }: Project, site: DeployTarget, remarks: Remarks): void {
+/**
+ * Refuses a takeover if the swarm has recorded one of its volumes on another node, as an earlier stack may have done.
+ */
+function checkRecords({ volumes = {} }: Project, deployTarget: DeployTarget, remarks: Remarks): void {
   for (const [key, { name }] of Object.entries(volumes)) {
-    const { nodeId = homeIdOf(site) } = site.records.find(({ volume }) => volume === name) ?? {};
-    if (nodeId === homeIdOf(site)) continue;
-    const assign = commandLine(argv`swarmctl data assign ${name} --node ${site.hostnames.get(homeIdOf(site)) ?? ''}`);
-    const cause = `the swarm has last used ${name} on ${site.hostnames.get(nodeId) ?? 'a node that has left'}`;
+    const { nodeId = projectNodeIdOf(deployTarget) } = deployTarget.records.find(({ volume }) => volume === name) ?? {};
+    if (nodeId === projectNodeIdOf(deployTarget)) continue;
+    const assign = commandLine(
+      argv`swarmctl data assign ${name} --node ${deployTarget.hostnames.get(projectNodeIdOf(deployTarget)) ?? ''}`,
+    );
+    const cause = `the swarm has last used ${name} on ${deployTarget.hostnames.get(nodeId) ?? 'a node that has left'}`;
     remarks.refuse(`volumes.${key}`, `${cause}: if Compose has the current data, run ${assign}`);
   }
 }
 
-/** Refuses a `from` that came too late. A volume that has moved or was restored may have begun in that directory. */
+/**
+ * Refuses a `from` for a folder whose volume already exists without it. A moved or restored volume is accepted, because
+ * it may have started in that directory.
+ */
 export function checkExpected(
   expected: readonly ExpectedFolder[],
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   holders: VolumeHolders,
   remarks: Remarks,
 ): void {
   for (const { volume, directory, path } of expected) {
-    const record = site.records.find((one) => one.volume === volume);
-    if (record === undefined || record.earlierNodeIds.length > 0 || record.moveId !== '' || record.restoredFrom !== '')
-      continue;
+    const record = deployTarget.records.find((one) => one.volume === volume);
+    if (record === undefined) continue;
+    const hasMoved = record.earlierNodeIds.length > 0 || record.moveId !== '' || record.restoredFrom !== '';
+    if (hasMoved) continue;
     if (holders.on(record.nodeId, volume)?.device !== '') continue;
-    const steps = `${commandLine(argv`swarmctl data forget ${volume}`)}, and ${commandLine(argv`docker volume rm ${volume}`)} on ${site.hostnames.get(record.nodeId)}`;
+    const steps = `${commandLine(argv`swarmctl data forget ${volume}`)}, and ${commandLine(argv`docker volume rm ${volume}`)} on ${deployTarget.hostnames.get(record.nodeId)}`;
     const remedy = `to keep that volume, remove from; to delete its files and use ${directory}, remove the stack, and run ${steps}`;
     remarks.refuse(path, `from has no effect, because the folder has the volume ${volume} already: ${remedy}`);
   }
 }
 
-/** Without groups, as under older managers: if one user chose the volume's node, another with a further tie could find none. */
+/**
+ * Whether a new shared volume must be claimed for this node. That is needed only without groups, as under older
+ * managers: if one service chose the volume's node, another that is pinned elsewhere could not run.
+ */
 function needsThisNode(
   users: readonly NamedService[],
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   isNew: (volume: Declared) => boolean,
 ): boolean {
-  if (users.length === 1 || users.some((member) => hasComposeDefaults(member, site))) return false;
-  if (users.some((member) => homeOf(member, site)?.nodeId === site.nodeId)) return true;
-  const isFree = users.every((member) => !isConstrained(member) && tyingVolumesOf(member, site).every(isNew));
-  return isFree && users.some((member) => tyingVolumesOf(member, site).length > 1);
+  if (users.length === 1 || users.some((member) => hasComposeDefaults(member, deployTarget))) return false;
+  if (users.some((member) => pinnedNodeOf(member, deployTarget)?.nodeId === deployTarget.nodeId)) return true;
+  const isFree = users.every((member) => !isConstrained(member) && pinningVolumesOf(member, deployTarget).every(isNew));
+  return isFree && users.some((member) => pinningVolumesOf(member, deployTarget).length > 1);
 }
 
-/**
- * Says where the files may be that the user expects in a volume which no node has.
- */
+/** For a volume that no node has, says where the files may be that the user expects in it. */
 function checkAbsent(
   { key, name, external, driver_opts, users }: NewVolume,
   facts: DataFacts & {
@@ -227,19 +256,19 @@ function checkAbsent(
 }
 
 /** The Compose projects on this machine that use the stack's volumes, or the names of its networks. */
-export function rivalsOf(project: Project, { containers, networks }: EngineInventory): readonly string[] {
+export function conflictingProjects(project: Project, { containers, networks }: EngineInventory): readonly string[] {
   const own = (declared: Project['volumes']): readonly (string | undefined)[] =>
     Object.values(declared ?? {}).flatMap(({ name, external }) => (external === true ? [] : name));
   const volumes = Object.values(project.volumes ?? {}).map(({ name }) => name);
-  const isTwin = (labels: Named<string> | null | undefined): boolean =>
+  const isProjectService = (labels: Named<string> | null | undefined): boolean =>
     swarmName(labels?.['com.docker.compose.service'] ?? '') in project.services;
-  const rivals = [
+  const conflicting = [
     ...containers.filter(
-      ({ Mounts, Labels }) => isTwin(Labels) && Mounts?.some(({ Name = '' }) => volumes.includes(Name)),
+      ({ Mounts, Labels }) => isProjectService(Labels) && Mounts?.some(({ Name = '' }) => volumes.includes(Name)),
     ),
     ...networks.filter(({ Name }) => own(project.networks).includes(Name)),
   ];
-  return [...new Set(rivals.flatMap(({ Labels }) => composeProjectOf(Labels) ?? []))];
+  return [...new Set(conflicting.flatMap(({ Labels }) => composeProjectOf(Labels) ?? []))];
 }
 
 /** The project for which Compose has made a container, network or volume. Tasks only inherit the label from their image. */

@@ -6,20 +6,20 @@ import { membersOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Refuses external networks that are bridges of one node, which tasks cannot join. */
-export function checkExternalBridges(project: Project, site: DeployTarget, remarks: Remarks): void {
+export function checkExternalBridges(project: Project, deployTarget: DeployTarget, remarks: Remarks): void {
   const used = new Set(membersOf(project).flatMap(({ service }) => Object.keys(service.networks ?? {})));
   for (const [key, { name, external }] of Object.entries(project.networks ?? {})) {
     if (external !== true || !used.has(key)) continue;
-    // With both, Compose's containers stay on the bridge, and would lose the services that are taken over.
-    const isInSwarm = site.networkNames?.has(name) === true;
-    for (const node of site.inventory ?? []) {
+    // An overlay of the same name does not help a takeover: other containers stay on the bridge, and lose its services.
+    const isInSwarm = deployTarget.networkNames?.has(name) === true;
+    for (const node of deployTarget.inventory ?? []) {
       const bridge = node.networks.find((one) => one.name === name && one.driver === 'bridge' && name !== 'bridge');
-      if (bridge === undefined || (isInSwarm && !site.leaving?.some(({ networks }) => networks.includes(name))))
-        continue;
+      const isUsedByTakeover = deployTarget.takeoverContainers?.some(({ networks }) => networks.includes(name));
+      if (bridge === undefined || (isInSwarm && !isUsedByTakeover)) continue;
       const steps = [
-        `on ${node.hostname}, run: ${script([...leaving(bridge), argv`docker network rm ${name}`])}`,
+        `on ${node.hostname}, run: ${script([...disconnectCommands(bridge), argv`docker network rm ${name}`])}`,
         !isInSwarm && `on a manager: ${script([argv`docker network create --driver overlay --attachable ${name}`])}`,
-        bridge.containers.length > 0 && `on ${node.hostname}: ${script(joining(bridge, node))}`,
+        bridge.containers.length > 0 && `on ${node.hostname}: ${script(connectCommands(bridge, node))}`,
       ];
       const cause = `${name} is a bridge network, and tasks need an overlay network, which containers can join too`;
       const effect = 'They keep running, but reach each other through it only after the last step';
@@ -32,26 +32,30 @@ export function checkExternalBridges(project: Project, site: DeployTarget, remar
 }
 
 /** Refuses a takeover while other containers reach the project through its own networks. */
-export function checkGuests(project: Project, { name, node, containers }: FoundProject, remarks: Remarks): void {
+export function checkOutsideContainers(
+  project: Project,
+  { name, node, containers }: FoundProject,
+  remarks: Remarks,
+): void {
   for (const network of node.networks.filter((one) => one.project === name)) {
-    const guests = network.containers.filter((guest) => containers.every((own) => own.name !== guest));
-    if (guests.length === 0) continue;
+    const outsiders = network.containers.filter((outsider) => containers.every((own) => own.name !== outsider));
+    if (outsiders.length === 0) continue;
     const isFixed = Object.values(project.networks ?? {}).some((declared) => declared.name === network.name);
     const next = isFixed ? network.name : project.name + network.name.slice(name.length);
-    const left = { ...network, containers: guests };
-    const remedy = `on ${node.hostname}, run: ${script(leaving(left))}; after the takeover: ${script(joining({ ...left, name: next }, node))}`;
+    const left = { ...network, containers: outsiders };
+    const remedy = `on ${node.hostname}, run: ${script(disconnectCommands(left))}; after the takeover: ${script(connectCommands({ ...left, name: next }, node))}`;
     remarks.refuse(
       `network ${network.name}`,
-      `an overlay network replaces it, and would cut off ${listOf(guests)}: ${remedy}`,
+      `an overlay network replaces it, and would cut off ${listOf(outsiders)}: ${remedy}`,
     );
   }
 }
 
-function leaving({ name, containers }: LocalNetwork): readonly Argv[] {
+function disconnectCommands({ name, containers }: LocalNetwork): readonly Argv[] {
   return containers.map((container) => argv`docker network disconnect ${name} ${container}`);
 }
 
-function joining({ name, containers }: LocalNetwork, node: NodeInventory): readonly Argv[] {
+function connectCommands({ name, containers }: LocalNetwork, node: NodeInventory): readonly Argv[] {
   return containers.map((container) => {
     const service = node.containers.find((one) => one.name === container)?.service;
     return service === undefined

@@ -1,31 +1,34 @@
 import { posix } from 'node:path';
-
 import { pathsDownTo } from '../../folders/model/merge.js';
 import type { EarlierFile, EarlierFiles } from './checkout.js';
 import type { Bind, ProjectPaths } from './folder-roots.js';
-import type { LocalFile, ProjectDisk } from './project-disk.js';
 import { sendingOf } from './folder-settings.js';
+import type { LocalFile, ProjectDisk } from './project-disk.js';
 
 /** What becomes of the sent files that a checkout lacks, by their paths as in {@link EarlierFiles}. */
 export interface MissingFiles {
-  /** They are sent again as they were, with whether git may still be taken to track them. */
+  /** The files that are sent again unchanged, each with whether it still counts as tracked by git. */
   readonly kept: ReadonlyMap<string, boolean>;
   readonly deleted: readonly string[];
 }
 
-/** A missing file counts as deleted only if git tracked it. An empty placeholder counts as missing. */
+/**
+ * Decides which sent files are kept and which are deleted. A missing file counts as deleted only if git tracked it. An
+ * empty placeholder counts as missing.
+ */
 export function missingFiles(
   { source, files, isReadOnly }: EarlierFiles,
   binds: readonly Bind[],
-  { docker, settings }: ProjectPaths & { readonly docker: ProjectDisk },
+  { disk, settings }: ProjectPaths & { readonly disk: ProjectDisk },
 ): MissingFiles {
   const wanted = new Set([...files.keys()].flatMap(pathsDownTo));
-  const local = new Map(docker.treeAt(source, (path) => !wanted.has(path)).map((file) => [file.path, file]));
-  const hasFiles = (path: string): boolean => (docker.filesAt(posix.join(source, path), 0) ?? []).length > 0;
-  const tracked = once(() => docker.trackedIn(source));
+  const local = new Map(disk.treeAt(source, (path) => !wanted.has(path)).map((file) => [file.path, file]));
+  const hasFiles = (path: string): boolean => (disk.filesAt(posix.join(source, path), 0) ?? []).length > 0;
+  const tracked = once(() => disk.trackedIn(source));
   const isPlaceholder = ({ path, kind, size }: LocalFile, earlier: EarlierFile): boolean => {
-    if (earlier.kind !== 'file' || size > 0 || !(kind === 'file' || (kind === 'folder' && !hasFiles(path))))
-      return false;
+    if (earlier.kind !== 'file' || size > 0) return false;
+    const isEmpty = kind === 'file' || (kind === 'folder' && !hasFiles(path));
+    if (!isEmpty) return false;
     return earlier.isTracked === false || !(tracked()?.has(path) ?? earlier.isTracked);
   };
   const sent = [...files].filter(([path]) => {
@@ -33,8 +36,8 @@ export function missingFiles(
     return sending !== 'never' && (sending !== 'once' || isReadOnly);
   });
   const absent = sent.flatMap(([path]) => (local.has(path) ? [] : path));
-  const ignored = once(() => docker.ignoredIn(source, absent));
-  const history = once(() => new Set([...docker.deletedIn(source)].flatMap(pathsDownTo)));
+  const ignored = once(() => disk.ignoredIn(source, absent));
+  const history = once(() => new Set([...disk.deletedIn(source)].flatMap(pathsDownTo)));
   // A sparse checkout, or one without its submodules, lacks whole folders.
   const isCheckedOut = once(() => hasFiles(''));
   const mounted = new Set(binds.map((bind) => bind.source));
@@ -42,11 +45,12 @@ export function missingFiles(
     if (isTracked === false || ignored().has(path) || mounted.has(posix.join(source, path))) return false;
     return (isTracked === true && isCheckedOut()) || history().has(path);
   };
-  const [kept, deleted] = [new Map<string, boolean>(), [] as string[]];
+  const kept = new Map<string, boolean>();
+  const deleted: string[] = [];
   for (const [path, earlier] of sent) {
-    const present = local.get(path);
-    if (present !== undefined) {
-      if (isPlaceholder(present, earlier)) kept.set(path, false);
+    const localFile = local.get(path);
+    if (localFile !== undefined) {
+      if (isPlaceholder(localFile, earlier)) kept.set(path, false);
     } else if (isDeleted(path, earlier)) deleted.push(path);
     else if (pathsDownTo(path).every((above) => (local.get(above)?.kind ?? 'folder') === 'folder'))
       kept.set(path, earlier.isTracked === true && !ignored().has(path));
@@ -54,7 +58,7 @@ export function missingFiles(
   return { kept, deleted };
 }
 
-/** Most deployments need none of git's answers. */
+/** Calls `ask` on first use, and remembers the answer. Most deployments need none of git's answers. */
 function once<T>(ask: () => T): () => T {
   let answer: readonly [T] | undefined;
   return () => (answer ??= [ask()])[0];

@@ -5,9 +5,9 @@ import {
   picked,
   replicasOf,
   type Declared,
-  type NamedService,
   type Mount,
   type Named,
+  type NamedService,
   type Project,
 } from './project.js';
 import { Remarks } from './remarks.js';
@@ -20,8 +20,8 @@ const SIZE_OPTION = /^size=(\d+)([kmg]?)$/i;
 const MODE_OPTION = /^mode=([0-7]{1,5})$/;
 
 /**
- * Compose hands an anonymous volume on to the next container, but each task would get an empty one. So it gets a name,
- * unless it only uncovers the image's files below a bind mount, such as node_modules.
+ * Names the anonymous volumes, because Compose passes one on to the next container, but each task would get an empty
+ * one. A volume below a bind mount, such as node_modules, stays anonymous: it only exposes the image's files.
  */
 export function withNamedVolumes(project: Project, remarks: Remarks): Project {
   const volumes: Record<string, Declared> = { ...project.volumes };
@@ -45,13 +45,14 @@ export function withNamedVolumes(project: Project, remarks: Remarks): Project {
   return { ...project, services, volumes };
 }
 
-/** A key for the volume of a service at this path, which none of the volumes has. */
+/** An unused key for a volume that a service mounts at this path. */
 export function volumeKeyFor(service: string, target: string, volumes: Named<Declared>): string {
   let key = service + target.replaceAll(/[^\w.]+/g, '-');
   while (key in volumes) key += '_';
   return key;
 }
 
+/** Whether the path is the directory or lies below it. */
 export function isWithin(path: string, directory: string): boolean {
   return `${path}/`.startsWith(directory.replace(/\/*$/, '/'));
 }
@@ -74,7 +75,7 @@ export function hostPathsOf({ service, project }: NamedService): readonly string
   });
 }
 
-/** All that a service mounts, by whichever key. */
+/** All mounts of a service, including those from `tmpfs` and `shm_size`. */
 export function mountsOf({ name, service }: NamedService, remarks = new Remarks()): readonly Mount[] {
   const { volumes = [], tmpfs = [], shm_size } = service;
   return [

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { create, StackItemSchema } from '../../../api/index.js';
 import { checkNameLengths } from './name-lengths.js';
 import { Remarks } from './remarks.js';

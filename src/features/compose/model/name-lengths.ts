@@ -2,7 +2,7 @@ import type { StackItem } from '../../../api/index.js';
 import { OBJECT_NAME_LENGTH_MAX, PAYLOAD_NAME_LENGTH_MAX } from '../../../specs/name-lengths.js';
 import type { Remarks } from './remarks.js';
 
-/** The leader refuses such names too, but it sees them only after the build. */
+/** Refuses names that are too long. The leader would refuse them too, but only after the build. */
 export function checkNameLengths(items: readonly StackItem[], stack: string, remarks: Remarks): void {
   for (const { object } of items) {
     if (object.case === undefined || object.case === 'removal') continue;

@@ -12,8 +12,9 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { cutAt, listOf } from '../../../base/index.js';
+import { DATA_LABEL } from '../../data/model/index.js';
 import { isSameImage, upstreamOf } from '../../start-order/model/index.js';
-import type { Named, Project } from './project.js';
+import type { Named, Project, ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
 import type { StackFile } from './stack-file.js';
 
@@ -39,7 +40,8 @@ export function withNamedServices(file: StackFile, names: readonly string[], rem
 }
 
 /**
- * Why these services cannot be deployed without others: they would wait for ever, or change them too.
+ * Returns an obstacle for each further service that must be named: the named ones would wait for it forever, or change
+ * it too.
  * @param deployed the services of the stack.
  * @param all the names of the project's services.
  */
@@ -53,19 +55,19 @@ export function neededServices(
   }: { readonly stack: string; readonly deployed: readonly Service[]; readonly all: readonly string[] },
 ): readonly string[] {
   const named = new Map(specs.map((spec) => [nameOf({ spec }), create(ServiceSchema, { spec })]));
-  const present = new Map(deployed.map((service) => [nameOf(service), service]));
+  const deployedByName = new Map(deployed.map((service) => [nameOf(service), service]));
   const imageOf = (service: Service | undefined): string => imageOfSpec(service?.spec?.task);
   const reasons = new Map<string, string>();
   for (const [name, own] of named) {
-    const old = imageOf(present.get(name));
-    for (const { name: other, service } of upstreamOf(own, (one) => named.get(one) ?? present.get(one))) {
+    const old = imageOf(deployedByName.get(name));
+    for (const { name: other, service } of upstreamOf(own, (one) => named.get(one) ?? deployedByName.get(one))) {
       if (service === undefined) reasons.set(`${stack}_${other}`, `${name} depends on it, and it is not deployed`);
       else if (old !== '' && isJob(service) && isSameImage(old, imageOf(service)) && !isSameImage(old, imageOf(own)))
         reasons.set(other, `${name} starts only after this job has run with the new image`);
     }
   }
   for (const { kind, name } of steps.filter(({ detail }) => detail.startsWith('new data'))) {
-    for (const [other, { spec }] of present) {
+    for (const [other, { spec }] of deployedByName) {
       const { secrets = [], configs = [] } = containerOfSpec(spec?.task) ?? {};
       const used =
         kind === PlannedStep_Kind.SECRET ? secrets.map((one) => one.secretName) : configs.map((one) => one.configName);
@@ -87,11 +89,11 @@ export function unsharedValues(
   steps: readonly PlannedStep[],
   { project, deployed }: { readonly project: Project; readonly deployed: readonly Service[] },
 ): readonly string[] {
-  const present = new Map(deployed.map((service) => [nameOf(service), service]));
+  const deployedByName = new Map(deployed.map((service) => [nameOf(service), service]));
   const named = new Set(specs.map((spec) => nameOf({ spec })));
   const others = Object.entries(project.services).flatMap(([key, { environment = {}, entrypoint, command }]) => {
     const name = `${project.name}_${key}`;
-    const service = present.get(name);
+    const service = deployedByName.get(name);
     if (service === undefined || named.has(name) || isJob(service)) return [];
     const { env = [], command: program = [], args = [] } = containerOfSpec(service.spec?.task) ?? {};
     const declared = [...Object.values(environment), ...(entrypoint ?? []), ...(command ?? [])].join('\n');
@@ -100,15 +102,26 @@ export function unsharedValues(
   });
   return specs.flatMap((spec) => {
     const name = nameOf({ spec });
-    const earlier = containerOfSpec(present.get(name)?.spec?.task)?.env ?? [];
+    const earlier = containerOfSpec(deployedByName.get(name)?.spec?.task)?.env ?? [];
     const changed = (containerOfSpec(spec.task)?.env ?? []).filter((variable) => !earlier.includes(variable));
-    const said = steps.flatMap((step) => (step.name === name ? step.risks : [])).join();
+    const reportedRisks = steps.flatMap((step) => (step.name === name ? step.risks : [])).join();
     return others.flatMap((other) => {
       const variables = changed
         .map((one) => cutAt(one, '='))
         .flatMap(([key, value]) => (value && other.lacks(value) ? key : []));
-      if (variables.length === 0 || said.includes(other.name)) return [];
+      if (variables.length === 0 || reportedRisks.includes(other.name)) return [];
       return `${name} gets the new ${listOf(variables)}, but ${other.name} does not: name the service ${other.key} too`;
     });
   });
+}
+
+/**
+ * The project for a one-off command of one service. Like `docker compose run`, it publishes no ports. The service has
+ * no replicas, so it gets no named volumes for its image.
+ */
+export function withOnlyService(project: Project, name: string): Project {
+  const { depends_on: _, links: __, ports: ___, scale: ____, deploy, ...rest } = project.services[name] ?? {};
+  const labels = Object.fromEntries(Object.entries(deploy?.labels ?? {}).filter(([label]) => label === DATA_LABEL));
+  const service: ProjectService = { ...rest, deploy: { ...deploy, mode: 'replicated', replicas: 0, labels } };
+  return { ...project, services: { [name]: service } };
 }

@@ -1,13 +1,13 @@
 import { abilityConstraint } from '../../../specs/abilities.js';
 import { NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { isSpread } from './placement.js';
-import { isGlobal, isJob, type NamedService, type Named } from './project.js';
+import { isGlobal, isJob, type Named, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** An older leader knows no network modes, but follows this. */
+/** Keeps tasks on nodes that support network modes. An older leader knows no such modes, but obeys this constraint. */
 const KNOWS_MODES = abilityConstraint('compose');
 
-/** The engine refuses them for a container in the network of another, also under Compose. */
+/** Keys that the engine refuses for a container in the network of another, also under Compose. */
 const OWNERS_KEYS = ['ports', 'expose', 'hostname', 'dns', 'extra_hosts'] as const;
 
 /** The service in whose network this one runs. */

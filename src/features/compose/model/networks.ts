@@ -3,14 +3,17 @@ import { cached } from '../../../base/index.js';
 import { RESERVED_LABEL } from '../../ports/model/index.js';
 import { fixedAddressesIn } from './addresses.js';
 import type { DeployTarget } from './placement.js';
-import { mapValues, picked, type NamedService, type Named, type Network, type Project } from './project.js';
+import { mapValues, picked, type Named, type NamedService, type Network, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The keys under which the stack file declares the networks that every engine has. */
 const HOST = 'swarmkit-host';
 const BRIDGE = 'swarmkit-bridge';
 
-/** A stack file gives every service a network. Those whose label says otherwise get this one, which leads nowhere. */
+/**
+ * The network for `network_mode: none` and sidecars. A stack file gives every service a network, so they get an unused
+ * one.
+ */
 const NONE = 'swarmkit-none';
 
 const MODE_NETWORKS: Named<object> = {
@@ -19,13 +22,14 @@ const MODE_NETWORKS: Named<object> = {
   [NONE]: { driver: 'overlay', internal: true },
 };
 
-/** Options of a bridge that keep somebody out. Without them the project would be more open than its author wanted. */
+/** Options of a bridge that restrict access. Dropping them would make the project more open than its author wanted. */
 const CLOSING_OPTION =
   /\.(host_binding_ipv4=(?!0\.0\.0\.0$)|enable_icc=(?!true$|1$)|inhibit_ipv4=(?!false$|0$)|gateway_mode_ipv4=isolated)/i;
 
 const LEFT_OUT = 'left out, because overlay networks replace bridges, with IPv4 only';
 
-export function translateNetworks(project: Project, site: DeployTarget, remarks: Remarks): Named<object> {
+/** The networks of the stack file. Bridges become overlay networks. */
+export function translateNetworks(project: Project, deployTarget: DeployTarget, remarks: Remarks): Named<object> {
   const { networks, services } = project;
   for (const [name, service] of Object.entries(services)) {
     for (const [key, attachment] of Object.entries(service.networks ?? {})) {
@@ -42,7 +46,7 @@ export function translateNetworks(project: Project, site: DeployTarget, remarks:
     }
     if (network.enable_ipv6 === true) remarks.note('network-setting', `networks.${key}.enable_ipv6`, LEFT_OUT);
     // Plain containers can join every network that Compose makes. One that docker stack deploy has made stays as it is.
-    const attachable = network.driver !== 'overlay' && site.closedNetworks?.has(name) !== true;
+    const attachable = network.driver !== 'overlay' && deployTarget.closedNetworks?.has(name) !== true;
     const reserved = fixedAddressesIn(project, key).map(({ address }) => address);
     return {
       name,
@@ -75,7 +79,10 @@ function optionsOf({ driver, driver_opts = {} }: Network, key: string, remarks: 
   return Object.fromEntries(kept);
 }
 
-/** Without `enable_ipv6`, earlier releases have passed such subnets on, and a network cannot change. */
+/**
+ * Drops the IPv6 subnets if `enable_ipv6` is set. Without it they stay, because earlier releases kept them, and a
+ * network cannot change.
+ */
 function withoutIpv6({ ipam, enable_ipv6 }: Network): Network['ipam'] {
   if (enable_ipv6 !== true || ipam?.config === undefined) return ipam;
   return { ...ipam, config: ipam.config.filter(({ subnet = '' }) => !subnet.includes(':')) };

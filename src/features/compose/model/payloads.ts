@@ -1,22 +1,23 @@
 import type { Connection } from '../../connection.js';
 import { deployedContainer, type DeployTarget } from './placement.js';
-import type { NamedService, Named, Payload, Project } from './project.js';
+import type { Named, NamedService, Payload, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** What a swarm gives a secret or config by default, and that with the right to execute. */
-const [READABLE, EXECUTABLE] = [0o444, 0o555];
+/** The default mode of a secret or config in a swarm. */
+const READABLE = 0o444;
+const EXECUTABLE = 0o555;
 
 /**
- * The secrets or configs of a service. Compose mounts a file as it is, so a script stays executable. A task that was
- * deployed without that right has not needed it, and is not replaced for it.
+ * The secrets or configs of a service, with their modes. A script stays executable, as under Compose. A service that
+ * was deployed without that permission has not needed it, and its tasks are not replaced for it.
  */
 export function usesOf(
   member: NamedService,
   kind: 'secrets' | 'configs',
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): readonly object[] {
-  const deployed = deployedContainer(member, site)?.[kind] ?? [];
+  const deployed = deployedContainer(member, deployTarget)?.[kind] ?? [];
   return (member.service[kind] ?? []).map((use, at) => {
     const { source, target = source, mode } = use;
     if (mode !== undefined) return { ...use, mode: typeof mode === 'string' ? Number.parseInt(mode, 8) : mode };
@@ -52,14 +53,14 @@ export function mountedPayloads(project: Project, kind: 'secrets' | 'configs'): 
 }
 
 /** Names the secrets that release 0.9.0 or an earlier one stored needlessly, or with the wrong content. */
-export async function noteStoredPayloads(session: Connection, project: Project, remarks: Remarks): Promise<void> {
+export async function noteStoredPayloads(connection: Connection, project: Project, remarks: Remarks): Promise<void> {
   const mounted = mountedPayloads(project, 'secrets');
   const doubtful = Object.entries(project.secrets ?? {}).filter(
     ([key, { external, environment = '' }]) => external !== true && (!(key in mounted) || /\W/.test(environment)),
   );
   if (doubtful.length === 0) return;
   const filters = { names: doubtful.map(([, { name }]) => name) };
-  const { secrets } = await session.control.listSecrets({ filters }, session.call);
+  const { secrets } = await connection.control.listSecrets({ filters }, connection.call);
   for (const [key, { name, environment }] of doubtful) {
     if (!secrets.some(({ spec }) => spec?.annotations?.name === name)) continue;
     const text =

@@ -3,6 +3,7 @@ import type { Remarks } from './remarks.js';
 
 const EVERY_ADDRESS = ['', '0.0.0.0', '::'];
 
+/** Whether the port is published on one address, instead of all. */
 export function hasAddress({ host_ip = '' }: Port): boolean {
   return !EVERY_ADDRESS.includes(host_ip);
 }
@@ -12,7 +13,7 @@ export function wantsRelay({ host_ip = '', mode, published, protocol }: Port): b
   return ['', '::'].includes(host_ip) && mode !== 'host' && Number(published) > 0 && protocol !== 'sctp';
 }
 
-/** The entries of `ports`, and those of the label for ports on one address. */
+/** Splits the ports into entries of `ports`, and those with an address, which go into a label. */
 export function translatePorts(
   { name, service }: NamedService,
   remarks: Remarks,

@@ -1,22 +1,25 @@
-/** The files of this machine. Git's answers are paths from the file or folder that was asked for. */
+/** The files of this machine. Paths that git reports are relative to the `root` that was asked about. */
 export interface ProjectDisk {
   exists(path: string): boolean;
-  lend(content: Uint8Array): string;
-  /** The file itself, or those below a folder, of which it finds at most one too many. Undefined if it cannot look. */
+  temporaryFile(content: Uint8Array): string;
+  /**
+   * Lists the file itself, or the files below a folder. It stops after `countMax + 1`. Undefined if the path cannot be
+   * read.
+   */
   filesAt(path: string, countMax: number): readonly FoundFile[] | undefined;
-  /** All but sockets and devices, each folder before its content. Empty if nothing is there. */
+  /** Lists all entries except sockets and devices, each folder before its content. Empty if the path does not exist. */
   treeAt(path: string, isLeftOut: (path: string) => boolean): readonly LocalFile[];
-  /** Undefined unless it lies in a checkout of git. */
+  /** The files that git tracks. Undefined if the root is not in a checkout of git. */
   trackedIn(root: string): ReadonlySet<string> | undefined;
   /** Those of the paths that git ignores, whether they exist or not. */
   ignoredIn(root: string, paths: readonly string[]): ReadonlySet<string>;
-  /** The files that were deleted since the last commit, or by one that this clone has. */
+  /** The files that were deleted in the working tree, or by a commit that this clone has. */
   deletedIn(root: string): ReadonlySet<string>;
 }
 
 /** A file, folder or link of this machine. */
 export interface LocalFile {
-  /** From the folder that was asked for; empty for that itself. */
+  /** Relative to the listed path, and empty for that path itself. */
   readonly path: string;
   readonly kind: 'file' | 'folder' | 'link' | 'unreadable';
   readonly size: number;
@@ -27,8 +30,9 @@ export interface LocalFile {
   read(): Uint8Array;
 }
 
+/** An entry that `filesAt` lists. */
 export interface FoundFile {
-  /** From the folder that was asked for; empty if that is this file. */
+  /** Relative to the listed folder. Empty if a single file was listed. */
   readonly path: string;
   /** False for links, sockets and devices. */
   readonly isPlain: boolean;

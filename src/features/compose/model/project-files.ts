@@ -1,55 +1,58 @@
 import { posix, relative } from 'node:path';
-
 import { Mount_Type } from '../../../api/index.js';
 import { SINCE_0_11, SINCE_0_12 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
+import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { Checkout } from './checkout.js';
 import { managersHave } from './defaults.js';
-import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import {
   deployedContainer,
-  earlierHomeOf,
-  homeOf,
+  deployedPinOf,
   namesItsNode,
+  pinnedNodeOf,
   staysWithData,
   type DeployTarget,
 } from './placement.js';
+import type { FoundFile } from './project-disk.js';
 import {
   membersOf,
-  type NamedService,
   type Mount,
+  type NamedService,
   type Payload,
   type PayloadUse,
   type Project,
   type ProjectService,
 } from './project.js';
-import type { FoundFile } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 
-/** What stock Docker takes for a config. Old and new data then still fit into one transaction. */
+/** The size limit of a config in stock Docker. With it, old and new data fit into one transaction. */
 const FILE_BYTES_MAX = 500 * 2 ** 10;
 
-/** Each file is a mount of every task, and stays in the memory of all managers. */
+/**
+ * The most files of a folder that become configs. Each is a mount of every task, and stays in the memory of all
+ * managers.
+ */
 const FOLDER_FILES_MAX = 32;
 const FOLDER_BYTES_MAX = 2 ** 20;
 
 export const FILES_NOTE = 'the files will live in the swarm, and what services write does not reach this machine';
 
+/** What decides whether a bind mount becomes configs. */
 export interface FileFacts {
-  readonly site: DeployTarget;
-  readonly docker: Checkout;
+  readonly deployTarget: DeployTarget;
+  readonly checkout: Checkout;
   /** Sources of bind mounts that the project names relative to its folder or to `~`, each as it is written. */
   readonly relativePaths: ReadonlyMap<string, string>;
 }
 
 /**
- * No node has the files of a project that is deployed from another machine, so read-only ones travel as configs. They
- * also stay configs on a manager, or the service would be tied to that node and leave its data.
+ * Turns small read-only bind mounts into configs, if the project is deployed from another machine. They stay configs in
+ * a later deployment from a manager, because a bind mount would pin the service to that node, away from its data.
  */
 export function withProjectFiles(project: Project, facts: FileFacts, remarks: Remarks): Project {
-  const { site, docker } = facts;
+  const { deployTarget, checkout } = facts;
   const configs: Record<string, Payload> = { ...project.configs };
   const services: Record<string, ProjectService> = {};
   for (const member of membersOf(project)) {
@@ -61,24 +64,24 @@ export function withProjectFiles(project: Project, facts: FileFacts, remarks: Re
       const { source: root = '', target } = mount;
       for (const file of files) {
         const path = posix.join(root, file.path);
-        const source = keyOfFile(project.name, relative(site.directory, path));
-        const labels = { [TRACKED_LABEL]: String(docker.isTracked(root, file.path)) };
-        const config = { name: `${project.name}_${source}`, file: docker.readable(path) };
-        configs[source] = managersHave(SINCE_0_12, site) ? { ...config, labels } : config;
-        uses.push({ source, target: posix.join(target, file.path), ...rightsOf(file) });
+        const source = keyOfFile(project.name, relative(deployTarget.directory, path));
+        const labels = { [TRACKED_LABEL]: String(checkout.isTracked(root, file.path)) };
+        const config = { name: `${project.name}_${source}`, file: checkout.readable(path) };
+        configs[source] = managersHave(SINCE_0_12, deployTarget) ? { ...config, labels } : config;
+        uses.push({ source, target: posix.join(target, file.path), ...permissionsOf(file) });
       }
-      docker.send(
+      checkout.send(
         root,
-        docker.treeAt(root, () => false).filter(({ size }) => size > 0),
+        checkout.treeAt(root, () => false).filter(({ size }) => size > 0),
       );
-      return files[0]?.path === '' ? [] : coverOf({ member, mount }, site, remarks);
+      return files[0]?.path === '' ? [] : maskingMounts({ member, mount }, deployTarget, remarks);
     });
     const changed = { ...service, volumes, configs: [...(service.configs ?? []), ...uses] };
     const isSent = uses.length > 0 || service.labels?.[FOLDERS_LABEL] !== undefined;
-    services[name] = isSent ? withItsNode({ ...member, service: changed }, site, remarks) : service;
+    services[name] = isSent ? withItsNode({ ...member, service: changed }, deployTarget, remarks) : service;
   }
-  if (site.isRemote === true) checkDevices(project, site, remarks);
-  docker.noteKeptFiles(remarks);
+  if (deployTarget.isRemote === true) checkDevices(project, deployTarget, remarks);
+  checkout.noteKeptFiles(remarks);
   return { ...project, services, configs };
 }
 
@@ -87,47 +90,55 @@ interface FileBind {
   readonly mount: Mount;
 }
 
-/** Undefined if the mount stays. What configs cannot carry has become a volume by now. */
+/**
+ * The files of a mount that become configs. Undefined if it stays a mount. Larger folders have become volumes by now.
+ */
 function filesToSend(bind: FileBind, facts: FileFacts, remarks: Remarks): readonly FoundFile[] | undefined {
-  const { site, docker, relativePaths } = facts;
+  const { deployTarget, checkout, relativePaths } = facts;
   const { type, source = '', 'x-on-node': isOnNode } = bind.mount;
   if (type !== 'bind' || isOnNode === true) return undefined;
-  const isOwn = isWithin(source, site.directory) || relativePaths.has(source);
-  const isNew = !hasTravelled(bind, site);
-  if (site.isRemote === true ? !isOwn : isNew) return undefined;
-  if (!travelsAsConfigs(bind, site, docker)) return undefined;
-  if (isNew) remarks.note('project-files', projectPath(source, site), FILES_NOTE);
-  return docker.filesAt(source, FOLDER_FILES_MAX)?.filter(({ size }) => size > 0);
+  const isOwn = isWithin(source, deployTarget.directory) || relativePaths.has(source);
+  const isNew = !isDeployedAsConfigs(bind, deployTarget);
+  if (deployTarget.isRemote === true ? !isOwn : isNew) return undefined;
+  if (!fitsInConfigs(bind, deployTarget, checkout)) return undefined;
+  if (isNew) remarks.note('project-files', projectPath(source, deployTarget), FILES_NOTE);
+  return checkout.filesAt(source, FOLDER_FILES_MAX)?.filter(({ size }) => size > 0);
 }
 
-/** An empty mount below the configs of a folder hides what the image has there. Adding it would replace tasks. */
-function coverOf(bind: FileBind, site: DeployTarget, remarks: Remarks): readonly Mount[] {
+/**
+ * An empty tmpfs below a folder's configs, which hides the image's files there. A deployed service gets it only with
+ * `--new-defaults`, because it replaces the tasks.
+ */
+function maskingMounts(bind: FileBind, deployTarget: DeployTarget, remarks: Remarks): readonly Mount[] {
   const { source = '', target } = bind.mount;
-  const { mounts = [] } = deployedContainer(bind.member, site) ?? {};
+  const { mounts = [] } = deployedContainer(bind.member, deployTarget) ?? {};
   const isCovered = mounts.some((one) => one.type === Mount_Type.TMPFS && one.target === target);
-  if (isCovered || site.wantsNewDefaults === true || !hasTravelled(bind, site))
+  if (isCovered || deployTarget.wantsNewDefaults === true || !isDeployedAsConfigs(bind, deployTarget))
     return [{ type: 'tmpfs', target, read_only: true, tmpfs: { mode: 0o755 } }];
   const remedy = 'to hide them as Compose does, deploy once with --new-defaults';
-  remarks.note('image-files', projectPath(source, site), "the image's own files stay visible in", {
+  remarks.note('image-files', projectPath(source, deployTarget), "the image's own files stay visible in", {
     about: target,
     remedy,
   });
   return [];
 }
 
-/** Configs need nothing of a node. None can be empty, so a folder with an empty file stays with them only if it must. */
-export function travelsAsConfigs(bind: FileBind, site: DeployTarget, docker: FileFacts['docker']): boolean {
+/**
+ * Whether a read-only mount is small enough for configs. A config cannot be empty, so a folder with an empty file fits
+ * only if it is deployed as configs already, or the managers are too old for volumes.
+ */
+export function fitsInConfigs(bind: FileBind, deployTarget: DeployTarget, checkout: Checkout): boolean {
   const { read_only, source = '' } = bind.mount;
-  const files = (read_only === true && docker.filesAt(source, FOLDER_FILES_MAX)) || [];
+  const files = read_only === true ? (checkout.filesAt(source, FOLDER_FILES_MAX) ?? []) : [];
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
-  const mayLeaveOut = hasTravelled(bind, site) || !managersHave(SINCE_0_11, site);
+  const mayLeaveOut = isDeployedAsConfigs(bind, deployTarget) || !managersHave(SINCE_0_11, deployTarget);
   const fits = ({ isPlain, size, path }: FoundFile): boolean =>
     isPlain && size <= FILE_BYTES_MAX && (size > 0 || mayLeaveOut || PLACEHOLDER.test(path));
   return bytes > 0 && bytes <= FOLDER_BYTES_MAX && files.length <= FOLDER_FILES_MAX && files.every(fits);
 }
 
-export function hasTravelled({ member, mount }: FileBind, site: DeployTarget): boolean {
-  return (deployedContainer(member, site)?.configs ?? []).some(
+export function isDeployedAsConfigs({ member, mount }: FileBind, deployTarget: DeployTarget): boolean {
+  return (deployedContainer(member, deployTarget)?.configs ?? []).some(
     ({ configName, target }) =>
       configName.startsWith(`${member.project.name}_${KEY_PREFIX}`) &&
       target.case === 'file' &&
@@ -136,26 +147,31 @@ export function hasTravelled({ member, mount }: FileBind, site: DeployTarget): b
 }
 
 /**
- * What differs between two checkouts would replace tasks: the owner, and whether the group may write. So the owner is
- * kept only where others may not read.
+ * The mode and owner of a config. Owners and the group's write bit differ between checkouts, and would replace tasks.
+ * So the owner is kept only if others may not read the file.
  */
-function rightsOf({ mode, uid, gid }: FoundFile): Omit<PayloadUse, 'source'> {
+function permissionsOf({ mode, uid, gid }: FoundFile): Omit<PayloadUse, 'source'> {
   return { mode: mode & 0o755, ...((mode & 0o004) === 0 && { uid: String(uid), gid: String(gid) }) };
 }
 
-/** The files have tied the service to a node. It stays there if that node has more of it, which nothing else ties. */
-function withItsNode(member: NamedService, site: DeployTarget, remarks: Remarks): ProjectService {
+/**
+ * Keeps a service on the node to which its files pinned it before, if it has other mounts there that nothing else pins.
+ */
+function withItsNode(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): ProjectService {
   const { name, service } = member;
   const { deploy } = service;
   const written = deploy?.placement?.constraints ?? [];
   if (namesItsNode(member)) return service;
-  const nodeId = earlierHomeOf(member, site);
-  if (nodeId === undefined || homeOf(member, site)?.nodeId === nodeId) return service;
+  const nodeId = deployedPinOf(member, deployTarget);
+  if (nodeId === undefined || pinnedNodeOf(member, deployTarget)?.nodeId === nodeId) return service;
   const volumes = localVolumesOf(member);
-  const areTied = staysWithData(member, site) && volumes.every((one) => site.looseVolumes?.has(one.name) !== true);
-  if (hostPathsOf(member).length === 0 && (volumes.length === 0 || areTied)) return service;
+  const arePinned =
+    staysWithData(member, deployTarget) && volumes.every((one) => deployTarget.unpinnedVolumes?.has(one.name) !== true);
+  if (hostPathsOf(member).length === 0 && (volumes.length === 0 || arePinned)) return service;
   const remedy = 'to choose another, write a constraint on node.hostname';
-  remarks.note('home', `services.${name}`, `stays on ${site.hostnames.get(nodeId)} with its other mounts`, { remedy });
+  remarks.note('home', `services.${name}`, `stays on ${deployTarget.hostnames.get(nodeId)} with its other mounts`, {
+    remedy,
+  });
   const constraints = [...written, `node.id==${nodeId}`];
   return { ...service, deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } };
 }

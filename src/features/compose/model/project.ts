@@ -1,5 +1,6 @@
 import { cached } from '../../../base/index.js';
 
+/** A mapping of a Compose file. */
 export type Named<T> = Readonly<Record<string, T>>;
 
 /** What `docker compose config --format json` prints. Keys that are only passed on are not listed. */
@@ -151,6 +152,7 @@ export interface Mount {
   readonly 'x-on-node'?: boolean;
 }
 
+/** A service's reference to a secret or config. */
 export interface PayloadUse {
   readonly source: string;
   readonly target?: string;
@@ -175,15 +177,16 @@ export interface Network extends Declared {
   readonly internal?: boolean;
 }
 
+/** A secret or config. */
 export interface Payload extends Declared {
   readonly file?: string;
   readonly environment?: string;
   readonly content?: string;
-  /** That of `file`. Compose does not print it. */
+  /** The mode of `file`, which is added after Compose has printed the project. */
   readonly fileMode?: number | undefined;
 }
 
-/** A service with its name, in its project. */
+/** A service with its name and its project. Variables of this type are called `member`. */
 export interface NamedService {
   readonly name: string;
   readonly service: ProjectService;
@@ -198,6 +201,7 @@ export function isGlobal({ deploy }: ProjectService): boolean {
   return deploy?.mode?.startsWith('global') === true;
 }
 
+/** Whether the service runs to its end: it has a job mode, or another waits for `service_completed_successfully`. */
 export function isJob({ name, service, project }: NamedService): boolean {
   return service.deploy?.mode?.endsWith('-job') === true || awaitedToEnd(project.services).has(name);
 }
@@ -212,8 +216,8 @@ const awaitedToEnd = cached(
 );
 
 /**
- * The services that must be ready before this one starts. Compose keeps optional dependencies on services whose profile
- * is off. Of an optional one that only has to start, nothing is expected that would be worth a blocked deployment.
+ * The services that must be ready before this one starts. It leaves out those whose profile is off, and optional ones
+ * that only have to start, which are not worth blocking a deployment.
  */
 export function awaitedBy({ service, project }: NamedService): readonly string[] {
   return Object.entries(service.depends_on ?? {}).flatMap(([name, { condition, required }]) =>
@@ -229,6 +233,7 @@ export function mapValues<T, U>(named: Named<T> | undefined, change: (value: T, 
   return Object.fromEntries(Object.entries(named ?? {}).map(([name, value]) => [name, change(value, name)]));
 }
 
+/** A copy of the object with only these keys. */
 export function picked(object: object | null | undefined, keys: readonly string[]): object {
   return Object.fromEntries(Object.entries(object ?? {}).filter(([key]) => keys.includes(key)));
 }

@@ -4,15 +4,15 @@ import { EXPOSE_LABEL } from '../../groups/model/labels.js';
 import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../proxy/model/own-traefik.js';
 import { hasComposeDefaults } from './defaults.js';
 import { ownerOf } from './network-mode.js';
-import { earlierHomeOf, homeIdOf, isConstrained, isSpread, type DeployTarget } from './placement.js';
-import { isGlobal, membersOf, type NamedService, type Named, type Project } from './project.js';
+import { deployedPinOf, isConstrained, isSpread, projectNodeIdOf, type DeployTarget } from './placement.js';
+import { isGlobal, membersOf, type Named, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** How containers ask Traefik, Caddy and nginx-proxy for a route. */
 const ROUTE_LABEL = /^(traefik\.|caddy(_\d+)?$)/;
 const ROUTE_VARIABLE = /^VIRTUAL_HOST/;
 
-/** Without it Traefik takes any network of a container, also that of the routing mesh. */
+/** Names the network in which Traefik reaches a container. Without it, Traefik may choose that of the routing mesh. */
 const TRAEFIK_NETWORK = 'traefik.docker.network';
 
 /** What a project needs so that programs which read the engine's socket, such as proxies, find its containers. */
@@ -26,7 +26,7 @@ export class Proxies {
 
   constructor(
     project: Project,
-    private readonly site: DeployTarget,
+    private readonly deployTarget: DeployTarget,
   ) {
     const members = membersOf(project);
     const backends = members.filter(asksForRoute);
@@ -42,11 +42,11 @@ export class Proxies {
     return this.#backends.has(name);
   }
 
-  /** What Compose tells the engine about a container. They replace the service's own labels. */
+  /** The container labels that Compose would set, and that proxies read. They override the service's own labels. */
   labelsFor(member: NamedService): Named<string | undefined> {
     const { name, service, project } = member;
     const isWatched = this.readers.length > 0 || this.isBackend(member);
-    if (!isWatched || !hasComposeDefaults(member, this.site)) return {};
+    if (!isWatched || !hasComposeDefaults(member, this.deployTarget)) return {};
     const targets = (service.ports ?? []).map(({ target, protocol = 'tcp' }) => `${target}/${protocol}`);
     const network = this.#usesTraefik ? this.#networkFor(member) : undefined;
     return {
@@ -57,20 +57,27 @@ export class Proxies {
     };
   }
 
-  /** A backend in an external network runs where the proxy of another project does, or will once it is deployed. */
+  /**
+   * Constraints that put a backend in an external network on the node of another project's proxy, or where that will be
+   * deployed.
+   */
   constraintsFor(member: NamedService, remarks: Remarks): readonly string[] {
-    const { site } = this;
+    const { deployTarget } = this;
     const isShared = networksOf(member).some(({ external }) => external === true);
     if (!isShared || this.readers.length > 0 || !this.isBackend(member)) return [];
-    if (isSpread(member) || isConstrained(member) || !hasComposeDefaults(member, site)) return [];
-    const proxy = site.services.find((one) => stackOf(one.spec) !== member.project.name && isDeployedProxy(one));
+    if (isSpread(member) || isConstrained(member) || !hasComposeDefaults(member, deployTarget)) return [];
+    const proxy = deployTarget.services.find(
+      (one) => stackOf(one.spec) !== member.project.name && isDeployedProxy(one),
+    );
     if (proxy?.spec?.mode.case === 'global') return [];
     const constraints =
       proxy === undefined
-        ? [`node.id==${earlierHomeOf(member, site) ?? homeIdOf(site)}`]
+        ? [`node.id==${deployedPinOf(member, deployTarget) ?? projectNodeIdOf(deployTarget)}`]
         : withoutPins(proxy.spec?.task?.placement?.constraints ?? []).filter((one) => /^node\.(?!platform)/.test(one));
-    const hostname = site.hostnames.get(constraints.find((one) => one.startsWith('node.id=='))?.split('==')[1] ?? '');
-    if (hostname !== undefined && site.nodes.length > 1) {
+    const hostname = deployTarget.hostnames.get(
+      constraints.find((one) => one.startsWith('node.id=='))?.split('==')[1] ?? '',
+    );
+    if (hostname !== undefined && deployTarget.nodes.length > 1) {
       remarks.note('home', `services.${member.name}`, `runs only on ${hostname}, where a proxy finds it`);
     }
     return constraints;
@@ -78,9 +85,9 @@ export class Proxies {
 
   /** Notes the services that a reader of the socket may miss, because they are not in its group. */
   noteMissed(missed: readonly NamedService[], remarks: Remarks): void {
-    if (this.site.nodes.length < 2 || this.readers.every(isSpread)) return;
+    if (this.deployTarget.nodes.length < 2 || this.readers.every(isSpread)) return;
     for (const member of missed.filter(({ service }) => !isGlobal(service))) {
-      const isOld = !hasComposeDefaults(member, this.site) && !isSpread(member) && !isConstrained(member);
+      const isOld = !hasComposeDefaults(member, this.deployTarget) && !isSpread(member) && !isConstrained(member);
       if (!isOld && !this.isBackend(member)) continue;
       const text = `its tasks may run on other nodes, where ${this.readers[0]?.name} does not find them in the engine's socket`;
       const remedy = isOld ? 'deploy once with --new-defaults' : 'remove preferences and max_replicas_per_node';
@@ -88,7 +95,10 @@ export class Proxies {
     }
   }
 
-  /** The one that the file names, else one that Traefik is in. */
+  /**
+   * The network for Traefik: the one that the file names, else one that Traefik is in, else an external one, else the
+   * first.
+   */
   #networkFor(member: NamedService): string | undefined {
     const own = networksOf(member);
     const reachable = this.#traefik === undefined ? [] : networksOf(this.#traefik).map(({ name }) => name);

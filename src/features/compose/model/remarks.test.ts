@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { create, DataRecordSchema } from '../../../api/index.js';
 import { formerNamesOf } from './former-names.js';
 import { Remarks } from './remarks.js';

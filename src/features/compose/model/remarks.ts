@@ -56,14 +56,14 @@ export type NoteKind =
   | 'unset-variable'
   | 'volume-per-node';
 
-/** Where the swarm will differ from `docker compose up`, so that the user must act or would be misled. */
+/** A difference from `docker compose up` on which the user must act, or that would otherwise mislead. */
 export interface Note {
   readonly kind: NoteKind;
   /** Such as `services.db.healthcheck`. */
   readonly key: string;
   /** Keys with the same text share one sentence, so it should name no service. */
   readonly text: string;
-  /** Ends the text, in a list with those of the other keys: a path, or a variable. */
+  /** A path or variable that follows the text. Those of notes with the same text form one list. */
   readonly about?: string;
   readonly remedy?: string;
 }
@@ -97,7 +97,7 @@ export function isLasting({ kind }: Note): boolean {
   return LASTING_KINDS.includes(kind);
 }
 
-/** What the user has to know about the keys of a project. */
+/** Collects the obstacles and notes about a project's keys, so that the user gets all of them at once. */
 export class Remarks {
   /** `key: reason: remedy` for each key that prevents the deployment. */
   readonly obstacles: string[] = [];

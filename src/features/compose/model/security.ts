@@ -1,5 +1,4 @@
 import { resolve } from 'node:path';
-
 import {
   create,
   Privileges_AppArmorOpts_AppArmorMode,
@@ -34,7 +33,10 @@ export function profilePathsOf(options: readonly string[]): readonly string[] {
   return options.flatMap((option) => /^seccomp=(?!unconfined$|builtin$)(.+)/.exec(option)?.[1] ?? []);
 }
 
-/** @param contents of the profiles, by path. */
+/**
+ * Translates `security_opt`, and refuses what tasks do not support.
+ * @param contents the seccomp profiles, by path.
+ */
 export function securityOf(
   options: readonly string[],
   contents: ReadonlyMap<string, Uint8Array> | undefined,

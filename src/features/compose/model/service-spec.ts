@@ -31,6 +31,7 @@ const { INGRESS, HOST } = PortConfig_PublishMode;
 /** The networks of an engine, on which a container can have no alias. */
 const ENGINE_NETWORKS = ['host', 'bridge', 'none', 'default'];
 
+/** The spec for a service of a stack file. */
 export function serviceSpecOf(name: string, service: StackService, scope: StackScope, values: Values): ServiceSpec {
   const { logging, image = '' } = service;
   // An empty section has been left out.
@@ -66,6 +67,7 @@ export function serviceSpecOf(name: string, service: StackService, scope: StackS
   });
 }
 
+/** The networks of a service. One that names none joins `default`. */
 export function attachmentsIn({ networks = {} }: StackService): NonNullable<StackService['networks']> {
   return Object.keys(networks).length === 0 ? { default: {} } : networks;
 }

@@ -12,8 +12,8 @@ import {
 type Keys<T> = { readonly [K in keyof T]?: T[K] | undefined };
 
 /**
- * What a project becomes, in the format of `docker stack deploy`. `--print` shows it, and `stackItems` makes the specs
- * of it. It has no version, which means the newest that the docker command knows.
+ * A translated project, in the format of `docker stack deploy`. `--print` shows it, and `stackItems` makes specs from
+ * it. It has no version, which means the newest that the docker command knows.
  */
 export interface StackFile {
   readonly services: Named<StackService>;
@@ -122,10 +122,10 @@ export type StackNetwork = Keys<
 
 export type StackPayload = Keys<Declared & { file: string; template_driver: string }>;
 
-/** JSON may hold them as they are. YAML refuses them, or takes them for line ends. */
+/** Characters that JSON allows unescaped, but that YAML refuses or takes for line ends. */
 const NOT_YAML = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
 
-/** @param images by service; they replace those of the file. */
+/** Replaces the images of the services that `images` names. */
 export function withImages(file: StackFile, images: ReadonlyMap<string, string>): StackFile {
   const services = mapValues(file.services, (service, name) => ({
     ...service,
@@ -165,6 +165,7 @@ export function withoutEmpty(file: StackFile): Partial<StackFile> {
   return pruned(file, []) ?? {};
 }
 
+/** Drops the settings that `docker stack deploy` would refuse. */
 function forDocker(service: StackService): StackService {
   return {
     ...service,

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { containerOfSpec, type ServiceSpec } from '../../../api/index.js';
 import { securityOptions } from '../../../executors/docker/privileges.js';
 import type { Named, Project } from './project.js';
@@ -8,7 +7,7 @@ import { stackItems } from './stack-items.js';
 import { withSwarmNames } from './swarm-names.js';
 import { translate } from './translate.js';
 
-const SITE = {
+const TARGET = {
   directory: '/p',
   nodeId: 'n',
   architecture: 'x86_64',
@@ -20,7 +19,7 @@ const SITE = {
 
 function specsOf(services: Named<object>, networks: Project['networks'] = {}) {
   const remarks = new Remarks();
-  const file = translate(withSwarmNames({ name: 'shop', services, networks }, remarks), SITE, remarks);
+  const file = translate(withSwarmNames({ name: 'shop', services, networks }, remarks), TARGET, remarks);
   const contents = new Map(Object.entries({ '/p/a.json': Buffer.from('{}'), '/p/bad': Buffer.from('{') }));
   const specs = stackItems(file, { stack: 'shop', contents }, remarks).flatMap(({ object }): readonly ServiceSpec[] =>
     object.case === 'service' ? [object.value] : [],

@@ -8,8 +8,8 @@ import { scopeOf, type StackFacts, type StackScope } from './stack-scope.js';
 import { textsOf, Values } from './values.js';
 
 /**
- * The specs for a stack file. Their defaults and the orders of their lists are those of `docker stack deploy`, through
- * which earlier releases deployed: any difference would replace tasks.
+ * Makes the specs for a stack file. Defaults and the order of lists are those of `docker stack deploy`, through which
+ * earlier releases deployed, because any difference would replace tasks.
  */
 export function stackItems(given: StackFile, facts: StackFacts, remarks: Remarks): readonly StackItem[] {
   const scope = scopeOf(given, facts);
@@ -41,7 +41,7 @@ export function filesOf(file: StackFile): readonly { readonly key: string; reado
   return [...payloads, ...profiles];
 }
 
-/** The names of what the services use and the swarm must have already, by key. */
+/** The external objects of one kind that the services use, each as its key and its name. */
 export function externalsOf(
   file: StackFile,
   kind: 'networks' | 'secrets' | 'configs',
@@ -52,7 +52,7 @@ export function externalsOf(
   );
 }
 
-/** A network that no service joins is not created. */
+/** The keys of the networks that services join. Other networks are not created. */
 function networkKeysOf({ services = {} }: Partial<StackFile>): readonly string[] {
   return [...new Set(Object.values(services).flatMap((service) => Object.keys(attachmentsIn(service))))];
 }

@@ -6,18 +6,20 @@ import { textsOf } from './values.js';
 /** What the specs need beside the stack file. */
 export interface StackFacts {
   readonly stack: string;
-  /** Of the files that `filesOf` names, by path. */
+  /** The contents of the files that `filesOf` lists, by path. */
   readonly contents?: ReadonlyMap<string, Uint8Array>;
-  /** By name. The leader finds all other ids itself, but not the one in a credential spec. */
+  /**
+   * The ids of configs, by name. The leader resolves all other references itself, but not the one in a credential spec.
+   */
   readonly configIds?: ReadonlyMap<string, string>;
 }
 
-/** What the parts of a stack file refer to. */
+/** A stack file with the functions that resolve its names and labels. */
 export interface StackScope extends StackFacts {
   readonly file: Partial<StackFile>;
   /** The name in the swarm of what the file declares under this key. */
   nameOf(kind: Exclude<keyof StackFile, 'services'>, key: string): string;
-  /** These labels, with that of the stack. */
+  /** Adds the stack's namespace label to these labels. */
   labelled(labels: Named<string | undefined> | undefined): Record<string, string>;
 }
 

@@ -11,12 +11,12 @@ export function withSwarmNames(project: Project, remarks: Remarks): Project {
   const written = writtenNetworks(project, remarks);
   const networks = mapValues(written, (one) => (one.external === true ? one : { ...one, name: swarmName(one.name) }));
   const ownNetworks = Object.entries(written).filter(([, { external }]) => external !== true);
-  refuseTwins(
+  refuseCollisions(
     'services',
     Object.keys(project.services).map((name) => [name, name]),
     remarks,
   );
-  refuseTwins(
+  refuseCollisions(
     'networks',
     ownNetworks.map(([key, { name }]) => [key, name]),
     remarks,
@@ -37,12 +37,17 @@ function writtenNetworks(project: Project, remarks: Remarks): NonNullable<Projec
   return Object.fromEntries(entries);
 }
 
-function refuseTwins(kind: string, names: readonly (readonly [key: string, name: string])[], remarks: Remarks): void {
+/** Refuses two names that become the same in a swarm. */
+function refuseCollisions(
+  kind: string,
+  names: readonly (readonly [key: string, name: string])[],
+  remarks: Remarks,
+): void {
   for (const [inSwarm, alike] of Map.groupBy(names, ([, name]) => swarmName(name))) {
     const [changed] = alike.filter(([, name]) => name !== inSwarm);
-    const twin = alike.find(([, name]) => name !== changed?.[1]);
-    if (changed === undefined || twin === undefined) continue;
-    remarks.refuse(`${kind}.${changed[0]}`, `in a swarm it is named ${inSwarm}, and so is ${twin[0]}: rename one`);
+    const namesake = alike.find(([, name]) => name !== changed?.[1]);
+    if (changed === undefined || namesake === undefined) continue;
+    remarks.refuse(`${kind}.${changed[0]}`, `in a swarm it is named ${inSwarm}, and so is ${namesake[0]}: rename one`);
   }
 }
 
@@ -65,6 +70,7 @@ function renamed(name: string, service: ProjectService): ProjectService {
   };
 }
 
+/** A copy of the mapping with renamed keys. */
 export function withKeys<T>(named: Named<T>, rename: (key: string) => string): Named<T> {
   return Object.fromEntries(Object.entries(named).map(([key, value]) => [rename(key), value]));
 }

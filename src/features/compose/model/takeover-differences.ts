@@ -11,7 +11,7 @@ import {
 import { listOf } from '../../../base/index.js';
 import { digestOfValue } from '../../adoption/model/digests.js';
 import { isImageOf, plainName } from '../../images/model/image-names.js';
-import { comparedTwins, runningDigest, type Twin } from './adoption.js';
+import { comparedContainers, runningDigest, type MatchedContainer } from './adoption.js';
 import { repositoryFor } from './builds.js';
 import { hasAddress } from './ports.js';
 import { isGlobal, isJob, membersOf, replicasOf, type NamedService, type Project } from './project.js';
@@ -22,20 +22,22 @@ import { isGlobal, isJob, membersOf, replicasOf, type NamedService, type Project
  */
 export function takeoverDifferences(
   project: Project,
-  twins: readonly Twin[],
+  matches: readonly MatchedContainer[],
   reported: readonly ContainerDifference[],
 ): readonly string[] {
-  const compared = comparedTwins(twins);
-  const ofContainer = (member: NamedService, twin: Twin): readonly Text[] => [
-    ofImage(member, twin),
-    ...ofVariables(twin),
-    ofPorts(twin),
-    ...reported.flatMap(({ containerId, text }) => (containerId === twin.container.id ? text : [])),
+  const compared = comparedContainers(matches);
+  const ofContainer = (member: NamedService, matched: MatchedContainer): readonly Text[] => [
+    ofImage(member, matched),
+    ...ofVariables(matched),
+    ofPorts(matched),
+    ...reported.flatMap(({ containerId, text }) => (containerId === matched.container.id ? text : [])),
   ];
   return membersOf(project).flatMap((member) => {
-    const own = compared.filter((twin) => twin.member.name === member.name);
+    const own = compared.filter((matched) => matched.member.name === member.name);
     const texts =
-      own.length === 0 ? ['is new'] : [ofReplicas(member, own), ...own.flatMap((twin) => ofContainer(member, twin))];
+      own.length === 0
+        ? ['is new']
+        : [ofReplicas(member, own), ...own.flatMap((matched) => ofContainer(member, matched))];
     return [...new Set(texts)].flatMap((text) => (text ? `${member.name}: ${text}` : []));
   });
 }
@@ -43,11 +45,11 @@ export function takeoverDifferences(
 /** Asks the project's node to compare each container with its service. The request holds no variables and no logins. */
 export function comparisonRequest(
   project: Project,
-  { nodeId, twins }: { readonly nodeId: string; readonly twins: readonly Twin[] },
+  { nodeId, matches }: { readonly nodeId: string; readonly matches: readonly MatchedContainer[] },
   items: readonly StackItem[],
 ): CompareProjectRequest {
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
-  const replacements = comparedTwins(twins).flatMap(({ member, container }) => {
+  const replacements = comparedContainers(matches).flatMap(({ member, container }) => {
     const spec = specs.find((one) => nameOf({ spec: one }) === `${project.name}_${member.name}`);
     return spec === undefined ? [] : [[container.id, comparedPart(spec, project)] as const];
   });
@@ -58,7 +60,10 @@ export function comparisonRequest(
   });
 }
 
-/** Compose mounts only the secrets and configs that are files. It copies the others into the container. */
+/**
+ * The part of a spec that the node compares. It has no variables, no login, and none of the secrets and configs that
+ * Compose copies into a container instead of mounting them.
+ */
 function comparedPart(spec: ServiceSpec, project: Project): ServiceSpec {
   const container = containerOfSpec(spec.task);
   if (spec.task === undefined || container === undefined) return spec;
@@ -76,16 +81,18 @@ function comparedPart(spec: ServiceSpec, project: Project): ServiceSpec {
   return { ...spec, task: { ...spec.task, runtime: { case: 'container', value } } };
 }
 
+/** A difference, or false if there is none. */
 type Text = string | false;
 
-function ofReplicas(member: NamedService, twins: readonly Twin[]): Text {
-  const [running, wanted] = [twins.filter(({ container }) => container.isRunning).length, replicasOf(member.service)];
+function ofReplicas(member: NamedService, matches: readonly MatchedContainer[]): Text {
+  const running = matches.filter(({ container }) => container.isRunning).length;
+  const wanted = replicasOf(member.service);
   if (isJob(member)) return 'runs again, as with docker compose up';
   if (isGlobal(member.service)) return 'runs on every node';
   return running !== wanted && `replicas: ${running} -> ${wanted}`;
 }
 
-function ofImage(member: NamedService, { details }: Twin): Text {
+function ofImage(member: NamedService, { details }: MatchedContainer): Text {
   const { image = '', build } = member.service;
   if (repositoryFor(member) !== undefined)
     return build === undefined ? `gets the manager's image ${image}` : 'its image is built from this checkout';
@@ -94,7 +101,7 @@ function ofImage(member: NamedService, { details }: Twin): Text {
   return details.hasTagMoved && runningDigest(details) === undefined && `the tag ${image} has moved to another image`;
 }
 
-function ofVariables({ member, details: { variables, imageVariables } }: Twin): readonly Text[] {
+function ofVariables({ member, details: { variables, imageVariables } }: MatchedContainer): readonly Text[] {
   const { environment = {} } = member.service;
   const kindOf = (name: string): string => {
     const value = environment[name] ?? undefined;
@@ -107,7 +114,7 @@ function ofVariables({ member, details: { variables, imageVariables } }: Twin): 
   return [...byKind].map(([kind, names]) => kind !== '' && `${kind} variables: ${names.join(', ')}`);
 }
 
-function ofPorts({ member: { service }, details }: Twin): Text {
+function ofPorts({ member: { service }, details }: MatchedContainer): Text {
   const portText = (host_ip: string, mapping: string): string =>
     hasAddress({ host_ip, target: 0 }) ? `${host_ip}:${mapping}` : mapping;
   const listed = (ports: readonly string[]): string => listOf([...new Set(ports)], Infinity) || 'none';

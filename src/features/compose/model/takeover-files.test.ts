@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-
 import { Remarks } from './remarks.js';
 import { checkComposeFiles, noteUnreadFiles, type ComposeFiles } from './takeover-files.js';
 

@@ -1,5 +1,4 @@
 import { posix } from 'node:path';
-
 import type { ContainerDetails_ComposeFile } from '../../../api/index.js';
 import { listOf, shellWord } from '../../../base/index.js';
 import { isWithin } from './mounts.js';
@@ -23,7 +22,10 @@ interface UsedFile {
   readonly isRead: boolean;
 }
 
-/** Refuses a takeover that would drop the settings of a file. One that exists nowhere cannot be asked for. */
+/**
+ * Refuses a takeover that has not read a Compose file which the containers were created from. A file that no longer
+ * exists only gets a note.
+ */
 export function checkComposeFiles(
   files: readonly Pick<ContainerDetails_ComposeFile, 'path' | 'isMissing'>[],
   checkout: ComposeFiles,
@@ -48,19 +50,25 @@ export function checkComposeFiles(
   remarks.refuse('--file', `${cause}: ${copies.join('')}deploy with ${flagsFor(used.filter(isAvailable), checkout)}`);
 }
 
-/** A later deployment may leave a file out on purpose. Deleting or renaming that file ends the note. */
+/**
+ * Notes the Compose files of a takeover that this deployment leaves out, perhaps on purpose. Deleting or renaming the
+ * file ends the note.
+ */
 export function noteUnreadFiles(paths: readonly string[], checkout: ComposeFiles, remarks: Remarks): void {
   if (checkout.read === undefined) return;
-  const present = usedFiles(paths, checkout).filter(({ here, isRead }) => isRead || checkout.exists(here));
-  for (const { here } of present.filter(({ isRead }) => !isRead)) {
+  const existing = usedFiles(paths, checkout).filter(({ here, isRead }) => isRead || checkout.exists(here));
+  for (const { here } of existing.filter(({ isRead }) => !isRead)) {
     remarks.note('compose-file', '--file', 'this deployment leaves out what the project had under Compose from', {
       about: shownPath(here, checkout),
-      remedy: `to keep that, deploy with ${flagsFor(present, checkout)}`,
+      remedy: `to keep that, deploy with ${flagsFor(existing, checkout)}`,
     });
   }
 }
 
-/** Paths count from the folder of the first file, as in Compose. A file outside that folder is known by its name. */
+/**
+ * Finds the server's files in this checkout, relative to the first file's folder. A file outside that folder is matched
+ * by name.
+ */
 function usedFiles(paths: readonly string[], checkout: ComposeFiles): readonly UsedFile[] {
   const folder = posix.dirname(paths[0] ?? '/');
   return paths.map((onServer) => {
@@ -70,13 +78,13 @@ function usedFiles(paths: readonly string[], checkout: ComposeFiles): readonly U
       isInside ? withUsualName(path) === withUsualName(expected) : posix.basename(path) === posix.basename(onServer),
     );
     const beside = posix.join(checkout.directory, posix.basename(onServer));
-    const present = (isInside ? [expected] : [expected, onServer, beside]).find((path) => checkout.exists(path));
-    const here = read ?? present ?? (isInside ? expected : beside);
+    const existing = (isInside ? [expected] : [expected, onServer, beside]).find((path) => checkout.exists(path));
+    const here = read ?? existing ?? (isInside ? expected : beside);
     return { onServer, here, isRead: read !== undefined };
   });
 }
 
-/** Compose finds its main file and its override file under four names each. */
+/** Normalises the four names under which Compose finds its main file, and those of its override file. */
 function withUsualName(path: string): string {
   return path.replace(/\/(?:docker-)?compose(\.override)?\.ya?ml$/, '/compose$1.yaml');
 }

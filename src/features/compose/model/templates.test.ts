@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { expandTaskSpec } from '../../../agent/template/expand.js';
 import { containerOfSpec, create, ServiceSchema, TaskSchema } from '../../../api/index.js';
 import type { DeployTarget } from './placement.js';
@@ -13,10 +12,10 @@ function translated(value: string, { stored = '', deployed = '', wantsNewDefault
   const marked = stored === '' ? value : value.replace(stored, stored.replaceAll('{', '_'));
   const service = { environment: { T: value }, 'x-#stored': { T: marked } };
   const old = create(ServiceSchema, { spec: { annotations: { name: 'shop_web' }, task: taskWith(deployed) } });
-  const site = { services: [old], wantsNewDefaults } as unknown as DeployTarget;
+  const deployTarget = { services: [old], wantsNewDefaults } as unknown as DeployTarget;
   const remarks = new Remarks();
   const member = { name: 'web', service, project: { name: 'shop', services: {} } };
-  const inSpec = environmentOf(member, site, remarks)['T'] ?? '';
+  const inSpec = environmentOf(member, deployTarget, remarks)['T'] ?? '';
   const task = expandTaskSpec(create(TaskSchema, { slot: 7n, spec: taskWith(inSpec) }), undefined);
   return { inSpec, arrives: containerOfSpec(task.spec)?.env[0]?.slice(2), notes: remarks.notes.join() };
 }

@@ -9,22 +9,26 @@ const BRACES = /\{\{(?:"\{\{"\}\})?/g;
 /** What follows the braces in a template of the swarm, such as `{{.Task.Slot}}`. */
 const SWARM_FIELD = /^[^{}]*\.(Service\.(ID|Name|Labels)|Node\.(ID|Hostname|Platform)|Task\.(ID|Name|Slot))\b/;
 
-/** The same with any field, so it may be mistyped. */
+/** Like {@link SWARM_FIELD}, but with any field. It finds mistyped templates. */
 const ANY_FIELD = /^[^{}]*\.(Service|Node|Task)\./;
 
 /**
  * The environment of a service for its spec. The swarm fills in the templates that name its fields, unless they come
  * from a stored variable. All other braces reach the container as they are.
  */
-export function environmentOf(member: NamedService, site: DeployTarget, remarks: Remarks): Named<string | null> {
+export function environmentOf(
+  member: NamedService,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): Named<string | null> {
   const { name: service, service: written } = member;
-  const deployed = deployedContainer(member, site)?.env ?? [];
+  const deployed = deployedContainer(member, deployTarget)?.env ?? [];
   return mapValues(written.environment, (value, name) => {
     if (value === null || !value.includes('{{')) return value;
     const key = `services.${service}.environment.${name}`;
     const { text, isFilled, isDoubtful } = escaped(value, written['x-#stored']?.[name] ?? value);
     if (deployed.includes(`${name}=${text}`)) return text;
-    if (deployed.includes(`${name}=${inEarlierForm(value)}`) && site.wantsNewDefaults !== true) {
+    if (deployed.includes(`${name}=${inEarlierForm(value)}`) && deployTarget.wantsNewDefaults !== true) {
       const remedy = 'to get it now, add --new-defaults';
       remarks.note('kept-difference', key, 'its tasks have this value with other braces, until it changes', { remedy });
       return inEarlierForm(value);
@@ -36,7 +40,10 @@ export function environmentOf(member: NamedService, site: DeployTarget, remarks:
   });
 }
 
-/** @param marked the value with another character for each `{` of a stored variable. */
+/**
+ * Escapes all braces that start no template of the swarm.
+ * @param marked the value with another character for each `{` that comes from a stored variable.
+ */
 function escaped(value: string, marked: string) {
   let isFilled = false;
   let isDoubtful = false;

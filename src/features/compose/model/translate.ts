@@ -1,3 +1,5 @@
+import { abilityConstraint, HOOKS_ABILITY } from '../../../specs/abilities.js';
+import { HOOK_KEYS, hookSettings, type Hook } from '../../hooks/model/index.js';
 import { PUBLISH_LABEL } from '../../ports/model/index.js';
 import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
 import { FIRST_START_LABEL, PATIENT } from '../../start-order/model/index.js';
@@ -8,76 +10,86 @@ import { deploySection } from './deploy-section.js';
 import { noteDifferences } from './differences.js';
 import { withGroups } from './groups.js';
 import { hardwareLabels } from './hardware.js';
-import { postStartSettings } from './hooks.js';
+import { hostnameOf } from './hostname.js';
 import { checkKeys, UNCHANGED_KEYS } from './keys.js';
-import { translateMounts } from './mounts.js';
+import { isWithin, translateMounts } from './mounts.js';
 import { attachmentsOf, translateNetworks } from './networks.js';
-import { createsSource } from './node-paths.js';
-import { hostnameOf } from './own-name.js';
 import { usesOf } from './payloads.js';
-import { constraintsOf, type DeployTarget } from './placement.js';
+import { constraintsOf, deployedContainer, namesItsNode, pinnedNodeOf, type DeployTarget } from './placement.js';
 import { translatePorts } from './ports.js';
-import { mapValues, picked, type NamedService, type Payload, type Project, type ProjectService } from './project.js';
+import {
+  isGlobal,
+  mapValues,
+  picked,
+  type Mount,
+  type NamedService,
+  type Payload,
+  type Project,
+  type ProjectService,
+} from './project.js';
 import type { Remarks } from './remarks.js';
 import { securityOptionsOf } from './security.js';
 import type { StackFile, StackService } from './stack-file.js';
 import { environmentOf } from './templates.js';
 
-/** Versions that stay of a secret or config. With the label, its data may change. */
+/** How many versions of a secret or config the swarm keeps. The label also allows its data to change. */
 const VERSIONS_KEPT = '3';
 
 /** Turns a Compose project into a stack file. Secrets and configs must be files by now. */
-export function translate(project: Project, site: DeployTarget, remarks: Remarks): StackFile {
+export function translate(project: Project, deployTarget: DeployTarget, remarks: Remarks): StackFile {
   checkKeys(project, remarks);
   const file = {
     services: mapValues(project.services, (service, name) =>
-      translateService({ name, service, project }, site, remarks),
+      translateService({ name, service, project }, deployTarget, remarks),
     ),
-    networks: translateNetworks(project, site, remarks),
+    networks: translateNetworks(project, deployTarget, remarks),
     volumes: project.volumes ?? {},
     secrets: mapValues(project.secrets, translatePayload),
     configs: mapValues(project.configs, translatePayload),
   };
-  return withGroups(file, project, site, remarks);
+  return withGroups(file, project, deployTarget, remarks);
 }
 
-function translateService(member: NamedService, site: DeployTarget, remarks: Remarks): StackService {
+function translateService(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): StackService {
   const { service } = member;
-  checkClosedPorts(member, site, remarks);
-  noteDifferences(member, site, remarks);
+  checkClosedPorts(member, deployTarget, remarks);
+  noteDifferences(member, deployTarget, remarks);
   const { open, onAddress } = translatePorts(member, remarks);
   const hooks = postStartSettings(member, remarks);
   return {
     image: service.image,
     ...picked(service, UNCHANGED_KEYS),
     ...(service.healthcheck?.disable === true ? { healthcheck: { disable: true } } : {}),
-    credential_spec: mayRunOnWindows(service, site) ? service.credential_spec : undefined,
-    security_opt: securityOptionsOf(service.security_opt, site.directory),
-    hostname: hostnameOf(member, site, remarks),
+    credential_spec: mayRunOnWindows(service, deployTarget) ? service.credential_spec : undefined,
+    security_opt: securityOptionsOf(service.security_opt, deployTarget.directory),
+    hostname: hostnameOf(member, deployTarget, remarks),
     entrypoint: entrypointOf(member, remarks),
     environment: {
-      ...environmentOf(member, site, remarks),
+      ...environmentOf(member, deployTarget, remarks),
       ...hooks.environment,
     },
     labels: {
       ...hardwareLabels(member, remarks),
-      ...addressLabels(member, site, remarks),
+      ...addressLabels(member, deployTarget, remarks),
       [PUBLISH_LABEL]: onAddress.join(',') || undefined,
-      [FIRST_START_LABEL]: hasComposeDefaults(member, site) ? PATIENT : undefined,
+      [FIRST_START_LABEL]: hasComposeDefaults(member, deployTarget) ? PATIENT : undefined,
       ...hooks.labels,
       ...service.labels,
     },
     ports: open,
     networks: attachmentsOf(member),
     extra_hosts: extraHostsOf(service),
-    volumes: translateMounts(member, (mount) => createsSource(member, mount, site), remarks),
-    secrets: usesOf(member, 'secrets', site, remarks),
-    configs: usesOf(member, 'configs', site, remarks),
+    volumes: translateMounts(member, (mount) => createsSource(member, mount, deployTarget), remarks),
+    secrets: usesOf(member, 'secrets', deployTarget, remarks),
+    configs: usesOf(member, 'configs', deployTarget, remarks),
     // Compose leaves out limits of 0.
     ulimits: mapValues(service.ulimits, (limit) =>
       typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },
     ),
-    deploy: deploySection(member, site, [...constraintsOf(member, site, remarks), ...hooks.constraints]),
+    deploy: deploySection(member, deployTarget, [
+      ...constraintsOf(member, deployTarget, remarks),
+      ...hooks.constraints,
+    ]),
   };
 }
 
@@ -86,7 +98,10 @@ function mayRunOnWindows({ platform = '' }: ProjectService, { nodes }: DeployTar
   return platform.startsWith('windows') || nodes.some(({ description }) => description?.platform?.os === 'windows');
 }
 
-/** In a spec an empty list means the image's entrypoint. Engines take one empty word for none. */
+/**
+ * Translates an empty entrypoint to `['']`, which engines take as none. In a spec, an empty list means that of the
+ * image.
+ */
 function entrypointOf({ name, service }: NamedService, remarks: Remarks): ProjectService['entrypoint'] {
   if (service.entrypoint?.length !== 0) return service.entrypoint;
   if ((service.command ?? []).length === 0) {
@@ -109,4 +124,39 @@ function translatePayload(payload: Payload): object {
     ...picked(payload, ['name', 'file', 'driver', 'driver_opts', 'template_driver']),
     labels: driver === undefined ? { [VERSIONS_LABEL]: VERSIONS_KEPT, ...labels } : labels,
   };
+}
+
+/** Keeps tasks with hooks on nodes that run them. An older leader knows no hooks, but obeys this constraint. */
+const KNOWS_HOOKS = abilityConstraint(HOOKS_ABILITY);
+
+/** What `post_start` adds to a service. */
+export function postStartSettings(
+  { name, service }: NamedService,
+  remarks: Remarks,
+): ReturnType<typeof hookSettings> & { readonly constraints: readonly string[] } {
+  const hooks = (service.post_start ?? []).map((written, at): Hook => {
+    const command = written.command ?? [];
+    if (command.length === 0)
+      remarks.refuse(`services.${name}.post_start.${at}`, 'it has no command: write one, or remove the hook');
+    const known = Object.entries(written).filter(([key, value]) => HOOK_KEYS.includes(key) && value !== null);
+    return { ...Object.fromEntries(known), command };
+  });
+  return { ...hookSettings(hooks), constraints: hooks.length > 0 ? [KNOWS_HOOKS] : [] };
+}
+
+/**
+ * Whether the node creates a missing source of a bind mount, as Compose does. It must not if the task may change its
+ * node, or if the path had the project's files: the task would find an empty directory instead of its data.
+ */
+export function createsSource(member: NamedService, mount: Mount, deployTarget: DeployTarget): boolean {
+  const { type, source = '', bind, read_only } = mount;
+  if (type !== 'bind' || bind === undefined || bind.create_host_path === false) return false;
+  if (mount['x-on-node'] === true || isWithin(source, deployTarget.directory)) return false;
+  const earlier = deployedContainer(member, deployTarget)?.mounts.find((one) => one.source === source);
+  if (earlier?.bindOptions?.createmountpoint === true) return true;
+  // The root always exists, and stock and older nodes cannot mount it with bind options.
+  if (source === '/') return false;
+  if (earlier !== undefined && !hasComposeDefaults(member, deployTarget)) return false;
+  const hasOneNode = pinnedNodeOf(member, deployTarget) !== undefined || namesItsNode(member);
+  return read_only === true || hasOneNode || isGlobal(member.service);
 }

@@ -1,5 +1,4 @@
 import type { Duration } from '@bufbuild/protobuf/wkt';
-
 import { durationFromNs } from '../../../api/index.js';
 import { readDurationNs } from '../../../base/index.js';
 import type { Amount, Named } from './project.js';
@@ -20,7 +19,7 @@ export class Values {
     this.remarks.refuse(this.key, text);
   }
 
-  /** The first choice is the default. */
+  /** Returns the choice for a keyword, and refuses an unknown one. The first choice is the default. */
   word<T>(key: string, given: string | undefined, choices: Named<T>): T {
     const [first] = Object.values(choices) as [T];
     if (given === undefined || given === '') return first;
@@ -39,7 +38,10 @@ export class Values {
     return readDurationNs(given ?? '') === 0n ? undefined : this.duration(key, given);
   }
 
-  /** @param scale what one unit of the file is in the spec. */
+  /**
+   * Reads a number of 0 or more.
+   * @param scale what one unit of the file is in the spec.
+   */
   amount(key: string, given: Amount | undefined, scale = 1): bigint {
     const amount = Math.round(Number(given ?? 0) * scale);
     if (Number.isFinite(amount) && amount >= 0) return BigInt(amount);
@@ -47,11 +49,12 @@ export class Values {
   }
 }
 
-/** Labels and options are texts in a spec. */
+/** Converts all values to strings, as a spec has its labels and options. */
 export function textsOf(named: Named<Amount | null | undefined> | undefined): Record<string, string> {
   return Object.fromEntries(Object.entries(named ?? {}).map(([name, value]) => [name, String(value ?? '')]));
 }
 
+/** Sorts by the bytes of a name, as the docker command does. */
 export function sortedBy<T>(items: readonly T[], nameOf: (item: T) => string): T[] {
   return items.toSorted((a, b) => Buffer.compare(Buffer.from(nameOf(a)), Buffer.from(nameOf(b))));
 }

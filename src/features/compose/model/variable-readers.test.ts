@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-
 import { variableReaders } from './variable-readers.js';
 
 it('finds who reads each variable, in every way that Compose has', () => {

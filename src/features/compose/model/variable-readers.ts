@@ -3,7 +3,7 @@ import { WHOLE_PROJECT } from '../../variables/model/uses.js';
 import { DOT_ENV, namesIn } from '../../variables/model/variables.js';
 import type { Named } from './project.js';
 
-/** `$$` is a dollar sign. */
+/** A reference to a variable, or `$$`, which is a literal dollar sign. */
 const REFERENCE = /\$(?:\$|\{?([A-Za-z_]\w*))/g;
 
 /** A line of an env file without a value passes a variable on. */
@@ -48,7 +48,10 @@ export interface VariableReaders {
   readonly services: readonly string[];
 }
 
-/** Who reads which variable. In doubt a variable counts as read, because a user may remove one that does not. */
+/**
+ * Finds the services that read each variable. In doubt a variable counts as read, because a user may remove one that is
+ * not.
+ */
 export function variableReaders(inputs: VariableInputs): readonly VariableReaders[] {
   const { written, interpolating, envFiles, buildArguments, stored } = inputs;
   const found = new Map<string, Map<string, Set<string>>>();

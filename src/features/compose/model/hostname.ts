@@ -5,8 +5,9 @@ import { isGlobal, isJob, replicasOf, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
- * An engine writes the first part of a hostname into the container's own /etc/hosts, and tells only the whole to others.
- * The bare name would lead them to the task's address, which does not outlast an update.
+ * The suffix of a generated hostname. An engine writes the first part of a hostname into the container's own
+ * /etc/hosts, but publishes only the whole name. A bare name would resolve to the task's address for others too, and
+ * that changes with each update.
  */
 const DOMAIN = '.task-{{.Task.Slot}}';
 
@@ -14,14 +15,14 @@ const DOMAIN = '.task-{{.Task.Slot}}';
 const NAME = /^[\w-]{1,50}$/;
 
 /**
- * Under Compose a container has its service's name from the start, and can listen on it. Behind a load balancer the
- * name is a virtual address, and exists only once a task is healthy. So a single replica gets a hostname that begins
- * with it. A service that was deployed without it stays so, or its task would be replaced.
+ * The hostname of a service. Under Compose a container can listen on its service's name from the start. Behind a load
+ * balancer, that name resolves only once a task is healthy, so a single replica gets a hostname that begins with it. A
+ * service that was deployed without one gets none, because that would replace its task.
  */
-export function hostnameOf(member: NamedService, site: DeployTarget, remarks: Remarks): string | undefined {
+export function hostnameOf(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): string | undefined {
   const { name, service } = member;
-  const hostname = service.hostname ?? (takesName(member, site) ? name + DOMAIN : undefined);
-  if (ownsAddress(member, site)) return hostname;
+  const hostname = service.hostname ?? (getsOwnHostname(member, deployTarget) ? name + DOMAIN : undefined);
+  if (ownsAddress(member, deployTarget)) return hostname;
   const check = service.healthcheck?.disable === true ? '' : (service.healthcheck?.test?.join(' ') ?? '');
   const asked = [...check.matchAll(/(?<=\/\/)[\w.-]+|[\w.-]+(?=:\d)/g)].map(([host]) => host);
   const aliases = Object.values(service.networks ?? {}).flatMap((attachment) => attachment?.aliases ?? []);
@@ -38,11 +39,11 @@ export function hostnameOf(member: NamedService, site: DeployTarget, remarks: Re
   return hostname;
 }
 
-function takesName(member: NamedService, site: DeployTarget): boolean {
+function getsOwnHostname(member: NamedService, deployTarget: DeployTarget): boolean {
   const { name, service } = member;
   const runsOnce = isJob(member) || service.deploy?.labels?.[CRON_LABEL] !== undefined;
   if (runsOnce || isGlobal(service) || replicasOf(service) > 1 || service.network_mode !== undefined) return false;
-  return deployedAs(member, site) === undefined
+  return deployedAs(member, deployTarget) === undefined
     ? NAME.test(name)
-    : deployedContainer(member, site)?.hostname === name + DOMAIN;
+    : deployedContainer(member, deployTarget)?.hostname === name + DOMAIN;
 }

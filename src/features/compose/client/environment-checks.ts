@@ -17,7 +17,7 @@ interface Info {
 
 /** Checks the docker command and Compose. Returns the address of the engine that they use. */
 export async function checkTools(
-  { connection, manager, machine }: ComposeDeps,
+  { connection, manager, machine }: Pick<ComposeDeps, 'connection' | 'manager' | 'machine'>,
   docker: DockerCommand,
 ): Promise<string> {
   const ask = (...args: readonly string[]) => docker.run(args, {}, connection.signal);
@@ -35,15 +35,15 @@ export async function checkTools(
   return context.out.trim();
 }
 
-/** Without a context, the files of the project and the engine have to be on one machine. */
-export function checkEngine({ machine }: ComposeDeps, address: string): void {
+/** Refuses a remote engine. Without a context, the project's files and the engine must be on one machine. */
+export function checkEngine({ machine }: Pick<ComposeDeps, 'machine'>, address: string): void {
   if (address.startsWith('unix://')) return;
   const remedy = 'add --context default, or the name of your docker context';
   throw refusal(machine, `the docker command uses ${address}, which is not a socket on this machine: ${remedy}`);
 }
 
-/** Checks that the docker command and swarmctl reach the same swarm, and reads it. */
-export async function readSite(
+/** Reads the state of the swarm, and checks that the docker command reaches a manager of the same swarm. */
+export async function readDeployTarget(
   { connection, manager, machine, engine, address }: Toolchain,
   { stack, directory }: { readonly stack: string; readonly directory: string },
 ): Promise<DeployTarget> {
@@ -83,7 +83,7 @@ export async function readSite(
   };
 }
 
-/** An error about the docker command, whose cause may be sudo. */
+/** An error about the docker command, with a hint if sudo may be the cause. */
 export function refusal({ environment }: ComposeDeps['machine'], text: string): SwarmError {
   const isRoots = environment['SUDO_USER'] !== undefined && environment['DOCKER_CONFIG'] === undefined;
   const hint = isRoots ? "; under sudo, docker has root's plugins, logins and variables, not yours" : '';
@@ -95,7 +95,7 @@ function wrongEngine(machine: ComposeDeps['machine'], address: string, fault: st
   return refusal(machine, `the docker command uses ${address}, which ${fault}: ${remedy}`);
 }
 
-/** Some builds have no number, and call themselves `dev`. */
+/** The major version. Builds that call themselves `dev` count as the newest. */
 function majorOf(version: string): number {
   return Number(/(\d+)\.\d/.exec(version)?.[1] ?? Infinity);
 }

@@ -1,38 +1,42 @@
 import { isDown, nodeName, type DataRecord, type Node } from '../../../api/index.js';
 import { HERE, settingText } from './folder-settings.js';
-import { homeOf, nodePathOf, type DeployTarget } from './placement.js';
+import { nodePathOf, pinnedNodeOf, type DeployTarget } from './placement.js';
 import type { NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** A service that needs something of a node that is down. */
-interface LostHome {
+/** A service that is pinned to a node that is down. */
+interface DownNodePin {
   readonly member: NamedService;
   readonly node: Node;
   /** A path, an address, or a key of the service. */
   readonly cause: string;
 }
 
-/** @param nodesOf the nodes that the constraints of a service allow. */
-export function lostHomeOf(
+/**
+ * Finds a member that is pinned to a node that is down.
+ * @param nodesOf returns the nodes that the constraints of a service allow.
+ */
+export function pinToDownNode(
   members: readonly NamedService[],
   nodesOf: (member: NamedService) => readonly Node[],
-  site: DeployTarget,
-): LostHome | undefined {
+  deployTarget: DeployTarget,
+): DownNodePin | undefined {
   for (const member of members) {
     const [node, other] = nodesOf(member);
     if (node === undefined || other !== undefined || !isDown(node)) continue;
-    const cause = homeOf(member, site)?.cause ?? nodePathOf(member);
+    const cause = pinnedNodeOf(member, deployTarget)?.cause ?? nodePathOf(member);
     if (cause !== undefined) return { member, node, cause };
   }
   return undefined;
 }
 
 /**
- * Names the ways to another node. The service can wait for its own, unless its volumes were restored elsewhere.
- * @param records those of the volumes of its group.
+ * Notes how to move the service to another node. It is refused if its volumes were restored elsewhere, because waiting
+ * for the old node no longer helps.
+ * @param records the records of its group's volumes.
  */
-export function reportLostHome(
-  { member, node, cause }: LostHome,
+export function reportDownNodePin(
+  { member, node, cause }: DownNodePin,
   records: readonly DataRecord[],
   { adopted, hostnames }: DeployTarget,
   remarks: Remarks,
@@ -42,14 +46,14 @@ export function reportLostHome(
   const target = hostnames.get(restored?.nodeId ?? '') ?? 'NODE';
   const sources = (member.service.volumes ?? []).map(({ source }) => source);
   const kept = (adopted?.binds ?? []).flatMap(({ written, source }) => (sources.includes(source) ? written : []));
-  const ways = [
+  const remedies = [
     `provide that on ${target}, and write the constraint node.hostname==${target}`,
     ...(kept.length === 0
       ? []
       : [`to use this checkout's files, write ${settingText([...new Set(kept)], 'from', HERE)}`]),
   ];
   const text = `it uses ${cause} of ${nodeName(node)}, which is down`;
-  const remedy = ways.join('; or, ');
+  const remedy = remedies.join('; or, ');
   if (restored === undefined) remarks.note('lost-home', key, text, { remedy });
   else remarks.refuse(key, `${text}, and volume ${restored.volume} is on ${target}: ${remedy}`);
 }

@@ -9,37 +9,38 @@ import { membersOf, replicasOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 
 /**
- * The local volumes with driver options that tie no service to a node. Such a volume may be meant as one per node, like
- * a cache in a tmpfs, or lead to the same files everywhere, like a directory on which each node mounts a NAS.
+ * The names of the local volumes with driver options that pin no service to a node. Such a volume may be meant as one
+ * per node, like a cache in a tmpfs, or hold the same files everywhere, like a directory on which each node mounts a
+ * NAS.
  */
-export async function looseVolumesOf(
+export async function unpinnedVolumesOf(
   connection: Connection,
   project: Project,
-  site: DeployTarget,
+  deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<ReadonlySet<string>> {
   const uses = membersOf(project).flatMap((member) =>
     localVolumesOf(member).flatMap((volume) => (volume.driver_opts === undefined ? [] : { ...volume, member })),
   );
   if (uses.length === 0) return new Set();
-  const [{ tasks }, isKnown] = await Promise.all([
+  const [{ tasks }, leaderPins] = await Promise.all([
     connection.control.listTasks({}, connection.call),
     leaderTiesVolumesWithOptions(connection),
   ]);
   const placed = tasks.filter((task) => isOnNode(task) && task.desiredState <= TaskState.COMPLETE);
-  const loose = new Set<string>();
+  const unpinned = new Set<string>();
   for (const [name, own] of Map.groupBy(uses, (use) => use.name)) {
     const hasOneName = volumePattern(name, 'id', { name: project.name, labels: {} }) !== undefined;
     const nodeIds = new Set(placed.flatMap((task) => (volumesOfTask(task).includes(name) ? task.nodeId : [])));
-    const isScattered = nodeIds.size > 1 && !site.records.some(({ volume }) => volume === name);
+    const isScattered = nodeIds.size > 1 && !deployTarget.records.some(({ volume }) => volume === name);
     // Nothing in a tmpfs outlasts its only task.
     const isScratch =
       own.every(({ driver, driver_opts }) => volumeStorage(driver, driver_opts) === 'memory') &&
       own.reduce((sum, { member }) => sum + replicasOf(member.service), 0) <= 1;
     const isByDesign = !hasOneName || isScratch || own.some(({ member }) => isSpread(member));
-    if (isByDesign || isScattered || !isKnown) loose.add(name);
-    if (isByDesign || !loose.has(name)) continue;
-    const hostnames = [...nodeIds].map((id) => site.hostnames.get(id) ?? id).sort();
+    if (isByDesign || isScattered || !leaderPins) unpinned.add(name);
+    if (isByDesign || !unpinned.has(name)) continue;
+    const hostnames = [...nodeIds].map((id) => deployTarget.hostnames.get(id) ?? id).sort();
     const why = isScattered
       ? `it is in use on ${hostnames.join(' and ')}; to choose one, run ${commandLine(argv`swarmctl data assign ${name} --node NODE`)}`
       : 'the leader is stock or older, and treats it as shared storage';
@@ -49,5 +50,5 @@ export async function looseVolumesOf(
       `each node has its own ${name}, and tasks do not stay with it: ${why}`,
     );
   }
-  return loose;
+  return unpinned;
 }
