@@ -14,7 +14,10 @@ export async function otherWritesTo(
   return fingerprint === stamp.fingerprint ? 'none' : 'some';
 }
 
-/** The fingerprint for the stamp of a volume that has just moved away. Undefined if a container may be writing to it. */
+/**
+ * The fingerprint of a volume's files, for the stamp of one that has just moved away. Undefined if a container may be
+ * writing to it.
+ */
 export async function fingerprintAtRest(
   name: string,
   volumes: LocalVolumes,
@@ -22,5 +25,6 @@ export async function fingerprintAtRest(
 ): Promise<string | undefined> {
   const fingerprint = await volumes.fingerprint(name, signal);
   const users = await volumes.stamps.usersOf(name, signal);
-  return users.some(({ isRunning, isTask }) => isRunning || !isTask) ? undefined : fingerprint;
+  const mayHaveWriter = users.some(({ isRunning, isTask }) => isRunning || !isTask);
+  return mayHaveWriter ? undefined : fingerprint;
 }

@@ -19,12 +19,16 @@ import type { VolumeInspector } from './volume-inspector.js';
 import { removeLabel } from './volume-labels.js';
 import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
 
-/** Progress between two reports. The leader takes a long silence for a stall, and this can be 2,048 small files. */
+/**
+ * How many bytes are copied between two reports. It is small, because the leader takes a long silence for a stall, and
+ * even this can be 2,048 small files.
+ */
 const REPORT_BYTES = 2 ** 20;
 
 type Report = MessageInitShape<typeof VolumeReportSchema>;
 
-interface Work {
+/** One request of the leader: its tunnel, and the parts of the node that serve it. */
+interface RequestContext {
   readonly volumes: LocalVolumes;
   readonly images: Executor['images'];
   readonly inspector: VolumeInspector;
@@ -85,33 +89,33 @@ export function volumeAccess(
   };
 }
 
-async function serve({ volume, action, image }: VolumeAccess, work: Work): Promise<void> {
-  const { volumes, input, signal } = work;
+async function serve({ volume, action, image }: VolumeAccess, context: RequestContext): Promise<void> {
+  const { volumes, input, signal } = context;
   signal.throwIfAborted();
-  const incoming = new IncomingVolume(volume, volumes, progressOf(work), work.inspector.clock, signal);
+  const incoming = new IncomingVolume(volume, volumes, progressOf(context), context.inspector.clock, signal);
   switch (action.case) {
     case 'settle':
       await incoming.settle(action.value);
-      return reportState(volume, work);
+      return reportState(volume, context);
     case 'inspect':
-      return reportState(volume, work);
+      return reportState(volume, context);
     case 'stamp':
-      return stamp(volume, action.value.movedTo, work);
+      return stamp(volume, action.value.movedTo, context);
     case 'findChanges':
-      return reportChanges(volume, work);
+      return reportChanges(volume, context);
     case 'send':
-      return sendVolume(volume, work).then(() => void work.sent.add(volume));
+      return sendVolume(volume, context).then(() => void context.sent.add(volume));
     case 'receive':
-      return report(work, { digest: await incoming.receive(action.value, inputData(input)) });
+      return report(context, { digest: await incoming.receive(action.value, inputData(input)) });
     case 'sendChanges':
-      return sendChanges(volume, work).then(() => void work.sent.add(volume));
+      return sendChanges(volume, context).then(() => void context.sent.add(volume));
     case 'receiveChanges':
       await incoming.prepare(action.value);
-      await report(work, { exists: true });
-      for await (const pass of incoming.receiveChanges(inputData(input))) await reportPass(work, pass);
+      await report(context, { exists: true });
+      for await (const pass of incoming.receiveChanges(inputData(input))) await reportPass(context, pass);
       return;
     case 'swap':
-      return report(work, { exists: await swapFiles(volume, action.value, volumes, signal) });
+      return report(context, { exists: await swapFiles(volume, action.value, volumes, signal) });
     case 'discard':
       return discardScratch(volume, volumes, signal);
     case 'remove':
@@ -119,20 +123,21 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
     case 'removeLabel':
       return removeLabel(volume, action.value, volumes, signal);
     case 'readEnvFile':
-      return sendEnvFile(action.value, work);
+      return sendEnvFile(action.value, context);
     case 'conflicts':
-      return report(work, { conflicts: (await volumes.conflicts?.(volume, action.value, signal)) ?? [] });
+      return report(context, { conflicts: (await volumes.conflicts?.(volume, action.value, signal)) ?? [] });
     case 'handBack':
-      return handBack(action.value, work);
+      return handBack(action.value, context);
     case 'findImage':
-      return report(work, { exists: await hasImage(action.value, work) });
+      return report(context, { exists: await hasImage(action.value, context) });
     case 'sendImage':
-      for await (const value of work.images?.save(action.value, signal) ?? []) await work.send({ case: 'data', value });
+      for await (const value of context.images?.save(action.value, signal) ?? [])
+        await context.send({ case: 'data', value });
       return;
     case 'receiveImage':
-      return receiveImage(image, work);
+      return receiveImage(image, context);
     case 'pullImage':
-      return report(work, await pullImage(image, action.value, work));
+      return report(context, await pullImage(image, action.value, context));
     case 'measure':
     case 'classify':
     case 'list':
@@ -142,36 +147,39 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
   }
 }
 
-/** Only right after a move are the files known to be those that the tasks have left. Later, anybody may have written. */
-async function stamp(name: string, movedTo: string | undefined, work: Work): Promise<void> {
-  const { volumes, inspector, sent, signal } = work;
+/**
+ * Stamps the volume. The stamp gets a fingerprint only right after a move, when the files are known to be those that
+ * the tasks have left. Later, anybody may have written.
+ */
+async function stamp(name: string, movedTo: string | undefined, context: RequestContext): Promise<void> {
+  const { volumes, inspector, sent, signal } = context;
   const hasJustMoved = Boolean(movedTo) && sent.has(name);
   const fingerprint = hasJustMoved ? await fingerprintAtRest(name, volumes, signal) : undefined;
   const sight = await inspector.take(name, signal, movedTo, fingerprint);
   sent.delete(name);
-  await report(work, { sight });
+  await report(context, { sight });
 }
 
-async function reportChanges(name: string, work: Work): Promise<void> {
-  const writes = await otherWritesTo(name, work.volumes, work.signal);
-  await report(work, writes === 'unknown' ? {} : { isChanged: writes === 'some' });
+async function reportChanges(name: string, context: RequestContext): Promise<void> {
+  const writes = await otherWritesTo(name, context.volumes, context.signal);
+  await report(context, writes === 'unknown' ? {} : { isChanged: writes === 'some' });
 }
 
-async function handBack(order: HandbackOrder, work: Work): Promise<void> {
-  const asides = await work.volumes.handBack?.(order, work.signal);
+async function handBack(request: HandbackOrder, context: RequestContext): Promise<void> {
+  const asides = await context.volumes.handBack?.(request, context.signal);
   if (asides === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'it has no engine on which Compose could run');
-  await report(work, { volumes: asides.map((name) => ({ name })) });
+  await report(context, { volumes: asides.map((name) => ({ name })) });
 }
 
-async function sendEnvFile(path: string, work: Work): Promise<void> {
-  const envFile = await work.volumes.readEnvFile?.(path);
+async function sendEnvFile(path: string, context: RequestContext): Promise<void> {
+  const envFile = await context.volumes.readEnvFile?.(path);
   if (envFile === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'it has no files of Compose projects');
-  await report(work, { envFile });
+  await report(context, { envFile });
 }
 
-async function reportState(name: string, work: Work): Promise<void> {
-  const volume = await work.volumes.inspect(name, work.signal);
-  await report(work, { ...volume, exists: volume !== undefined, canCheck: true });
+async function reportState(name: string, context: RequestContext): Promise<void> {
+  const volume = await context.volumes.inspect(name, context.signal);
+  await report(context, { ...volume, exists: volume !== undefined, canCheck: true });
 }
 
 function reportOf({ volume, sizes, unreadable = '', remapsUsers, canCopyLive, ...capacity }: Measurement): Report {
@@ -186,81 +194,81 @@ function reportOf({ volume, sizes, unreadable = '', remapsUsers, canCopyLive, ..
   };
 }
 
-async function openSource(name: string, work: Work): Promise<OpenVolume> {
-  // The engine would make an empty one.
-  if ((await work.volumes.inspect(name, work.signal))?.isPlain !== true) {
+async function openSource(name: string, context: RequestContext): Promise<OpenVolume> {
+  // Opening a missing volume would make the engine create an empty one.
+  if ((await context.volumes.inspect(name, context.signal))?.isPlain !== true) {
     throw new SwarmError(Code.NOT_FOUND, `volume ${name} is gone`);
   }
-  return work.volumes.open(name, work.signal);
+  return context.volumes.open(name, context.signal);
 }
 
-async function sendChanges(name: string, work: Work): Promise<void> {
-  await using volume = await openSource(name, work);
-  for await (const part of work.input) {
+async function sendChanges(name: string, context: RequestContext): Promise<void> {
+  await using volume = await openSource(name, context);
+  for await (const part of context.input) {
     if (part.case === 'endOfInput') return await checkAlone(volume, name);
     if (part.case !== 'copyPass') continue;
     const { isFinal } = part.value;
     if (isFinal) await volume.forgetUsers();
     for await (const item of volume.sendChanges(isFinal)) {
-      if (!isFinal && 'digest' in item) await checkStoppable(volume, name, work);
-      await ('bytes' in item ? reportPass(work, item) : work.send({ case: 'data', value: item }));
+      if (!isFinal && 'digest' in item) await checkStoppable(volume, name, context);
+      await ('bytes' in item ? reportPass(context, item) : context.send({ case: 'data', value: item }));
     }
   }
   throw canceled('the input');
 }
 
 /** Finds what would fail the final pass, while the tasks still run. */
-async function checkStoppable(volume: OpenVolume, name: string, { volumes, signal }: Work): Promise<void> {
+async function checkStoppable(volume: OpenVolume, name: string, { volumes, signal }: RequestContext): Promise<void> {
   // This throws if the engine was restarted.
   await volume.otherUser();
   const user = (await volumes.stamps.usersOf(name, signal)).find(({ isRunning, isTask }) => isRunning && !isTask);
   if (user !== undefined) throw refusal(`container ${user.name} uses volume ${name}: stop it first`);
 }
 
-async function sendVolume(name: string, work: Work): Promise<void> {
-  await using volume = await openSource(name, work);
+async function sendVolume(name: string, context: RequestContext): Promise<void> {
+  await using volume = await openSource(name, context);
   await checkAlone(volume, name);
-  await report(work, { digest: await readVolume(volume, (value) => work.send({ case: 'data', value })) });
-  await inputData(work.input).next();
+  await report(context, { digest: await readVolume(volume, (value) => context.send({ case: 'data', value })) });
+  await inputData(context.input).next();
   await checkAlone(volume, name);
 }
 
-/** A leader of release 0.9.0 does not tell the name. */
-async function receiveImage(name: string, { images, fetching, input, signal }: Work): Promise<void> {
+/** Loads an image from the tunnel. The name is empty under a leader of release 0.9.0, which does not send it. */
+async function receiveImage(name: string, { images, fetching, input, signal }: RequestContext): Promise<void> {
   if (images === undefined) return;
   const load = (): Promise<void> => images.load(inputData(input), signal);
   await (name === '' ? load() : fetching(name, load, signal));
 }
 
 /** An executor without images of its own needs none. */
-async function hasImage(name: string, { images, signal }: Work): Promise<boolean> {
+async function hasImage(name: string, { images, signal }: RequestContext): Promise<boolean> {
   return (await images?.has(name, signal)) ?? true;
 }
 
-async function pullImage(name: string, registryAuth: string, work: Work): Promise<Report> {
-  const { images, signal } = work;
+async function pullImage(name: string, registryAuth: string, context: RequestContext): Promise<Report> {
+  const { images, signal } = context;
   try {
     await images?.pull(name, registryAuth, signal);
   } catch (error) {
     signal.throwIfAborted();
     return { pullError: pullFailure(error, registryAuth) };
   }
-  return { exists: await hasImage(name, work) };
+  return { exists: await hasImage(name, context) };
 }
 
-function progressOf(work: Work): Progress {
+function progressOf(context: RequestContext): Progress {
   let last = { step: '', bytes: 0 };
   return async (step, bytes) => {
     if (step === last.step && bytes < last.bytes + REPORT_BYTES) return;
     last = { step, bytes };
-    await report(work, { step, bytes: BigInt(bytes) });
+    await report(context, { step, bytes: BigInt(bytes) });
   };
 }
 
-function reportPass(work: Work, { bytes, totalBytes, digest = '' }: PassReport): Promise<void> {
-  return report(work, { bytes: BigInt(bytes), totalBytes: BigInt(totalBytes), digest });
+function reportPass(context: RequestContext, { bytes, totalBytes, digest = '' }: PassReport): Promise<void> {
+  return report(context, { bytes: BigInt(bytes), totalBytes: BigInt(totalBytes), digest });
 }
 
-function report({ send }: Work, value: Report): Promise<void> {
+function report({ send }: RequestContext, value: Report): Promise<void> {
   return send({ case: 'volumeReport', value });
 }

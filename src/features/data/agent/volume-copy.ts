@@ -41,7 +41,7 @@ export class IncomingVolume {
     return this.#fill(this.name, archive);
   }
 
-  /** Follows `prepare`. */
+  /** Applies the passes of a live copy, and reports on each. Call `prepare` first. */
   async *receiveChanges(changes: AsyncIterable<Uint8Array>): AsyncGenerator<PassReport, void, undefined> {
     await using target = await this.volumes.open(this.name, this.signal);
     for await (const report of target.receiveChanges(changes)) {
@@ -65,7 +65,8 @@ export class IncomingVolume {
   /** Keeps the copy if this move made it. Otherwise removes it, and brings back what it has replaced. */
   async settle(keptMoveId: string): Promise<void> {
     const { volumes, signal } = this;
-    const [mark, spare] = [await volumes.inspect(this.#mark, signal), await volumes.inspect(this.#spare, signal)];
+    const mark = await volumes.inspect(this.#mark, signal);
+    const spare = await volumes.inspect(this.#spare, signal);
     const moveId = moveOf(mark ?? spare);
     if (moveId === undefined) return;
     const isKept = moveId === keptMoveId && moveOf(await volumes.inspect(this.name, signal)) === moveId;
@@ -75,6 +76,7 @@ export class IncomingVolume {
     if (spare !== undefined) await this.#remove(this.#spare);
   }
 
+  /** Copies the existing volume into the spare, and then removes it. */
   async #makeRoom(old: LocalVolume, { moveId, aside, stack }: VolumeCopy): Promise<void> {
     const { name, volumes, signal } = this;
     await this.#create(this.#spare, withDirectoryOf(old, old.labels), moveId);
@@ -87,6 +89,7 @@ export class IncomingVolume {
     await this.#remove(name);
   }
 
+  /** Whether the files that the move replaces must be set aside instead of deleted. */
   async #mustKeep(old: LocalVolume): Promise<boolean> {
     if (isBoundToDirectory(old)) return false;
     const otherWrites = await otherWritesTo(this.name, this.volumes, this.signal);
@@ -106,22 +109,24 @@ export class IncomingVolume {
     await this.#remove(aside);
   }
 
+  /** Removes the half copy, and brings back what the spare holds. */
   async #undo(moveId: string, isMarked: boolean, spare: LocalVolume | undefined): Promise<void> {
     const { name, volumes, signal } = this;
-    const present = await volumes.inspect(name, signal);
+    const current = await volumes.inspect(name, signal);
     // The restored files get another id, so that nobody takes them for the copy.
     const undoId = `${moveId}.undone`;
-    if (present !== undefined && moveOf(present) !== moveId && moveOf(present) !== undoId) {
+    const isNotFromMove = current !== undefined && moveOf(current) !== moveId && moveOf(current) !== undoId;
+    if (isNotFromMove) {
       // This is the original, or somebody has recreated the volume.
       if (!isMarked || spare === undefined || (await this.#digest(name)) === (await this.#digest(this.#spare))) return;
       throw refusal(`volume ${name} differs from ${this.#spare}, its content before a failed move: remove one of them`);
     }
-    const [user] = present?.users ?? [];
+    const [user] = current?.users ?? [];
     if (user !== undefined) {
       await this.#reserveOldCopy(user.name);
       throw refusal(`container ${user.name} mounts the half copy of ${name}: remove the container`);
     }
-    if (present !== undefined) {
+    if (current !== undefined) {
       await this.#keepIfUsed(moveId);
       await this.#remove(name);
     }
@@ -137,7 +142,10 @@ export class IncomingVolume {
     throw usedDuringMove(user, name);
   }
 
-  /** The container may have written to the half copy. The empty old copy remembers that after the container is gone. */
+  /**
+   * Creates an empty old copy for a half copy to which a container may have written. It remembers that fact after the
+   * container is gone.
+   */
   async #reserveOldCopy(container: string): Promise<void> {
     const moveId = moveOf(await this.volumes.inspect(this.#mark, this.signal));
     if (moveId === undefined || (await this.#oldCopyOf(usedId(moveId))) !== undefined) return;
@@ -145,14 +153,15 @@ export class IncomingVolume {
     await this.#create(asideName(this.name, this.clock.nowMs()), labels, usedId(moveId));
   }
 
+  /** Sets the half copy aside if an old copy was reserved for it. */
   async #keepIfUsed(moveId: string): Promise<void> {
     const { name, volumes, signal } = this;
     const aside = await this.#oldCopyOf(usedId(moveId));
     if (aside === undefined) return;
     const reachesFiles = (await volumes.stamps.read(aside, signal)).stamp !== undefined;
-    const present = await volumes.inspect(name, signal);
+    const current = await volumes.inspect(name, signal);
     // After a crash, the name may already stand for the restored files.
-    if (moveOf(present) !== moveId) return;
+    if (moveOf(current) !== moveId) return;
     if (!reachesFiles) await this.#copy(name, aside);
     else if (!(await volumes.transfer(name, aside, signal))) await this.#remove(aside);
   }
@@ -196,6 +205,7 @@ export class IncomingVolume {
     }
   }
 
+  /** Writes an archive into a volume, and returns the digest of what it then reads back. */
   async #fill(name: string, archive: AsyncIterable<Uint8Array>): Promise<string> {
     await using target = await this.volumes.open(name, this.signal);
     await target.write(archive);
@@ -224,6 +234,7 @@ export async function readVolume(volume: OpenVolume, take: (data: Uint8Array) =>
   }
 }
 
+/** Refuses if another container has used the open volume. */
 export async function checkAlone(volume: OpenVolume, name: string): Promise<void> {
   const user = await volume.otherUser();
   if (user !== undefined) throw usedDuringMove(user, name);
@@ -233,16 +244,20 @@ function usedDuringMove(container: string, volume: string): SwarmError {
   return refusal(`container ${container} has used volume ${volume} during the move`);
 }
 
-/** Tells the old copy for a used half copy from that for the replaced files. */
+/**
+ * The id in the label of the old copy for a used half copy. It differs from the id of the one for the replaced files.
+ */
 function usedId(moveId: string): string {
   return `${moveId}.used`;
 }
 
-/** The way back to Compose needs the directory of a folder. One of another node means nothing here. */
+/**
+ * The labels with the directory of the volume that is replaced, which a return to Compose needs. A directory of another
+ * node means nothing here, so it becomes `true`.
+ */
 function withDirectoryOf(old: LocalVolume | undefined, labels: LocalVolume['labels']): LocalVolume['labels'] {
-  return old?.directory || DIRECTORY_LABEL in labels
-    ? { ...labels, [DIRECTORY_LABEL]: old?.directory || 'true' }
-    : labels;
+  if (!old?.directory && !(DIRECTORY_LABEL in labels)) return labels;
+  return { ...labels, [DIRECTORY_LABEL]: old?.directory || 'true' };
 }
 
 /** The files of such a volume stay in the directory when it is removed. */
@@ -250,6 +265,7 @@ function isBoundToDirectory({ directory = '', labels }: LocalVolume): boolean {
   return directory !== '' && labels[DIRECTORY_LABEL] !== directory;
 }
 
+/** The id of the move that has created the volume. */
 function moveOf(volume: LocalVolume | undefined): string | undefined {
   return volume?.labels[DATA_MOVE_LABEL];
 }

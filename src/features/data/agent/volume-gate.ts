@@ -14,7 +14,7 @@ import { localVolumesOf } from '../model/index.js';
 import { ServerGate } from './server-gate.js';
 import type { VolumeInspector } from './volume-inspector.js';
 
-/** Added to the worker's own delay between attempts. */
+/** The delay after each refusal, which is added to the worker's own delay between attempts. */
 const BACK_OFF = { baseMs: -250, factorMs: 250, maxMs: 4_000 };
 
 type Step = (signal: AbortSignal) => Promise<void>;
@@ -34,7 +34,7 @@ export class VolumeGate {
     this.#servers = deps.files && new ServerGate(deps.files, () => this.#channel);
   }
 
-  /** Undefined without a session. */
+  /** The connection to a manager; undefined without a session. */
   get channel(): RpcChannel | undefined {
     return this.#channel;
   }
@@ -73,7 +73,7 @@ export class VolumeGate {
     return step && backingOff(this.deps.clock, step);
   }
 
-  /** Undefined under a stock or older leader. */
+  /** Asks the leader about a volume that is filled from a project's folder. Undefined under a stock or older leader. */
   async checkFolder(
     request: Omit<CheckFolderRequest, '$typeName'>,
     signal: AbortSignal,
@@ -93,7 +93,7 @@ export class VolumeGate {
     for (const { task } of tasks) if (task.files !== undefined) this.#servers?.noteKeptMounts(task);
   }
 
-  /** The task has ended, or is removed. */
+  /** Forgets a task that has ended, or is removed. */
   release(taskId: string): void {
     this.#servers?.release(taskId);
   }
@@ -103,6 +103,9 @@ export class VolumeGate {
     return this.#channel;
   }
 
+  /**
+   * Why the task may not start; empty if it may. The leader first names the volumes that it wants the node to look at.
+   */
   async #obstacle({ id: taskId }: Task, inspector: VolumeInspector, signal: AbortSignal): Promise<string> {
     const leader = createClient(VolumeChecks, this.#connected());
     const sights: VolumeSight[] = [];

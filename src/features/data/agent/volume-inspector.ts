@@ -2,7 +2,7 @@ import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/ind
 import { create, VolumeSightSchema, type VolumeSight } from '../../../api/index.js';
 import { errorText, newId, OneAtATime, type Clock, type Logger, type Random } from '../../../base/index.js';
 
-type Change = Readonly<Record<'movedTo' | 'fingerprint', string | undefined>>;
+type StampChange = Readonly<Record<'movedTo' | 'fingerprint', string | undefined>>;
 
 /** Looks at this node's volumes for the leader, and gives each a stamp by which it can be known again. */
 export class VolumeInspector {
@@ -19,6 +19,7 @@ export class VolumeInspector {
   }
 
   /**
+   * Says what this node has under the name, after it has given the volume a stamp if it had none.
    * @param movedTo replaces what the stamp says about a newer copy.
    * @param fingerprint is noted if the volume becomes outdated by this call, and stays for as long as it is outdated.
    */
@@ -29,10 +30,12 @@ export class VolumeInspector {
     return create(VolumeSightSchema, { volume, exists, runningTasks, ...(stamp && { stamp }) });
   }
 
-  async #stamped(volume: string, { movedTo, fingerprint }: Change, signal: AbortSignal): Promise<StampedVolume> {
+  async #stamped(volume: string, { movedTo, fingerprint }: StampChange, signal: AbortSignal): Promise<StampedVolume> {
     const found = await this.stamps.read(volume, signal);
     const old = found.stamp;
-    if (old === undefined || (old.id !== '' && (movedTo ?? old.movedTo) === old.movedTo)) return found;
+    if (old === undefined) return found;
+    const isUpToDate = old.id !== '' && (movedTo ?? old.movedTo) === old.movedTo;
+    if (isUpToDate) return found;
     const noted = old.movedTo === '' ? fingerprint : old.fingerprint;
     const stamp: Stamp = {
       id: old.id || newId(this.deps.random),
@@ -44,7 +47,8 @@ export class VolumeInspector {
       await this.stamps.write(volume, stamp, signal);
       return { ...found, stamp };
     } catch (error) {
-      if (signal.aborted || old.id !== '' || stamp.movedTo !== '') throw error;
+      const isFirstStamp = old.id === '' && stamp.movedTo === '';
+      if (signal.aborted || !isFirstStamp) throw error;
       // A full disk must not keep a task from starting.
       this.deps.log.warn({ volume, error: errorText(error) }, 'cannot stamp a volume, will retry at its next start');
       return found;

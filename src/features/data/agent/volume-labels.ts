@@ -15,9 +15,9 @@ export async function removeLabel(
   volumes: LocalVolumes,
   signal: AbortSignal,
 ): Promise<void> {
-  await bringBack(name, aside, volumes, signal);
+  await finishRelabeling(name, aside, volumes, signal);
   const volume = await volumes.inspect(name, signal);
-  if (volume === undefined || !(label in volume.labels) || !canMakeAnew(volume)) return;
+  if (volume === undefined || !(label in volume.labels) || !canRecreate(volume)) return;
   const { stamp } = await volumes.stamps.read(name, signal);
   if (stamp === undefined || stamp.id === '' || stamp.movedTo !== '') return;
   const holding = relabelingName(name);
@@ -26,17 +26,25 @@ export async function removeLabel(
   await volumes.stamps.write(holding, stamp, signal);
   // No task starts on a volume with another stamp than the recorded one.
   await volumes.stamps.write(name, { id: leavingId(stamp.id), movedTo: '' }, signal);
-  await bringBack(name, aside, volumes, signal);
+  await finishRelabeling(name, aside, volumes, signal);
 }
 
-/** Does what is left after the holding volume has got the stamp. Without that volume, it does nothing. */
-async function bringBack(name: string, aside: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
+/**
+ * Finishes the removal of a label, from the point where the holding volume has the stamp. Without that volume, it does
+ * nothing.
+ */
+async function finishRelabeling(
+  name: string,
+  aside: string,
+  volumes: LocalVolumes,
+  signal: AbortSignal,
+): Promise<void> {
   const holding = relabelingName(name);
   const held = await volumes.inspect(holding, signal);
   if (held === undefined) return;
   const id = (await volumes.stamps.read(holding, signal)).stamp?.id ?? '';
-  const present = await volumes.stamps.read(name, signal);
-  const isLeaving = id !== '' && present.stamp?.id === leavingId(id);
+  const existing = await volumes.stamps.read(name, signal);
+  const isLeaving = id !== '' && existing.stamp?.id === leavingId(id);
   if (isLeaving && !(await wouldOverwrite(name, holding, volumes, signal))) {
     const user = (await volumes.stamps.usersOf(name, signal)).find(({ isRunning }) => isRunning);
     if (user !== undefined) throw refusal(`container ${user.name} uses volume ${name}: remove that container`);
@@ -48,17 +56,21 @@ async function bringBack(name: string, aside: string, volumes: LocalVolumes, sig
   await discardScratch(holding, volumes, signal);
 }
 
-/** After a crash, a server may have found the volume empty, and created its files again. */
+/**
+ * Whether both volumes have a file of the same name. After a crash, a server may have found the volume empty, and
+ * created its files again.
+ */
 async function wouldOverwrite(from: string, to: string, { files }: LocalVolumes, signal: AbortSignal) {
   const [arriving = []] = await files.namesIn(from, '/', signal);
-  const [present = []] = await files.namesIn(to, '/', signal);
-  return arriving.some((name) => present.includes(name));
+  const [existing = []] = await files.namesIn(to, '/', signal);
+  return arriving.some((name) => existing.includes(name));
 }
 
-function canMakeAnew({ isPlain, directory, users }: LocalVolume): boolean {
+function canRecreate({ isPlain, directory, users }: LocalVolume): boolean {
   return isPlain && !directory && users.every(({ isTask, isRunning }) => isTask && !isRunning);
 }
 
+/** The stamp of a volume whose files are being moved to the holding volume. */
 function leavingId(stampId: string): string {
   return `${stampId}.relabeling`;
 }

@@ -21,7 +21,8 @@ export async function swapFiles(
   volumes: LocalVolumes,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (![incoming, aside].every((other) => isVolumeName(other) && (isScratchName(other) || isAsideName(other)))) {
+  const isOfRestore = (other: string): boolean => isVolumeName(other) && (isScratchName(other) || isAsideName(other));
+  if (!isOfRestore(incoming) || !isOfRestore(aside)) {
     throw invalid('swap: must name volumes of a restore');
   }
   const create = (volume: string, own: VolumeSwap['labels']) =>
@@ -56,11 +57,13 @@ export async function swapFiles(
   return (await volumes.inspect(aside, signal)) !== undefined;
 }
 
+/** Removes a volume that a restore has filled, and refuses any other. */
 export async function discardScratch(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
   if (!isScratchName(name)) throw invalid(`volume ${name} is not one that a restore has filled`);
   await removeWithTasks(name, volumes, signal);
 }
 
+/** Removes a volume at the leader's request, unless a container runs on it. */
 export async function removeUnused(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
   const user = (await volumes.inspect(name, signal))?.users.find(({ isRunning }) => isRunning);
   if (user !== undefined) throw refusal(`container ${user.name} mounts volume ${name}: remove that container`);
@@ -74,12 +77,16 @@ async function checkUnused(names: readonly string[], volumes: LocalVolumes, sign
   }
 }
 
-/** For a volume that a record of the leader names. A container that is no task may have written to it since. */
+/**
+ * Removes a volume that a record of the leader names, with the containers of tasks that mount it. It refuses if another
+ * container mounts it, because that one may have written to it.
+ */
 async function removeWithTasks(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
   const volume = await volumes.inspect(name, signal);
   if (volume === undefined) return;
   const other = volume.users.find(({ isTask }) => !isTask);
-  if (judgeDeletion({ origin: 'made', otherWrites: other === undefined ? 'none' : 'unknown' }).action !== 'delete')
+  const verdict = judgeDeletion({ origin: 'made', otherWrites: other === undefined ? 'none' : 'unknown' });
+  if (verdict.action !== 'delete')
     throw refusal(`container ${other?.name} mounts volume ${name}: remove that container`);
   for (const user of volume.users) await volumes.removeContainer(user.name, signal);
   await volumes.turns.run(() => volumes.remove(name, signal));
