@@ -101,11 +101,10 @@ export class IncomingVolume {
     const { volumes, signal } = this;
     const aside = await this.#oldCopyOf(moveId);
     if (aside === undefined) return;
-    const reachesFiles = (await volumes.stamps.read(aside, signal)).stamp !== undefined;
-    if (isKept && !reachesFiles) return this.#copy(this.#spare, aside);
-    if (isKept && (await volumes.transfer(this.#spare, aside, signal))) return;
+    const reachesFiles = await this.#hasDirectAccess(aside);
+    if (isKept) return this.#setAside(this.#spare, aside, reachesFiles);
     // An interrupted attempt to keep the move may have brought some files here.
-    if (!isKept && reachesFiles) await volumes.transfer(aside, this.#spare, signal);
+    if (reachesFiles) await volumes.transfer(aside, this.#spare, signal);
     await this.#remove(aside);
   }
 
@@ -158,12 +157,23 @@ export class IncomingVolume {
     const { name, volumes, signal } = this;
     const aside = await this.#oldCopyOf(usedId(moveId));
     if (aside === undefined) return;
-    const reachesFiles = (await volumes.stamps.read(aside, signal)).stamp !== undefined;
+    const reachesFiles = await this.#hasDirectAccess(aside);
     const current = await volumes.inspect(name, signal);
     // After a crash, the name may already stand for the restored files.
     if (moveOf(current) !== moveId) return;
-    if (!reachesFiles) await this.#copy(name, aside);
-    else if (!(await volumes.transfer(name, aside, signal))) await this.#remove(aside);
+    await this.#setAside(name, aside, reachesFiles);
+  }
+
+  /** Whether swarmd can reach the volume's files itself, and so can rename them instead of copying. */
+  async #hasDirectAccess(name: string): Promise<boolean> {
+    return (await this.volumes.stamps.read(name, this.signal)).stamp !== undefined;
+  }
+
+  /** Gives an old copy the files of a volume. If a transfer leaves the old copy empty, it is removed. */
+  async #setAside(from: string, aside: string, reachesFiles: boolean): Promise<void> {
+    if (!reachesFiles) return this.#copy(from, aside);
+    const hasFiles = await this.volumes.transfer(from, aside, this.signal);
+    if (!hasFiles) await this.#remove(aside);
   }
 
   async #oldCopyOf(moveId: string): Promise<string | undefined> {
