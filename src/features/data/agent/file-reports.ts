@@ -47,7 +47,10 @@ export class FileReports {
 
   constructor(private readonly deps: FileReportsDeps) {}
 
-  /** Runs as long as a session, and so reaches the tasks that have started under an older release or leader. */
+  /**
+   * Reports periodically for as long as a session lasts. That also covers the tasks that have started under an older
+   * release or leader.
+   */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
     this.#channel = channel;
@@ -72,6 +75,10 @@ export class FileReports {
     };
   }
 
+  /**
+   * Reports the anonymous volumes of a task that is about to start. Returns why it must never start, or an empty text
+   * if the leader has stored them. Otherwise it throws, so that the start begins again with the leader's change.
+   */
   async #admit(task: Task, signal: AbortSignal): Promise<string> {
     const found = await this.deps.files.imageVolumes(taskName(task), signal);
     if (found === undefined || Object.keys(found.imageVolumes).length === 0) return '';
@@ -119,6 +126,7 @@ export class FileReports {
     this.#reported.add(task.id);
   }
 
+  /** Measures the own files of the first container that is due, and reports them if it collects data. */
   async #measureOne(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
     const { clock, files } = this.deps;
     const running = tasks.filter((task) => taskState(task) === TaskState.RUNNING);
@@ -132,7 +140,8 @@ export class FileReports {
       this.#growths.set(task.id, growth);
       if (!collectsFiles(growth)) return;
       const { imageVolumes = {} } = (await files.imageVolumes(taskName(task), signal)) ?? {};
-      return void (await this.#send(task, { imageVolumes, collectedBytes: BigInt(growth.bytes ?? 0) }, signal));
+      await this.#send(task, { imageVolumes, collectedBytes: BigInt(growth.bytes ?? 0) }, signal);
+      return;
     }
   }
 
@@ -148,7 +157,10 @@ export class FileReports {
   }
 }
 
-/** A task keeps the labels that its service once had, so the first replica of any stack's service may come to count. */
+/**
+ * Whether the task's files are reported. A task keeps the labels that its service had when it was created, so the first
+ * replica of every stack's service is included: that service may ask to keep its files later.
+ */
 function isWatched({ slot, jobIteration, serviceAnnotations: annotations }: Task): boolean {
   if (slot === 0n || jobIteration !== undefined) return false;
   return asksToKeepFiles(annotations) || (slot === 1n && stackOf({ annotations }) !== undefined);

@@ -12,7 +12,10 @@ import { PlainServerSearch } from './plain-servers.js';
 /** Leaves time for the finding and its alert within a minute. Events would miss a server that a shell starts. */
 const PERIOD_MS = 5_000;
 
-/** A server on an outdated copy corrupts nothing, and the search inspects every plain container that writes. */
+/**
+ * Servers on outdated copies are looked for less often: they corrupt nothing, and the search inspects every plain
+ * container that writes.
+ */
 const ROUNDS_PER_OUTDATED_SEARCH = 6;
 
 interface WatchDeps {
@@ -36,11 +39,11 @@ export async function watchPlainServers(channel: RpcChannel, deps: WatchDeps, si
     try {
       const tasks = deps.tasks().filter((task) => !hasEnded(task) && taskAsWriter(task).mounts.length > 0);
       const search = new PlainServerSearch(deps.containers, tasks, signal);
-      const second = tasks.length === 0 ? [] : await search.running();
+      const secondServers = tasks.length === 0 ? [] : await search.running();
       if (round % ROUNDS_PER_OUTDATED_SEARCH === 0) onOutdated = await search.runningOnOutdatedCopies(deps.volumes);
-      const servers = [...second, ...onOutdated];
+      const servers = [...secondServers, ...onOutdated];
       if (isDeepStrictEqual(servers, reported)) continue;
-      for (const { container, service } of second) {
+      for (const { container, service } of secondServers) {
         deps.log.error({ container, service }, "a container is a second server on a service's database: stop it");
       }
       reported = undefined;

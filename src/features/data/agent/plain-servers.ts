@@ -45,19 +45,23 @@ export class PlainServerSearch {
     private readonly signal: AbortSignal,
   ) {}
 
-  /** What this container would be if it started. A task that is about to start has its files already. */
+  /**
+   * The second server that this container would be if it started; undefined if it would be none. A task that is about
+   * to start counts as having its files already.
+   */
   async ifStarted(name: string): Promise<PlainServer | undefined> {
     const plain = await this.#inspect(name);
-    const wanted = this.tasks.filter((task) => isRunnable(task) && !hasEnded(task)).flatMap(foreseen);
+    const wanted = this.tasks.filter((task) => isRunnable(task) && !hasEnded(task)).flatMap(expectedContainer);
     if (plain === undefined || wanted.some((one) => one.name === plain.name)) return undefined;
-    return this.#beside(plain, [...(await this.containers.writing(this.signal)), ...wanted]);
+    return this.#secondServerBeside(plain, [...(await this.containers.writing(this.signal)), ...wanted]);
   }
 
+  /** The plain containers that are second servers now. */
   async running(): Promise<PlainServer[]> {
     const all = await this.containers.writing(this.signal, { mayLag: true });
     const found: PlainServer[] = [];
     for (const plain of all.filter(({ service }) => service === undefined)) {
-      const server = await this.#beside(plain, all);
+      const server = await this.#secondServerBeside(plain, all);
       if (server !== undefined) found.push(server);
     }
     return found;
@@ -94,9 +98,11 @@ export class PlainServerSearch {
     return found;
   }
 
-  async #beside(summary: ContainerSummary, others: readonly (ContainerSummary | NodeContainer)[]) {
+  /** The second server that this container is beside one of the others that belong to a service. */
+  async #secondServerBeside(summary: ContainerSummary, others: readonly (ContainerSummary | NodeContainer)[]) {
     for (const other of others) {
-      if (other.service === undefined || other.name === summary.name || !(await this.#meet(summary, other))) continue;
+      if (other.service === undefined || other.name === summary.name || !(await this.#sharePaths(summary, other)))
+        continue;
       if (sharesData(this.tasks.find((task) => taskName(task) === other.name)?.serviceAnnotations)) continue;
       const plain = await this.#inspect(summary.name);
       if (plain === undefined || sharesData(plain.spec)) return undefined;
@@ -142,7 +148,8 @@ export class PlainServerSearch {
     return files;
   }
 
-  async #meet(one: ContainerSummary, other: ContainerSummary): Promise<boolean> {
+  /** Whether the two containers write to the same path of the node, or to nested ones. */
+  async #sharePaths(one: ContainerSummary, other: ContainerSummary): Promise<boolean> {
     for (const first of one.sources) {
       for (const second of other.sources)
         if (areNested(await this.#pathOf(first), await this.#pathOf(second))) return true;
@@ -163,7 +170,7 @@ export class PlainServerSearch {
 }
 
 /** The container that a task has or will get, as far as its spec tells. */
-function foreseen(task: Task): readonly NodeContainer[] {
+function expectedContainer(task: Task): readonly NodeContainer[] {
   const declared = containerOfSpec(task.spec);
   if (declared === undefined) return [];
   const mounts = declared.mounts.map((mount) => ({
@@ -172,7 +179,8 @@ function foreseen(task: Task): readonly NodeContainer[] {
   }));
   const spec = { ...declared, mounts };
   const sources = writtenMounts(spec).map(({ source }) => source);
-  const [service, { commandLine }] = [task.serviceAnnotations?.name, programOf(spec)];
+  const service = task.serviceAnnotations?.name;
+  const { commandLine } = programOf(spec);
   return [{ name: taskName(task), service, sources, isRunning: false, spec, commandLine, processes: [] }];
 }
 
@@ -180,13 +188,19 @@ function servedBy({ spec, commandLine, processes }: NodeContainer): Database | u
   return programOf(spec, commandLine).serves ?? serverIn(processes.join('\n'));
 }
 
-/** Until processes show what an image's own script starts, the path of a mount has to tell. */
+/**
+ * The database that the paths of the mounts suggest. That counts only until processes show what the image's own script
+ * starts.
+ */
 function likelyServedBy({ spec, processes }: NodeContainer): Database | undefined {
   if (processes.length > 0 || programOf(spec).commandLine !== '') return undefined;
   return writtenMounts(spec).find(({ database }) => database !== undefined)?.database;
 }
 
-/** The images are not compared, because Compose and the swarm give different names to one that they build. */
+/**
+ * The conflict between a plain container and a task's. The images are not compared, because Compose and the swarm give
+ * different names to one that they build.
+ */
 function rivalryWith(plain: NodeContainer, holder: NodeContainer, database: Database): Rivalry {
   if (servedBy(plain) === database) return Rivalry.SERVERS;
   return plain.processes.length === 0 && plain.commandLine === holder.commandLine ? Rivalry.SAME_PROGRAM : Rivalry.NONE;
