@@ -128,7 +128,7 @@ export interface Rollback {
 
 /**
  * Rolls a stack back in one transaction. Returns one sentence for each volume that takes the place of another.
- * @throws CannotGoBack if it cannot be restored completely.
+ * @throws RollbackRefused if it cannot be restored completely.
  */
 export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: RollbackDeps): readonly string[] {
   const { stack, target, failure } = wanted;

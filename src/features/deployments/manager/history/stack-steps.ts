@@ -100,7 +100,7 @@ export function judgeRevision(tx: WriteTransaction, pass: StackPass): boolean {
 
 /**
  * Deals with the failed update of a service. Returns the revision that its deployment went back to, if it did.
- * @throws CannotGoBack
+ * @throws RollbackRefused
  */
 export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name: string): number | undefined {
   const { stack, deps, nowMs } = pass;
