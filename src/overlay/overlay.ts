@@ -10,7 +10,6 @@ import { SPREAD_MAX_MS, unpluggedId, type NetworkService } from './service.js';
 import {
   ingressOf,
   nodeChange,
-  withEngineUp,
   withKeys,
   withOnlyTasks,
   withTask,
