@@ -35,7 +35,7 @@ export function isLastingWriter(service: DeclaredService, volume: string): boole
  * Whether one service looks like the other under a new name: both stay with the volume, and run the same program on it.
  * A program whose own tasks share the volume is no danger to itself.
  */
-export function areTwins(one: DeclaredService, other: DeclaredService, volume: string): boolean {
+export function looksRenamed(one: DeclaredService, other: DeclaredService, volume: string): boolean {
   const isExclusive = (service: DeclaredService): boolean =>
     staysWithData(service.spec) && isLastingWriter(service, volume) && !sharesAmongTasks(service, volume);
   return (

@@ -1,6 +1,6 @@
 import { nameOf, stackOf, type Service } from '../../../../api/index.js';
 import {
-  areTwins,
+  looksRenamed,
   dataRecords,
   foreseenSecondServer,
   isLastingWriter,
@@ -29,7 +29,7 @@ export function secondServers(change: Change): readonly Problem[] {
   const conflictWithUndeclared = (service: Service, stored: Service | undefined): string | undefined => {
     for (const { old, volume } of undeclaredWriters) {
       if (!isLastingWriter(service, volume)) continue;
-      if (stored !== undefined && mountsVolume(stored, volume) && !areTwins(service, old, volume)) continue;
+      if (stored !== undefined && mountsVolume(stored, volume) && !looksRenamed(service, old, volume)) continue;
       return (
         `${nameOf(service)} would write to volume ${volume} beside ${nameOf(old)}, which has left the file: ` +
         `${pruneAdvice(old)}. If both are meant to run, put it back into the file`

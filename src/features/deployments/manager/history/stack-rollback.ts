@@ -15,7 +15,7 @@ import {
 import { argv, Code, commandLine, errorText, newId, SwarmError } from '../../../../base/index.js';
 import { storeService, type ServiceDraft } from '../../../../manager/control-api/index.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
-import { areTwins, DATA_KIND, dataRecordIn, servedFiles, withKeptVolumes } from '../../../data/model/index.js';
+import { looksRenamed, DATA_KIND, dataRecordIn, servedFiles, withKeptVolumes } from '../../../data/model/index.js';
 import { REQUEST_LABELS } from '../../../labels/manager/index.js';
 import { withProxyNetwork } from '../../../proxy/model/index.js';
 import { asFallback, referencedIds, withPresentNames } from '../../../secret-versions/manager/index.js';
@@ -234,7 +234,7 @@ function checkNoSecondWriter(
   const kept = services.filter((service) => !names.has(nameOf(service)));
   for (const { volume } of tx.find('resource', by.resourceKind(DATA_KIND)).map(dataRecordIn)) {
     for (const { after: service } of creations) {
-      const otherWriter = kept.find((other) => areTwins(service, other, volume));
+      const otherWriter = kept.find((other) => looksRenamed(service, other, volume));
       if (otherWriter === undefined) continue;
       const remedy = `${commandLine(argv`swarmctl stack rollback ${stack} --to ${target.number} --prune`)} removes ${nameOf(otherWriter)} first`;
       throw cannotGoBack(
