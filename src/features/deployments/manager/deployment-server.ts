@@ -37,7 +37,7 @@ const STACK_BYTES_MAX = 64 * 2 ** 20;
 const ORDER_TEXT_MAX = 200;
 const SNAPSHOTS_TEXT_MAX = 20_000;
 
-export interface DeploymentDeps extends Omit<WatchDeps, 'arriving'>, Pick<ControlContext, 'secretDrivers'> {
+export interface DeploymentDeps extends Omit<WatchDeps, 'pendingRequestIds'>, Pick<ControlContext, 'secretDrivers'> {
   readonly store: Store & { save(): StoreSnapshot };
   readonly automation: StackAutomation;
   readonly rehearse: (...given: [...Parameters<Rehearse>, AbortSignal]) => Promise<Rehearsal>;
