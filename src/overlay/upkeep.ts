@@ -1,4 +1,4 @@
-import { backOffMs, errorText, sleep, WakeUp, type Clock, type Random } from '../base/index.js';
+import { backOffMs, errorText, GRID_MS, sleep, WakeUp, type Clock, type Random } from '../base/index.js';
 import { CHECK_PERIOD_MS } from './check-periods.js';
 import { difference } from './difference.js';
 import type { WantedPlace } from './facts.js';
@@ -92,8 +92,10 @@ export class Upkeep {
     }
   }
 
+  /** On the grid of periodic work, so that readings add no wake-ups of their own. */
   get #readAtMs(): number {
-    return this.#reading.lastMs + this.#reading.share * this.#periodMs;
+    const { lastMs, share } = this.#reading;
+    return (Math.floor(lastMs / GRID_MS) + Math.ceil((share * this.#periodMs) / GRID_MS)) * GRID_MS;
   }
 
   async #attempt(signal: AbortSignal): Promise<boolean> {

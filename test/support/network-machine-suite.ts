@@ -87,55 +87,56 @@ const RELAY: ItemOf<'relay'> = {
 };
 
 /** The items of each kind of place, in no useful order, and other values for them. */
-const SAMPLES: Readonly<Record<Place['kind'], { readonly items: readonly Item[]; readonly changed: readonly Item[] }>> =
-  {
-    network: {
-      items: [
-        { kind: 'name-server', name: GATEWAY },
-        { kind: 'address', name: `${GATEWAY}/24` },
-        { kind: 'address', name: '10.0.1.2/32' },
-        { kind: 'tuning', name: '' },
-        { kind: 'clamp', name: '', mtu: 1_370 },
-        BALANCER,
-        NEIGHBOUR,
-        FORWARD,
-        TUNNEL,
-        CABLE,
-        UPLINK,
-        BRIDGE,
-      ],
-      changed: [
-        { ...BRIDGE, mac: '02:42:0a:00:01:09' },
-        { ...CABLE, mtu: 1_400 },
-        { kind: 'clamp', name: '', mtu: 1_230 },
-        { ...NEIGHBOUR, mac: '02:42:0a:00:01:07' },
-        { ...FORWARD, host: '192.0.2.3' },
-        { ...UPLINK, address: '192.0.2.253/24' },
-        { ...BALANCER, isInternal: true, services: [], ports: [], endpoints: [] },
-      ],
-    },
-    host: { items: hostItems([PORT, { protocol: 'udp', port: 5353 }]), changed: hostItems([]) },
-    relays: { items: [RELAY], changed: [{ ...RELAY, way: 'proxy-protocol' }] },
-    fence: {
-      items: [
-        {
-          kind: 'fence',
-          name: '',
-          bridge: 'way-out',
-          containers: [{ addresses: [OWN, 'fd00::5'], ports: [PORT, PORT] }],
-        },
-      ],
-      changed: [{ kind: 'fence', name: '', bridge: '', containers: [{ addresses: [], ports: [PORT] }] }],
-    },
-    container: {
-      items: [
-        { kind: 'shield', name: '', address: '10.0.0.5', ports: [{ ...PORT, targetPort: 80 }] },
-        { kind: 'names', name: '', address: OWN, gateway: GATEWAY },
-      ],
-      changed: [{ kind: 'shield', name: '', address: '10.0.0.5', ports: [] }],
-    },
-    encryption: { items: encryptedItems(1), changed: encryptedItems(2) },
-  };
+export const SAMPLES: Readonly<
+  Record<Place['kind'], { readonly items: readonly Item[]; readonly changed: readonly Item[] }>
+> = {
+  network: {
+    items: [
+      { kind: 'name-server', name: GATEWAY },
+      { kind: 'address', name: `${GATEWAY}/24` },
+      { kind: 'address', name: '10.0.1.2/32' },
+      { kind: 'tuning', name: '' },
+      { kind: 'clamp', name: '', mtu: 1_370 },
+      BALANCER,
+      NEIGHBOUR,
+      FORWARD,
+      TUNNEL,
+      CABLE,
+      UPLINK,
+      BRIDGE,
+    ],
+    changed: [
+      { ...BRIDGE, mac: '02:42:0a:00:01:09' },
+      { ...CABLE, mtu: 1_400 },
+      { kind: 'clamp', name: '', mtu: 1_230 },
+      { ...NEIGHBOUR, mac: '02:42:0a:00:01:07' },
+      { ...FORWARD, host: '192.0.2.3' },
+      { ...UPLINK, address: '192.0.2.253/24' },
+      { ...BALANCER, isInternal: true, services: [], ports: [], endpoints: [] },
+    ],
+  },
+  host: { items: hostItems([PORT, { protocol: 'udp', port: 5353 }]), changed: hostItems([]) },
+  relays: { items: [RELAY], changed: [{ ...RELAY, way: 'proxy-protocol' }] },
+  fence: {
+    items: [
+      {
+        kind: 'fence',
+        name: '',
+        bridge: 'way-out',
+        containers: [{ addresses: [OWN, 'fd00::5'], ports: [PORT, PORT] }],
+      },
+    ],
+    changed: [{ kind: 'fence', name: '', bridge: '', containers: [{ addresses: [], ports: [PORT] }] }],
+  },
+  container: {
+    items: [
+      { kind: 'shield', name: '', address: '10.0.0.5', ports: [{ ...PORT, targetPort: 80 }] },
+      { kind: 'names', name: '', address: OWN, gateway: GATEWAY },
+    ],
+    changed: [{ kind: 'shield', name: '', address: '10.0.0.5', ports: [] }],
+  },
+  encryption: { items: encryptedItems(1), changed: encryptedItems(2) },
+};
 
 const RULES = new Set(['balancer', 'clamp', 'entrance', 'fence', 'guard', 'shield', 'names']);
 const SOCKETS = new Set(['name-server', 'reservation', 'relay']);

@@ -5,11 +5,12 @@ import { DNS_PORT } from './name-clients.js';
 import { excessPort } from './name-sockets.js';
 import { ReturnRoutes } from './return-routes.js';
 import { TABLE } from './rules.js';
+import { putSettings } from './settings.js';
 import { chain, Table, type Rules } from './tables.js';
-import { runAll, runTool } from './tools.js';
+import { runAll } from './tools.js';
 
 /** Lets packets with loopback addresses pass between the devices of a namespace. */
-const ROUTE_LOCALNET = '/proc/sys/net/ipv4/conf/all/route_localnet';
+const ROUTE_LOCALNET = 'ipv4/conf/all/route_localnet';
 
 /** A container's share of the name server's main socket. Further queries go to its socket for the excess. */
 const QUERY_SHARE = '200/second burst 100 packets';
@@ -23,7 +24,7 @@ export class ContainerRules {
   readonly #delivery = new Table('delivery', `${TABLE}-delivery`, deliveryRules);
   readonly #returnRoutes = new ReturnRoutes();
   #routesLoopback = false;
-  /** Most containers never have such rules, and each check starts a process. */
+  /** Most containers never have such rules. */
   #hasDelivery = false;
 
   async read(namespace: string): Promise<readonly FoundItem[]> {
@@ -57,7 +58,7 @@ export class ContainerRules {
   }
 
   async #routeLoopback(namespace: string, isOn: boolean): Promise<void> {
-    await runTool(namespace, ['tee', ROUTE_LOCALNET], `${Number(isOn)}`);
+    await putSettings(namespace, { [ROUTE_LOCALNET]: Number(isOn) });
     this.#routesLoopback = isOn;
   }
 }

@@ -1,5 +1,6 @@
 import { errorText } from '../../base/index.js';
 import { ENCRYPTED_SOURCE_PORT, TUNNEL_PREFIX, versionOf, type ItemOf } from '../../overlay/index.js';
+import type { BatchProgram } from './batch-program.js';
 import { addressesOf, BRIDGE, listLinks, OUT, uplinkName } from './links.js';
 import { namespaceKeys, namespaceName, namespacePath } from './namespaces.js';
 import { runBatch, runTool } from './tools.js';
@@ -7,6 +8,7 @@ import { runBatch, runTool } from './tools.js';
 /** Creates or replaces a VXLAN device. It answers ARP requests for remote endpoints, and learns nothing from traffic. */
 export async function putTunnel(
   key: string,
+  ip: BatchProgram,
   { name, vni, port, source, mtu, isEncrypted }: ItemOf<'tunnel'>,
 ): Promise<void> {
   const words = [
@@ -23,7 +25,7 @@ export async function putTunnel(
     await removeTunnels(vni);
     await runTool(undefined, words);
   });
-  await runBatch(namespacePath(key), 'ip', [`link set ${name} master ${BRIDGE} up`]);
+  await ip.run([`link set ${name} master ${BRIDGE} up`]);
 }
 
 /** A VXLAN number can exist only once on a machine. Skips namespaces that disappear meanwhile. */
@@ -37,9 +39,13 @@ async function removeTunnels(vni: number): Promise<void> {
 }
 
 /** Creates an uplink, or fixes it without ending its connections. */
-export async function putUplink(key: string, { bridge, address, gateway }: ItemOf<'uplink'>): Promise<void> {
-  const [outer, namespace] = [uplinkName(key), namespacePath(key)];
-  const inner = (await listLinks(namespace)).find(({ ifname }) => ifname === OUT);
+export async function putUplink(
+  key: string,
+  ip: BatchProgram,
+  { bridge, address, gateway }: ItemOf<'uplink'>,
+): Promise<void> {
+  const outer = uplinkName(key);
+  const inner = (await listLinks(namespacePath(key))).find(({ ifname }) => ifname === OUT);
   // The outer end of an earlier namespace may still exist.
   const creation = [`link delete ${outer}`, `link add ${outer} type veth peer name ${OUT} netns ${namespaceName(key)}`];
   await runBatch(undefined, 'ip', [
@@ -49,7 +55,7 @@ export async function putUplink(key: string, { bridge, address, gateway }: ItemO
     `link set ${outer} type bridge_slave hairpin on`,
     `link set ${outer} up`,
   ]);
-  await runBatch(namespace, 'ip', [
+  await ip.run([
     ...addressesOf(inner).flatMap((other) => (other === address ? [] : `address delete ${other} dev ${OUT}`)),
     `address replace ${address} dev ${OUT}`,
     `link set ${OUT} up`,

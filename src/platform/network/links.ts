@@ -32,13 +32,6 @@ export async function listLinks(namespace: Namespace, ...filter: readonly string
   return JSON.parse(await runTool(namespace, ['ip', '-json', '-details', 'address', 'show', ...filter])) as Link[];
 }
 
-/** The MTU of this machine's device with an address. */
-export async function linkMtu(address: string): Promise<number | undefined> {
-  // Some versions print an empty object for each other device.
-  const links: readonly Partial<Link>[] = await listLinks(undefined, 'to', address);
-  return links.find(({ mtu }) => mtu !== undefined)?.mtu;
-}
-
 /** The IPv4 addresses of a device, with their prefix lengths. */
 export function addressesOf(link: Link | undefined): readonly string[] {
   return (link?.addr_info ?? []).flatMap(({ family, local, prefixlen }) =>

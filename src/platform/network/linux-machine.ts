@@ -14,7 +14,7 @@ import { ContainerRules } from './container-rules.js';
 import { Encryption } from './encryption.js';
 import { Fence } from './fence.js';
 import { IngressLink } from './ingress-link.js';
-import { linkMtu } from './links.js';
+import { LinkMtu } from './link-mtu.js';
 import { askByDatagram, askOnConnection, DNS_PORT, serversOfMachine } from './name-clients.js';
 import { namespaceKeys } from './namespaces.js';
 import { NativeSockets } from './native-sockets.js';
@@ -26,10 +26,9 @@ import { runBatch } from './tools.js';
 import { tunnelSockets } from './tunnel-socket.js';
 import { WayProbes } from './way-probes.js';
 
-/** This machine, read and changed with `ip`, `bridge`, `nft` and `iptables`. */
+/** This machine, changed with `ip`, `bridge`, `nft` and `iptables`. Reading it starts them only after a change. */
 export class LinuxMachine implements NetworkMachine {
   readonly sourceAddress = ownSource;
-  readonly linkMtu = linkMtu;
   readonly nameServers = serversOfMachine;
   readonly ways: WayProbes;
   readonly relays = new Relays();
@@ -42,8 +41,9 @@ export class LinuxMachine implements NetworkMachine {
   readonly #namespaces = new Map<string, NetworkNamespace>();
   /** By sandbox. */
   readonly #containers = new Map<string, { readonly container: Container; readonly rules: ContainerRules }>();
+  readonly #linkMtu = new LinkMtu();
   readonly #finder = new ContainerFinder();
-  readonly #sockets = NativeSockets.load();
+  readonly #sockets = NativeSockets.shared();
   readonly openSocket = tunnelSockets(this.#sockets);
   readonly #watching = new AbortController();
   /** Addresses that the containers must still forget. Networks do not wait for that. */
@@ -58,11 +58,7 @@ export class LinuxMachine implements NetworkMachine {
 
   listen(listener: MachineListener): void {
     this.#listener = listener;
-    void watchRules(
-      () => listener.onFirewallChanged(),
-      () => this.#fixed.host.pass.areAlsoLegacy,
-      this.#watching.signal,
-    );
+    void watchRules(() => listener.onFirewallChanged(), this.#fixed.host.pass, this.#watching.signal);
   }
 
   networks(): readonly string[] {
@@ -90,6 +86,10 @@ export class LinuxMachine implements NetworkMachine {
     return true;
   }
 
+  linkMtu(address: string): Promise<number | undefined> {
+    return this.#linkMtu.of(address);
+  }
+
   async askEngine(container: Container, question: Question): Promise<Buffer | 'away' | undefined> {
     const forwarder = this.#namespaces.get(question.network)?.nameServers.get(question.server)?.forwarder;
     return forwarder && this.#inContainer(container, ({ resolver }, path) => resolver.ask(path, forwarder, question));
@@ -108,6 +108,7 @@ export class LinuxMachine implements NetworkMachine {
   /** Closes all sockets, but leaves the relays to finish their connections. Devices and rules stay. */
   close(): void {
     this.release();
+    this.#linkMtu.close();
     for (const namespace of this.#namespaces.values()) namespace.close();
   }
 

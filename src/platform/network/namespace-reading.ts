@@ -1,5 +1,8 @@
 import { ENCRYPTED_SOURCE_PORT, namesOf, TUNNEL_PREFIX, type FoundItem, type Item } from '../../overlay/index.js';
+import { CachedReading } from './cached-reading.js';
+import { DeviceEvents, GROUPS, isConfiguration } from './device-events.js';
 import { addressesOf, BRIDGE, hostLink, OUT, uplinkName, type Link } from './links.js';
+import { namespaceId, namespacePath } from './namespaces.js';
 import { runTool } from './tools.js';
 
 /** Each command prints one line. */
@@ -12,8 +15,38 @@ type Listing = [
   forwards: { readonly mac: string; readonly ifname: string; readonly dst?: string }[],
 ];
 
-/** The devices in a network's namespace, with their addresses and entries. */
-export async function readDevices(namespace: string, key: string): Promise<readonly FoundItem[]> {
+/** The devices in a network's namespace, with their addresses and entries. It lists them only after a change. */
+export class DeviceReader {
+  readonly #events: DeviceEvents;
+  /** Those of the machine's end of the uplink. */
+  readonly #uplinkEvents: DeviceEvents;
+  readonly #reading = new CachedReading<readonly FoundItem[]>();
+  #namespaceId: number | undefined;
+
+  constructor(private readonly key: string) {
+    const groups = GROUPS.links | GROUPS.addresses | GROUPS.routes | GROUPS.neighbours;
+    this.#events = new DeviceEvents(namespacePath(key), groups, isConfiguration);
+    this.#uplinkEvents = new DeviceEvents(undefined, GROUPS.links, ({ body }) => body.includes(uplinkName(key)));
+  }
+
+  async read(): Promise<readonly FoundItem[]> {
+    const namespace = namespacePath(this.key);
+    const id = namespaceId(namespace);
+    // Another program may have replaced the namespace.
+    if (id !== this.#namespaceId) this.close();
+    this.#namespaceId = id;
+    const versions = [this.#events.count(), this.#uplinkEvents.count()];
+    return this.#reading.get(versions, () => readDevices(namespace, this.key));
+  }
+
+  /** Lets go of the namespace until the next reading. */
+  close(): void {
+    this.#events.close();
+    this.#uplinkEvents.close();
+  }
+}
+
+async function readDevices(namespace: string, key: string): Promise<readonly FoundItem[]> {
   const lines = (await runTool(namespace, ['sh', '-ec', LISTING])).trim().split('\n');
   const [links, neighbours, routes, forwards] = lines.map((line): unknown => JSON.parse(line)) as Listing;
   const [bridge, out] = [BRIDGE, OUT].map((name) => links.find(({ ifname }) => ifname === name));

@@ -1,4 +1,5 @@
 import { closeSync, openSync } from 'node:fs';
+import { Socket } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 
 import { loadKoffi, type Koffi, type NativeArgument, type NativeCall } from '../koffi.js';
@@ -6,17 +7,24 @@ import type { Namespace } from './tools.js';
 
 /** Source: Linux, where they are the same on amd64 and arm64. */
 const CLONE_NEWNET = 0x4000_0000;
-const [AF_INET, SOCK_CLOEXEC, SOL_SOCKET] = [2, 0x8_0000, 1];
+const AF_UNIX = 1;
+const AF_INET = 2;
+const AF_NETLINK = 16;
+const SOCK_RAW = 3;
+const SOCK_NONBLOCK = 0x800;
+const SOCK_CLOEXEC = 0x8_0000;
+const SOL_SOCKET = 1;
 const TYPES = { tcp: 1, udp: 2 } as const;
 const SHARING = { SO_REUSEADDR: 2, SO_REUSEPORT: 15 } as const;
 
-type Name = 'setns' | 'socket' | 'setsockopt' | 'bind';
+type Name = 'setns' | 'socket' | 'setsockopt' | 'bind' | 'dup3';
 
 /**
  * Opens sockets in other network namespaces, which Node.js alone cannot. A socket stays where it was opened, so this
  * thread enters the namespace for just that call.
  */
 export class NativeSockets {
+  static #shared: { readonly sockets: NativeSockets | undefined } | undefined;
   readonly #own = openSync('/proc/self/ns/net', 'r');
   readonly #calls: Readonly<Record<Name, NativeCall>>;
 
@@ -27,6 +35,7 @@ export class NativeSockets {
       socket: libc.func('int socket(int, int, int)'),
       setsockopt: libc.func('int setsockopt(int, int, int, const void *, uint32_t)'),
       bind: libc.func('int bind(int, const void *, uint32_t)'),
+      dup3: libc.func('int dup3(int, int, int)'),
     };
   }
 
@@ -40,9 +49,15 @@ export class NativeSockets {
     }
   }
 
+  /** The result of {@link load} for this program, which is loaded only once. */
+  static shared(): NativeSockets | undefined {
+    NativeSockets.#shared ??= { sockets: NativeSockets.load() };
+    return NativeSockets.#shared.sockets;
+  }
+
   /** Returns the descriptor of a socket at an IPv4 address. Others can share its port, unless that is 0. */
   bind(namespace: Namespace, type: keyof typeof TYPES, address: string, port: number): number {
-    const socket = this.#inside(namespace, () => this.#call('socket', AF_INET, TYPES[type] | SOCK_CLOEXEC, 0));
+    const socket = this.inside(namespace, () => this.#call('socket', AF_INET, TYPES[type] | SOCK_CLOEXEC, 0));
     const place = Buffer.from([AF_INET, 0, port >> 8, port & 0xff, ...address.split('.').map(Number)]);
     // Of UDP sockets with SO_REUSEADDR alone, the latest gets all datagrams.
     const options = type === 'tcp' ? Object.values(SHARING) : [SHARING.SO_REUSEADDR];
@@ -58,7 +73,39 @@ export class NativeSockets {
     }
   }
 
-  #inside<T>(namespace: Namespace, work: () => T): T {
+  /**
+   * Returns the descriptor of a netlink socket, whose reads never wait.
+   * @param groups the bits of the groups whose reports it receives.
+   */
+  netlink(namespace: Namespace, protocol: number, groups = 0): number {
+    const type = SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC;
+    const socket = this.inside(namespace, () => this.#call('socket', AF_NETLINK, type, protocol));
+    try {
+      if (groups !== 0) this.#call('bind', socket, Int32Array.of(AF_NETLINK, 0, groups), 12);
+      return socket;
+    } catch (error) {
+      closeSync(socket);
+      throw error;
+    }
+  }
+
+  /**
+   * Takes over a netlink socket, and emits its datagrams. Node.js refuses that family, so it gets a Unix socket, whose
+   * descriptor is redirected before the first read.
+   */
+  streamOf(socket: number): Socket {
+    try {
+      const fd = this.#call('socket', AF_UNIX, TYPES.tcp | SOCK_CLOEXEC, 0);
+      const stream = new Socket({ fd, readable: true, writable: false });
+      this.#call('dup3', socket, fd, SOCK_CLOEXEC);
+      return stream;
+    } finally {
+      closeSync(socket);
+    }
+  }
+
+  /** Runs synchronous work with this thread in a namespace. */
+  inside<T>(namespace: Namespace, work: () => T): T {
     if (namespace === undefined) return work();
     const other = openSync(namespace, 'r');
     try {

@@ -7,8 +7,10 @@ import {
   type Changes,
   type FoundItem,
   type Item,
+  type ItemId,
   type MachineListener,
 } from '../../overlay/index.js';
+import { BatchProgram } from './batch-program.js';
 import { Clamp } from './clamp.js';
 import { neighbourRemoval, putTunnel, putUplink } from './devices.js';
 import { Isolation } from './isolation.js';
@@ -19,16 +21,20 @@ import { openNameSockets } from './name-sockets.js';
 import { namespaceId, namespaceName, namespacePath } from './namespaces.js';
 import type { NativeSockets } from './native-sockets.js';
 import { balancerRules, TABLE } from './rules.js';
-import { readDevices } from './namespace-reading.js';
+import { DeviceReader } from './namespace-reading.js';
+import { hasSettings, putSettings } from './settings.js';
 import { Table } from './tables.js';
 import { runAll, runBatch, runTool } from './tools.js';
-import { isTuned, tune } from './tuning.js';
+import { NETWORK_SETTINGS } from './tuning.js';
 
 /** A network on this machine: a namespace with a bridge. The machine itself has no address or route in it. */
 export class NetworkNamespace {
   /** By address. */
   readonly nameServers = new Map<string, NameListener>();
   readonly #namespace: string;
+  readonly #devices: DeviceReader;
+  readonly #ip: BatchProgram;
+  readonly #bridge: BatchProgram;
   readonly #balancer = new Table('balancer', TABLE, balancerRules);
   readonly #clamp: Clamp;
   readonly #isolation = new Isolation();
@@ -47,6 +53,9 @@ export class NetworkNamespace {
   ) {
     this.#clamp = new Clamp(log);
     this.#namespace = namespacePath(key);
+    this.#devices = new DeviceReader(key);
+    this.#ip = new BatchProgram(this.#namespace, 'ip');
+    this.#bridge = new BatchProgram(this.#namespace, 'bridge');
   }
 
   async read(): Promise<readonly FoundItem[]> {
@@ -55,12 +64,13 @@ export class NetworkNamespace {
       await this.#remove();
       return [];
     }
-    // One after the other, because each program that runs beside another costs a new shell.
-    const devices = await readDevices(namespace, this.key);
+    // Another program may have replaced any device.
+    this.#endPrograms();
+    const devices = await this.#devices.read();
     const balancer = await this.#balancer.read(namespace);
     const clamp = await this.#clamp.read(namespace);
     const isolation = await this.#isolation.read(namespace);
-    const tuned = await isTuned(namespace);
+    const tuned = await hasSettings(namespace, NETWORK_SETTINGS);
     this.#noteMacs(devices);
     const servers = [...this.nameServers.keys()].map((name): Item => ({ kind: 'name-server', name }));
     return [
@@ -75,28 +85,43 @@ export class NetworkNamespace {
 
   /** New tasks are reachable before the rules send to them, and old ones until the rules have stopped. */
   async apply(changes: Changes): Promise<void> {
-    const [{ put, remove }, namespace] = [changes, this.#namespace];
+    const { put, remove } = changes;
+    const namespace = this.#namespace;
     if (namesOf(remove, 'bridge').length > 0) return this.#remove();
+    if (put.some(isReplaceable)) this.#endPrograms();
     for (const { mac } of itemsOf(put, 'bridge')) await this.#putBridge(mac);
     await runAll([
       () => this.#clamp.apply(namespace, changes),
       () => this.#isolation.apply(namespace, changes),
-      ...itemsOf(put, 'tunnel').map((tunnel) => () => putTunnel(this.key, tunnel)),
-      () => runBatch(namespace, 'bridge', forwardAdditions(changes)),
-      () => runBatch(namespace, 'ip', additions(this.#isolation.withoutOpenCables(changes))),
+      ...itemsOf(put, 'tunnel').map((tunnel) => () => putTunnel(this.key, this.#ip, tunnel)),
+      () => this.#bridge.run(forwardAdditions(changes)),
+      () => this.#ip.run(additions(this.#isolation.withoutOpenCables(changes))),
       async () => this.#noteMacs(put),
       async () => this.#noteTakeovers(put),
       ...namesOf(put, 'name-server').map((address) => () => this.#serveNames(address)),
-      ...itemsOf(put, 'uplink').map((uplink) => () => putUplink(this.key, uplink)),
+      ...itemsOf(put, 'uplink').map((uplink) => () => putUplink(this.key, this.#ip, uplink)),
       () => this.#balancer.apply(namespace, changes),
-      ...itemsOf(put, 'tuning').map(() => () => tune(namespace)),
-      () => runBatch(namespace, 'bridge', forwardRemovals(changes)),
-      () => runBatch(namespace, 'ip', removals(changes)),
-      async () => this.close(namesOf(remove, 'name-server')),
+      ...itemsOf(put, 'tuning').map(() => () => putSettings(namespace, NETWORK_SETTINGS)),
+      () => this.#bridge.run(forwardRemovals(changes)),
+      () => this.#ip.run(removals(changes)),
+      async () => this.#closeNameServers(namesOf(remove, 'name-server')),
+      async () => remove.some(isReplaceable) && this.#endPrograms(),
     ]);
   }
 
-  close(addresses: Iterable<string> = this.nameServers.keys()): void {
+  /** Closes all sockets and programs, which would keep the namespace alive. */
+  close(): void {
+    this.#closeNameServers(this.nameServers.keys());
+    this.#devices.close();
+    this.#endPrograms();
+  }
+
+  #endPrograms(): void {
+    this.#ip.end();
+    this.#bridge.end();
+  }
+
+  #closeNameServers(addresses: Iterable<string>): void {
     for (const address of addresses) {
       this.nameServers.get(address)?.close();
       this.nameServers.delete(address);
@@ -127,7 +152,7 @@ export class NetworkNamespace {
       await runTool(undefined, ['ip', 'netns', 'add', namespaceName(this.key)]);
     }
     const lines = ['link set lo up', `link add ${BRIDGE} type bridge`, `link set ${BRIDGE} address ${mac} up`];
-    await runBatch(this.#namespace, 'ip', lines);
+    await this.#ip.run(lines);
   }
 
   async #serveNames(server: string): Promise<void> {
@@ -138,7 +163,6 @@ export class NetworkNamespace {
 
   async #remove(): Promise<void> {
     const namespace = this.#namespace;
-    // Sockets keep a namespace alive.
     this.close();
     if (namespaceId(namespace) !== undefined) {
       // The kernel would remove them only some time later.
@@ -153,6 +177,11 @@ export class NetworkNamespace {
     }
     if (existsSync(namespace)) await runTool(undefined, ['ip', 'netns', 'delete', namespaceName(this.key)]);
   }
+}
+
+/** Whether the item is a device that a later one of the same name can follow. */
+function isReplaceable({ kind }: ItemId): boolean {
+  return kind === 'bridge' || kind === 'tunnel' || kind === 'uplink';
 }
 
 function additions({ put }: Changes): readonly string[] {

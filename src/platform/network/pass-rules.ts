@@ -1,10 +1,14 @@
 import { readFile } from 'node:fs/promises';
 
 import type { FoundItem } from '../../overlay/index.js';
+import { CachedReading } from './cached-reading.js';
+import { rulesGeneration } from './nftables.js';
 import { hasEngineChain, hasUserRules, overridesRules, passRemoval, passSteps } from './pass.js';
 import { runAll, runTool } from './tools.js';
 
-const [PLAIN, LEGACY, NFT] = ['iptables', 'iptables-legacy', 'iptables-nft'];
+const PLAIN = 'iptables';
+const LEGACY = 'iptables-legacy';
+const NFT = 'iptables-nft';
 
 interface RuleSet {
   readonly tool: string;
@@ -16,8 +20,12 @@ interface RuleSet {
  * ours go into the set of plain `iptables`, and into the other one too if the engine uses that.
  */
 export class PassRules {
-  /** Whether some of them are in the legacy set, although plain `iptables` is nft. */
-  areAlsoLegacy = false;
+  /** Whether some of them belong in the legacy set. */
+  usesLegacy = false;
+  readonly #legacyUse = Promise.withResolvers<void>();
+  /** Resolves when {@link usesLegacy} first becomes true. */
+  readonly firstLegacyUse = this.#legacyUse.promise;
+  readonly #reading = new CachedReading<readonly RuleSet[]>();
   #otherTool: string | undefined;
 
   async read(): Promise<readonly FoundItem[]> {
@@ -64,17 +72,22 @@ export class PassRules {
     const tool = this.#otherTool;
     // Listing the legacy set would load its modules and create it. A machine may also lack the other tool.
     const mayExist = tool === NFT || (await hasLegacySet());
-    const [plain, other] = await Promise.all([listRules(PLAIN), mayExist ? listRules(tool).catch(() => '') : '']);
-    this.areAlsoLegacy = tool === LEGACY && hasEngineChain(other);
-    return [
-      { tool: PLAIN, listed: plain },
-      { tool, listed: other },
-    ];
+    // Only nftables counts its changes.
+    const generation = mayExist ? undefined : rulesGeneration();
+    return this.#reading.get([generation], async () => {
+      const [plain, other] = await Promise.all([listRules(PLAIN), mayExist ? listRules(tool).catch(() => '') : '']);
+      this.usesLegacy = tool === NFT || hasEngineChain(other);
+      if (this.usesLegacy) this.#legacyUse.resolve();
+      return [
+        { tool: PLAIN, listed: plain },
+        { tool, listed: other },
+      ];
+    });
   }
 }
 
 /** Whether plain `iptables` keeps its rules in nftables. */
-export async function isPlainNft(): Promise<boolean> {
+async function isPlainNft(): Promise<boolean> {
   return (await runTool(undefined, [PLAIN, '--version'])).includes('nf_tables');
 }
 

@@ -1,10 +1,15 @@
+import { createHash } from 'node:crypto';
+
 import { Code, parseIp, SwarmError, withoutPrefixLength } from '../../base/index.js';
 import { itemsOf, namesOf, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
+import { CachedReading } from './cached-reading.js';
 import { addressesOf, type Link } from './links.js';
+import { NativeSockets } from './native-sockets.js';
+import { askKernelInBackground, NETLINK_ROUTE } from './netlink.js';
 import { notFrom, TABLE } from './rules.js';
+import { hasSettings, putSettings } from './settings.js';
 import { chain, Table, type Rules } from './tables.js';
 import { runBatch, runTool } from './tools.js';
-import { isTuned, tune } from './tuning.js';
 
 /** Tells our routing rules from those of the container. It precedes the ones that VPN programs choose. */
 const PRIORITY = 53;
@@ -15,6 +20,11 @@ const SETTINGS = {
   // Connections then have the MTU of the ingress network from their start.
   'ipv4/tcp_fwmark_accept': 1,
 };
+
+/** The netlink queries for IPv4's routes and routing rules. */
+const RTM_GETROUTE = 26;
+const RTM_GETRULE = 34;
+const ALL_OF_IPV4 = Buffer.of(2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0);
 
 /** Each command prints one line. */
 const LISTING = 'ip -json address; ip -4 -json route show table all; ip -json rule';
@@ -41,28 +51,46 @@ interface Routing {
  */
 export class ReturnRoutes {
   #routing: Routing = { links: [], defaultDevice: undefined, ruled: [], routed: [] };
+  readonly #reading = new CachedReading<Routing>();
   readonly #table = new Table('return-routes', `${TABLE}-clients`, (item) => markRules(item, this.#routing));
 
   async read(namespace: string): Promise<readonly FoundItem[]> {
-    // Most containers never have such routes, and each check starts a process.
+    // Most containers never have such routes.
     if (this.#routing.links.length === 0) return [];
     const found = await this.#table.read(namespace);
     const [item] = itemsOf(found, 'return-routes');
     if (item === undefined) return found;
-    const routing = await readRouting(namespace);
+    const routing = await this.#reading.get([await routingVersion(namespace)], () => readRouting(namespace));
     const isSame = routing.defaultDevice === this.#routing.defaultDevice && routeChanges(item, routing).length === 0;
-    return isSame && (await isTuned(namespace, SETTINGS)) ? found : [{ kind: item.kind, name: '', isUnknown: true }];
+    return isSame && (await hasSettings(namespace, SETTINGS))
+      ? found
+      : [{ kind: item.kind, name: '', isUnknown: true }];
   }
 
   async apply(namespace: string, changes: Changes): Promise<void> {
     const [item] = itemsOf(changes.put, 'return-routes');
     if (item === undefined && namesOf(changes.remove, 'return-routes').length === 0) return;
     this.#routing = await readRouting(namespace);
-    if (item !== undefined) await tune(namespace, SETTINGS);
+    if (item !== undefined) await putSettings(namespace, SETTINGS);
     const lines = item === undefined ? this.#routing.ruled.flatMap(removal) : routeChanges(item, this.#routing);
     await runBatch(namespace, 'ip', lines);
     await this.#table.apply(namespace, changes);
   }
+}
+
+/**
+ * A hash of the routes and routing rules. The routes include the container's own addresses. A socket for the kernel's
+ * reports would keep the namespace alive after the container has ended.
+ */
+async function routingVersion(namespace: string): Promise<string | undefined> {
+  const native = NativeSockets.shared();
+  if (native === undefined) return undefined;
+  const hash = createHash('sha256');
+  for (const type of [RTM_GETROUTE, RTM_GETRULE]) {
+    const query = { protocol: NETLINK_ROUTE, type, isList: true, body: ALL_OF_IPV4 };
+    for (const { body } of (await askKernelInBackground(native, namespace, query)) ?? []) hash.update(body);
+  }
+  return hash.digest('hex');
 }
 
 async function readRouting(namespace: string): Promise<Routing> {

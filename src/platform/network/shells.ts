@@ -2,10 +2,10 @@ import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import type { Socket } from 'node:net';
 
-import { shellQuoted } from '../../base/index.js';
+import { SECOND_MS, shellQuoted } from '../../base/index.js';
 
-/** All idle shells but one end this long after a second has become idle. */
-const IDLE_MS = 10_000;
+/** All idle shells end this long after the first has become idle. */
+const IDLE_MS = 10 * SECOND_MS;
 
 export interface ShellOptions {
   readonly env: NodeJS.ProcessEnv;
@@ -40,7 +40,8 @@ export class Shells {
     const outcome = await shell.run(
       input === '' ? `${words} </dev/null` : `printf %s ${shellQuoted(input)} | ${words}`,
     );
-    if (this.#idle.push(shell) > 1 && !this.#willRetire) {
+    this.#idle.push(shell);
+    if (!this.#willRetire) {
       this.#willRetire = true;
       setTimeout(() => this.#retire(), IDLE_MS).unref();
     }
@@ -49,7 +50,7 @@ export class Shells {
 
   #retire(): void {
     this.#willRetire = false;
-    for (const shell of this.#idle.splice(0, this.#idle.length - 1)) shell.end();
+    for (const shell of this.#idle.splice(0)) shell.end();
   }
 }
 

@@ -2,6 +2,8 @@ import { createHash } from 'node:crypto';
 
 import { errorText } from '../../base/index.js';
 import { itemsOf, namesOf, type Changes, type FoundItem, type Item, type ItemOf } from '../../overlay/index.js';
+import { NativeSockets } from './native-sockets.js';
+import { encodedRules } from './nftables.js';
 import { runTool, type Namespace } from './tools.js';
 
 /** The contents of an nftables table. An existing chain or map keeps its definition, so a changed one needs a new name. */
@@ -50,9 +52,11 @@ export class Table<Kind extends Item['kind']> {
   async read(namespace: Namespace): Promise<readonly FoundItem[]> {
     const unknown = { kind: this.kind, name: '', isUnknown: true } as const;
     try {
-      const listed = await runTool(namespace, ['nft', '--terse', `list table ${this.table}`]);
+      const rules = await this.#list(namespace);
+      if (rules === undefined) return [];
       const written = this.#written;
-      return [written && listed.split(`"${written.stamp}"`).length === written.count + 1 ? written.item : unknown];
+      const isWhole = written && rules.filter((rule) => rule.includes(written.stamp)).length === written.count;
+      return [isWhole ? written.item : unknown];
     } catch (error) {
       return errorText(error).includes('No such file') ? [] : [unknown];
     }
@@ -70,9 +74,16 @@ export class Table<Kind extends Item['kind']> {
       await runTool(namespace, ['nft', '-f', '-'], `table ${this.table} {}\ndelete table ${this.table}\n`);
     }
   }
+
+  /** The rules, each with its comment. Without Koffi, they are among the lines that nft prints. */
+  async #list(namespace: Namespace): Promise<readonly (Buffer | string)[] | undefined> {
+    const native = NativeSockets.shared();
+    if (native !== undefined) return encodedRules(native, namespace, this.table);
+    return (await runTool(namespace, ['nft', '--terse', `list table ${this.table}`])).split('\n');
+  }
 }
 
-/** A table that most places never have. It is read only while it may exist, because each check starts a process. */
+/** A table that most places never have. It is read only while it may exist. */
 export class RareTable<Kind extends Item['kind']> extends Table<Kind> {
   #mayExist = true;
 

@@ -1,7 +1,7 @@
-import { Code, isSwarmError, SwarmError } from '../../base/index.js';
+import { Code, isSwarmError, SECOND_MS, SwarmError } from '../../base/index.js';
 import { Shells } from './shells.js';
 
-const TIMEOUT_MS = 20_000;
+export const TOOL_TIMEOUT_MS = 20 * SECOND_MS;
 
 /** Where system tools are. */
 export const DIRECTORIES = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
@@ -9,7 +9,7 @@ export const DIRECTORIES = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/
 /** Messages of the tools are always in English. */
 export const TOOL_ENVIRONMENT = { PATH: DIRECTORIES.join(':'), LC_ALL: 'C' };
 
-const SHELLS = new Shells({ env: TOOL_ENVIRONMENT, timeoutMs: TIMEOUT_MS });
+const SHELLS = new Shells({ env: TOOL_ENVIRONMENT, timeoutMs: TOOL_TIMEOUT_MS });
 
 /** The Node.js of this process, even while an update has removed its file. */
 export const OWN_NODE = `/proc/${process.pid}/exe`;
@@ -44,14 +44,22 @@ export async function runBatch(namespace: Namespace, tool: 'ip' | 'bridge', line
     const said = isSwarmError(error) ? String(error.details['said']) : '';
     // After some errors the tools end at once, even with -force.
     if (!/Command failed -:\d+\n$/.test(said)) throw error;
-    for (const [, reason = '', number] of said.matchAll(/([^]*?)Command failed -:(\d+)\n/g)) {
-      // The rest of a line may hold a key.
-      const line = lines[Number(number) - 1] ?? '';
-      const start = line.split(' ').slice(0, 3);
-      const removes = start.includes('delete') || line.endsWith('nud failed');
-      if (removes ? GONE.test(reason) : start.includes('add') && reason.includes('File exists')) continue;
-      throw new SwarmError(Code.INTERNAL, `${tool} ${start.join(' ')}: ${reason.trim()}`);
-    }
+    checkBatch(tool, lines, said, 1);
+  }
+}
+
+/**
+ * Throws the first failure in the error text of a batch, unless its command had nothing to do.
+ * @param firstNumber the number that the tool has given to the first line.
+ */
+export function checkBatch(tool: string, lines: readonly string[], errors: string, firstNumber: number): void {
+  for (const [, reason = '', number] of errors.matchAll(/([^]*?)Command failed -:(\d+)\n/g)) {
+    // The rest of a line may hold a key.
+    const line = lines[Number(number) - firstNumber] ?? '';
+    const start = line.split(' ').slice(0, 3);
+    const removes = start.includes('delete') || line.endsWith('nud failed');
+    if (removes ? GONE.test(reason) : start.includes('add') && reason.includes('File exists')) continue;
+    throw new SwarmError(Code.INTERNAL, `${tool} ${start.join(' ')}: ${reason.trim()}`);
   }
 }
 

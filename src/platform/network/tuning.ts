@@ -1,12 +1,9 @@
 import { BRIDGE } from './links.js';
 import { HALF_CLOSED_S } from './rules.js';
-import { runTool } from './tools.js';
-
-/** By their path below /proc/sys/net. */
-type Settings = Readonly<Record<string, number>>;
+import type { Settings } from './settings.js';
 
 /** The kernel's settings in a network's namespace. Some exist only once a module is loaded. */
-const SETTINGS: Settings = {
+export const NETWORK_SETTINGS: Settings = {
   'ipv4/ip_forward': 1,
   // A tunnel's own "fragmentation needed" keeps the connection of the packet that caused it, so NAT garbles it. But the
   // tunnel also notes the size in the route. With this, the balancer then answers the repeated packet itself.
@@ -26,19 +23,3 @@ const SETTINGS: Settings = {
   // A packet outside the window would not be translated, and so reset its connection.
   'netfilter/nf_conntrack_tcp_be_liberal': 1,
 };
-
-export async function isTuned(namespace: string, settings = SETTINGS): Promise<boolean> {
-  const listed = await runTool(namespace, [
-    'sh',
-    '-c',
-    `cd /proc/sys/net; grep -s . "$@"; true`,
-    'sh',
-    ...Object.keys(settings),
-  ]);
-  return [...listed.matchAll(/(.+):(.+)/g)].every(([, path = '', value]) => settings[path] === Number(value));
-}
-
-export async function tune(namespace: string, settings = SETTINGS): Promise<void> {
-  const lines = Object.entries(settings).map(([path, value]) => `[ ! -e ${path} ] || echo ${value} >${path}`);
-  await runTool(namespace, ['sh', '-ec', ['cd /proc/sys/net', ...lines].join('\n')]);
-}
