@@ -4,6 +4,7 @@ import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 
+import { onlyNetworkCodecs } from './bundle-codecs.mjs';
 import { bundlePage } from './bundle-page.mjs';
 import { currentCommit } from './commit.mjs';
 import { LICENCES, licencesOf, withNode } from './package/licences.ts';
@@ -93,6 +94,7 @@ async function bundle(input, output) {
     resolve: { mainFields: ['module', 'main'] },
     // Leaves out modules of Node.js that only unused code imports.
     treeshake: { moduleSideEffects: 'no-external' },
+    plugins: input.endsWith('/swarmd-network.js') ? [onlyNetworkCodecs] : [],
     transform: { define: { SWARMKIT_BUILD: JSON.stringify(build) } },
   });
   // Functions and classes keep their names, for stack traces and profiles.

@@ -1,8 +1,10 @@
 /** The network process. Only swarmd starts it. */
 import { setMaxListeners } from 'node:events';
 
-import { canceled, isSwarmError } from '../base/index.js';
+import { canceled, isSwarmError, NEVER } from '../base/index.js';
+import { SystemClock } from '../platform/clock.js';
 import { NetworkServer } from '../platform/network-process/server.js';
+import { releaseMemoryAfterWork } from '../platform/release-memory.js';
 
 const [stateDir = '', build = ''] = process.argv.slice(2);
 const stop = new AbortController();
@@ -21,4 +23,5 @@ process.title = `swarmd-network ${stateDir}`;
 setMaxListeners(0);
 process.on('uncaughtException', fail);
 process.once('SIGTERM', () => stop.abort(canceled('the network process')));
+releaseMemoryAfterWork({ clock: new SystemClock() }, NEVER).catch(fail);
 new NetworkServer({ stateDir, build }, stop.signal).run(onListening).then(() => process.exit(), fail);

@@ -17,8 +17,13 @@ import { readStateFile } from './saved-state.js';
 /** A process that retires first finishes the commands that it has begun. */
 const CONNECT_TIMEOUT_MS = 60_000;
 
-/** The process holds little, and nothing for long. */
-const NODE_FLAGS = ['--max-semi-space-size=1', '--v8-pool-size=1', '--disable-warning=ExperimentalWarning'];
+/** The process holds little, and nothing for long. It collects its garbage itself after work. */
+const NODE_FLAGS = [
+  '--max-semi-space-size=1',
+  '--v8-pool-size=1',
+  '--expose-gc',
+  '--disable-warning=ExperimentalWarning',
+];
 
 /** The state directory of the swarmd whose networks are on this machine. Undefined if there are none. */
 export function ownerOfNetworks(): string | undefined {
