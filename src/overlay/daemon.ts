@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import type { JoinedEndpoints, NetworkProblem, Probe, ProbeAnswer } from '../agent/exec/index.js';
-import { canceled, NEVER, refusal, runTogether, sleep } from '../base/index.js';
+import { canceled, errorText, LinkedController, NEVER, orAborted, refusal, runTogether, sleep } from '../base/index.js';
 import { atMost } from './at-most.js';
 import { Endpoints, type SavedEndpoints } from './endpoints.js';
 import { GossipClient, type GossipClientDeps, type SavedGossip } from './gossip-client.js';
@@ -12,8 +12,9 @@ import { NameServer } from './name-server.js';
 import { untilNamespace } from './namespace-wait.js';
 import { EMPTY_SPEC, type Container, type Endpoint, type NodeSpec } from './node-spec.js';
 import { PathProbes, type OpenTunnelSocket } from './path-probes.js';
-import { cableOf, subnetWith } from './plan.js';
+import { cableOf, subnetWith, type OverlayPlan } from './plan.js';
 import { Reconciler } from './reconciler.js';
+import { PEERS } from './records.js';
 import { SPREAD_MAX_MS, type NetworkService } from './service.js';
 import { wayEnds, type CheckWays } from './ways.js';
 
@@ -217,23 +218,26 @@ export class NetworkDaemon implements NetworkService {
 
   /** The engine takes the endpoint's cable for a container. Throws FailedPrecondition with the reason. */
   async join(endpointId: string, sandbox: string): Promise<Connection> {
-    const { places, conditions } = this.#reconciler;
     const endpoint = this.#endpoints.get(endpointId);
     const plan = this.#reconciler.spec.networks[endpoint?.networkId ?? '']?.plan;
     if (endpoint === undefined || plan === undefined) {
       throw refusal('the swarm has not attached this container to its network on this node: is swarmd running?');
     }
     const { cable, address } = endpoint;
-    const upkeep = places.get(networkPlace(plan));
-    const hasCable = (): boolean => namesOf(upkeep?.found ?? [], 'cable').includes(cable);
-    if (!(await this.#atMost(MACHINE_TIMEOUT_MS, (signal) => conditions.until(hasCable, signal)))) {
-      throw refusal(`cannot set up network ${plan.name}: ${upkeep?.failure ?? 'this node has no address in it yet'}`);
+    using joining = new LinkedController(this.#life.signal);
+    // The other nodes work at the same time as this one. Nobody uses the ingress network before the task is announced.
+    const located = plan.isIngress ? Promise.resolve() : this.#untilLocated(endpoint, joining.signal).catch(errorText);
+    try {
+      await this.#untilCable(cable, plan);
+      const container = { sandbox };
+      this.#change(() => this.#endpoints.put({ ...endpoint, container }));
+      await Promise.all([
+        this.#prepare(container),
+        this.#atMost(LOCATED_MAX_MS, async (signal) => void (await orAborted<unknown>(located, signal))),
+      ]);
+    } finally {
+      joining.abort(canceled('the wait for other nodes'));
     }
-    // Nobody connects through the ingress network before the task is announced.
-    if (!plan.isIngress) await this.#untilLocated(plan.id);
-    const container = { sandbox };
-    this.#change(() => this.#endpoints.put({ ...endpoint, container }));
-    await this.#prepare(container);
     const own = subnetWith(plan, address);
     const others = plan.subnets.filter((subnet) => subnet !== own);
     return { cable, routes: others.map(({ subnet }) => ({ subnet, gateway: own.gateway })) };
@@ -256,9 +260,20 @@ export class NetworkDaemon implements NetworkService {
     else this.#awaitNamespace(container).catch(() => undefined);
   }
 
+  async #untilCable(cable: string, plan: OverlayPlan): Promise<void> {
+    const { places, conditions } = this.#reconciler;
+    const upkeep = places.get(networkPlace(plan));
+    const hasCable = (): boolean => namesOf(upkeep?.found ?? [], 'cable').includes(cable);
+    if (!(await this.#atMost(MACHINE_TIMEOUT_MS, (signal) => conditions.until(hasCable, signal)))) {
+      throw refusal(`cannot set up network ${plan.name}: ${upkeep?.failure ?? 'this node has no address in it yet'}`);
+    }
+  }
+
   /** Waits until the other nodes know where to send their answers to a new container. */
-  async #untilLocated(networkId: string): Promise<void> {
-    await this.#atMost(LOCATED_MAX_MS, async (signal) => void (await this.#gossip.confirm(networkId, signal)));
+  async #untilLocated({ id, networkId }: Endpoint, signal: AbortSignal): Promise<void> {
+    const isAnnounced = (): boolean => this.#gossip.hasTold(networkId, PEERS, id);
+    await this.#reconciler.conditions.until(isAnnounced, signal);
+    await this.#gossip.confirm(networkId, signal);
   }
 
   async #awaitNamespace(container: Container): Promise<void> {
@@ -298,7 +313,7 @@ export class NetworkDaemon implements NetworkService {
   #applied(wanted: readonly Place[], signal: AbortSignal, onWait?: () => void): Promise<void> {
     const { places, conditions, revision } = this.#reconciler;
     return conditions.until(() => {
-      if (places.revision >= revision && places.haveApplied(wanted, revision)) return true;
+      if (places.haveApplied(wanted, revision)) return true;
       onWait?.();
       return false;
     }, signal);

@@ -1,6 +1,14 @@
 import type { FoundItem } from './items.js';
 import type { Place } from './machine.js';
-import type { Endpoint, LocalTask, NodeSpec, TaskAttachment } from './node-spec.js';
+import type {
+  Endpoint,
+  GatewayBridge,
+  LocalNetwork,
+  LocalTask,
+  NodeSpec,
+  OwnNode,
+  TaskAttachment,
+} from './node-spec.js';
 import type { NetworkView } from './view.js';
 
 /** All that decides how the machine should be. */
@@ -16,6 +24,28 @@ export interface Facts {
   /** What a place held when it was last read or changed; undefined before that. See {@link isFact}. */
   readonly found: (place: Place) => readonly FoundItem[] | undefined;
 }
+
+/** All that decides about one network. While it stays the same, the network is not decided again. */
+export interface NetworkFacts extends Pick<Facts, 'source' | 'linkMtu'>, Pick<NodeSpec, 'isComplete'> {
+  readonly network: LocalNetwork;
+  readonly node: OwnAddress | undefined;
+  readonly wayOut: GatewayBridge | undefined;
+  /** The network's address on that bridge, if it needs one. */
+  readonly uplink: string | undefined;
+  readonly view: NetworkView | undefined;
+  /** What its namespace holds. */
+  readonly found: readonly FoundItem[] | undefined;
+  /** False for an encrypted network until clear text is blocked. */
+  readonly maySend: boolean;
+  /** The endpoints here that work or may still do so. */
+  readonly endpoints: readonly LocalEndpoint[];
+  /** Those whose cable somebody has removed, or whose task was replaced elsewhere. */
+  readonly lost: readonly LocalEndpoint[];
+  /** By endpoint id, for tasks that see their clients' addresses: the subnets whose clients they cannot answer. */
+  readonly ownSubnets: ReadonlyMap<string, readonly string[]>;
+}
+
+export type OwnAddress = Pick<OwnNode, 'dataHost' | 'vxlanPort'>;
 
 export interface LocalEndpoint extends Endpoint {
   /** Whether its container exists. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { errorText, runTogether, sameBytes, sleep, WakeUp, type Component } from '../base/index.js';
+import { cached, errorText, runTogether, sameBytes, sleep, WakeUp, type Component } from '../base/index.js';
 import { Gossip } from '../gossip/index.js';
 import type { GossipDeps, GossipSnapshot, GossipTransport, Participant, TableEntry } from '../gossip/index.js';
 import { EMPTY_SPEC, type NodeSpec } from './node-spec.js';
@@ -102,6 +102,11 @@ export class GossipClient implements Component {
     return this.#updateViews();
   }
 
+  /** Whether this node has announced an entry with this key. */
+  hasTold(networkId: string, table: string, key: string): boolean {
+    return this.#told.get(networkId)?.has(`${table}/${key}`) === true;
+  }
+
   /** Resolves when the other nodes act on this node's entries. False if some of them cannot tell. */
   async confirm(networkId: string, signal: AbortSignal): Promise<boolean> {
     return this.#gossip?.confirm(networkId, signal) ?? true;
@@ -179,7 +184,9 @@ export class GossipClient implements Component {
   }
 
   #tell(gossip: Gossip, networkId: string, announcements: readonly Announcement[]): void {
-    const [told, wanted] = [this.#told.get(networkId), byPath(announcements)];
+    const told = this.#told.get(networkId);
+    const wanted = byPath(announcements);
+    if (wanted === told) return;
     this.#told.set(networkId, wanted);
     if (told === undefined) {
       gossip.join(networkId);
@@ -230,6 +237,7 @@ function ownEntries(gossip: Gossip, networkId: string): readonly Announcement[] 
   );
 }
 
-function byPath(announcements: readonly Announcement[]): ReadonlyMap<string, Announcement> {
-  return new Map(announcements.map((one) => [`${one.table}/${one.key}`, one]));
-}
+const byPath = cached(
+  (announcements: readonly Announcement[]): ReadonlyMap<string, Announcement> =>
+    new Map(announcements.map((one) => [`${one.table}/${one.key}`, one])),
+);

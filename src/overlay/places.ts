@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from 'node:util';
+
 import { canceled, LinkedController, WakeUp } from '../base/index.js';
 import { checkPeriods } from './check-periods.js';
 import type { WantedPlace } from './facts.js';
@@ -7,6 +9,8 @@ import { Upkeep, type UpkeepDeps } from './upkeep.js';
 interface Kept {
   readonly upkeep: Upkeep;
   readonly ended: Promise<void>;
+  /** What the loop was told last. */
+  told?: { readonly wanted: WantedPlace; readonly periodMs: number };
 }
 
 /** A loop for each place, so that one that fails or hangs holds up no other. */
@@ -37,15 +41,24 @@ export class Places {
     this.#wanted = new Map(places.map((wanted) => [placeKey(wanted.place), wanted]));
     for (const place of [...places.map((wanted) => wanted.place), ...leftovers]) this.#keep(place);
     const periodOf = checkPeriods(places);
-    for (const [key, { upkeep }] of this.#kept) {
+    for (const [key, kept] of this.#kept) {
+      const { upkeep } = kept;
       const wanted = this.#wanted.get(key) ?? { place: upkeep.place, items: [] };
-      upkeep.want(wanted, this.revision, periodOf(wanted));
+      const told = { wanted, periodMs: periodOf(wanted) };
+      // Most decisions leave most places as they are. A place that is no longer wanted needs one more attempt to end.
+      const maySleepOn = this.#wanted.has(key) && upkeep.failure === undefined && isDeepStrictEqual(told, kept.told);
+      kept.told = told;
+      if (!maySleepOn) upkeep.want(wanted, this.revision, told.periodMs);
     }
   }
 
   /** Whether these places have been as wanted, at this revision or later. Those that are gone count too. */
   haveApplied(places: readonly Place[], revision: number): boolean {
-    return places.every((place) => (this.get(place)?.applied ?? revision) >= revision);
+    if (this.revision < revision) return false;
+    return places.every((place) => {
+      const upkeep = this.get(place);
+      return upkeep === undefined || upkeep.isCurrent || upkeep.applied >= revision;
+    });
   }
 
   /** Rejects when a loop has ended with a bug, because nobody would keep its place any more, or when the signal aborts. */

@@ -1,5 +1,5 @@
 import {
-  delayOnGrid,
+  nextOnGrid,
   GRID_MS,
   runTogether,
   sleep,
@@ -17,6 +17,7 @@ import { ENCRYPTION, FENCE, HOST, networkPlace, type NetworkMachine, type Place 
 import type { Container, NodeSpec } from './node-spec.js';
 import { Places } from './places.js';
 import { gossipFailure, placeFailure, Problems, unpluggedFailures } from './problems.js';
+import { sharingWith } from './spec-changes.js';
 import { wantedState, type Wanted } from './wanted.js';
 
 /** The period of the checks while the node is not quiet. A container that has ended gets requests for this long. */
@@ -81,7 +82,7 @@ export class Reconciler {
 
   want(spec: NodeSpec): void {
     const before = this.#spec;
-    this.#spec = spec;
+    this.#spec = sharingWith(before, spec);
     if (spec.node?.dataHost !== before.node?.dataHost) {
       [this.#source, this.#isSwept] = [undefined, false];
       this.#moved.notify();
@@ -107,11 +108,18 @@ export class Reconciler {
     const [spec, { wakeAtMs }] = [this.#spec, gossip];
     this.#listed = endpoints.list(spec, (container) => this.#has(container), clock.monotonicMs());
     const found = (place: Place) => this.places.get(place)?.found;
-    const facts = { spec, endpoints: this.#listed.endpoints, source: this.#source, linkMtu: this.#linkMtu, found };
+    const facts = {
+      spec,
+      endpoints: this.#listed.endpoints,
+      views: gossip.views,
+      source: this.#source,
+      linkMtu: this.#linkMtu,
+      found,
+    };
     gossip.follow(spec);
-    this.wanted = wantedState({ ...facts, views: gossip.views });
+    this.wanted = wantedState(facts, this.wanted);
     // This node's own entries are part of what it hears.
-    if (gossip.announce(this.wanted.announcements)) this.wanted = wantedState({ ...facts, views: gossip.views });
+    if (gossip.announce(this.wanted.announcements)) this.wanted = wantedState(facts, this.wanted);
     // The loop must learn when the wait for other nodes ends.
     if (gossip.wakeAtMs !== wakeAtMs) this.#changed.notify();
     this.#isOutdated = false;
@@ -146,7 +154,7 @@ export class Reconciler {
   async #followContainers(signal: AbortSignal): Promise<never> {
     const { clock } = this.deps;
     for (;;) {
-      const gridMs = clock.monotonicMs() + delayOnGrid(clock, GRID_MS);
+      const gridMs = nextOnGrid(clock.monotonicMs(), GRID_MS);
       if (!this.#needsPolling) await this.#pollingNeeded.waitUntil(clock, gridMs, signal);
       if (this.#needsPolling) await sleep(clock, POLL_PERIOD_MS, signal);
       this.#present.clear();
@@ -178,7 +186,7 @@ export class Reconciler {
         this.#linkMtu = linkMtu;
         this.reconcile();
       }
-      await this.#moved.waitUntil(clock, clock.monotonicMs() + delayOnGrid(clock, CHECK_PERIOD_MS), signal);
+      await this.#moved.waitUntil(clock, nextOnGrid(clock.monotonicMs(), CHECK_PERIOD_MS), signal);
     }
   }
 

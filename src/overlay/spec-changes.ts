@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from 'node:util';
+
 import {
   create,
   DEFAULT_VXLAN_PORT,
@@ -66,6 +68,19 @@ export function encryptionKeysOf({ keys }: NodeSpec): readonly EncryptionKey[] {
   return keys.map(({ subsystem, key, time }) =>
     create(EncryptionKeySchema, { subsystem, key: Buffer.from(key, 'base64'), lamportTime: BigInt(time) }),
   );
+}
+
+/** The new spec, with the old one's objects for the tasks and networks that are the same. Comparing those is then quick. */
+export function sharingWith(old: NodeSpec, spec: NodeSpec): NodeSpec {
+  return { ...spec, tasks: sharingValues(old.tasks, spec.tasks), networks: sharingValues(old.networks, spec.networks) };
+}
+
+function sharingValues<T>(old: Readonly<Record<string, T>>, values: Readonly<Record<string, T>>): Record<string, T> {
+  const entries = Object.entries(values).map(([id, value]): [string, T] => {
+    const known = old[id];
+    return [id, known !== undefined && isDeepStrictEqual(known, value) ? known : value];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** The spec with exactly the networks that it needs. */

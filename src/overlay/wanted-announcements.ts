@@ -1,9 +1,6 @@
-import type { Facts, LocalEndpoint } from './facts.js';
-import { networkPlace } from './machine.js';
-import type { LocalNetwork } from './node-spec.js';
+import type { LocalEndpoint, NetworkFacts } from './facts.js';
 import { withPrefixLength } from './plan.js';
 import { balancerKey, endpointEntry, ENDPOINTS, ownNamesEntry, peerEntry, PEERS, startingKey } from './records.js';
-import { ownSubnets } from './wanted-clients.js';
 import { bridgeMac } from './wanted-network.js';
 
 /** An entry of this node in the gossip of a network. */
@@ -17,14 +14,10 @@ export interface Announcement {
  * What this node tells the others about a network. Undefined while too little is known. An endpoint's location is told
  * before its container starts, so that answers find it.
  */
-export function announcementsOf(
-  { spec, found }: Facts,
-  network: LocalNetwork,
-  endpoints: readonly LocalEndpoint[],
-): readonly Announcement[] | undefined {
-  const [{ node }, { plan, balancer }] = [spec, network];
-  const present = found(networkPlace(plan));
-  if (node === undefined || present === undefined || balancer === '') return undefined;
+export function announcementsOf(facts: NetworkFacts): readonly Announcement[] | undefined {
+  const { network, node, found, endpoints, ownSubnets } = facts;
+  const { plan, balancer } = network;
+  if (node === undefined || found === undefined || balancer === '') return undefined;
   const location = ({
     id: key,
     address,
@@ -42,7 +35,7 @@ export function announcementsOf(
     ),
   });
   return [
-    location({ id: balancerKey(balancer), address: balancer, mac: bridgeMac(network, present) }),
+    location({ id: balancerKey(balancer), address: balancer, mac: bridgeMac(network, found) }),
     ...endpoints.map(location),
     ...(plan.isIngress ? [] : endpoints.flatMap(namesWhileStarting)),
     ...endpoints.flatMap(({ id: key, isPresent, owner }) => {
@@ -52,8 +45,7 @@ export function announcementsOf(
       // Its first process may look up its own names.
       const isNamedAtOnce = owner.task.heirSinceMs !== undefined && !plan.isIngress;
       if (!isNamedAtOnce && (owner.task.state === 'starting' || !isKnown)) return [];
-      const keepsOutside = plan.isIngress && owner.task.keepsClientIp ? ownSubnets(spec, owner.task) : [];
-      return [{ table: ENDPOINTS, key, value: endpointEntry(owner.task, owner.attachment, keepsOutside) }];
+      return [{ table: ENDPOINTS, key, value: endpointEntry(owner.task, owner.attachment, ownSubnets.get(key)) }];
     }),
   ];
 }

@@ -1,28 +1,20 @@
 import { withOthers } from './difference.js';
-import { BLOCK } from './encryption-plan.js';
-import type { Facts, LocalEndpoint } from './facts.js';
+import type { NetworkFacts, OwnAddress } from './facts.js';
 import { itemsOf, namesOf, type FoundItem, type Item } from './items.js';
-import { ENCRYPTION, networkPlace } from './machine.js';
-import type { LocalNetwork, OwnNode, GatewayBridge } from './node-spec.js';
+import type { GatewayBridge, LocalNetwork } from './node-spec.js';
 import { innerMtu, MAC_PREFIX, macOf, MACVLAN_CABLE, versionOf, type OverlayPlan } from './plan.js';
 import { keptAtBalancer } from './wanted-clients.js';
 import { withIsolation } from './wanted-isolation.js';
 
 /** The items in a network's namespace. Undefined while too little is known. */
-export function wantedNetwork(
-  facts: Facts,
-  network: LocalNetwork,
-  endpoints: readonly LocalEndpoint[],
-  uplink: string | undefined,
-): readonly FoundItem[] | undefined {
-  const { spec, source } = facts;
+export function wantedNetwork(facts: NetworkFacts): readonly FoundItem[] | undefined {
+  const { network, node, source, wayOut, view, found, endpoints, isComplete } = facts;
   const { plan, balancer } = network;
-  const [found, view] = [facts.found(networkPlace(plan)), facts.views.get(plan.id)];
   if (found === undefined) return undefined;
   const nameServers = plan.isIngress
     ? []
     : plan.subnets.map(({ gateway }): Item => ({ kind: 'name-server', name: gateway }));
-  if (spec.node === undefined || source === undefined || view === undefined || balancer === '') {
+  if (node === undefined || source === undefined || view === undefined || balancer === '') {
     return found.length === 0 ? undefined : withOthers(nameServers, found);
   }
   const mtu = innerMtu(plan, versionOf(source));
@@ -34,10 +26,8 @@ export function wantedNetwork(
     ...plan.subnets.map(({ gateway, prefixLength }) => `${gateway}/${prefixLength}`),
     ...[balancer, ...virtual].map((address) => `${address}/32`),
   ]);
-  const known = new Set(spec.isComplete ? [] : facts.endpoints.map(({ cable }) => cable));
-  const kept = namesOf(found, 'cable').filter(
-    (name) => name === MACVLAN_CABLE || !(spec.isComplete || known.has(name)),
-  );
+  const known = new Set([...endpoints, ...facts.lost].map(({ cable }) => cable));
+  const kept = namesOf(found, 'cable').filter((name) => name === MACVLAN_CABLE || !(isComplete || known.has(name)));
   const names = new Set([...kept, ...endpoints.map(({ cable }) => cable)]);
   const cables = [...names].map((name): Item => ({ kind: 'cable', name, mtu }));
   const items: FoundItem[] = [
@@ -46,16 +36,16 @@ export function wantedNetwork(
     ...[...addresses].map((name): Item => ({ kind: 'address', name })),
     ...withIsolation(cables, { plan, view, endpoints, found }),
     ...clampOf(plan, source, facts.linkMtu),
-    ...(maySend(facts, plan)
-      ? [...tunnelsOf(plan, spec.node, source, mtu), ...view.routes]
+    ...(facts.maySend
+      ? [...tunnelsOf(plan, node, source, mtu), ...view.routes]
       : found.filter((item) => item.kind === 'tunnel' || 'tunnel' in item)),
-    ...(spec.wayOut === undefined ? found.filter(({ kind }) => kind === 'uplink') : uplinkOf(spec.wayOut, uplink)),
+    ...(wayOut === undefined ? found.filter(({ kind }) => kind === 'uplink') : uplinkOf(wayOut, facts.uplink)),
     ...nameServers,
   ];
   // The rules and entries of an earlier run serve until the other nodes have been heard.
   if (!view.isSynced) return withOthers(items, found);
   const { isInternal } = plan;
-  const ports = keptAtBalancer(view.ports, spec.wayOut);
+  const ports = keptAtBalancer(view.ports, wayOut);
   return [...items, { kind: 'balancer', name: '', balancer, isInternal, services, ports, endpoints: view.endpoints }];
 }
 
@@ -68,17 +58,12 @@ export function bridgeMac({ balancer }: LocalNetwork, found: readonly FoundItem[
   return bridge === undefined || bridge.mac.startsWith(MAC_PREFIX) ? macOf(balancer) : bridge.mac;
 }
 
-/** An encrypted network gets no tunnel before clear text is blocked. */
-function maySend({ found }: Facts, { isEncrypted }: OverlayPlan): boolean {
-  return !isEncrypted || itemsOf(found(ENCRYPTION) ?? [], 'policy').some(({ index }) => index === BLOCK);
-}
-
 function clampOf(plan: OverlayPlan, source: string, linkMtu = Infinity): readonly Item[] {
   if (linkMtu >= plan.outerMtu) return [];
   return [{ kind: 'clamp', name: '', mtu: innerMtu({ ...plan, outerMtu: linkMtu }, versionOf(source)) }];
 }
 
-function tunnelsOf({ subnets, isEncrypted }: OverlayPlan, node: OwnNode, own: string, mtu: number): readonly Item[] {
+function tunnelsOf({ subnets, isEncrypted }: OverlayPlan, node: OwnAddress, own: string, mtu: number): readonly Item[] {
   // Behind NAT the routes choose the source. But policies match only one, and without one a tunnel uses IPv4.
   const source = own === node.dataHost || isEncrypted || versionOf(own) === 6 ? own : '';
   const port = node.vxlanPort;

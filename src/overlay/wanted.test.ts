@@ -4,7 +4,7 @@ import { BLOCK } from './encryption-plan.js';
 import type { Facts } from './facts.js';
 import { OWN_HOST, testEndpoint, testFacts, testPlan } from './facts.test-helper.js';
 import { itemKey, itemsOf, namesOf, type FoundItem } from './items.js';
-import { placeKey } from './machine.js';
+import { networkPlace, placeKey } from './machine.js';
 import { MACVLAN_CABLE } from './plan.js';
 import { ENDPOINTS, PEERS } from './records.js';
 import { viewOf } from './view.js';
@@ -40,6 +40,16 @@ describe('the wanted state', () => {
     expect(itemsAt(facts, 'container /netns/5')).toEqual([
       { kind: 'names', name: '', address: '10.0.1.5', gateway: '10.0.1.1' },
     ]);
+  });
+
+  it('decides again only about the networks whose facts have changed', () => {
+    const found = { 'network blue': withCables(WEB.cable).found(networkPlace(BLUE)) ?? [], 'network ingress': [] };
+    const facts = testFacts([BLUE, INGRESS], found);
+    const earlier = wantedState(facts);
+    const changed = { ...facts, endpoints: [WEB] };
+    const later = wantedState(changed, earlier);
+    expect(later).toEqual(wantedState(changed));
+    expect(later.networks.get('ingress')).toBe(earlier.networks.get('ingress'));
   });
 
   it.each([

@@ -1,14 +1,17 @@
+import { isDeepStrictEqual } from 'node:util';
+
+import { cached } from '../base/index.js';
 import { withOthers } from './difference.js';
-import { encryptionItems } from './encryption-plan.js';
-import type { Facts, LocalEndpoint, WantedPlace } from './facts.js';
-import { itemsOf, namesOf, type Item, type PublishedPort } from './items.js';
+import { BLOCK, encryptionItems } from './encryption-plan.js';
+import type { Facts, LocalEndpoint, NetworkFacts, WantedPlace } from './facts.js';
+import { itemsOf, namesOf, type FoundItem, type Item, type PublishedPort } from './items.js';
 import { ENCRYPTION, FENCE, HOST, networkPlace, RELAYS } from './machine.js';
 import type { Port } from './node-spec.js';
 import { versionOf } from './plan.js';
 import { encryptionKeysOf } from './spec-changes.js';
 import { uplinkAddresses } from './uplinks.js';
 import { announcementsOf, type Announcement } from './wanted-announcements.js';
-import { keptAtEntrance } from './wanted-clients.js';
+import { keptAtEntrance, ownSubnets } from './wanted-clients.js';
 import { wantedContainers, type LocalNames } from './wanted-containers.js';
 import { wantedNetwork } from './wanted-network.js';
 
@@ -21,37 +24,95 @@ export interface Wanted {
   readonly names: LocalNames;
   /** Endpoints of running containers whose cable somebody has removed, or that were replaced elsewhere. */
   readonly unplugged: readonly LocalEndpoint[];
+  /** The decision for each network, by its id. */
+  readonly networks: ReadonlyMap<string, NetworkDecision>;
 }
 
-export function wantedState(facts: Facts): Wanted {
-  const byNetwork = Map.groupBy(facts.endpoints, ({ networkId }) => networkId);
-  const uplinks = uplinkAddresses(facts);
-  const replaced = replacedTasks(facts);
-  const places: WantedPlace[] = [];
-  const announcements = new Map<string, readonly Announcement[] | undefined>();
-  const plugged: LocalEndpoint[] = [];
-  const unplugged: LocalEndpoint[] = [];
-  for (const [id, network] of Object.entries(facts.spec.networks)) {
-    const place = networkPlace(network.plan);
-    const found = facts.found(place);
-    const cables = new Set(namesOf(found ?? [], 'cable'));
-    const { whole = [], lost = [] } = Object.groupBy(byNetwork.get(id) ?? [], ({ container, cable, owner }) => {
-      const hasCable = found === undefined || container === undefined || cables.has(cable);
-      return hasCable && !replaced.has(owner?.taskId ?? '') ? 'whole' : 'lost';
-    });
-    places.push({
-      place,
-      items: wantedNetwork(facts, network, whole, uplinks.get(id)),
-      isIngress: network.plan.isIngress,
-    });
-    announcements.set(id, announcementsOf(facts, network, whole));
-    plugged.push(...whole);
-    unplugged.push(...lost.filter(({ isPresent }) => isPresent));
-  }
-  const containers = wantedContainers(facts, plugged);
-  places.push(...containers.places, ...wantedHost(facts, uplinks), ...wantedFence(facts), ...wantedEncryption(facts));
-  return { places, announcements, names: containers.names, unplugged };
+interface NetworkDecision {
+  readonly facts: NetworkFacts;
+  readonly wanted: WantedPlace;
+  readonly announcements: readonly Announcement[] | undefined;
 }
+
+/** @param earlier only saves time: its decisions are kept for the networks whose facts are the same. */
+export function wantedState(facts: Facts, earlier?: Wanted): Wanted {
+  const uplinks = uplinkAddresses(facts);
+  const networks = new Map<string, NetworkDecision>();
+  for (const own of factsOfNetworks(facts, uplinks)) {
+    const { id } = own.network.plan;
+    const known = earlier?.networks.get(id);
+    const isUnchanged = known !== undefined && areSameFacts(known.facts, own);
+    networks.set(id, isUnchanged ? known : decideNetwork(own));
+  }
+  const decisions = [...networks.values()];
+  const plugged = decisions.flatMap((decision) => decision.facts.endpoints);
+  const containers = wantedContainers(facts, plugged);
+  return {
+    places: [
+      ...decisions.map(({ wanted }) => wanted),
+      ...containers.places,
+      ...wantedHost(facts, uplinks),
+      ...wantedFence(facts),
+      ...wantedEncryption(facts),
+    ],
+    announcements: new Map([...networks].map(([id, { announcements }]) => [id, announcements])),
+    names: containers.names,
+    unplugged: decisions.flatMap((decision) => decision.facts.lost).filter(({ isPresent }) => isPresent),
+    networks,
+  };
+}
+
+function decideNetwork(facts: NetworkFacts): NetworkDecision {
+  const { plan } = facts.network;
+  return {
+    facts,
+    wanted: { place: networkPlace(plan), items: wantedNetwork(facts), isIngress: plan.isIngress },
+    announcements: announcementsOf(facts),
+  };
+}
+
+/** The view and the found items are large, and are replaced when they change. So their identity tells enough. */
+function areSameFacts(a: NetworkFacts, b: NetworkFacts): boolean {
+  return a.view === b.view && a.found === b.found && isDeepStrictEqual(a, b);
+}
+
+function factsOfNetworks(facts: Facts, uplinks: ReadonlyMap<string, string>): readonly NetworkFacts[] {
+  const { spec, source, linkMtu } = facts;
+  const { isComplete, wayOut } = spec;
+  const node = spec.node && { dataHost: spec.node.dataHost, vxlanPort: spec.node.vxlanPort };
+  const byNetwork = Map.groupBy(facts.endpoints, ({ networkId }) => networkId);
+  const replaced = replacedTasks(facts);
+  const isClearTextBlocked = itemsOf(facts.found(ENCRYPTION) ?? [], 'policy').some(({ index }) => index === BLOCK);
+  return Object.values(spec.networks).map((network) => {
+    const { plan } = network;
+    const found = facts.found(networkPlace(plan));
+    const cables = found && cablesIn(found);
+    const { working = [], lost = [] } = Object.groupBy(byNetwork.get(plan.id) ?? [], ({ container, cable, owner }) => {
+      const hasCable = cables === undefined || container === undefined || cables.has(cable);
+      return hasCable && !replaced.has(owner?.taskId ?? '') ? 'working' : 'lost';
+    });
+    const subnets = (plan.isIngress ? working : []).flatMap(({ id, owner }) =>
+      owner?.task.keepsClientIp ? [[id, ownSubnets(spec, owner.task)] as const] : [],
+    );
+    return {
+      network,
+      node,
+      source,
+      linkMtu,
+      isComplete,
+      wayOut,
+      uplink: uplinks.get(plan.id),
+      view: facts.views.get(plan.id),
+      found,
+      maySend: !plan.isEncrypted || isClearTextBlocked,
+      endpoints: working,
+      lost,
+      ownSubnets: new Map(subnets),
+    };
+  });
+}
+
+const cablesIn = cached((found: readonly FoundItem[]): ReadonlySet<string> => new Set(namesOf(found, 'cable')));
 
 /** Tasks whose address a younger one has on another node, because this node counted as lost. They are cut off. */
 function replacedTasks({ endpoints, views }: Facts): ReadonlySet<string> {
