@@ -5,7 +5,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { errorText } from '../base/index.js';
 import { SystemClock } from '../platform/clock.js';
 import { logFile } from '../platform/log-store/log-file.js';
-import type { ThreadCall, ThreadReply } from '../platform/log-store/log-thread.js';
+import { callOn, type ThreadCall, type ThreadReply } from '../platform/log-store/log-thread.js';
 
 /** Only a full collection frees zstd's buffers, and V8 lets a search pile up hundreds of megabytes of them. */
 const BUFFER_BYTES_MAX = 24 * 2 ** 20;
@@ -15,7 +15,7 @@ const reply = (message: ThreadReply): void => parentPort?.postMessage(message, [
 
 parentPort?.on('message', ({ id, method, given }: ThreadCall) => {
   if (getHeapStatistics().external_memory > BUFFER_BYTES_MAX) globalThis.gc?.();
-  (store[method] as (...given: readonly unknown[]) => Promise<unknown>)(...given).then(
+  callOn(store, method, given).then(
     (value) => reply({ id, value }),
     (error: unknown) => reply({ id, error: errorText(error) }),
   );

@@ -1,4 +1,4 @@
-import { closeSync, openSync, renameSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, openSync, renameSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 
 import { Code, SwarmError, errorText } from '../base/index.js';
@@ -64,8 +64,8 @@ export function inTransaction<T>(database: DatabaseSync, work: () => T): T {
 }
 
 function open(path: string, { version, schema }: SqliteFormat): DatabaseSync {
-  // SQLite copies the mode of this file to its other files.
-  closeSync(openSync(path, 'a', 0o600));
+  // SQLite copies the mode of this file to its other files. Closing an existing one would drop another thread's locks.
+  if (!existsSync(path)) closeSync(openSync(path, 'a', 0o600));
   const database = new DatabaseSync(path);
   try {
     const found = Number(database.prepare('PRAGMA user_version').get()?.['user_version']);

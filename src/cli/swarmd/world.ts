@@ -23,7 +23,7 @@ import {
   WEB_CRYPTO,
   type EngineTls,
 } from '../../platform/index.js';
-import { logThread } from '../../platform/log-store/log-thread.js';
+import { nodeLogs } from '../../platform/log-store/node-logs.js';
 import { SqliteHistoryFile } from '../../platform/history-file.js';
 import { kernelBootId } from '../../platform/proc.js';
 import { PRODUCT_VERSION, SWARMD_PATH } from '../../platform/product.js';
@@ -119,7 +119,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
       executor,
       secretDrivers: new PluginSecretDrivers({}, managed === undefined ? {} : { managed }),
       openDatabase: (path) => new SqliteAgentDatabase(path, clock),
-      openLogs: logThread,
+      openLogs: (path) => nodeLogs(path, { clock }),
       hostAddress,
       loopDelay: new EventLoopDelay(LOOP_RESOLUTION_MS),
       productVersion: PRODUCT_VERSION,

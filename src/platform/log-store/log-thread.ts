@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 
 import { Code, errorText, SwarmError } from '../../base/index.js';
@@ -17,47 +16,36 @@ export interface ThreadReply {
   readonly error?: string;
 }
 
-/** Stored logs in a thread of their own, so that neither a search nor a slow disk delays a heartbeat. */
-export function logThread(path: string): LogStore {
-  const thread = new LogThread(path);
-  return {
-    append: (...given) => thread.call('append', given),
-    addGap: (...given) => thread.call('addGap', given),
-    extent: (...given) => thread.call('extent', given),
-    contents: (...given) => thread.call('contents', given),
-    scan: (...given) => thread.call('scan', given),
-    gaps: (...given) => thread.call('gaps', given),
-    removeStack: (...given) => thread.call('removeStack', given),
-    // A node that has never run a task needs no thread.
-    trim: async (...given) => (existsSync(path) ? thread.call('trim', given) : undefined),
-    trimmedMs: async () => (existsSync(path) ? thread.call('trimmedMs', []) : undefined),
-    close: () => thread.close(),
-  };
+/** A `LogStore` whose methods are called by name. */
+export interface LogCalls {
+  call(method: keyof LogStore, given: readonly unknown[]): Promise<unknown>;
+  /** Resolves after all earlier calls have ended. */
+  close(): Promise<void>;
 }
 
-/** Starts with the first call, and again after a crash. */
-class LogThread {
+export function callOn(store: LogStore, method: keyof LogStore, given: readonly unknown[]): Promise<unknown> {
+  return (store[method] as (...given: readonly unknown[]) => Promise<unknown>)(...given);
+}
+
+/** Stored logs in a thread of their own. It starts with the first call, and again after a crash. */
+export class LogThread implements LogCalls {
   #worker: Worker | undefined;
   #calls = 0;
-  #isClosed = false;
   readonly #waiting = new Map<number, (reply: ThreadReply) => void>();
 
   constructor(private readonly path: string) {}
 
-  async call<T>(method: keyof LogStore, given: readonly unknown[]): Promise<T> {
-    if (this.#isClosed) throw new SwarmError(Code.UNAVAILABLE, 'the node is stopping');
+  async call(method: keyof LogStore, given: readonly unknown[]): Promise<unknown> {
     const id = this.#calls++;
     (this.#worker ??= this.#start()).postMessage({ id, method, given } satisfies ThreadCall, []);
     const { value, error } = await new Promise<ThreadReply>((resolve) => this.#waiting.set(id, resolve));
     this.#waiting.delete(id);
     if (error !== undefined) throw new SwarmError(Code.UNAVAILABLE, error);
-    return value as T;
+    return value;
   }
 
   async close(): Promise<void> {
-    const closing = this.#worker && this.call('close', []);
-    this.#isClosed = true;
-    await closing?.catch(() => undefined);
+    if (this.#worker !== undefined) await this.call('close', []).catch(() => undefined);
     await this.#worker?.terminate();
   }
 

@@ -12,6 +12,8 @@ import {
 } from '../../../api/index.js';
 import {
   errorText,
+  MINUTE_MS,
+  nextOnGrid,
   refusal,
   reportBug,
   SteadyClock,
@@ -28,13 +30,13 @@ import { Recorder } from './recorder.js';
 import { sendPages } from './send-pages.js';
 
 /** Period in which the lines of quiet tasks are stored, and old lines are deleted. */
-const PERIOD_MS = 60_000;
+const PERIOD_MS = MINUTE_MS;
 
 /** Searches that may run at a time. Each holds a block of each replica in memory. */
 const SEARCHES_MAX = 16;
 
 /** How long a change of the node's labels waits for running searches. */
-const SEARCH_GRACE_MS = 120_000;
+const SEARCH_GRACE_MS = 2 * MINUTE_MS;
 
 /** Unreadable logs that the node's label lists. Each makes the node's description larger. */
 const REPORTED_TASKS_MAX = 50;
@@ -101,7 +103,7 @@ export class LogKeeper {
   async run(signal: AbortSignal): Promise<never> {
     const { store, clock, log } = this.deps;
     for (;;) {
-      await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + PERIOD_MS, signal);
+      await this.#wakeUp.waitUntil(clock, nextOnGrid(clock.monotonicMs(), PERIOD_MS), signal);
       try {
         this.#damagedPath = await store.trim(await this.#steadyMs(), this.#limits);
         for (const recorder of this.#recorders.values()) await recorder.flush();
