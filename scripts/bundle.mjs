@@ -4,7 +4,9 @@ import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 
+import { cacheSwarmctlCode } from '../dist/platform/swarmctl-cache.js';
 import { onlyNetworkCodecs } from './bundle-codecs.mjs';
+import { BUNDLE_OPTIONS, loadedModules } from './bundle-modules.mjs';
 import { bundlePage } from './bundle-page.mjs';
 import { currentCommit } from './commit.mjs';
 import { LICENCES, licencesOf, withNode } from './package/licences.ts';
@@ -37,6 +39,7 @@ for (const [name, module] of Object.entries(PROGRAMS)) {
 }
 for (const module of await bundlePage()) bundledModules.add(module);
 writeFileSync(`${cwd}dist/${LICENCES}`, licences());
+cacheSwarmctlCode();
 
 /** npm installs no Node.js for other systems than Linux. */
 function licences() {
@@ -60,7 +63,9 @@ async function inOneFile(input, format) {
 async function writeParts(name, input) {
   // Compiled code is cached beside each file. With the hash in its name, it never uses an outdated cache.
   const names = { entryFileNames: `${name}-[hash].cjs`, chunkFileNames: `${name}-[name]-[hash].cjs` };
-  const groups = [{ name: groupAtStart(input), debugName: 'start' }];
+  // These share one file, even those that parts import too. Within a file they use each other directly, which is faster.
+  const atStart = await loadedModules({ cwd, input });
+  const groups = [{ name: 'start', test: (id) => atStart.has(id), includeDependenciesRecursively: false }];
   const parts = await bundle(input, { format: 'cjs', codeSplitting: { groups }, ...names });
   for (const { fileName, code } of parts) {
     writeFileSync(`${directory}/${fileName}`, `(function(require,__filename,exports){"use strict";${code}\n})`);
@@ -68,32 +73,12 @@ async function writeParts(name, input) {
   return parts.sort((a, b) => b.isEntry - a.isEntry).map(({ fileName }) => fileName);
 }
 
-/**
- * Puts all modules that a program loads at its start into one group, even those that its parts import too. Within a file
- * they use each other directly, which is faster.
- */
-function groupAtStart(input) {
-  const atStart = new Set([`${cwd}${input}`]);
-  return (id, modules) => {
-    // The set grows while the loop runs.
-    if (atStart.size === 1) {
-      for (const found of atStart)
-        for (const next of modules.getModuleInfo(found)?.importedIds ?? []) atStart.add(next);
-    }
-    return atStart.has(id) ? 'start' : null;
-  };
-}
-
 /** Bundles a module with its imports. Returns the files. */
 async function bundle(input, output) {
   const bundled = await rolldown({
+    ...BUNDLE_OPTIONS,
     cwd,
     input,
-    platform: 'node',
-    // The variants of packages for bundlers are smaller and load faster.
-    resolve: { mainFields: ['module', 'main'] },
-    // Leaves out modules of Node.js that only unused code imports.
-    treeshake: { moduleSideEffects: 'no-external' },
     plugins: input.endsWith('/swarmd-network.js') ? [onlyNetworkCodecs] : [],
     transform: { define: { SWARMKIT_BUILD: JSON.stringify(build) } },
   });

@@ -27,6 +27,7 @@ async function build() {
     'buf.gen.yaml',
     'package.json',
     'scripts/bundle.mjs',
+    'scripts/bundle-modules.mjs',
     'scripts/bundle-page.mjs',
     'scripts/generate-codecs.ts',
     'scripts/generate-scripts.ts',

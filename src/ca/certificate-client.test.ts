@@ -14,12 +14,14 @@ import { Code, SILENT_LOGGER, SwarmError } from '../base/index.js';
 import { bindService, type BoundService, type ServiceHandlers } from '../rpc/index.js';
 import { networkConnector } from './ca-connector.js';
 import { CertificateClient } from './certificate-client.js';
-import { createCluster, isFipsCluster, issueLocally } from './cluster-root.js';
+import { createCluster, issueLocally } from './cluster-root.js';
+import { isFipsCluster } from './fips.js';
 import { DesiredRoot } from './desired-root.js';
 import { generateJoinToken } from './join-token.js';
 import { keyPem } from './keys.js';
 import { RootCa, rootIssuer } from './root-ca.js';
 import { loadSecurity } from './security-config.js';
+import { createRootCa, localSigner } from './signing.js';
 import { bytes, testCa, testWorld, text } from './world.test-helper.js';
 
 const { signal } = new AbortController();
@@ -119,7 +121,7 @@ describe('joining', () => {
     const ca = await testCa();
     await ca.start();
     const node = newNode(ca);
-    const { root: other } = await RootCa.create(ca.deps, ca.clock.nowMs());
+    const { root: other } = await createRootCa(ca.deps, ca.clock.nowMs());
     await node.files.writeRoot(other.bundle);
     await node.client.join({ token: ca.tokens.worker }, other, signal);
     expect(ca.network.dialed[1]?.credentials).toEqual({ kind: 'root', rootPem: ca.root.bundlePem });
@@ -361,7 +363,7 @@ describe('waiting for the certificate', () => {
             return { status, certificate: { csr: seen, certificate: bytes(pair.certificatePem) } };
           }
           const signer = await foreignSigner();
-          const pem = await signer.sign({
+          const pem = await localSigner(signer, ca.deps).sign({
             csr: seen,
             subject: other.security.peer,
             validityMs: 3_600_000,
@@ -404,7 +406,7 @@ async function behindRotation() {
 describe('catching up with a root after a missed rotation', () => {
   it('accepts only the root that signed its own certificate, not others in the same bundle', async () => {
     const { ca, node, security, caCert } = await behindRotation();
-    const { root: foreign } = await RootCa.create(ca.deps, ca.clock.nowMs());
+    const { root: foreign } = await createRootCa(ca.deps, ca.clock.nowMs());
     const both = bytes(foreign.bundlePem + text(caCert));
     await ca.updateCluster((cluster) => ({ ...cluster, rootCa: { ...(cluster.rootCa ?? ca.rootCa), caCert: both } }));
     expect(await node.client.catchUpWithRoot(security, signal)).toBe('caught-up');
@@ -427,7 +429,7 @@ describe('catching up with a root after a missed rotation', () => {
 
   it('takes no other root of the same name', async () => {
     const { ca, node, security } = await behindRotation();
-    const { root: foreign } = await RootCa.create(ca.deps, ca.clock.nowMs());
+    const { root: foreign } = await createRootCa(ca.deps, ca.clock.nowMs());
     const { bundle } = foreign;
     await ca.updateCluster((cluster) => ({ ...cluster, rootCa: { ...(cluster.rootCa ?? ca.rootCa), caCert: bundle } }));
     expect(await node.client.catchUpWithRoot(security, signal)).toBe('behind');
@@ -455,7 +457,7 @@ describe('renewing', () => {
     await ca.start();
     const node = newNode(ca);
     const security = await node.client.join({ token: ca.tokens.worker }, undefined, signal);
-    const { root, keyPem: foreignKey } = await RootCa.create(ca.deps, ca.clock.nowMs());
+    const { root, keyPem: foreignKey } = await createRootCa(ca.deps, ca.clock.nowMs());
     await ca.updateCluster((cluster) => ({
       ...cluster,
       rootCa: { ...ca.rootCa, caCert: root.bundle, caKey: bytes(foreignKey) },

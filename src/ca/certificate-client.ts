@@ -19,14 +19,13 @@ import {
 } from '../base/index.js';
 import { createClient, type Credentials as RpcCredentials, type RpcChannel } from '../rpc/index.js';
 import type { CaConnection, CaConnector } from './ca-connector.js';
-import { isMadeFor, parseCertificates, type Certificate } from './certificate.js';
-import { isFipsCluster } from './cluster-root.js';
-import { isSameCa } from './cross-sign.js';
+import { isMadeFor, isSameCa, parseCertificates, type Certificate } from './certificate.js';
 import { sha256Hex } from './crypto.js';
-import { createCsr } from './csr.js';
+import { isFipsCluster } from './fips.js';
 import { parseJoinToken } from './join-token.js';
 import type { Kek, KeyFiles, KeyPair } from './key-files.js';
 import { generateKey } from './keys.js';
+import { createCsr } from './node-csr.js';
 import { MANAGER_ROLE } from './roles.js';
 import { RootCa, type CertificateDeps } from './root-ca.js';
 import { checkCredentials, SecurityConfig, type Credentials } from './security-config.js';

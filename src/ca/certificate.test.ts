@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 
 import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { isSignedBy, parseCertificates, type Certificate } from './certificate.js';
-import { toX509, x509 } from './crypto.js';
+import { toX509, x509 } from './x509.js';
 
 /** Has OpenSSL sign a certificate with its own key. */
 function selfSigned(...options: readonly string[]): string {

@@ -220,3 +220,8 @@ function constraintsOf(extensions: readonly DerElement[]): Pick<Certificate, 'is
 function invalid(message: string, cause?: unknown): SwarmError {
   return new SwarmError(Code.INVALID_ARGUMENT, message, { cause });
 }
+
+/** Whether two certificates are for the same CA, with the same name and key. */
+export function isSameCa(one: Certificate, other: Certificate): boolean {
+  return isMadeFor(one, other) && Buffer.compare(one.subject, other.subject) === 0;
+}

@@ -1,8 +1,8 @@
 import { Code, errorText, invalid, SwarmError } from '../base/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
 import type { Certificate } from './certificate.js';
-import { toX509, x509 } from './crypto.js';
 import { CA_ROLE, MANAGER_ROLE } from './roles.js';
+import { toX509, x509 } from './x509.js';
 
 /** CFSSL profile for cross-signing a root. Source: SwarmKit. */
 const CROSS_SIGN_PROFILE = 'CA';

@@ -2,20 +2,15 @@ import { create, NodeRole, RootCASchema, type RootCA } from '../api/index.js';
 import { Code, newId, refusal, SwarmError, NEVER, type Random } from '../base/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
 import { peerIdentityOf, parseCertificates } from './certificate.js';
-import { createCsr } from './csr.js';
+import { FIPS_PREFIX } from './fips.js';
 import { generateJoinToken } from './join-token.js';
 import type { Kek, KeyFiles } from './key-files.js';
 import { generateKey } from './keys.js';
+import { createCsr } from './node-csr.js';
 import { MANAGER_ROLE } from './roles.js';
-import { NODE_VALIDITY_DEFAULT_MS, RootCa, type CertificateDeps, type CertificateSigner } from './root-ca.js';
+import { NODE_VALIDITY_DEFAULT_MS, type RootCa, type CertificateDeps, type CertificateSigner } from './root-ca.js';
 import { checkCredentials, SecurityConfig, type Credentials } from './security-config.js';
-
-/** Prefix in the id of a cluster that requires FIPS mode. */
-const FIPS_PREFIX = 'FIPS.';
-
-export function isFipsCluster(clusterId: string): boolean {
-  return clusterId.startsWith(FIPS_PREFIX);
-}
+import { createRootCa, localSigner } from './signing.js';
 
 /** The root CA of a cluster object, with new join tokens. @param caKeyPem undefined if an external CA signs. */
 export function createRootCaMessage(
@@ -63,7 +58,7 @@ export async function createCluster(
   options: { readonly nowMs: number; readonly fips: boolean; readonly kek?: Kek },
   deps: CertificateDeps & { readonly keyFiles: KeyFiles },
 ): Promise<NewCluster> {
-  const { root, keyPem } = await RootCa.create(deps, options.nowMs);
+  const { root, keyPem } = await createRootCa(deps, options.nowMs);
   const clusterId = (options.fips ? FIPS_PREFIX : '') + newId(deps.random);
   const peer: PeerIdentity = { nodeId: newId(deps.random), role: MANAGER_ROLE, clusterId };
   const credentials = await issueLocally(root, peer, { ...deps, nowMs: options.nowMs });
@@ -78,7 +73,7 @@ export async function issueLocally(
   root: RootCa,
   peer: PeerIdentity,
   deps: CertificateDeps & { readonly nowMs: number; readonly validityMs?: number },
-  signer: CertificateSigner = root,
+  signer: CertificateSigner = localSigner(root, deps),
   signal: AbortSignal = NEVER,
 ): Promise<Credentials> {
   const key = await generateKey(deps.crypto);

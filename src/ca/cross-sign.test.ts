@@ -7,9 +7,10 @@ import { Code } from '../base/index.js';
 import { parseCertificates } from './certificate.js';
 import { issueLocally } from './cluster-root.js';
 import { crossSign, crossSigningRequest } from './cross-sign.js';
-import { toX509, x509 } from './crypto.js';
 import { RootCa } from './root-ca.js';
+import { createRootCa } from './signing.js';
 import { bytes, MANAGER, newRoot, openssl, testWorld } from './world.test-helper.js';
+import { toX509, x509 } from './x509.js';
 
 /** A world with the real time, because openssl uses that. */
 function presentWorld() {
@@ -22,7 +23,7 @@ function presentWorld() {
 async function rotation(aheadMs = 0) {
   const world = presentWorld();
   const old = await newRoot(world);
-  const next = await RootCa.create(world.deps, Date.now() + aheadMs);
+  const next = await createRootCa(world.deps, Date.now() + aheadMs);
   const cross = await crossSign(world.deps, { certificate: old.root.bundle, key: bytes(old.keyPem) }, next.root.bundle);
   const root = await RootCa.load(
     world.deps,

@@ -1,8 +1,10 @@
 import { invalid } from '../base/index.js';
-import { isMadeFor, parseCertificates, type Certificate } from './certificate.js';
-import { toX509, x509, type WebCrypto } from './crypto.js';
+import { parseCertificates, type Certificate } from './certificate.js';
+import type { WebCrypto } from './crypto.js';
 import { signingAlgorithm } from './keys.js';
-import { loadSigner, serialNumber, type CertificateDeps } from './root-ca.js';
+import { loadSigner, type CertificateDeps } from './root-ca.js';
+import { serialNumber } from './signing.js';
+import { toX509, x509 } from './x509.js';
 
 /** A root with its key, in PEM. */
 export interface RootWithKey {
@@ -73,9 +75,4 @@ export async function crossSigningRequest(
     crypto,
   );
   return { csrPem: `${request.toString('pem').trimEnd()}\n`, root };
-}
-
-/** Whether two certificates are for the same CA, with the same name and key. */
-export function isSameCa(one: Certificate, other: Certificate): boolean {
-  return isMadeFor(one, other) && Buffer.compare(one.subject, other.subject) === 0;
 }

@@ -1,7 +1,8 @@
 import { Code, errorText, SwarmError } from '../base/index.js';
-import { x509, type WebCrypto } from './crypto.js';
+import type { WebCrypto } from './crypto.js';
 import { kindOfPublicKey, signingAlgorithm, type KeyKind, type PrivateKey } from './keys.js';
-import { parseOnePem, pemText } from './pem.js';
+import { parseOnePem } from './pem.js';
+import { x509 } from './x509.js';
 
 /** The public key in a CSR. Everything else in it is ignored. */
 export interface CertificateRequest {
@@ -12,16 +13,6 @@ export interface CertificateRequest {
 
 /** Size limit of a CSR. One with a large RSA key has about 2 KiB. */
 const CSR_BYTES_MAX = 64 * 1024;
-
-/** Creates a CSR with an empty subject and no extensions, as SwarmKit does: the CA decides the names. */
-export async function createCsr(crypto: WebCrypto, key: PrivateKey): Promise<string> {
-  const keys = { privateKey: key.signingKey, publicKey: key.publicKey };
-  const request = await x509.Pkcs10CertificateRequestGenerator.create(
-    { keys, signingAlgorithm: signingAlgorithm(key.kind) },
-    crypto,
-  );
-  return pemText('CERTIFICATE REQUEST', new Uint8Array(request.rawData));
-}
 
 /** Creates a CSR in DER for a host name, as ACME wants it. */
 export async function createCsrFor(crypto: WebCrypto, key: PrivateKey, name: string): Promise<Uint8Array> {

@@ -32,8 +32,15 @@ export function der(tag: number, ...contents: readonly Uint8Array[]): Uint8Array
 export function derInteger(value: number): Uint8Array {
   const bytes: number[] = [];
   for (let rest = value; rest > 0; rest = Math.floor(rest / 256)) bytes.unshift(rest % 256);
-  if (bytes.length === 0 || (bytes[0] ?? 0) >= 0x80) bytes.unshift(0);
-  return der(Tag.INTEGER, Uint8Array.from(bytes));
+  return derUnsigned(Uint8Array.from(bytes));
+}
+
+/** Encodes an INTEGER of any size from its big-endian bytes, which may begin with zeros. */
+export function derUnsigned(bytes: Uint8Array): Uint8Array {
+  const start = bytes.findIndex((byte) => byte !== 0);
+  if (start < 0) return der(Tag.INTEGER, Uint8Array.of(0));
+  const wouldBeNegative = (bytes[start] ?? 0) >= 0x80;
+  return der(Tag.INTEGER, new Uint8Array(wouldBeNegative ? 1 : 0), bytes.subarray(start));
 }
 
 /** Decodes an INTEGER. Throws if it is negative or has more than 48 bits. */

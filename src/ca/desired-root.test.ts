@@ -6,12 +6,12 @@ import { CAConfigSchema, type RootCA } from '../api/index.js';
 import { Code } from '../base/index.js';
 import { parseCertificates } from './certificate.js';
 import { createRootCaMessage, issueLocally } from './cluster-root.js';
-import { x509 } from './crypto.js';
 import { DesiredRoot } from './desired-root.js';
 import { generateKey, keyPem, type PrivateKey } from './keys.js';
 import { pemText } from './pem.js';
 import { RootCa } from './root-ca.js';
 import { bytes, externalCas, FakeLog, MANAGER, newRoot, openssl, testWorld, text } from './world.test-helper.js';
+import { x509 } from './x509.js';
 
 type ConfigInit = Parameters<typeof create<typeof CAConfigSchema>>[1];
 

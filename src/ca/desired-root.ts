@@ -17,6 +17,7 @@ import { parsePrivateKey, privateKeyBlock } from './keys.js';
 import { isMadeFor } from './certificate.js';
 import { normalizePem, parsePem, pemText } from './pem.js';
 import { RootCa, type CertificateDeps } from './root-ca.js';
+import { createRootCa } from './signing.js';
 
 /** Minimum remaining validity of a new root: one year of 365 days. Source: SwarmKit. */
 const ROOT_VALIDITY_MIN_MS = 365 * 24 * 3_600_000;
@@ -91,7 +92,7 @@ export class DesiredRoot {
       // A machine without a battery for its clock starts in 1970, and the root must outlive that.
       const present = parseCertificates(rootCa.caCert, 'the root CA certificate');
       const nowMs = noEarlierThan(present, this.#deps.clock.nowMs());
-      const { root, keyPem } = await RootCa.create(this.#deps, nowMs);
+      const { root, keyPem } = await createRootCa(this.#deps, nowMs);
       const wanted = { certificate: root.bundle, key: new TextEncoder().encode(keyPem) };
       return this.#begin(wanted, externals, rootCa, forceRotate, signal);
     }

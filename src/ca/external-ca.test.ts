@@ -5,8 +5,9 @@ import { Code } from '../base/index.js';
 import { certificateInAnswer } from './cfssl.js';
 import { issueLocally } from './cluster-root.js';
 import { ExternalCa } from './external-ca.js';
+import { createCsr } from './node-csr.js';
+import { localSigner } from './signing.js';
 import { bytes, externalCas, FakeLog, MANAGER, newRoot, testCa, testWorld, WORKER } from './world.test-helper.js';
-import { createCsr } from './csr.js';
 import { generateKey } from './keys.js';
 
 const { signal } = new AbortController();
@@ -68,7 +69,7 @@ describe('an external CA', () => {
     const nowMs = clock.nowMs();
     const someKey = bytes(await createCsr(crypto, await generateKey(crypto)));
     const options = { validityMs: 3_600_000, nowMs };
-    const otherKey = await present.root.sign({ csr: someKey, subject: WORKER, ...options });
+    const otherKey = await localSigner(present.root, deps).sign({ csr: someKey, subject: WORKER, ...options });
     const foreign = (await issueLocally(other.root, WORKER, { ...deps, nowMs })).pair.certificatePem;
     for (const certificate of [otherKey, foreign, present.root.bundlePem, 'nonsense', '']) {
       const url = services.add(present, answering(200, { success: true, result: { certificate } }));

@@ -1,9 +1,9 @@
 import { ExternalCA_CAProtocol, type ExternalCA, type RootCA } from '../api/index.js';
 import { Code, errorText, invalid, refusal, SwarmError, toSwarmError, type Logger } from '../base/index.js';
 import type { TlsIdentitySource } from '../rpc/index.js';
-import { isMadeFor, parseCertificates, peerIdentityOf } from './certificate.js';
+import { isMadeFor, isSameCa, parseCertificates, peerIdentityOf } from './certificate.js';
 import { certificateInAnswer, crossSignRequest, leafRequest } from './cfssl.js';
-import { crossSigningRequest, isSameCa, type RootWithKey } from './cross-sign.js';
+import { crossSigningRequest, type RootWithKey } from './cross-sign.js';
 import type { WebCrypto } from './crypto.js';
 import { parseCsr } from './csr.js';
 import { normalizePem } from './pem.js';

@@ -10,6 +10,7 @@ import { generateKey, keyPem } from './keys.js';
 import { parseOnePem } from './pem.js';
 import { RootCa } from './root-ca.js';
 import { checkCredentials, loadSecurity, SecurityConfig } from './security-config.js';
+import { createRootCa } from './signing.js';
 import { tlsProblemOf } from './tls-problem.js';
 import { bytes, MANAGER, newRoot, openssl, testWorld, text, WORKER } from './world.test-helper.js';
 
@@ -113,7 +114,7 @@ describe('certificate files', () => {
     await expect(load()).rejects.toMatchObject({
       message: expect.stringContaining('the root CA certificate is damaged'),
     });
-    await put(ROOT, (await RootCa.create(deps, nowMs)).root.bundle);
+    await put(ROOT, (await createRootCa(deps, nowMs)).root.bundle);
     await expect(load()).rejects.toMatchObject({
       code: Code.FAILED_PRECONDITION,
       message: expect.stringContaining(
@@ -341,7 +342,7 @@ describe('SecurityConfig', () => {
   it('accepts a new root only if its own certificate stays valid', async () => {
     const { root, pair, deps, nowMs } = await written();
     const security = new SecurityConfig(root, await checkCredentials(root, pair, { nowMs, allowExpired: false }));
-    const other = (await RootCa.create(deps, nowMs)).root;
+    const other = (await createRootCa(deps, nowMs)).root;
     await expect(security.updateRoot(other)).rejects.toThrow('new root CA does not match existing TLS credentials');
     expect(security.rootCa).toBe(root);
     const both = await RootCa.load(deps, { bundle: bytes(root.bundlePem + other.bundlePem) }, nowMs);

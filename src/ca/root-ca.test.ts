@@ -10,10 +10,11 @@ import { WEB_CRYPTO } from '../platform/crypto.js';
 import type { PeerIdentity } from '../rpc/index.js';
 import { parseCertificates, peerIdentityOf } from './certificate.js';
 import { createRootCaMessage, issueLocally, rotateJoinToken } from './cluster-root.js';
-import { createCsr } from './csr.js';
 import { parseJoinToken } from './join-token.js';
 import { generateKey, keyPem } from './keys.js';
+import { createCsr } from './node-csr.js';
 import { nodeValidityMs, RootCa } from './root-ca.js';
+import { createRootCa, localSigner } from './signing.js';
 import { tlsProblemOf } from './tls-problem.js';
 import { bytes, MANAGER, newRoot, openssl, testWorld, text, WORKER } from './world.test-helper.js';
 
@@ -25,7 +26,7 @@ async function leafFor(subject: PeerIdentity, validityMs = 90 * DAY) {
   const { root, keyPem: rootKey } = await newRoot(world);
   const key = await generateKey(world.crypto);
   const csr = bytes(await createCsr(world.crypto, key));
-  const pem = await root.sign({ csr, subject, validityMs, nowMs: world.clock.nowMs() });
+  const pem = await localSigner(root, world.deps).sign({ csr, subject, validityMs, nowMs: world.clock.nowMs() });
   return { world, root, rootKey, key, csr, pem, x509: new X509Certificate(pem) };
 }
 
@@ -82,7 +83,12 @@ describe('a node certificate', () => {
 
   it('identifies the key of its issuer, and has a unique serial number', async () => {
     const { root, pem, csr, world } = await leafFor(WORKER);
-    const again = await root.sign({ csr, subject: WORKER, validityMs: DAY, nowMs: world.clock.nowMs() });
+    const again = await localSigner(root, world.deps).sign({
+      csr,
+      subject: WORKER,
+      validityMs: DAY,
+      nowMs: world.clock.nowMs(),
+    });
     const [a, b] = [new X509Certificate(pem), new X509Certificate(again)];
     expect(a.serialNumber).not.toBe(b.serialNumber);
     expect(a.serialNumber).toHaveLength(40);
@@ -103,7 +109,7 @@ describe('a node certificate', () => {
     const blind = await RootCa.load(world.deps, { bundle: root.bundle }, world.clock.nowMs());
     expect(blind.canSign).toBe(false);
     await expect(
-      blind.sign({ csr, subject: WORKER, validityMs: DAY, nowMs: world.clock.nowMs() }),
+      localSigner(blind, world.deps).sign({ csr, subject: WORKER, validityMs: DAY, nowMs: world.clock.nowMs() }),
     ).rejects.toMatchObject({
       code: Code.FAILED_PRECONDITION,
       message: 'no valid signer found',
@@ -292,7 +298,7 @@ describe('over real TLS', () => {
   async function handshake(trusted: 'own' | 'other', servername: string): Promise<string> {
     const deps = { ...testWorld().deps, crypto: WEB_CRYPTO };
     const nowMs = Date.now();
-    const [{ root }, other] = [await RootCa.create(deps, nowMs), await RootCa.create(deps, nowMs)];
+    const [{ root }, other] = [await createRootCa(deps, nowMs), await createRootCa(deps, nowMs)];
     const server = await issueLocally(root, MANAGER, { ...deps, nowMs });
     const client = await issueLocally(trusted === 'own' ? root : other.root, WORKER, { ...deps, nowMs });
     const listener = createServer(

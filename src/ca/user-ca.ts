@@ -1,9 +1,11 @@
 import type { Random } from '../base/index.js';
-import { x509, type WebCrypto } from './crypto.js';
-import { createCsr, parseCsr } from './csr.js';
+import type { WebCrypto } from './crypto.js';
+import { parseCsr } from './csr.js';
 import { generateKey, keyPem, parsePrivateKey, signingAlgorithm, type PrivateKey } from './keys.js';
-import { serialNumber } from './root-ca.js';
+import { createCsr } from './node-csr.js';
+import { serialNumber } from './signing.js';
 import { alternativeNames } from './web-certificate.js';
+import { x509 } from './x509.js';
 
 const DAY_MS = 24 * 3_600_000;
 const YEAR_MS = 365 * DAY_MS;

@@ -1,8 +1,9 @@
 import { isIP } from 'node:net';
 
 import type { Random } from '../base/index.js';
-import { sha256Hex, x509, type WebCrypto } from './crypto.js';
+import { sha256Hex, type WebCrypto } from './crypto.js';
 import { generateKey, keyPem, signingAlgorithm } from './keys.js';
+import { x509 } from './x509.js';
 
 const DAY_MS = 24 * 3_600_000;
 const VALIDITY_MS = 730 * DAY_MS;

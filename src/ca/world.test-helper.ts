@@ -21,13 +21,14 @@ import { SeededRandom, SimClock, SimDisk } from '../sim/index.js';
 import { MemoryStore } from '../store/index.js';
 import { CaServer } from './ca-server.js';
 import { createRootCaMessage, issueLocally } from './cluster-root.js';
-import { toX509, x509 } from './crypto.js';
-import { createCsr } from './csr.js';
 import type { HttpsClient, HttpsTarget } from './external-ca.js';
 import { KeyFiles } from './key-files.js';
 import { generateKey } from './keys.js';
-import { loadSigner, RootCa } from './root-ca.js';
+import { createCsr } from './node-csr.js';
+import { loadSigner, type RootCa } from './root-ca.js';
 import { SecurityConfig, type Credentials as SwarmCredentials } from './security-config.js';
+import { createRootCa, localSigner } from './signing.js';
+import { toX509, x509 } from './x509.js';
 
 /** Common parts of the tests. The clock only moves when a test advances it. */
 export function testWorld(seed = 1) {
@@ -115,7 +116,7 @@ export function openssl(args: readonly string[], files: Readonly<Record<string, 
 
 /** Creates a root at the clock's current time. */
 export async function newRoot(world: ReturnType<typeof testWorld>): Promise<{ root: RootCa; keyPem: string }> {
-  return RootCa.create(world.deps, world.clock.nowMs());
+  return createRootCa(world.deps, world.clock.nowMs());
 }
 
 /** A running CA with one cluster in its store. `stop` ends it and waits. */
@@ -251,7 +252,7 @@ async function signed(
   const nowMs = world.clock.nowMs();
   const certificate = await (request['profile'] === 'CA'
     ? signedRoot(world, { root, keyPem }, csr)
-    : root.sign({ csr, subject: subjectOf(request), validityMs: 24 * 3_600_000, nowMs }));
+    : localSigner(root, world.deps).sign({ csr, subject: subjectOf(request), validityMs: 24 * 3_600_000, nowMs }));
   return JSON.stringify({ success: true, result: { certificate }, errors: [], messages: [] });
 }
 

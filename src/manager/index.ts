@@ -4,6 +4,7 @@ export { MANAGER_SUBSYSTEM } from './cluster-objects.js';
 export { DataKey, storedDataKeys, withoutDataKeys } from './data-key.js';
 export { kekOf } from './kek-watcher.js';
 export * from './manager.js';
+export { NO_CLUSTER } from './no-cluster.js';
 export type { GroupStatus, RaftGroup } from '../consensus/group/index.js';
 export { leaveGroup, NOT_JOINED, saysRemoved } from '../consensus/transport/index.js';
 export { damageIn, type Aead } from '../consensus/log/index.js';

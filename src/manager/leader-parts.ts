@@ -17,11 +17,9 @@ import type { MemoryStore } from '../store/index.js';
 import { ensureOwnNode, ensurePredefinedNetworks, newCluster, newIngressNetwork } from './cluster-objects.js';
 import { CsiManager } from './csi/index.js';
 import { KeyManager } from './key-manager/index.js';
+import { NO_CLUSTER } from './no-cluster.js';
 import { createOrchestrators } from './orchestrator/index.js';
 import { RoleManager } from './role-manager/index.js';
-
-/** Value of `details.kind`: the log holds no cluster, because an earlier start did not finish creating it. */
-export const NO_CLUSTER = 'no-cluster';
 
 /** Settings that the first manager gives a new cluster. */
 export interface NewClusterOptions {

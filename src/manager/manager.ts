@@ -52,8 +52,6 @@ import { OwnAddress } from './own-address.js';
 import { Readiness } from './readiness.js';
 import { RemovalCheck } from './removal-check.js';
 
-export { NO_CLUSTER } from './leader-parts.js';
-
 export interface ManagerOptions {
   readonly stateDir: string;
   /** `host:port` to listen on; port 0 takes a free one. */

@@ -3,7 +3,6 @@ import { NodeSpec_Availability } from '../api/index.js';
 import { Code, SwarmError, type Clock, type Disk, type Logger, type Random } from '../base/index.js';
 import {
   CertificateClient,
-  createCluster,
   joinTokenIn,
   loadSecurity,
   type CaConnector,
@@ -11,6 +10,7 @@ import {
   type SecurityConfig,
   type WebCrypto,
 } from '../ca/index.js';
+import type * as ManagerCode from './manager-code.js';
 import type { NodeOptions } from './options.js';
 
 export interface Identity {
@@ -29,6 +29,7 @@ export interface IdentityDeps {
   readonly random: Random;
   readonly log: Logger;
   readonly connector: CaConnector;
+  readonly loadManager: () => Promise<typeof ManagerCode>;
 }
 
 /**
@@ -46,6 +47,7 @@ export async function obtainIdentity(options: NodeOptions, deps: IdentityDeps, s
         'joinToken: a token is only valid with joinAddr, the address of a manager',
       );
     }
+    const { createCluster } = await deps.loadManager();
     const { security, rootCa } = await createCluster({ nowMs, fips: false }, deps);
     deps.log.info({ 'node.id': security.peer.nodeId, 'cluster.id': security.peer.clusterId }, 'created a new cluster');
     return { security, newRootCa: rootCa, isKnown: false };

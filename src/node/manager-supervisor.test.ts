@@ -14,12 +14,14 @@ let events: string[];
 let supervisor: ManagerSupervisor;
 let stop: AbortController;
 let running: Promise<void>;
+let whileLoading: () => void;
 
 /** Each manager is removed from its group one second after its start. */
 beforeEach(async () => {
   clock = new SimClock();
   role = 'swarm-manager';
   events = [];
+  whileLoading = () => undefined;
   const note = (what: string): void => void events.push(`${clock.monotonicMs() / 1000} ${what}`);
   const manager = {
     ready: Promise.resolve(),
@@ -38,7 +40,10 @@ beforeEach(async () => {
     isKnown: true,
     clock,
     log: SILENT_LOGGER,
-    createManager: () => manager as unknown as Manager,
+    createManager: async () => {
+      whileLoading();
+      return manager as unknown as Manager;
+    },
     onManager: () => undefined,
     awaitRecovery: (failure) => Promise.reject(failure),
     forgetMembership: async () => note('forgets its membership'),
@@ -83,6 +88,15 @@ describe('a manager that was removed from its group', () => {
     told(NodeRole.MANAGER);
     await clock.advance(100);
     expect(events).toEqual(['3 starts']);
+    await end();
+  });
+
+  it('does not start again if it is demoted while its code loads', async () => {
+    whileLoading = () => (role = 'swarm-worker');
+    told(NodeRole.MANAGER);
+    await clock.advance(100);
+    expect(role).toBe('swarm-worker');
+    expect(events).not.toContain('1 starts');
     await end();
   });
 

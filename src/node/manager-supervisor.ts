@@ -29,7 +29,7 @@ export interface SupervisorDeps {
   readonly isKnown: boolean;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly createManager: () => Manager;
+  readonly createManager: () => Promise<Manager>;
   /** Called with the manager when it starts, and with undefined when it has ended. */
   readonly onManager: (manager: Manager | undefined) => void;
   /** Waits until an operator has fixed what ended the manager. Rejects if the node must end instead. */
@@ -108,7 +108,9 @@ export class ManagerSupervisor implements Component {
   }
 
   async #runManager(signal: AbortSignal): Promise<'demoted' | 'removed' | 'not joined'> {
-    const manager = this.#deps.createManager();
+    const manager = await this.#deps.createManager();
+    signal.throwIfAborted();
+    if (this.#role !== 'swarm-manager') return 'demoted';
     using life = new LinkedController(signal);
     using _subscription = this.#deps.security.subscribe(() => {
       if (this.#role !== 'swarm-manager') life.abort(canceled('the manager: this node is a worker now'));

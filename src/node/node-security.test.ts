@@ -9,7 +9,7 @@ import {
   type ClusterSpec,
 } from '../api/index.js';
 import { Code, makeDurableDirectory } from '../base/index.js';
-import { RootCa } from '../ca/index.js';
+import { createRootCa } from '../ca/index.js';
 import { SimCluster } from '../sim/cluster.js';
 import { SIM_CRYPTO } from '../sim/crypto.js';
 import { STATE_DIR, type Life, type SimMachine } from '../sim/machine.js';
@@ -212,7 +212,7 @@ describe('a changed root CA', () => {
     const worker = cluster.addWorker();
     await ready(worker.life);
     const old = await file(worker, 'swarm-root-ca.crt');
-    const made = await RootCa.create({ crypto: SIM_CRYPTO, random: cluster.random }, cluster.clock.nowMs());
+    const made = await createRootCa({ crypto: SIM_CRYPTO, random: cluster.random }, cluster.clock.nowMs());
     const bundle = new TextEncoder().encode(old + new TextDecoder().decode(made.root.bundle));
     await setRoot(bundle);
     expect(await file(worker, 'swarm-root-ca.crt')).toBe(new TextDecoder().decode(bundle));

@@ -33,13 +33,14 @@ import { CertificateClient, KeyFiles, TlsRenewer, type CaConnector, type Securit
 import type { LogStore } from '../features/logs/model/log-store.js';
 import { LOG_FAULT_LABEL, type LogFault } from '../features/operator/model/labels.js';
 import type { ManagerUsers } from '../features/users/manager/index.js';
-import { Manager, NO_CLUSTER, saysRemoved, type HostDeps, type RaftGroup } from '../manager/index.js';
+import { NO_CLUSTER, saysRemoved, type HostDeps, type Manager, type RaftGroup } from '../manager/index.js';
 import type { Reading } from '../manager/metrics/index.js';
 import type { RpcChannel } from '../rpc/index.js';
 import type { Store } from '../store/index.js';
 import { awaitRecovery, lostLog } from './damaged-log.js';
 import { forgetMembership, removeForgottenLog } from './forget-membership.js';
 import { obtainIdentity, type Identity } from './identity.js';
+import type * as ManagerCode from './manager-code.js';
 import { managerOptions } from './manager-options.js';
 import { ManagerSupervisor } from './manager-supervisor.js';
 import { refuseInterrupted } from './new-state.js';
@@ -59,6 +60,8 @@ const SAVE_RETRY_MS = 10_000;
 
 export interface NodeDeps extends HostDeps {
   readonly executor: Executor;
+  /** Imports `manager-code.js`. The simulator has it loaded already, because a real import takes real time. */
+  readonly loadManager: () => Promise<typeof ManagerCode>;
   /** Opens the agent's database at this path. */
   readonly openDatabase: (path: string) => AgentDatabase;
   /** Opens the stored logs at this path. Without them, logs end with their containers. */
@@ -250,6 +253,8 @@ export class Node implements SwarmNode {
       signal,
     );
     this.#security = identity.security;
+    // Now, so that the manager exists when the agent first looks for one.
+    if (identity.security.peer.role === 'swarm-manager') await this.#deps.loadManager();
     const workerDir = `${this.#options.stateDir}/worker`;
     await makeDurableDirectory(this.#deps.disk, workerDir, DIRECTORY_MODE);
     const database = this.#deps.openDatabase(`${workerDir}/tasks.db`);
@@ -318,7 +323,8 @@ export class Node implements SwarmNode {
     this.#changed();
   }
 
-  #createManager(security: SecurityConfig, newRootCa: RootCA | undefined): Manager {
+  async #createManager(security: SecurityConfig, newRootCa: RootCA | undefined): Promise<Manager> {
+    const { Manager } = await this.#deps.loadManager();
     return new Manager(managerOptions(this.#options, newRootCa, this.#deps.hostAddress), {
       ...this.#deps,
       security,

@@ -1,6 +1,7 @@
 import { BackupBasis, create, RaftMemberSchema, type Cluster } from '../api/index.js';
 import { Code, errorText, newId, SwarmError, type Logger } from '../base/index.js';
 import {
+  createRootCa,
   clusterSigner,
   issueLocally,
   nodeValidityMs,
@@ -143,7 +144,7 @@ async function newCredentials(
  */
 async function strangerTo(peer: PeerIdentity, deps: NewStateDeps): Promise<SecurityConfig> {
   const nowMs = deps.clock.nowMs();
-  const { root } = await RootCa.create(deps, nowMs);
+  const { root } = await createRootCa(deps, nowMs);
   return new SecurityConfig(root, await issueLocally(root, peer, { ...deps, nowMs }));
 }
 

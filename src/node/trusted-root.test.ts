@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { SILENT_LOGGER } from '../base/index.js';
-import { issueLocally, RootCa, SecurityConfig } from '../ca/index.js';
+import { createRootCa, issueLocally, SecurityConfig } from '../ca/index.js';
 import { testWorld } from '../ca/world.test-helper.js';
 import { TrustedRoot } from './trusted-root.js';
 
@@ -10,8 +10,8 @@ const PEER = { nodeId: 'n', role: 'swarm-worker', clusterId: 'c' } as const;
 it('a root that could not be written is written when managers send it again', async () => {
   const { clock, deps, disk, keyFiles } = testWorld();
   const nowMs = clock.nowMs();
-  const { root } = await RootCa.create(deps, nowMs);
-  const { root: other } = await RootCa.create(deps, nowMs);
+  const { root } = await createRootCa(deps, nowMs);
+  const { root: other } = await createRootCa(deps, nowMs);
   const files = keyFiles();
   const security = new SecurityConfig(root, await issueLocally(root, PEER, { ...deps, nowMs }));
   const trusted = new TrustedRoot({ ...deps, clock, log: SILENT_LOGGER, keyFiles: files });
@@ -28,7 +28,7 @@ it('a root that could not be written is written when managers send it again', as
 it('a root that another part adopted and could not write is written too', async () => {
   const { clock, deps, disk, keyFiles } = testWorld();
   const nowMs = clock.nowMs();
-  const { root } = await RootCa.create(deps, nowMs);
+  const { root } = await createRootCa(deps, nowMs);
   const files = keyFiles();
   const security = new SecurityConfig(root, await issueLocally(root, PEER, { ...deps, nowMs }));
   disk.failNext('write', 'ENOSPC');

@@ -11,7 +11,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 
 import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { Code, SILENT_LOGGER } from '../base/index.js';
-import { createCsr } from '../ca/csr.js';
+import { createCsr } from '../ca/node-csr.js';
 import { ExternalCa, isReachable, RootCa, type HttpsTarget } from '../ca/index.js';
 import { generateKey } from '../ca/keys.js';
 import { SeededRandom } from '../sim/index.js';

@@ -2,6 +2,7 @@ import type { NodeSpec_Availability } from '../api/index.js';
 import { canceled, sleep, type Logger, NEVER } from '../base/index.js';
 import type { HistoryFile } from '../features/history/manager/index.js';
 import { Node, type NodeDeps, type NodeOptions } from '../node/index.js';
+import * as managerCode from '../node/manager-code.js';
 import type { CsiPlugins } from '../rpc/index.js';
 import { SIM_AEAD } from './aead.js';
 import { SIM_BACKUP_CRYPTO } from './backup-crypto.js';
@@ -151,6 +152,7 @@ export class SimMachine {
         aead: SIM_AEAD,
         backupCrypto: SIM_BACKUP_CRYPTO,
         executor: this.executor,
+        loadManager: async () => managerCode,
         history: openHistory && { openFile: () => openHistory(this.name, clock), bootId: this.bootId },
         ...(web === undefined
           ? {}

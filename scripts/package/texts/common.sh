@@ -25,6 +25,11 @@ remove_links() {
   done
 }
 
+# Lets swarmctl save its compiled code, for the users who cannot write here. The command itself finds no socket.
+cache_code() {
+  env -i PATH="$PATH" "$home/bin/swarmctl" --socket "$home/none" service ls >/dev/null 2>&1 || true
+}
+
 say_what_is_next() {
   if [ -e "$unit" ]; then
     say "nothing was restarted: \"$home/bin/swarmd setup --upgrade\" moves this machine to the new build"

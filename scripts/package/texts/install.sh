@@ -35,4 +35,5 @@ for file in $(find bin share -type f ! -name start.sh); do
   fi
 done
 rm -rf "$home.old"
+cache_code
 say_what_is_next

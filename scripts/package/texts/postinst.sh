@@ -6,4 +6,5 @@ if [ -e "$home/uninstall.sh" ]; then
   owned=$(dpkg-query --listfiles swarmkit-ts)
   find "$home" -depth | grep -vxF -e "$owned" | xargs -r -d '\n' rm -df
 fi
+cache_code
 say_what_is_next

@@ -7,6 +7,7 @@ import {
   errorText,
   invalid,
   joinHostPort,
+  LinkedController,
   splitHostPort,
   SwarmError,
   type Logger,
@@ -16,6 +17,7 @@ import { warnOfEarlierUnit } from '../../features/machines/client/setup/installe
 import type { NodeOptions } from '../../node/index.js';
 import { NodeDisk, raisePriority } from '../../platform/index.js';
 import { thisHost } from '../../platform/machines/this-host.js';
+import { releaseMemoryAfterWork } from '../../platform/release-memory.js';
 import { isCrash, recordCrash } from './crash-record.js';
 import { createNode } from './create-node.js';
 import type { ServedDashboard } from './dashboard.js';
@@ -54,6 +56,8 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
   const onCrash = (error: unknown): void => recordCrash(flags.stateDir, error, world.deps.log);
   process.on('uncaughtExceptionMonitor', onCrash);
   warnOfEarlierUnit(thisHost(), world.deps.log);
+  using life = new LinkedController(signal);
+  const releasing = releaseMemoryAfterWork(world.deps, life.signal).catch(() => undefined);
   try {
     await checkEarlierState(flags, world.deps.disk);
     await checkEngineSwarm(flags, world.engineTls, nodeDirectory(flags), world.deps, signal);
@@ -77,6 +81,8 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
     if (isCrash(error)) onCrash(error);
     throw withDirectoryRemedy(error, flags.stateDir);
   } finally {
+    life.abort(canceled('swarmd'));
+    await releasing;
     await world.deps.executor.close();
     world.closePlugins();
   }

@@ -10,7 +10,6 @@ import {
   LocalNode,
   offeredVersion,
   Router,
-  UserApi,
   type Resumption,
   type RouteContext,
 } from '../../engine-api/index.js';
@@ -34,7 +33,6 @@ import { listenersOf } from './listeners.js';
 import { openMachine } from './machine.js';
 import type { Observation } from './observation.js';
 import { raftTiming } from './raft-timing.js';
-import { serveUsers } from './users.js';
 import type { World } from './world.js';
 
 const ENGINE_ID_FILE = 'engine-id';
@@ -152,8 +150,12 @@ export async function runEngine(
   }).catch(blameOn('--engine-api'));
   let userServer: HttpServer | undefined;
   try {
-    const userApi = new UserApi(versions, { context, events, router, users });
-    userServer = await serveUsers(flags, userApi, { ...deps, node: () => observation.node, gateway: machine?.gateway });
+    const { listenUsers } = flags;
+    if (listenUsers !== undefined) {
+      const { serveUsers } = await import('./users.js');
+      const serving = { ...deps, node: () => observation.node, gateway: machine?.gateway };
+      userServer = await serveUsers({ ...flags, listenUsers }, [versions, { context, events, router, users }], serving);
+    }
     await Promise.all([
       events.run(signal),
       prunes?.run(signal),

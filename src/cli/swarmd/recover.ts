@@ -4,7 +4,6 @@ import { Command } from 'commander';
 
 import { Code, errorText, NEVER, SILENT_LOGGER, SwarmError } from '../../base/index.js';
 import { tlsProblemOf } from '../../ca/index.js';
-import { recoverManager } from '../../node/recover.js';
 import { AesGcm, createRpcNetwork, CryptoRandom, NodeDisk, SystemClock, WEB_CRYPTO } from '../../platform/index.js';
 import { resumption } from './daemon.js';
 import { ENGINE_NODE_DIRECTORY } from './engine.js';
@@ -36,6 +35,7 @@ async function recover(flags: RecoverFlags): Promise<string | undefined> {
   const stateDir = (await disk.exists(`${served}/certificates`)) ? served : resolve(flags.stateDir);
   const base = { disk, clock: new SystemClock(), random: new CryptoRandom(), log: SILENT_LOGGER };
   const deps = { ...base, network: createRpcNetwork(base), crypto: WEB_CRYPTO, aead: new AesGcm() };
+  const { recoverManager } = await import('../../node/recover.js');
   return recoverManager({ stateDir, ...resumption(await withSecretFiles(flags, disk)) }, deps, NEVER);
 }
 

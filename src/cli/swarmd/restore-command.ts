@@ -1,43 +1,6 @@
-import { X509Certificate } from 'node:crypto';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { resolve } from 'node:path';
-
 import { Command, Option } from 'commander';
 
-import { minuteText, msFromTimestamp } from '../../api/index.js';
-import { errorText, NEVER, refusal, shellWord, SILENT_LOGGER, splitHostPort, type Disk } from '../../base/index.js';
-import { formatUnlockKey } from '../../ca/index.js';
-import { completeAddress } from '../../engine-api/cluster/addresses.js';
-import { builtImages } from '../../features/backups/manager/index.js';
-import type { RestoredSwarm } from '../../features/machines/client/machine.js';
-import { readBackup, type ReadBackup } from '../../features/operator/manager/index.js';
-import { kekOf } from '../../manager/index.js';
-import { refuseUsed } from '../../node/new-state.js';
-import { restoreFrom } from '../../node/restore.js';
-import {
-  AesGcm,
-  BackupCipher,
-  CryptoRandom,
-  NodeDisk,
-  NodeHttpsClient,
-  SystemClock,
-  WEB_CRYPTO,
-} from '../../platform/index.js';
-import { openSource, type BackupSource } from './backup-source.js';
-import { ENGINE_NODE_DIRECTORY } from './engine.js';
-import { flagsToServe } from './listeners.js';
-import { rememberStart } from './restore.js';
-
-interface Flags {
-  readonly stateDir: string;
-  readonly advertiseAddr: string;
-  readonly keyFile?: string;
-  readonly snapshot?: string;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
-  readonly name?: string;
-}
+import type { RestoreCommandFlags } from './restore-swarm.js';
 
 /** `swarmd restore`. It takes `--state-dir` on either side of its name. */
 export function restoreCommand(parent: Command): Command {
@@ -54,78 +17,9 @@ export function restoreCommand(parent: Command): Command {
     .option('--json', 'print the result as JSON')
     .addOption(new Option('--name <name>', 'name of the file in messages').hideHelp());
   for (const option of parent.options) if (option.name() === 'state-dir') command.addOption(option);
-  return command.action(async (file: string, own: Flags) => {
-    const { stateDir } = command.getOptionValueSource('stateDir') === 'cli' ? own : parent.opts<Flags>();
-    const scratch = await mkdtemp(`${tmpdir()}/swarmd-restore-`);
-    await using cleanUp = new AsyncDisposableStack();
-    cleanUp.defer(() => rm(scratch, { recursive: true }));
-    const restored = await restoreSwarm(file, { ...own, stateDir }, scratch);
-    process.stdout.write(`${own.json === true ? JSON.stringify(restored) : summary(restored, own)}\n`);
+  return command.action(async (file: string, own: RestoreCommandFlags) => {
+    const { stateDir } = command.getOptionValueSource('stateDir') === 'cli' ? own : parent.opts<RestoreCommandFlags>();
+    const { runRestore } = await import('./restore-swarm.js');
+    await runRestore(file, { ...own, stateDir });
   });
-}
-
-/** It may be repeated: a state of the same swarm stays as it is. */
-async function restoreSwarm(file: string, flags: Flags, scratch: string): Promise<RestoredSwarm> {
-  const [disk, backupCrypto] = [new NodeDisk(), new BackupCipher()];
-  const advertiseAddr = completeAddress(flags.advertiseAddr, '--advertise-addr');
-  const stateDir = resolve(flags.stateDir, ENGINE_NODE_DIRECTORY);
-  const source = await openSource({ ...flags, file, name: flags.name ?? file, scratch }, disk);
-  const backup = await readBackup(source.path, source.secret, { disk, crypto: backupCrypto }, NEVER).catch(
-    (error: unknown) => Promise.reject(refusal(errorText(error).replace(source.path, 'the backup'))),
-  );
-  const isKept = await hasManagerOf(backup, stateDir, disk);
-  const { host, port } = splitHostPort(advertiseAddr);
-  const key = backup.store.clusters.map(kekOf)[0]?.key;
-  const result = {
-    isKept,
-    createdMs: msFromTimestamp(backup.header.created),
-    flags: flagsToServe(backup.header.listeners, host),
-    unlockKey: key === undefined ? '' : formatUnlockKey(key),
-    formerManagerIds: backup.membership.members.map(({ nodeId }) => nodeId),
-  };
-  if (flags.dryRun === true) return { ...result, images: [], missingImages: [] };
-  // The images come first, so that no task fails for the lack of one.
-  const images = await loadImages(backup, source);
-  if (!isKept) {
-    const listen = { listenRemoteApi: `0.0.0.0:${port}`, advertiseRemoteApi: advertiseAddr };
-    const base = { disk, clock: new SystemClock(), random: new CryptoRandom(), log: SILENT_LOGGER };
-    const deps = { ...base, crypto: WEB_CRYPTO, aead: new AesGcm(), https: new NodeHttpsClient() };
-    const layOutMore = rememberStart.bind(undefined, listen, disk);
-    await restoreFrom(backup, { stateDir, advertiseAddr, layOutMore }, deps, NEVER);
-  }
-  return { ...result, ...images };
-}
-
-/** @throws SwarmError FailedPrecondition if the directory holds any other node. */
-async function hasManagerOf({ header }: ReadBackup, stateDir: string, disk: Disk): Promise<boolean> {
-  const path = `${stateDir}/certificates/swarm-node.crt`;
-  if (!(await disk.exists(path))) return refuseUsed(stateDir, 'a restore', disk).then(() => false);
-  const names = new X509Certificate(await disk.readFile(path)).subject.split('\n');
-  if (names.includes(`O=${header.clusterId}`) && names.includes('OU=swarm-manager')) return true;
-  const remedy =
-    'on a worker, run "docker swarm leave"; on a manager, stop swarmd and move that folder away, because it may be the only copy of its swarm';
-  throw refusal(`${stateDir} holds a worker, or a node of another swarm: ${remedy}`);
-}
-
-async function loadImages(
-  { store }: ReadBackup,
-  source: BackupSource,
-): Promise<Pick<RestoredSwarm, 'images' | 'missingImages'>> {
-  const [images, missingImages]: [string[], string[]] = [[], []];
-  for (const image of builtImages(store.services))
-    ((await source.loadImage(image)) ? images : missingImages).push(image);
-  return { images, missingImages };
-}
-
-function summary(restored: RestoredSwarm, { dryRun }: Flags): string {
-  const { isKept, createdMs, flags, unlockKey, missingImages } = restored;
-  const backup = `The backup of ${minuteText(createdMs)}`;
-  if (dryRun === true) return `${backup} was read, and is intact.`;
-  const setup = ['swarmd', 'setup', ...(flags.length === 0 ? [] : ['--', ...flags])].map(shellWord).join(' ');
-  return [
-    isKept ? 'This machine has a manager of that swarm already, and keeps its state.' : `${backup} is restored.`,
-    ...missingImages.map((image) => `The backup lacks the image ${image}: deploy its project again.`),
-    `Start the manager with: ${setup}`,
-    ...(unlockKey === '' ? [] : [`The swarm is locked. Give docker swarm unlock its key: ${unlockKey}`]),
-  ].join('\n');
 }

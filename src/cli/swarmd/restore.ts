@@ -2,8 +2,7 @@ import { resolve } from 'node:path';
 
 import { invalid } from '../../base/index.js';
 import { StateFile } from '../../engine-api/index.js';
-import { openingSecrets } from '../../features/operator/manager/index.js';
-import { restore, type Restored } from '../../node/restore.js';
+import type { Restored } from '../../node/restore.js';
 import { BackupCipher } from '../../platform/index.js';
 import { ENGINE_NODE_DIRECTORY } from './engine.js';
 import type { World } from './world.js';
@@ -44,11 +43,13 @@ export async function restoreFromFlags(
   const layOutMore = async (staging: string, restored: Restored): Promise<void> => {
     if (flags.engineApi !== undefined) await rememberStart(flags, deps.disk, staging, restored);
   };
+  const { restore } = await import('../../node/restore.js');
   return restore(resolve(file), { secret, stateDir, advertiseAddr, layOutMore }, all, signal);
 }
 
 async function secretOf(flags: RestoreFlags, disk: World['deps']['disk']): Promise<readonly Uint8Array[]> {
   const { restoreKey, restoreKeyFile } = flags;
+  const { openingSecrets } = await import('../../features/operator/manager/index.js');
   if (restoreKey !== undefined && restoreKeyFile === undefined) return openingSecrets(restoreKey, '--restore-key');
   if (restoreKeyFile !== undefined && restoreKey === undefined) {
     return openingSecrets(await disk.readFile(resolve(restoreKeyFile)), `--restore-key-file ${restoreKeyFile}`);

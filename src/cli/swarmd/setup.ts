@@ -13,6 +13,7 @@ import { API_SOCKET, ENGINE_SOCKET } from '../../features/machines/client/setup/
 import { NO_NETWORKS } from '../../features/machines/client/survey.js';
 import { thisHost } from '../../platform/machines/this-host.js';
 import { overlayObstacle } from '../../platform/network/obstacle.js';
+import { cacheSwarmctlCode } from '../../platform/swarmctl-cache.js';
 import { eventText, type EventTexts } from '../swarmctl/render/events.js';
 
 const UPGRADED = 'swarmd runs in this version, with the flags that it had';
@@ -92,6 +93,7 @@ export function setupCommand(program: string, checks: CommandLineChecks): Comman
       const signal = interruption();
       await (options === undefined ? undo(change, host) : setUp(change, host, signal));
       if (options === undefined) return say(UNDONE);
+      cacheSwarmctlCode();
       const earlier = programIn(change.from.units.service ?? '');
       const advice = otherCopy({ program, earlier, path: process.env['PATH'] ?? '' }, realPath);
       if (advice !== undefined) say(advice);

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 
 import { isUnspecifiedHost, splitHostPort } from '../../base/index.js';
 import { certifyListener } from '../../ca/index.js';
-import type { UserApi } from '../../engine-api/index.js';
+import { UserApi } from '../../engine-api/index.js';
 import type { Node, NodeDeps } from '../../node/index.js';
 import { HttpServer, type Gateway, type TlsByAddress, type ServerTls } from '../../platform/index.js';
 import { blameOn } from './flag-error.js';
@@ -23,9 +23,13 @@ interface Deps extends Pick<NodeDeps, 'clock' | 'random' | 'crypto' | 'log'> {
   readonly gateway: Gateway | undefined;
 }
 
-/** Serves the Engine API at `--listen-users`, if that is given. */
-export async function serveUsers(flags: UserFlags, api: UserApi, deps: Deps): Promise<HttpServer | undefined> {
-  if (flags.listenUsers === undefined) return undefined;
+/** Serves the Engine API at `--listen-users`. */
+export async function serveUsers(
+  flags: UserFlags & { readonly listenUsers: string },
+  parts: ConstructorParameters<typeof UserApi>,
+  deps: Deps,
+): Promise<HttpServer> {
+  const api = new UserApi(...parts);
   const { host, port } = splitHostPort(flags.listenUsers);
   const names = [hostname(), flags.hostname ?? '', 'localhost', host, ...(flags.usersName ?? [])];
   const access = { tls: listenerTls(names, deps), hasSessions: true };

@@ -117,6 +117,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
       aead: new AesGcm(),
       backupCrypto: new BackupCipher(),
       executor,
+      loadManager: () => import('../../node/manager-code.js'),
       secretDrivers: new PluginSecretDrivers({}, managed === undefined ? {} : { managed }),
       openDatabase: (path) => new SqliteAgentDatabase(path, clock),
       openLogs: (path) => nodeLogs(path, { clock }),

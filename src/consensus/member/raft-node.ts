@@ -37,31 +37,12 @@ import { outdatedCause, outdatedLog, OutdatedMark } from './outdated-log.js';
 import { secondMember } from './second-member.js';
 import { prepareStart } from './start-state.js';
 import { StateMachine } from './state-machine.js';
+import { nodeRemoved, removedFromGroup } from './removal.js';
 import { canRemove, laggingFollowers } from './status.js';
 import { Ticker } from './ticker.js';
 
 /** How long queued messages to other members may still be sent on closing. */
 const DRAIN_MS = 2_000;
-
-/** Value of an error's `details.kind`: the group has removed this member. Its raft directory is useless now. */
-export const REMOVED = 'removed';
-
-/** The error for a member that the group has removed. */
-export function removedFromGroup(): SwarmError {
-  return new SwarmError(Code.NOT_FOUND, RAFT_TEXTS.memberRemoved, { details: { kind: REMOVED } });
-}
-
-/** Value of `details.kind` of {@link nodeRemoved}. */
-export const NODE_REMOVED = 'node-removed';
-
-/** The error for a node whose certificate is no longer valid. No retry can help. */
-export function nodeRemoved(): SwarmError {
-  return new SwarmError(
-    Code.PERMISSION_DENIED,
-    'this node was removed from its swarm: leave the swarm here, by force, and join again with a token of it',
-    { details: { kind: NODE_REMOVED } },
-  );
-}
 
 export interface RaftNodeDeps extends LogDeps {
   /** {@link RaftNode.open} fills it from the snapshot and the log. It proposes through this node. */
@@ -156,7 +137,7 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
    * Takes part in the group until the signal aborts, then closes.
    *
    * Rejects when the disk fails: the process must then end, because nothing more can be made durable. Rejects with
-   * {@link REMOVED} in `details.kind` when the group has removed this member, and with PermissionDenied when its whole
+   * `REMOVED` in `details.kind` when the group has removed this member, and with PermissionDenied when its whole
    * node was removed from the swarm.
    */
   async run(signal: AbortSignal): Promise<void> {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 
 import { NodeSpec_Availability } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { formatUnlockKey, issueLocally, RootCa } from '../../ca/index.js';
+import { createRootCa, formatUnlockKey, issueLocally } from '../../ca/index.js';
 import { tlsProblem } from '../../ca/tls-problem.js';
 import { MANAGER, testWorld } from '../../ca/world.test-helper.js';
 import { SimDisk } from '../../sim/index.js';
@@ -485,7 +485,7 @@ describe('leave', () => {
     world.scripts = [{ failure }];
     const { clock, deps } = testWorld();
     const nowMs = clock.nowMs();
-    const { root } = await RootCa.create(deps, nowMs);
+    const { root } = await createRootCa(deps, nowMs);
     const { pair } = await issueLocally(root, MANAGER, { ...deps, nowMs });
     await saveState(world);
     await world.write('certificates/swarm-node.crt', pair.certificatePem);

@@ -10,9 +10,10 @@ import { Dispatcher } from '../../api/index.js';
 import { Code, SILENT_LOGGER } from '../../base/index.js';
 import { parseCertificates } from '../../ca/certificate.js';
 import { issueLocally } from '../../ca/cluster-root.js';
-import { toX509, x509 } from '../../ca/crypto.js';
 import { keyPem, parsePrivateKey } from '../../ca/keys.js';
 import { RootCa } from '../../ca/root-ca.js';
+import { createRootCa } from '../../ca/signing.js';
+import { toX509, x509 } from '../../ca/x509.js';
 import { bindService, createClient, type PeerIdentity, type RpcServer, type TlsIdentity } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
 import { WEB_CRYPTO } from '../crypto.js';
@@ -63,7 +64,7 @@ describe('peers during a root rotation led by a stock manager', () => {
 
   beforeAll(async () => {
     const nowMs = Date.now();
-    const create = (): Promise<Root> => RootCa.create(DEPS, nowMs - 10 * 24 * 3_600_000);
+    const create = (): Promise<Root> => createRootCa(DEPS, nowMs - 10 * 24 * 3_600_000);
     const next = await create();
     old = await create();
     other = await create();

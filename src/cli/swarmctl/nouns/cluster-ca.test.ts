@@ -9,7 +9,7 @@ import {
   type Node,
   type RootCA,
 } from '../../../api/index.js';
-import { RootCa, rootIssuer } from '../../../ca/index.js';
+import { createRootCa, rootIssuer } from '../../../ca/index.js';
 import { pemText } from '../../../ca/pem.js';
 import { SIM_CRYPTO } from '../../../sim/crypto.js';
 import { SeededRandom } from '../../../sim/index.js';
@@ -21,7 +21,7 @@ let next: Uint8Array;
 beforeEach(async () => {
   world = new TestWorld();
   await world.putCluster();
-  const { root } = await RootCa.create({ crypto: SIM_CRYPTO, random: new SeededRandom(1) }, world.clock.nowMs());
+  const { root } = await createRootCa({ crypto: SIM_CRYPTO, random: new SeededRandom(1) }, world.clock.nowMs());
   next = root.bundle;
   await changeRoot((rootCa) => ({ ...rootCa, caCert: new TextEncoder().encode('ROOT PEM\n') }));
   await world.put('node', workerNode('node1', 'alpha'));

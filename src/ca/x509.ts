@@ -1,0 +1,13 @@
+// The library takes 3 MiB and a tenth of a second to load. Only what signs certificates imports it, so workers do not.
+// It needs this polyfill for its decorators, which must be loaded first.
+import 'reflect-metadata';
+import * as x509 from '@peculiar/x509';
+
+import type { Certificate } from './certificate.js';
+
+export { x509 };
+
+/** A certificate as the library reads it, for creating others that resemble it. */
+export function toX509({ native }: Certificate): x509.X509Certificate {
+  return new x509.X509Certificate(Uint8Array.from(native.raw));
+}

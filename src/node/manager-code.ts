@@ -1,0 +1,3 @@
+/** What a node needs only as a manager. It is half of swarmd, so a worker loads it with its promotion. */
+export { createCluster } from '../ca/index.js';
+export { Manager } from '../manager/index.js';
