@@ -12,7 +12,9 @@ import {
 import {
   backOffMs,
   canceled,
+  delayOnGrid,
   errorText,
+  GRID_MS,
   LinkedController,
   NEVER,
   OneAtATime,
@@ -52,7 +54,7 @@ const CONNECT_TIMEOUT_MS = 20_000;
 const STOP_QUERY_TIMEOUT_MS = 1_000;
 
 /** Pause between two checks for a change of addresses. It grows after failures. */
-const ADDRESS_CHECK_BACK_OFF = { factorMs: 2_000, maxMs: 60_000 };
+const ADDRESS_CHECK_BACK_OFF = { factorMs: GRID_MS, maxMs: 60_000 };
 
 /** A node with a new address may not become ready before other nodes have theirs. */
 const ADDRESS_READY_TIMEOUT_MS = 15_000;
@@ -159,8 +161,9 @@ export class LocalNode {
 
   /** Restarts the node whenever `swarmd set-address` has asked for a change. Its tasks keep running. */
   async followAddressChanges(signal: AbortSignal): Promise<never> {
+    const { clock } = this.#deps;
     for (let failures = 0; ; ) {
-      await sleep(this.#deps.clock, backOffMs(failures + 1, ADDRESS_CHECK_BACK_OFF), signal);
+      await sleep(clock, delayOnGrid(clock, backOffMs(failures + 1, ADDRESS_CHECK_BACK_OFF)), signal);
       try {
         if (await this.#addressChange.exists()) await this.#control.run(() => this.#changeAddresses(signal));
         failures = 0;

@@ -1,7 +1,7 @@
 import type { ClientHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 
-import type { Clock, Timer } from '../../base/index.js';
+import { delayOnGrid, GRID_MS, type Clock, type Timer } from '../../base/index.js';
 
 /** Idle time before a peer that owes an answer is pinged. */
 export const KEEPALIVE_PERIOD_MS = 10_000;
@@ -39,7 +39,7 @@ export class Keepalive {
     if (this.#timer !== undefined) return;
     this.#heardBytes = this.#socket.bytesRead;
     this.#provenBytes = -1;
-    this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#check());
+    this.#checkLater();
   }
 
   callClosed(): void {
@@ -48,6 +48,13 @@ export class Keepalive {
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  /** A short period stays off the grid, where it could shrink to nothing. */
+  #checkLater(): void {
+    const fitsGrid = this.#periodMs >= 2 * GRID_MS;
+    const delayMs = fitsGrid ? delayOnGrid(this.#clock, this.#periodMs) : this.#periodMs;
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#check());
   }
 
   #check(): void {
@@ -61,7 +68,7 @@ export class Keepalive {
       this.#ping();
       return;
     }
-    this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#check());
+    this.#checkLater();
   }
 
   #ping(): void {
@@ -72,7 +79,7 @@ export class Keepalive {
       if (error !== null || this.#session.destroyed) return;
       this.#heardBytes = this.#socket.bytesRead;
       this.#provenBytes = this.#socket.bytesWritten;
-      this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#check());
+      this.#checkLater();
     });
   }
 }

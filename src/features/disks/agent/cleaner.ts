@@ -14,11 +14,11 @@ import {
   type PruneResult,
   type Task,
 } from '../../../api/index.js';
-import { errorText, reportBug, WakeUp, within } from '../../../base/index.js';
+import { errorText, nextOnGrid, reportBug, WakeUp, within } from '../../../base/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../../../rpc/index.js';
 import { ImageNames } from '../model/index.js';
 import { graceMs, planCleanup, previewRemovals, type Removal, type Survey } from './decide.js';
-import { DISK_PERIOD_MS, measureImages, type DiskWatchDeps } from './disk-watch.js';
+import { measureImages, type DiskWatchDeps } from './disk-watch.js';
 import { Ledger, type LedgerDeps } from './ledger.js';
 
 /** Above the first share of the disk, images go before their time, down to the second. */
@@ -27,6 +27,8 @@ const USED_LOW = 0.75;
 
 /** Time between rounds while the disk is that full, or after a failure. */
 const SOON_MS = 60_000;
+/** Time between two checks whether a round is due. */
+const CHECK_PERIOD_MS = 10_000;
 /** Ends a round whose engine hangs. */
 const ROUND_MS_MAX = 20 * 60_000;
 
@@ -95,13 +97,19 @@ export class Cleaner implements RequestTaker {
         else if (await this.#isDue(signal)) {
           const { errors } = await this.#round(leader, undefined, signal);
           this.#last = { atMs: clock.monotonicMs(), hasFailed: errors.length > 0 };
-        } else
-          await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + Math.min(DISK_PERIOD_MS, this.#keepMs), signal);
+        } else await this.#wakeUp.waitUntil(clock, this.#nextCheckMs(), signal);
       }
     } finally {
       this.#keepMs = 0;
       this.#orders.length = 0;
     }
+  }
+
+  /** The sooner of the next look at the disk, and the time at which the last round has become too old. */
+  #nextCheckMs(): number {
+    const nowMs = this.deps.clock.monotonicMs();
+    const dueTimesMs = [SOON_MS, graceMs(this.#keepMs)].map((ageMs) => this.#last.atMs + ageMs);
+    return Math.min(nextOnGrid(nowMs, CHECK_PERIOD_MS), ...dueTimesMs.filter((dueMs) => dueMs > nowMs));
   }
 
   async #isDue(signal: AbortSignal): Promise<boolean> {

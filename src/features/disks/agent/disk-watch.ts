@@ -1,12 +1,12 @@
 import type { DiskSpace, Executor } from '../../../agent/exec/index.js';
-import { aborted, sleep, within, type Clock } from '../../../base/index.js';
+import { aborted, delayOnGrid, sleep, within, type Clock } from '../../../base/index.js';
 import { DISK_FREE_LABEL, DISK_LABEL } from '../model/index.js';
 
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 
 /** Polling interval, and the timeout of one. */
-export const DISK_PERIOD_MS = 5_000;
+const DISK_PERIOD_MS = 5_000;
 
 /** A disk is full with less than this share and less than this amount free. It stays so until twice that is free. */
 const FREE_SHARE_MIN = 0.05;
@@ -51,9 +51,10 @@ export class DiskWatch {
 
   /** Calls `onChange` while the labels are outdated. */
   async run(onChange: () => void, signal: AbortSignal): Promise<void> {
-    if (this.deps.executor.space === undefined) return aborted(signal);
+    const { executor, clock } = this.deps;
+    if (executor.space === undefined) return aborted(signal);
     for (;;) {
-      await sleep(this.deps.clock, DISK_PERIOD_MS, signal);
+      await sleep(clock, delayOnGrid(clock, DISK_PERIOD_MS), signal);
       if ((await this.#due(signal)) !== this.#shown) onChange();
     }
   }
