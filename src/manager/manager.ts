@@ -119,8 +119,8 @@ export interface HostDeps {
   readonly secretDrivers?: SecretDrivers;
   /** Renew the tokens of registries. If undefined, only logins with a password work. */
   readonly credentialHelpers?: CredentialHelpers;
-  /** How long the event loop is blocked, shown to operators. */
-  readonly loopDelay?: { read(): { readonly maxMs: number } };
+  /** How long the event loop is blocked, shown to operators. It is sampled only while a manager runs. */
+  readonly loopDelay?: { start(): Disposable; read(): { readonly maxMs: number } };
   /** Version of this program, shown to operators. */
   readonly productVersion?: string;
   /** Creates links to this manager's dashboard; undefined if it serves none. */
@@ -177,6 +177,7 @@ export class Manager implements Component {
    * {@link REMOVED} when this manager was removed from its Raft group.
    */
   async run(signal: AbortSignal): Promise<void> {
+    using _ = this.#deps.loopDelay?.start();
     try {
       await this.#run(signal);
     } catch (error) {

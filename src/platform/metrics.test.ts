@@ -14,7 +14,8 @@ describe('collectProcessMetrics', () => {
 
 describe('EventLoopDelay', () => {
   it('returns finite numbers on each read', () => {
-    using delay = new EventLoopDelay(10);
+    const delay = new EventLoopDelay(10);
+    using _ = delay.start();
     for (const value of [...Object.values(delay.read()), ...Object.values(delay.read())]) {
       expect(value).toBeGreaterThanOrEqual(0);
       expect(Number.isFinite(value)).toBe(true);

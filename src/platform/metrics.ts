@@ -12,17 +12,23 @@ export async function collectProcessMetrics(): Promise<() => Promise<string>> {
 }
 
 /**
- * Measures how long this process's event loop is blocked, until disposed. It samples every `resolutionMs`, which wakes
- * an idle process, and may underestimate delays by that much.
+ * Measures how long this process's event loop is blocked. Once started, it samples every `resolutionMs`, which wakes an
+ * idle process, and may underestimate delays by that much.
  */
-export class EventLoopDelay implements LoopDelaySource, Disposable {
+export class EventLoopDelay implements LoopDelaySource {
   readonly #resolutionMs: number;
   readonly #histogram: ReturnType<typeof monitorEventLoopDelay>;
 
   constructor(resolutionMs: number) {
     this.#resolutionMs = resolutionMs;
     this.#histogram = monitorEventLoopDelay({ resolution: resolutionMs });
+  }
+
+  /** Samples until the result is disposed. */
+  start(): Disposable {
+    this.#histogram.reset();
     this.#histogram.enable();
+    return { [Symbol.dispose]: () => void this.#histogram.disable() };
   }
 
   read(): { readonly p50Ms: number; readonly p99Ms: number; readonly maxMs: number } {
@@ -35,9 +41,5 @@ export class EventLoopDelay implements LoopDelaySource, Disposable {
     };
     this.#histogram.reset();
     return delays;
-  }
-
-  [Symbol.dispose](): void {
-    this.#histogram.disable();
   }
 }

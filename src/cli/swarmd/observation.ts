@@ -31,7 +31,7 @@ export class Observation implements AsyncDisposable {
   node: Node | undefined;
   readonly #servers: HttpServer[] = [];
   readonly #clock: Clock;
-  #loopDelay: EventLoopDelay | undefined;
+  #loopSampling: Disposable | undefined;
 
   private constructor(clock: Clock) {
     this.#clock = clock;
@@ -50,7 +50,7 @@ export class Observation implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#loopDelay?.[Symbol.dispose]();
+    this.#loopSampling?.[Symbol.dispose]();
     await Promise.all(this.#servers.splice(0).map((server) => server.close()));
   }
 
@@ -58,7 +58,7 @@ export class Observation implements AsyncDisposable {
     if (listenMetrics !== undefined) {
       const ofProcess = await collectProcessMetrics();
       const loopDelay = new EventLoopDelay(METRICS_RESOLUTION_MS);
-      this.#loopDelay = loopDelay;
+      this.#loopSampling = loopDelay.start();
       const render = async (): Promise<string> =>
         renderReadings([...this.#readings(), ...loopDelayReadings(loopDelay)]) + (await ofProcess());
       await this.#serve('--listen-metrics', listenMetrics, (request) => metricsPage(request, render));
