@@ -165,7 +165,7 @@ requires({ root: true, netns: true })('a container that floods the name server',
     );
     const senderAt = async (address: string): Promise<readonly string[]> => {
       const [container, cable] = [fixture.addContainer(), `veth-${address.at(-1)}`];
-      await put(network, { kind: 'cable', name: cable, mtu: 1_450 });
+      await put(network, { kind: 'veth', name: cable, mtu: 1_450 });
       fixture.plug(container, network, cable, address);
       await put({ kind: 'container', container }, { kind: 'names', name: '', address, gateway });
       return [`--net=${container.sandbox}`, process.execPath, '-e', SEND];

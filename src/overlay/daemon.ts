@@ -12,7 +12,7 @@ import { NameServer } from './name-server.js';
 import { untilNamespace } from './namespace-wait.js';
 import { EMPTY_SPEC, type Container, type Endpoint, type NodeSpec } from './node-spec.js';
 import { PathProbes, type OpenTunnelSocket } from './path-probes.js';
-import { cableOf, subnetWith, type OverlayPlan } from './plan.js';
+import { vethOf, subnetWith, type OverlayPlan } from './plan.js';
 import { Reconciler } from './reconciler.js';
 import { PEERS } from './records.js';
 import { SPREAD_MAX_MS, type NetworkService } from './service.js';
@@ -45,7 +45,7 @@ export interface NetworkDaemonDeps extends Omit<GossipClientDeps, 'onChanged' | 
 /** How the engine connects a container. */
 export interface Connection {
   /** The device to move into the container. */
-  readonly cable: string;
+  readonly veth: string;
   /** To the other subnets of the network. */
   readonly routes: readonly { readonly subnet: string; readonly gateway: string }[];
 }
@@ -85,7 +85,10 @@ export class NetworkDaemon implements NetworkService {
     });
     const spec = { ...(saved?.spec ?? EMPTY_SPEC), isEngineUp: false };
     const reconciler: Reconciler = new Reconciler(spec, { ...deps, gossip, endpoints }, signal);
-    [this.#deps, this.#endpoints, this.#gossip, this.#reconciler] = [deps, endpoints, gossip, reconciler];
+    this.#deps = deps;
+    this.#endpoints = endpoints;
+    this.#gossip = gossip;
+    this.#reconciler = reconciler;
     const names = new NameServer({
       ...deps,
       spec: () => reconciler.spec,
@@ -174,7 +177,8 @@ export class NetworkDaemon implements NetworkService {
   async untilAnnounced(taskId: string): Promise<void> {
     const { state = 'starting' } = this.#reconciler.spec.tasks[taskId] ?? {};
     if (state === 'starting') return;
-    const [ids, isStopping] = [this.#networksOf(taskId), state === 'stopping'];
+    const ids = this.#networksOf(taskId);
+    const isStopping = state === 'stopping';
     await this.#atMost(SPREAD_MAX_MS, async (signal) => {
       const [, ...confirmed] = await Promise.all([
         this.#applied(
@@ -213,22 +217,22 @@ export class NetworkDaemon implements NetworkService {
 
   /** The engine begins to connect a container. */
   createEndpoint(endpoint: Omit<Endpoint, 'cable' | 'container'>): void {
-    this.#change(() => this.#endpoints.put({ ...endpoint, cable: cableOf(endpoint.id) }));
+    this.#change(() => this.#endpoints.put({ ...endpoint, cable: vethOf(endpoint.id) }));
   }
 
-  /** The engine takes the endpoint's cable for a container. Throws FailedPrecondition with the reason. */
+  /** The engine takes the endpoint's veth pair for a container. Throws FailedPrecondition with the reason. */
   async join(endpointId: string, sandbox: string): Promise<Connection> {
     const endpoint = this.#endpoints.get(endpointId);
     const plan = this.#reconciler.spec.networks[endpoint?.networkId ?? '']?.plan;
     if (endpoint === undefined || plan === undefined) {
       throw refusal('the swarm has not attached this container to its network on this node: is swarmd running?');
     }
-    const { cable, address } = endpoint;
+    const { cable: veth, address } = endpoint;
     using joining = new LinkedController(this.#life.signal);
     // The other nodes work at the same time as this one. Nobody uses the ingress network before the task is announced.
     const located = plan.isIngress ? Promise.resolve() : this.#untilLocated(endpoint, joining.signal).catch(errorText);
     try {
-      await this.#untilCable(cable, plan);
+      await this.#untilVeth(veth, plan);
       const container = { sandbox };
       this.#change(() => this.#endpoints.put({ ...endpoint, container }));
       await Promise.all([
@@ -240,7 +244,7 @@ export class NetworkDaemon implements NetworkService {
     }
     const own = subnetWith(plan, address);
     const others = plan.subnets.filter((subnet) => subnet !== own);
-    return { cable, routes: others.map(({ subnet }) => ({ subnet, gateway: own.gateway })) };
+    return { veth, routes: others.map(({ subnet }) => ({ subnet, gateway: own.gateway })) };
   }
 
   deleteEndpoint(endpointId: string): void {
@@ -260,11 +264,11 @@ export class NetworkDaemon implements NetworkService {
     else this.#awaitNamespace(container).catch(() => undefined);
   }
 
-  async #untilCable(cable: string, plan: OverlayPlan): Promise<void> {
+  async #untilVeth(veth: string, plan: OverlayPlan): Promise<void> {
     const { places, conditions } = this.#reconciler;
     const upkeep = places.get(networkPlace(plan));
-    const hasCable = (): boolean => namesOf(upkeep?.found ?? [], 'cable').includes(cable);
-    if (!(await this.#atMost(MACHINE_TIMEOUT_MS, (signal) => conditions.until(hasCable, signal)))) {
+    const hasVeth = (): boolean => namesOf(upkeep?.found ?? [], 'veth').includes(veth);
+    if (!(await this.#atMost(MACHINE_TIMEOUT_MS, (signal) => conditions.until(hasVeth, signal)))) {
       throw refusal(`cannot set up network ${plan.name}: ${upkeep?.failure ?? 'this node has no address in it yet'}`);
     }
   }

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import { difference } from './difference.js';
 import type { FoundItem } from './items.js';
 
-const CABLE = { kind: 'cable', name: 'c', mtu: 1_450 } as const;
-const UNKNOWN = { kind: 'cable', name: 'c', isUnknown: true } as const;
+const VETH = { kind: 'veth', name: 'c', mtu: 1_450 } as const;
+const UNKNOWN = { kind: 'veth', name: 'c', isUnknown: true } as const;
 const TUNNEL = { kind: 'tunnel', name: 't', vni: 1, port: 1, source: '', mtu: 1, isEncrypted: false } as const;
 const ENTRY = { kind: 'neighbour', name: 'a dev t', tunnel: 't', mac: 'm' } as const;
 const SECRET = { kind: 'association', name: 'a', secret: 's' } as const;
@@ -23,11 +23,11 @@ const SERVING = { ...JOINED, services: [{ virtualAddress: 'v', backends: ['a'] }
 type Items = readonly FoundItem[];
 
 it.each<[string, wanted: Items, found: Items, put: Items, remove: Items]>([
-  ['ignores the order', [CABLE, TUNNEL], [TUNNEL, { ...CABLE }], [], []],
-  ['adds and removes', [CABLE], [SECRET], [CABLE], [SECRET]],
-  ['replaces what differs', [CABLE], [{ ...CABLE, mtu: 1 }], [CABLE], []],
-  ['replaces what is unknown', [CABLE], [UNKNOWN], [CABLE], []],
-  ['leaves what is wanted as unknown', [UNKNOWN], [CABLE], [], []],
+  ['ignores the order', [VETH, TUNNEL], [TUNNEL, { ...VETH }], [], []],
+  ['adds and removes', [VETH], [SECRET], [VETH], [SECRET]],
+  ['replaces what differs', [VETH], [{ ...VETH, mtu: 1 }], [VETH], []],
+  ['replaces what is unknown', [VETH], [UNKNOWN], [VETH], []],
+  ['leaves what is wanted as unknown', [UNKNOWN], [VETH], [], []],
   ['does not compare secrets', [SECRET], [{ ...SECRET, secret: '' }], [], []],
   ['fills a replaced tunnel again', [TUNNEL, ENTRY], [{ ...TUNNEL, vni: 2 }, ENTRY], [TUNNEL, ENTRY], []],
   ['lets entries go with their tunnel', [], [TUNNEL, ENTRY], [], [TUNNEL]],

@@ -7,15 +7,15 @@ import type { Changes } from './machine.js';
 export function difference(wanted: readonly FoundItem[], found: readonly FoundItem[]): Changes {
   // Most decisions leave most places as they are.
   if (isDeepStrictEqual(wanted, found)) return { put: [], remove: [] };
-  const present = new Map(found.map((item) => [itemKey(item), item]));
+  const existing = new Map(found.map((item) => [itemKey(item), item]));
   const keys = new Set(wanted.map(itemKey));
   const known = wanted.filter((item): item is Item => !('isUnknown' in item));
-  const changed = new Set(known.filter((item) => !matches(item, present.get(itemKey(item)))));
+  const changed = new Set(known.filter((item) => !matches(item, existing.get(itemKey(item)))));
   const surplus = found.filter((item) => !keys.has(itemKey(item)));
   const emptied = new Set(namesOf([...changed, ...surplus], 'tunnel'));
   const goesWithTunnel = (item: FoundItem): boolean => 'tunnel' in item && emptied.has(item.tunnel);
   // The kernel cannot overwrite an association.
-  const replaced = [...changed].filter((item) => item.kind === 'association' && present.has(itemKey(item)));
+  const replaced = [...changed].filter((item) => item.kind === 'association' && existing.has(itemKey(item)));
   return {
     put: known.filter((item) => changed.has(item) || goesWithTunnel(item)),
     remove: [...surplus.filter((item) => !goesWithTunnel(item)), ...replaced],

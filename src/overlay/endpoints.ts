@@ -70,12 +70,12 @@ export class Endpoints {
     let expiryMs = Infinity;
     const endpoints = [...all.values()].flatMap((endpoint) => {
       const { id, container } = endpoint;
-      const isPresent = container !== undefined && hasContainer(container);
+      const containerExists = container !== undefined && hasContainer(container);
       const sinceMs = this.#absentSinceMs.get(id) ?? nowMs;
       const owner = ownerOf(id, byAddress.get(addressKey(endpoint)) ?? []);
       const absentMaxMs = owner === undefined ? ORPHAN_MAX_MS : ABSENT_MAX_MS;
       const mayAppear = container?.process === undefined && nowMs - sinceMs < absentMaxMs;
-      if (isPresent) this.#absentSinceMs.delete(id);
+      if (containerExists) this.#absentSinceMs.delete(id);
       else if (mayAppear) {
         this.#absentSinceMs.set(id, sinceMs);
         expiryMs = Math.min(expiryMs, sinceMs + absentMaxMs);
@@ -83,7 +83,7 @@ export class Endpoints {
         this.remove(id);
         return [];
       }
-      return [{ ...endpoint, isPresent, ...(owner === undefined ? {} : { owner }) }];
+      return [{ ...endpoint, containerExists, ...(owner === undefined ? {} : { owner }) }];
     });
     return { endpoints, expiryMs };
   }

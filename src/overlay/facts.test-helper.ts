@@ -2,7 +2,7 @@ import type { Facts, LocalEndpoint } from './facts.js';
 import type { FoundItem } from './items.js';
 import { placeKey } from './machine.js';
 import { EMPTY_SPEC, type LocalTask, type NodeSpec } from './node-spec.js';
-import { cableOf, macOf, type OverlayPlan } from './plan.js';
+import { vethOf, macOf, type OverlayPlan } from './plan.js';
 import { viewOf } from './view.js';
 
 export const OWN_HOST = '192.0.2.1';
@@ -42,11 +42,11 @@ export function testFacts(
   found: Readonly<Record<string, readonly FoundItem[]>> = {},
   isSynced = true,
 ): Facts {
-  const heard = { peers: new Map(), endpoints: new Map(), isSilent: () => false, isSynced };
+  const state = { peers: new Map(), endpoints: new Map(), isSilent: () => false, isSynced };
   return {
     spec: testSpec(plans),
     endpoints: [],
-    views: new Map(plans.map((plan) => [plan.id, viewOf(plan, OWN_HOST, heard)])),
+    views: new Map(plans.map((plan) => [plan.id, viewOf(plan, OWN_HOST, state)])),
     source: OWN_HOST,
     linkMtu: 1_500,
     found: (place) => found[placeKey(place)] ?? [],
@@ -59,8 +59,10 @@ export function testEndpoint(
   number: number,
   fields: Partial<LocalTask> = {},
 ): Required<LocalEndpoint> {
-  const [id, address, networkId] = [`${plan.id}${number}`, addressIn(plan, number), plan.id];
-  const endpoint = { id, mac: macOf(address), cable: cableOf(id) };
+  const id = `${plan.id}${number}`;
+  const address = addressIn(plan, number);
+  const networkId = plan.id;
+  const endpoint = { id, mac: macOf(address), cable: vethOf(id) };
   const attachment = {
     networkId,
     address,
@@ -78,7 +80,7 @@ export function testEndpoint(
     networkId,
     address,
     container,
-    isPresent: true,
+    containerExists: true,
     owner: { taskId: `t${number}`, task, attachment },
   };
 }

@@ -29,7 +29,7 @@ export interface Facts {
 export interface NetworkFacts extends Pick<Facts, 'source' | 'linkMtu'>, Pick<NodeSpec, 'isComplete'> {
   readonly network: LocalNetwork;
   readonly node: OwnAddress | undefined;
-  readonly wayOut: GatewayBridge | undefined;
+  readonly gatewayBridge: GatewayBridge | undefined;
   /** The network's address on that bridge, if it needs one. */
   readonly uplink: string | undefined;
   readonly view: NetworkView | undefined;
@@ -39,7 +39,7 @@ export interface NetworkFacts extends Pick<Facts, 'source' | 'linkMtu'>, Pick<No
   readonly maySend: boolean;
   /** The endpoints here that work or may still do so. */
   readonly endpoints: readonly LocalEndpoint[];
-  /** Those whose cable somebody has removed, or whose task was replaced elsewhere. */
+  /** Those whose veth pair somebody has removed, or whose task was replaced elsewhere. */
   readonly lost: readonly LocalEndpoint[];
   /** By endpoint id, for tasks that see their clients' addresses: the subnets whose clients they cannot answer. */
   readonly ownSubnets: ReadonlyMap<string, readonly string[]>;
@@ -49,7 +49,7 @@ export type OwnAddress = Pick<OwnNode, 'dataHost' | 'vxlanPort'>;
 
 export interface LocalEndpoint extends Endpoint {
   /** Whether its container exists. */
-  readonly isPresent: boolean;
+  readonly containerExists: boolean;
   /** Absent while swarmd has not told whose address this is. */
   readonly owner?: { readonly taskId: string; readonly task: LocalTask; readonly attachment: TaskAttachment };
 }

@@ -157,7 +157,8 @@ export class GossipClient implements Component {
   #begin(): void {
     const identity = identityOf(this.#spec);
     const resume = this.#resumed?.identity === identity ? { resume: this.#resumed.snapshot } : {};
-    [this.#gossip, this.#resumed] = [undefined, undefined];
+    this.#gossip = undefined;
+    this.#resumed = undefined;
     for (const known of [this.#told, this.views, this.#syncing]) known.clear();
     this.#replaced.notify();
     if (identity === '') return;
@@ -200,7 +201,8 @@ export class GossipClient implements Component {
   }
 
   #updateViews(): boolean {
-    const [gossip, { node, networks }] = [this.#gossip, this.#spec];
+    const gossip = this.#gossip;
+    const { node, networks } = this.#spec;
     for (const [id, untilMs] of this.#gathering) if (untilMs <= this.deps.clock.monotonicMs()) this.#changed.add(id);
     for (const id of this.#changed) this.#gathering.delete(id);
     if (gossip === undefined || node === undefined) return false;
@@ -212,13 +214,13 @@ export class GossipClient implements Component {
     const plans = [...this.#changed].flatMap((id) => (this.#told.has(id) ? (networks[id]?.plan ?? []) : []));
     this.#changed.clear();
     for (const plan of plans) {
-      const heard = {
+      const state = {
         peers: gossip.entries(plan.id, PEERS),
         endpoints: gossip.entries(plan.id, ENDPOINTS),
         isSilent: (name: string) => gossip.isSilent(name),
         isSynced: !this.#syncing.has(plan.id),
       };
-      this.views.set(plan.id, viewOf(plan, node.dataHost, heard));
+      this.views.set(plan.id, viewOf(plan, node.dataHost, state));
     }
     return plans.length > 0;
   }

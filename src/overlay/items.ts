@@ -37,9 +37,9 @@ type NetworkItem =
   | Named<'neighbour', { tunnel: string; mac: string }>
   /** A tunnel sends frames to another node. Named `MAC dev TUNNEL`. */
   | Named<'forward', { tunnel: string; host: string }>
-  /** A cable from the bridge. Its other end has the same name on the machine, until a container takes it. */
-  | Named<'cable', { mtu: number }>
-  /** A cable to the engine's bridge. `address`: that of the namespace there, with the prefix length. */
+  /** A veth pair from the bridge. Its other end has the same name on the machine, until a container takes it. */
+  | Named<'veth', { mtu: number }>
+  /** A veth pair to the engine's bridge. `address`: that of the namespace there, with the prefix length. */
   | Named<'uplink', Pick<GatewayBridge, 'bridge' | 'gateway'> & { address: string }>
   | Named<'balancer', Balancing>
   /** The sockets of a name server, named by its address. They end with the process. */
@@ -107,7 +107,7 @@ export interface Diversion {
   readonly isGone: boolean;
 }
 
-/** A task, with the cable or tunnel that leads to it from the bridge. */
+/** A task, with the veth pair or tunnel that leads to it from the bridge. */
 export interface BridgedTask {
   readonly device: string;
   readonly address: string;

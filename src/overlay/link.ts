@@ -110,7 +110,9 @@ export class Link implements NetworkProblems {
         }
       }
     } finally {
-      [this.spec, this.#early, this.#running] = [EMPTY_SPEC, [], undefined];
+      this.spec = EMPTY_SPEC;
+      this.#early = [];
+      this.#running = undefined;
       this.#own.update([]);
       this.#tell([]);
     }

@@ -7,7 +7,7 @@ import { encodeAnswer } from './name-answers.js';
 import type { NodeSpec } from './node-spec.js';
 import { hasAddress, type OverlayPlan } from './plan.js';
 import type { NetworkView } from './view.js';
-import type { Asker, LocalNames } from './wanted-containers.js';
+import type { DnsClient, LocalNames } from './wanted-containers.js';
 
 /** Lifetime of an answer, in seconds. Source: Docker Engine. */
 const ANSWER_TTL_S = 600;
@@ -60,12 +60,12 @@ export class NameServer {
     }
   }
 
-  #askerOf({ network, asker }: Question): Asker | undefined {
-    return this.deps.local()?.askers.get(`${network} ${asker}`);
+  #clientOf({ network, asker: address }: Question): DnsClient | undefined {
+    return this.deps.local()?.clients.get(`${network} ${address}`);
   }
 
   #networksOf(question: Question): readonly OverlayPlan[] {
-    const networks = this.#askerOf(question)?.networks;
+    const networks = this.#clientOf(question)?.networks;
     if (networks !== undefined) return networks;
     return Object.values(this.deps.spec().networks).flatMap(({ plan }) => (plan.key === question.network ? plan : []));
   }
@@ -84,7 +84,8 @@ export class NameServer {
   }
 
   #find(question: Question, { id }: OverlayPlan, name: string): readonly string[] | undefined {
-    const [names, shared] = [this.deps.view(id)?.names, this.#askerOf(question)?.shared];
+    const names = this.deps.view(id)?.names;
+    const shared = this.#clientOf(question)?.shared;
     return shared?.added && shared.networkId === id
       ? names?.findUnique(name, shared.added.shortNames)
       : names?.find(name);
@@ -111,15 +112,16 @@ export class NameServer {
 
   async #later(question: Question, packet: Packet): Promise<Buffer> {
     const empty = (code: number): Buffer => encodeAnswer(packet, [], FLAGS | code, question.way);
-    const sandbox = this.#askerOf(question)?.container.sandbox ?? '';
+    const sandbox = this.#clientOf(question)?.container.sandbox ?? '';
     try {
       if (this.#count(sandbox, 1) > WAITING_MAX) return empty(REFUSED);
       const knowsEnough = (): boolean => this.#knowsEnough(question, packet);
       if (!knowsEnough()) await this.deps.until(knowsEnough, LEARNING_MAX_MS);
-      const [own, asker] = [this.#own(question, packet), this.#askerOf(question)];
-      if (own !== undefined || asker === undefined) return own ?? empty(SERVFAIL);
-      if (this.#isUnready(packet, asker)) return empty(NXDOMAIN);
-      return (await this.#forward(question, asker)) ?? empty(SERVFAIL);
+      const own = this.#own(question, packet);
+      const client = this.#clientOf(question);
+      if (own !== undefined || client === undefined) return own ?? empty(SERVFAIL);
+      if (this.#isUnready(packet, client)) return empty(NXDOMAIN);
+      return (await this.#forward(question, client)) ?? empty(SERVFAIL);
     } finally {
       this.#count(sandbox, -1);
     }
@@ -133,27 +135,29 @@ export class NameServer {
   }
 
   #knowsEnough(question: Question, { questions }: Packet): boolean {
-    const [asker, asked = ''] = [this.#askerOf(question), questions?.[0]?.name.toLowerCase()];
-    if (asker === undefined) return false;
+    const client = this.#clientOf(question);
+    const asked = questions?.[0]?.name.toLowerCase() ?? '';
+    if (client === undefined) return false;
     // The engine resolves a container's own names too, but not with the name of the network behind them.
-    if (asker.isUnnamed && asker.networks.some(({ name }) => asked.endsWith(`.${name.toLowerCase()}`))) return false;
-    return asker.networks.every(({ id }) => this.deps.view(id)?.isSynced);
+    if (client.isUnnamed && client.networks.some(({ name }) => asked.endsWith(`.${name.toLowerCase()}`))) return false;
+    return client.networks.every(({ id }) => this.deps.view(id)?.isSynced);
   }
 
   /** Whether the name is that of another task here that takes no connections. */
-  #isUnready({ questions }: Packet, { networks, container: { sandbox } }: Asker): boolean {
-    const [name, unready] = [questions?.[0]?.name.toLowerCase(), this.deps.local()?.unready];
+  #isUnready({ questions }: Packet, { networks, container: { sandbox } }: DnsClient): boolean {
+    const name = questions?.[0]?.name.toLowerCase();
+    const unready = this.deps.local()?.unready;
     return networks.some(({ key }) => (unready?.get(`${key} ${name}`) ?? sandbox) !== sandbox);
   }
 
-  async #forward(question: Question, asker: Asker): Promise<Buffer | undefined> {
+  async #forward(question: Question, client: DnsClient): Promise<Buffer | undefined> {
     const { machine } = this.deps;
-    if (!asker.asksGateway) {
-      const answer = await machine.askEngine(asker.container, question);
-      if (answer !== 'away' && !leadsToNeighbour(answer, asker)) return answer;
+    if (!client.asksGateway) {
+      const answer = await machine.askEngine(client.container, question);
+      if (answer !== 'away' && !leadsToNeighbour(answer, client)) return answer;
     }
-    if (asker.isInternal) return undefined;
-    for (const host of asker.nameServers.length > 0 ? asker.nameServers : await machine.nameServers()) {
+    if (client.isInternal) return undefined;
+    for (const host of client.nameServers.length > 0 ? client.nameServers : await machine.nameServers()) {
       const answer = await machine.askServer(host, question);
       const code = (answer?.[3] ?? SERVFAIL) & 0x0f;
       if (code !== SERVFAIL && code !== REFUSED) return answer;
@@ -162,8 +166,8 @@ export class NameServer {
   }
 }
 
-/** The engine resolves the hostname of every container here that shares a network with the asker, whatever its stack. */
-function leadsToNeighbour(answer: Buffer | undefined, { shared, networks }: Asker): boolean {
+/** The engine resolves the hostname of every container here that shares a network with the client, whatever its stack. */
+function leadsToNeighbour(answer: Buffer | undefined, { shared, networks }: DnsClient): boolean {
   const plan = networks.find(({ id }) => id === shared?.networkId);
   if (answer === undefined || plan === undefined) return false;
   return addressesIn(answer).some(

@@ -6,7 +6,7 @@ import { sleep, type Clock } from '../base/index.js';
  */
 const PERIOD = { leastMs: 4, share: 0.02 };
 
-/** Waits for a container's namespace. Engines before 28 create it only after they have taken its cables. */
+/** Waits for a container's namespace. Engines before 28 create it only after they have taken its veth pairs. */
 export async function untilNamespace(exists: () => boolean, clock: Clock, signal: AbortSignal): Promise<void> {
   const sinceMs = clock.monotonicMs();
   while (!exists()) {

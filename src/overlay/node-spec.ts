@@ -12,6 +12,7 @@ export interface NodeSpec {
   readonly keys: readonly NetworkKey[];
   /** Hosts of the managers. */
   readonly managers: readonly string[];
+  /** Absent until swarmd has found it. Other releases read the field under this name. */
   readonly wayOut?: GatewayBridge;
   /** The ingress network and those of the tasks, by id. */
   readonly networks: Readonly<Record<string, LocalNetwork>>;
@@ -72,7 +73,7 @@ export interface LocalTask {
   /** Up to release 0.5.0, containers had the network's gateway as the name server behind the engine's resolver. */
   readonly asksGateway: boolean;
   readonly keepsClientIp?: true;
-  /** Present if the task takes over the addresses of the one before it: when it was created. */
+  /** When the task was created, if it takes over the addresses of the task before it. The younger of two wins. */
   readonly heirSinceMs?: number;
   /** The hostname of a replica with volumes of its own. It resolves before the task is healthy, so that peers find it. */
   readonly replicaName?: string;
@@ -124,8 +125,9 @@ export interface Endpoint {
   readonly networkId: string;
   readonly address: string;
   readonly mac: string;
+  /** The name of its veth pair. Other releases read the field under this name. */
   readonly cable: string;
-  /** Absent until the engine takes the cable. */
+  /** Absent until the engine takes the veth pair. */
   readonly container?: Container;
 }
 

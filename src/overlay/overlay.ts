@@ -6,15 +6,8 @@ import { Link, type LinkDeps } from './link.js';
 import { localTask, overlaysOf, type SeenContainer } from './local-task.js';
 import type { LocalTask, NodeSpec, GatewayBridge, TaskAttachment } from './node-spec.js';
 import { planOf } from './plan.js';
-import { SPREAD_MAX_MS, unpluggedId, type NetworkService } from './service.js';
-import {
-  ingressOf,
-  nodeChange,
-  withKeys,
-  withOnlyTasks,
-  withTask,
-  type GivenAddresses,
-} from './spec-changes.js';
+import { SPREAD_MAX_MS, disconnectedId, type NetworkService } from './service.js';
+import { ingressOf, nodeChange, withKeys, withOnlyTasks, withTask, type GivenAddresses } from './spec-changes.js';
 import { withUpstreams } from './upstreams.js';
 
 /** This long after the first word of the managers, the agent has named all tasks that it has restored. */
@@ -77,8 +70,8 @@ export class OverlayNetworks {
     this.#link.change((spec) => withKeys(spec, keys));
   }
 
-  setGatewayBridge(wayOut: GatewayBridge): void {
-    this.#link.change((spec) => ({ ...spec, wayOut }));
+  setGatewayBridge(gatewayBridge: GatewayBridge): void {
+    this.#link.change((spec) => ({ ...spec, wayOut: gatewayBridge }));
   }
 
   /** Keeps the task's networks until it is withdrawn. What an earlier run has told about the task stays. */
@@ -161,7 +154,7 @@ export class OverlayNetworks {
 
   /** Why the task's container will never be reached again; undefined if it can be. */
   lossOf(taskId: string): string | undefined {
-    return this.#link.current.find(({ id }) => id === unpluggedId(taskId))?.reason;
+    return this.#link.current.find(({ id }) => id === disconnectedId(taskId))?.reason;
   }
 
   joined(): readonly JoinedNetwork[] {
@@ -179,7 +172,8 @@ export class OverlayNetworks {
   /** Leaves all networks permanently, because the node leaves its swarm. */
   async clear(signal: AbortSignal): Promise<void> {
     this.#restored?.cancel();
-    [this.#restored, this.#ingress] = [undefined, []];
+    this.#restored = undefined;
+    this.#ingress = [];
     this.#kept.clear();
     await this.#link.clear(signal);
   }

@@ -112,7 +112,8 @@ export class PathProbes {
     const counted = Math.ceil(COUNTED_COPIES / probes.filter(({ way }) => way === 'udp').length);
     for (const probe of probes) {
       const copies = probe.way === 'udp' ? Math.max(counted, DATAGRAM_COPIES) : DATAGRAM_COPIES;
-      const [to, packet] = [{ host: probe.host, port: GOSSIP_PORT }, this.#packetOf(probe, copies)];
+      const to = { host: probe.host, port: GOSSIP_PORT };
+      const packet = this.#packetOf(probe, copies);
       if (probe.way === 'tcp') {
         connections++;
         const ended = (): number => connections--;
@@ -174,7 +175,10 @@ export class PathProbes {
     if (packet[0] !== KIND) return false;
     const id = String.fromCodePoint(...packet.subarray(HEAD_BYTES, HEAD_BYTES + (packet[HEAD_BYTES - 1] ?? 0)));
     const count = this.#expected.get(id);
-    if (count !== undefined) [count.arrived, count.sent] = [count.arrived + 1, packet[HEAD_BYTES + id.length] ?? 0];
+    if (count !== undefined) {
+      count.arrived++;
+      count.sent = packet[HEAD_BYTES + id.length] ?? 0;
+    }
     return true;
   }
 

@@ -46,9 +46,9 @@ export class Places {
       const wanted = this.#wanted.get(key) ?? { place: upkeep.place, items: [] };
       const told = { wanted, periodMs: periodOf(wanted) };
       // Most decisions leave most places as they are. A place that is no longer wanted needs one more attempt to end.
-      const maySleepOn = this.#wanted.has(key) && upkeep.failure === undefined && isDeepStrictEqual(told, kept.told);
+      const isUnchanged = this.#wanted.has(key) && upkeep.failure === undefined && isDeepStrictEqual(told, kept.told);
       kept.told = told;
-      if (!maySleepOn) upkeep.want(wanted, this.revision, told.periodMs);
+      if (!isUnchanged) upkeep.want(wanted, this.revision, told.periodMs);
     }
   }
 

@@ -16,8 +16,8 @@ const ENCRYPTION_BYTES = 26;
 /** Number of letters of the network id in device names, which have at most 15 characters. */
 const ID_LETTERS = 12;
 
-/** Up to release 0.5.0, all containers of a network shared this cable, through a macvlan on its other end. */
-export const MACVLAN_CABLE = 'containers';
+/** Up to release 0.5.0, all containers of a network shared this veth pair, through a macvlan on its other end. */
+export const MACVLAN_VETH = 'containers';
 
 /** The start of MAC addresses that end with an IPv4 address. Source: Docker Engine. */
 export const MAC_PREFIX = '02:42:';
@@ -78,7 +78,7 @@ export function planOf(network: Network): OverlayPlan {
   };
 }
 
-export function cableOf(endpointId: string): string {
+export function vethOf(endpointId: string): string {
   return `veth${endpointId.slice(0, 11)}`;
 }
 
@@ -108,7 +108,8 @@ export function subnetWith({ subnets }: Pick<OverlayPlan, 'subnets'>, address: s
 }
 
 export function hasAddress({ subnet }: PlannedSubnet, address: string): boolean {
-  const [range, parsed] = [parseSubnet(subnet), parseIp(address)];
+  const range = parseSubnet(subnet);
+  const parsed = parseIp(address);
   return range !== undefined && parsed !== undefined && subnetContains(range, parsed);
 }
 

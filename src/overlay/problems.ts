@@ -6,7 +6,7 @@ import type { LocalEndpoint } from './facts.js';
 import { placeKey, type Place } from './machine.js';
 import type { NodeSpec } from './node-spec.js';
 import type { OverlayPlan } from './plan.js';
-import { unpluggedId } from './service.js';
+import { disconnectedId } from './service.js';
 
 /** A failure counts as a problem when it has lasted this long. Most are fixed by the next attempt. */
 const LASTING_MS = 5_000;
@@ -108,9 +108,12 @@ export function gossipFailure({ tasks }: NodeSpec, error: string): Failure {
 }
 
 /** One failure for each task. */
-export function unpluggedFailures({ networks }: NodeSpec, unplugged: readonly LocalEndpoint[]): readonly Failure[] {
+export function disconnectedFailures(
+  { networks }: NodeSpec,
+  disconnected: readonly LocalEndpoint[],
+): readonly Failure[] {
   const failures = new Map<string, Failure>();
-  for (const { networkId, owner } of unplugged) {
+  for (const { networkId, owner } of disconnected) {
     if (owner === undefined) continue;
     const { taskId, task } = owner;
     const advice =
@@ -118,7 +121,7 @@ export function unpluggedFailures({ networks }: NodeSpec, unplugged: readonly Lo
         ? remedy('restart the container, on its node:', argv`docker restart CONTAINER`)
         : remedy('wait: the task fails, and its restart policy applies');
     failures.set(taskId, {
-      id: unpluggedId(taskId),
+      id: disconnectedId(taskId),
       networkId,
       taskIds: [taskId],
       reason: `the device of ${task.name} in network ${networks[networkId]?.plan.name} was removed`,

@@ -16,7 +16,7 @@ import type { GossipClient } from './gossip-client.js';
 import { ENCRYPTION, FENCE, HOST, networkPlace, type NetworkMachine, type Place } from './machine.js';
 import type { Container, NodeSpec } from './node-spec.js';
 import { Places } from './places.js';
-import { gossipFailure, placeFailure, Problems, unpluggedFailures } from './problems.js';
+import { gossipFailure, placeFailure, Problems, disconnectedFailures } from './problems.js';
 import { sharingWith } from './spec-changes.js';
 import { wantedState, type Wanted } from './wanted.js';
 
@@ -44,8 +44,8 @@ export class Reconciler {
   #linkMtu: number | undefined;
   #listed: EndpointList = { endpoints: [], expiryMs: Infinity };
   /** Containers that existed at the last check. Looking at all of them for each decision would take too long. */
-  readonly #present = new Set<string>();
-  #isSwept = false;
+  readonly #existing = new Set<string>();
+  #hasListedLeftovers = false;
   /** Whether a fact has changed since the last decision. */
   #isOutdated = true;
   readonly #changed = new WakeUp();
@@ -65,7 +65,7 @@ export class Reconciler {
     const onAttempt = (place: Place, isNews: boolean): void => {
       if (!isNews) this.conditions.notify();
       else if (isFact(place)) this.reconcile();
-      else this.#judge();
+      else this.#updateProblems();
     };
     this.places = new Places({ ...deps, onRead, onAttempt }, signal);
   }
@@ -84,7 +84,8 @@ export class Reconciler {
     const before = this.#spec;
     this.#spec = sharingWith(before, spec);
     if (spec.node?.dataHost !== before.node?.dataHost) {
-      [this.#source, this.#isSwept] = [undefined, false];
+      this.#source = undefined;
+      this.#hasListedLeftovers = false;
       this.#moved.notify();
     }
     if (spec.wayOut?.id !== before.wayOut?.id) for (const upkeep of this.places.all) upkeep.check();
@@ -105,7 +106,8 @@ export class Reconciler {
   decide(): void {
     if (this.signal.aborted) return;
     const { gossip, endpoints, clock } = this.deps;
-    const [spec, { wakeAtMs }] = [this.#spec, gossip];
+    const spec = this.#spec;
+    const { wakeAtMs } = gossip;
     this.#listed = endpoints.list(spec, (container) => this.#has(container), clock.monotonicMs());
     const found = (place: Place) => this.places.get(place)?.found;
     const facts = {
@@ -118,13 +120,13 @@ export class Reconciler {
     };
     gossip.follow(spec);
     this.wanted = wantedState(facts, this.wanted);
-    // This node's own entries are part of what it hears.
+    // The views include this node's own entries, so an announcement may change them.
     if (gossip.announce(this.wanted.announcements)) this.wanted = wantedState(facts, this.wanted);
     // The loop must learn when the wait for other nodes ends.
     if (gossip.wakeAtMs !== wakeAtMs) this.#changed.notify();
     this.#isOutdated = false;
     this.places.want(this.wanted.places, this.#leftovers());
-    this.#judge();
+    this.#updateProblems();
   }
 
   async run(): Promise<void> {
@@ -157,11 +159,11 @@ export class Reconciler {
       const gridMs = nextOnGrid(clock.monotonicMs(), GRID_MS);
       if (!this.#needsPolling) await this.#pollingNeeded.waitUntil(clock, gridMs, signal);
       if (this.#needsPolling) await sleep(clock, POLL_PERIOD_MS, signal);
-      this.#present.clear();
-      const isSteady = ({ container, isPresent }: LocalEndpoint): boolean =>
-        isPresent === (container !== undefined && this.#has(container));
+      this.#existing.clear();
+      const isSteady = ({ container, containerExists }: LocalEndpoint): boolean =>
+        containerExists === (container !== undefined && this.#has(container));
       const { endpoints, expiryMs } = this.#listed;
-      if (endpoints.every(isSteady) && clock.monotonicMs() < expiryMs) this.#judge();
+      if (endpoints.every(isSteady) && clock.monotonicMs() < expiryMs) this.#updateProblems();
       else this.reconcile();
     }
   }
@@ -192,26 +194,27 @@ export class Reconciler {
 
   #has(container: Container): boolean {
     const key = `${container.sandbox} ${container.process?.pid}`;
-    if (!this.#present.has(key) && this.deps.machine.hasContainer(container)) this.#present.add(key);
-    return this.#present.has(key);
+    if (!this.#existing.has(key) && this.deps.machine.hasContainer(container)) this.#existing.add(key);
+    return this.#existing.has(key);
   }
 
   /** All places where an earlier run may have left something. They are handed over once, and kept until empty. */
   #leftovers(): readonly Place[] {
-    if (this.#isSwept || !this.#spec.isComplete) return [];
-    this.#isSwept = true;
+    if (this.#hasListedLeftovers || !this.#spec.isComplete) return [];
+    this.#hasListedLeftovers = true;
     return [HOST, FENCE, ENCRYPTION, ...this.deps.machine.networks().map((key) => networkPlace({ key }))];
   }
 
-  #judge(): void {
+  #updateProblems(): void {
     if (this.signal.aborted) return;
-    const [spec, error] = [this.#spec, this.deps.gossip.failure];
+    const spec = this.#spec;
+    const error = this.deps.gossip.failure;
     this.problems.update([
       ...this.places.all.flatMap(({ place, failure }) =>
         failure === undefined ? [] : placeFailure(spec, place, failure),
       ),
       ...(error === undefined ? [] : [gossipFailure(spec, error)]),
-      ...unpluggedFailures(spec, this.wanted?.unplugged ?? []),
+      ...disconnectedFailures(spec, this.wanted?.disconnected ?? []),
     ]);
     if (this.#needsPolling) this.#pollingNeeded.notify();
     this.conditions.notify();

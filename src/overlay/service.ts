@@ -28,6 +28,6 @@ export interface NetworkService {
 export const SPREAD_MAX_MS = 2_000;
 
 /** The id of the problem that a running container has lost a device. Only a new start brings it back. */
-export function unpluggedId(taskId: string): string {
+export function disconnectedId(taskId: string): string {
   return `unplugged ${taskId}`;
 }

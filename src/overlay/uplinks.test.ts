@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 
 import { testFacts, testPlan, GATEWAY_BRIDGE } from './facts.test-helper.js';
-import { MACVLAN_CABLE, type OverlayPlan } from './plan.js';
+import { MACVLAN_VETH, type OverlayPlan } from './plan.js';
 import { uplinkAddresses } from './uplinks.js';
 
 const INGRESS = testPlan('ingress', 0);
 
 /** Networks whose names begin with `old` have a macvlan. */
 function addresses(plans: readonly OverlayPlan[], wayOut = GATEWAY_BRIDGE): Record<string, string> {
-  const macvlan = [{ kind: 'cable', name: MACVLAN_CABLE, mtu: 1_450 }] as const;
+  const macvlan = [{ kind: 'veth', name: MACVLAN_VETH, mtu: 1_450 }] as const;
   const facts = testFacts(plans, { 'network old1': macvlan, 'network old2': macvlan });
   return Object.fromEntries(uplinkAddresses({ ...facts, spec: { ...facts.spec, wayOut } }));
 }

@@ -2,7 +2,7 @@ import { formatIp, parseSubnet } from '../base/index.js';
 import type { Facts } from './facts.js';
 import { namesOf } from './items.js';
 import { networkPlace } from './machine.js';
-import { MACVLAN_CABLE } from './plan.js';
+import { MACVLAN_VETH } from './plan.js';
 
 /**
  * The addresses of networks on the engine's bridge, by network id. The ingress network needs one for published ports,
@@ -17,7 +17,7 @@ export function uplinkAddresses({ spec, found }: Facts): ReadonlyMap<string, str
   const taken = new Set([spec.wayOut?.gateway]);
   const plans = Object.values(spec.networks).map(({ plan }) => plan);
   for (const plan of plans.sort((a, b) => Number(b.isIngress) - Number(a.isIngress))) {
-    const hasMacvlan = namesOf(found(networkPlace(plan)) ?? [], 'cable').includes(MACVLAN_CABLE);
+    const hasMacvlan = namesOf(found(networkPlace(plan)) ?? [], 'veth').includes(MACVLAN_VETH);
     if (!plan.isIngress && (plan.isInternal || !hasMacvlan)) continue;
     // Engines assign addresses from the start of a subnet. The network's number picks one in the other half.
     for (let at = size - 2 - (plan.subnets[0].vni % (size / 2)); at > 0 && !addresses.has(plan.id); at--) {

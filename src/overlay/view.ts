@@ -14,7 +14,7 @@ import {
 } from './records.js';
 
 /** What all nodes say about a network, this one included. */
-export interface Heard {
+export interface GossipState {
   readonly peers: ReadonlyMap<string, TableEntry>;
   readonly endpoints: ReadonlyMap<string, TableEntry>;
   /** Whether a node has stopped answering, although it is not declared dead yet. */
@@ -36,22 +36,22 @@ export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'end
   /** The tunnels' entries for their endpoints. */
   readonly routes: readonly Item[];
   /** By address: when the youngest task on another node that has taken it over was created. */
-  readonly heirs: ReadonlyMap<string, number>;
+  readonly takeovers: ReadonlyMap<string, number>;
   /** The proxy's tasks on other nodes. */
   readonly proxies: readonly BridgedTask[];
   /** The services with a task that only the proxy can reach. */
   readonly previews: readonly BalancedService[];
 }
 
-export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): NetworkView {
-  const peers = [...ownersOf(heard, ownHost).values()];
+export function viewOf(plan: OverlayPlan, ownHost: string, state: GossipState): NetworkView {
+  const peers = [...ownersOf(state, ownHost).values()];
   const remote = peers.filter(({ host }) => host !== ownHost);
-  const records = usableRecords(heard, new Set(peers.flatMap(({ key }) => [key, startingKey(key)])));
+  const records = usableRecords(state, new Set(peers.flatMap(({ key }) => [key, startingKey(key)])));
   const endpoints = new Set(peers.map(({ address }) => address));
   const services = plan.isIngress ? [] : balancedServices(records);
   const isolated = new Set(peers.filter(({ role }) => role === 'preview').map(({ address }) => address));
   return {
-    isSynced: heard.isSynced,
+    isSynced: state.isSynced,
     names: new NetworkNames(plan.name, plan.isIngress ? [] : records, endpoints),
     services,
     ports: plan.isIngress ? publishedPorts(records) : [],
@@ -67,7 +67,7 @@ export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): Networ
     hosts: [...new Set(remote.map(({ host }) => host))],
     entries: plan.isIngress ? entryNodes(peers) : [],
     routes: remote.flatMap((peer) => routesTo(plan, peer)),
-    heirs: new Map(remote.flatMap(({ address, heirSinceMs }) => (heirSinceMs > 0 ? [[address, heirSinceMs]] : []))),
+    takeovers: new Map(remote.flatMap(({ address, heirSinceMs }) => (heirSinceMs > 0 ? [[address, heirSinceMs]] : []))),
     proxies: remote
       .filter(({ role }) => role === 'proxy')
       .map(({ address, mac }) => ({ device: subnetWith(plan, address).tunnel, address, mac })),
@@ -79,7 +79,7 @@ export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): Networ
  * The endpoints by address. After a partition two may claim one: then this node's wins, or one that answers. But a task
  * loses to its replacement, if that answers.
  */
-function ownersOf({ peers, isSilent }: Heard, ownHost: string): ReadonlyMap<string, Peer> {
+function ownersOf({ peers, isSilent }: GossipState, ownHost: string): ReadonlyMap<string, Peer> {
   const rank = ({ host, node }: Peer): number => (host === ownHost ? 2 : Number(!isSilent(node)));
   const replaces = (one: Peer, other: Peer): boolean =>
     other.heirSinceMs > 0 && one.heirSinceMs > other.heirSinceMs && rank(one) > 0;
@@ -87,14 +87,17 @@ function ownersOf({ peers, isSilent }: Heard, ownHost: string): ReadonlyMap<stri
     replaces(one, other) || (!replaces(other, one) && rank(one) >= rank(other));
   const owners = new Map<string, Peer>();
   for (const peer of peersOf(peers, ownHost)) {
-    const rival = owners.get(peer.address);
-    if (rival === undefined || wins(peer, rival)) owners.set(peer.address, peer);
+    const other = owners.get(peer.address);
+    if (other === undefined || wins(peer, other)) owners.set(peer.address, peer);
   }
   return owners;
 }
 
 /** The endpoints that take connections. Those on silent nodes, and then early ones, count only for lack of others. */
-function usableRecords({ endpoints, isSilent }: Heard, located: ReadonlySet<string>): readonly gossip.EndpointRecord[] {
+function usableRecords(
+  { endpoints, isSilent }: GossipState,
+  located: ReadonlySet<string>,
+): readonly gossip.EndpointRecord[] {
   const open = endpointRecords(endpoints).filter(({ key, record }) => located.has(key) && !record.serviceDisabled);
   const rank = ({ node, record }: (typeof open)[number]): number => (isSilent(node) ? 0 : record.early ? 1 : 2);
   const best = new Map<string, number>();

@@ -38,8 +38,8 @@ export function announcementsOf(facts: NetworkFacts): readonly Announcement[] | 
     location({ id: balancerKey(balancer), address: balancer, mac: bridgeMac(network, found) }),
     ...endpoints.map(location),
     ...(plan.isIngress ? [] : endpoints.flatMap(namesWhileStarting)),
-    ...endpoints.flatMap(({ id: key, isPresent, owner }) => {
-      if (!isPresent || owner === undefined) return [];
+    ...endpoints.flatMap(({ id: key, containerExists, owner }) => {
+      if (!containerExists || owner === undefined) return [];
       // If a task's container was started again, only swarmd can tell whether it is healthy.
       const isKnown = owner.task.serviceId === '' || owner.attachment.endpoint?.id === key;
       // Its first process may look up its own names.
@@ -51,8 +51,8 @@ export function announcementsOf(facts: NetworkFacts): readonly Announcement[] | 
 }
 
 /** Replicas whose health needs a quorum must find each other first. Their service's name still waits for their health. */
-function namesWhileStarting({ id, address, isPresent, owner }: LocalEndpoint): readonly Announcement[] {
-  if (!isPresent || owner === undefined || owner.attachment.added !== undefined) return [];
+function namesWhileStarting({ id, address, containerExists, owner }: LocalEndpoint): readonly Announcement[] {
+  if (!containerExists || owner === undefined || owner.attachment.added !== undefined) return [];
   const { name, replicaName, state } = owner.task;
   if (replicaName === undefined || (state !== 'starting' && state !== 'early')) return [];
   return [{ table: ENDPOINTS, key: startingKey(id), value: ownNamesEntry(name, replicaName, address) }];

@@ -10,9 +10,12 @@ import type { NetworkView } from './view.js';
 const LOOPBACK = '127.0.0.0/8';
 
 /** A client from these subnets would look like a neighbour to the task, or like the task itself. */
-export function ownSubnets({ networks, wayOut }: NodeSpec, { attachments }: LocalTask): readonly string[] {
+export function ownSubnets(
+  { networks, wayOut: gatewayBridge }: NodeSpec,
+  { attachments }: LocalTask,
+): readonly string[] {
   const overlays = attachments.flatMap(({ networkId }) => subnetsOf(networks[networkId]?.plan));
-  return wayOut === undefined ? overlays : [...overlays, wayOut.subnet];
+  return gatewayBridge === undefined ? overlays : [...overlays, gatewayBridge.subnet];
 }
 
 export function returnRoutesOf(
@@ -32,28 +35,28 @@ export function returnRoutesOf(
 /** One task that keeps addresses is enough: the balancer still rewrites them for the others. */
 export function keptAtEntrance(
   plan: OverlayPlan,
-  wayOut: GatewayBridge,
+  gatewayBridge: GatewayBridge,
   published: readonly PublishedPort[],
 ): Pick<ItemOf<'entrance'>, 'kept'> {
   const ports = published.filter(keepsAny).map(({ protocol, port }) => ({ protocol, port }));
   // Tasks believe the headers that come from there.
   const relayed = published.some(({ targets }) => targets.some(({ ipv6 }) => ipv6)) ? [RELAYED_SUBNET] : [];
-  const outside = [LOOPBACK, ...relayed, wayOut.subnet, ...subnetsOf(plan)];
+  const outside = [LOOPBACK, ...relayed, gatewayBridge.subnet, ...subnetsOf(plan)];
   return ports.length === 0 ? {} : { kept: { ports, outside } };
 }
 
 /** What the entrance has rewritten comes from the gateway bridge, which means nothing on another node. */
 export function keptAtBalancer(
   published: readonly PublishedPort[],
-  wayOut: GatewayBridge | undefined,
+  gatewayBridge: GatewayBridge | undefined,
 ): readonly PublishedPort[] {
-  if (wayOut === undefined || !published.some(keepsAny)) return published;
+  if (gatewayBridge === undefined || !published.some(keepsAny)) return published;
   return published.map((port) => ({
     ...port,
     targets: port.targets.map((target) =>
       target.keepsOutside === undefined
         ? target
-        : { ...target, keepsOutside: [...new Set([...target.keepsOutside, wayOut.subnet])] },
+        : { ...target, keepsOutside: [...new Set([...target.keepsOutside, gatewayBridge.subnet])] },
     ),
   }));
 }

@@ -15,18 +15,18 @@ function withRole(number: number, role: 'proxy' | 'preview'): LocalEndpoint {
   return { ...endpoint, owner: { ...owner, attachment: { ...owner.attachment, role } } };
 }
 
-const cableOf = ({ cable }: LocalEndpoint): Item => ({ kind: 'cable', name: cable, mtu: 1_450 });
+const vethOf = ({ cable }: LocalEndpoint): Item => ({ kind: 'veth', name: cable, mtu: 1_450 });
 const wanted = (endpoints: readonly LocalEndpoint[], found: readonly FoundItem[] = [], isSynced = true) =>
-  withIsolation(endpoints.map(cableOf), { plan: PLAN, view: { isSynced, proxies: [] }, endpoints, found });
+  withIsolation(endpoints.map(vethOf), { plan: PLAN, view: { isSynced, proxies: [] }, endpoints, found });
 
-it('has rules only where a preview is, from before its cable exists', () => {
-  expect(wanted([SHOP, PROXY])).toEqual([SHOP, PROXY].map(cableOf));
+it('has rules only where a preview is, from before its veth pair exists', () => {
+  expect(wanted([SHOP, PROXY])).toEqual([SHOP, PROXY].map(vethOf));
   expect(itemsOf(wanted([SHOP, PROXY, PREVIEW]), 'isolation')).toMatchObject([
     { previews: [{ device: PREVIEW.cable }], proxies: [{ device: PROXY.cable }] },
   ]);
 });
 
-it('keeps the rules until the cable is gone, even if its task is forgotten', () => {
+it('keeps the rules until the veth pair is gone, even if its task is forgotten', () => {
   const found = wanted([PREVIEW]);
   expect(wanted([ORPHAN], found)).toEqual(found);
   expect(wanted([], found)).toEqual(itemsOf(found, 'isolation'));
@@ -35,10 +35,10 @@ it('keeps the rules until the cable is gone, even if its task is forgotten', () 
 
 it('keeps the rules of an earlier run while it knows too little, and connects no further preview', () => {
   const [found, added] = [
-    [UNKNOWN, cableOf(PREVIEW)],
+    [UNKNOWN, vethOf(PREVIEW)],
     [SHOP, withRole(8, 'preview')],
   ];
-  expect(wanted([PREVIEW, ...added], found, false)).toEqual([...found, cableOf(SHOP)]);
-  expect(wanted([ORPHAN, ...added], found)).toEqual([...found, cableOf(SHOP)]);
+  expect(wanted([PREVIEW, ...added], found, false)).toEqual([...found, vethOf(SHOP)]);
+  expect(wanted([ORPHAN, ...added], found)).toEqual([...found, vethOf(SHOP)]);
   expect(wanted([PREVIEW, ...added], found)).toEqual(wanted([PREVIEW, ...added]));
 });

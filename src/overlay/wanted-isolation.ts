@@ -11,26 +11,27 @@ interface IsolationFacts {
   readonly found: readonly FoundItem[];
 }
 
-/** The cables of a network, with the rules for those of previews. No such cable exists without its rules. */
+/** The veth pairs of a network, with the rules for those of previews. A preview's veth pair never exists without them. */
 export function withIsolation(
-  cables: readonly Item[],
+  veths: readonly Item[],
   { plan, view, endpoints, found }: IsolationFacts,
 ): readonly FoundItem[] {
-  const [own, rules] = [tasksWith('preview', endpoints), found.find(({ kind }) => kind === 'isolation')];
-  if (own.length === 0 && rules === undefined) return cables;
-  const present = new Set(namesOf(found, 'cable'));
+  const own = tasksWith('preview', endpoints);
+  const rules = found.find(({ kind }) => kind === 'isolation');
+  if (own.length === 0 && rules === undefined) return veths;
+  const existing = new Set(namesOf(found, 'veth'));
   const owned = new Set(endpoints.flatMap(({ cable, owner }) => (owner === undefined ? [] : cable)));
-  const isOrphan = (cable: string): boolean => present.has(cable) && !owned.has(cable);
-  // The rules of an earlier run serve until the proxies and the owners of all cables are known.
-  if (rules !== undefined && 'isUnknown' in rules && (!view.isSynced || [...present].some(isOrphan))) {
-    return [rules, ...cables.filter(({ name }) => present.has(name) || !own.some(({ device }) => device === name))];
+  const isOrphan = (veth: string): boolean => existing.has(veth) && !owned.has(veth);
+  // The rules of an earlier run serve until the proxies and the owners of all veth pairs are known.
+  if (rules !== undefined && 'isUnknown' in rules && (!view.isSynced || [...existing].some(isOrphan))) {
+    return [rules, ...veths.filter(({ name }) => existing.has(name) || !own.some(({ device }) => device === name))];
   }
   const orphans = itemsOf(found, 'isolation').flatMap((one) => one.previews.filter(({ device }) => isOrphan(device)));
   const previews = [...own, ...orphans];
-  if (previews.length === 0) return cables;
+  if (previews.length === 0) return veths;
   const proxies = [...tasksWith('proxy', endpoints), ...view.proxies];
   const gateways = plan.subnets.map(({ gateway }) => gateway);
-  return [{ kind: 'isolation', name: '', previews, proxies, gateways }, ...cables];
+  return [{ kind: 'isolation', name: '', previews, proxies, gateways }, ...veths];
 }
 
 function tasksWith(role: TaskAttachment['role'], endpoints: readonly LocalEndpoint[]): readonly BridgedTask[] {

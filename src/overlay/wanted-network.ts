@@ -2,13 +2,13 @@ import { withOthers } from './difference.js';
 import type { NetworkFacts, OwnAddress } from './facts.js';
 import { itemsOf, namesOf, type FoundItem, type Item } from './items.js';
 import type { GatewayBridge, LocalNetwork } from './node-spec.js';
-import { innerMtu, MAC_PREFIX, macOf, MACVLAN_CABLE, versionOf, type OverlayPlan } from './plan.js';
+import { innerMtu, MAC_PREFIX, macOf, MACVLAN_VETH, versionOf, type OverlayPlan } from './plan.js';
 import { keptAtBalancer } from './wanted-clients.js';
 import { withIsolation } from './wanted-isolation.js';
 
 /** The items in a network's namespace. Undefined while too little is known. */
 export function wantedNetwork(facts: NetworkFacts): readonly FoundItem[] | undefined {
-  const { network, node, source, wayOut, view, found, endpoints, isComplete } = facts;
+  const { network, node, source, gatewayBridge, view, found, endpoints, isComplete } = facts;
   const { plan, balancer } = network;
   if (found === undefined) return undefined;
   const nameServers = plan.isIngress
@@ -27,25 +27,27 @@ export function wantedNetwork(facts: NetworkFacts): readonly FoundItem[] | undef
     ...[balancer, ...virtual].map((address) => `${address}/32`),
   ]);
   const known = new Set([...endpoints, ...facts.lost].map(({ cable }) => cable));
-  const kept = namesOf(found, 'cable').filter((name) => name === MACVLAN_CABLE || !(isComplete || known.has(name)));
+  const kept = namesOf(found, 'veth').filter((name) => name === MACVLAN_VETH || !(isComplete || known.has(name)));
   const names = new Set([...kept, ...endpoints.map(({ cable }) => cable)]);
-  const cables = [...names].map((name): Item => ({ kind: 'cable', name, mtu }));
+  const veths = [...names].map((name): Item => ({ kind: 'veth', name, mtu }));
   const items: FoundItem[] = [
     { kind: 'bridge', name: '', mac: bridgeMac(network, found) },
     { kind: 'tuning', name: '' },
     ...[...addresses].map((name): Item => ({ kind: 'address', name })),
-    ...withIsolation(cables, { plan, view, endpoints, found }),
+    ...withIsolation(veths, { plan, view, endpoints, found }),
     ...clampOf(plan, source, facts.linkMtu),
     ...(facts.maySend
       ? [...tunnelsOf(plan, node, source, mtu), ...view.routes]
       : found.filter((item) => item.kind === 'tunnel' || 'tunnel' in item)),
-    ...(wayOut === undefined ? found.filter(({ kind }) => kind === 'uplink') : uplinkOf(wayOut, facts.uplink)),
+    ...(gatewayBridge === undefined
+      ? found.filter(({ kind }) => kind === 'uplink')
+      : uplinkOf(gatewayBridge, facts.uplink)),
     ...nameServers,
   ];
   // The rules and entries of an earlier run serve until the other nodes have been heard.
   if (!view.isSynced) return withOthers(items, found);
   const { isInternal } = plan;
-  const ports = keptAtBalancer(view.ports, wayOut);
+  const ports = keptAtBalancer(view.ports, gatewayBridge);
   return [...items, { kind: 'balancer', name: '', balancer, isInternal, services, ports, endpoints: view.endpoints }];
 }
 

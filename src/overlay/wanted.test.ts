@@ -5,7 +5,7 @@ import type { Facts } from './facts.js';
 import { OWN_HOST, testEndpoint, testFacts, testPlan } from './facts.test-helper.js';
 import { itemKey, itemsOf, namesOf, type FoundItem } from './items.js';
 import { networkPlace, placeKey } from './machine.js';
-import { MACVLAN_CABLE } from './plan.js';
+import { MACVLAN_VETH } from './plan.js';
 import { ENDPOINTS, PEERS } from './records.js';
 import { viewOf } from './view.js';
 import { wantedState } from './wanted.js';
@@ -15,8 +15,8 @@ const SECRET = { ...BLUE, isEncrypted: true };
 const WEB = testEndpoint(BLUE, 5);
 const BLOCKING = { encryption: [{ kind: 'policy', name: 'any', index: BLOCK }] } as const;
 
-const withCables = (...names: readonly string[]): Facts =>
-  testFacts([BLUE], { 'network blue': names.map((name) => ({ kind: 'cable', name, mtu: 1_450 })) });
+const withVeths = (...names: readonly string[]): Facts =>
+  testFacts([BLUE], { 'network blue': names.map((name) => ({ kind: 'veth', name, mtu: 1_450 })) });
 const wantedAt = (facts: Facts, key: string) => wantedState(facts).places.find(({ place }) => placeKey(place) === key);
 const itemsAt = (facts: Facts, key = 'network blue') => wantedAt(facts, key)?.items ?? [];
 const tablesOfWeb = (facts: Facts) =>
@@ -26,13 +26,13 @@ const tablesOfWeb = (facts: Facts) =>
 
 describe('the wanted state', () => {
   it('connects a container to its network and its name server', () => {
-    const facts = { ...withCables(WEB.cable), endpoints: [WEB] };
+    const facts = { ...withVeths(WEB.cable), endpoints: [WEB] };
     expect(itemsAt(facts).map((item) => itemKey(item).trim())).toEqual([
       'bridge',
       'tuning',
       'address 10.0.1.1/24',
       'address 10.0.1.2/32',
-      'cable vethblue5',
+      'veth vethblue5',
       'tunnel vx-blue',
       'name-server 10.0.1.1',
       'balancer',
@@ -43,7 +43,7 @@ describe('the wanted state', () => {
   });
 
   it('decides again only about the networks whose facts have changed', () => {
-    const found = { 'network blue': withCables(WEB.cable).found(networkPlace(BLUE)) ?? [], 'network ingress': [] };
+    const found = { 'network blue': withVeths(WEB.cable).found(networkPlace(BLUE)) ?? [], 'network ingress': [] };
     const facts = testFacts([BLUE, INGRESS], found);
     const earlier = wantedState(facts);
     const changed = { ...facts, endpoints: [WEB] };
@@ -60,50 +60,50 @@ describe('the wanted state', () => {
       testEndpoint(BLUE, 5, { state: 'starting', heirSinceMs: 1 }),
       [PEERS, ENDPOINTS],
     ],
-    ['has no container', { ...WEB, isPresent: false }, [PEERS]],
+    ['has no container', { ...WEB, containerExists: false }, [PEERS]],
     ['was started again without swarmd', { ...WEB, id: 'other' }, [PEERS]],
   ])('always tells where a task is, but offers only a ready one: it %s', (_, endpoint, tables) => {
-    expect(tablesOfWeb({ ...withCables(WEB.cable), endpoints: [endpoint] })).toEqual(tables);
+    expect(tablesOfWeb({ ...withVeths(WEB.cable), endpoints: [endpoint] })).toEqual(tables);
   });
 
   it("tells the name of a starting replica, but not its service's", () => {
     const replica = testEndpoint(BLUE, 5, { state: 'starting', replicaName: 'kv-1' });
-    const told = wantedState({ ...withCables(WEB.cable), endpoints: [replica] }).announcements.get('blue') ?? [];
+    const told = wantedState({ ...withVeths(WEB.cable), endpoints: [replica] }).announcements.get('blue') ?? [];
     const entries = (wanted: string) =>
       new Map(told.filter(({ table }) => table === wanted).map(({ key, value }) => [key, { node: 'a', value }]));
-    const heard = { peers: entries(PEERS), endpoints: entries(ENDPOINTS), isSilent: () => false, isSynced: true };
-    const { names, services } = viewOf(BLUE, OWN_HOST, heard);
+    const state = { peers: entries(PEERS), endpoints: entries(ENDPOINTS), isSilent: () => false, isSynced: true };
+    const { names, services } = viewOf(BLUE, OWN_HOST, state);
     expect(['kv-1', 'web', 'tasks.web'].map((name) => names.find(name))).toEqual([['10.0.1.5'], undefined, undefined]);
     expect(services).toEqual([]);
   });
 
-  it('gives up a container that has lost its cable', () => {
-    const facts = { ...withCables(), endpoints: [WEB] };
-    expect(wantedState(facts).unplugged).toEqual([WEB]);
-    expect([namesOf(itemsAt(facts), 'cable'), tablesOfWeb(facts)]).toEqual([[], []]);
+  it('gives up a container that has lost its veth pair', () => {
+    const facts = { ...withVeths(), endpoints: [WEB] };
+    expect(wantedState(facts).disconnected).toEqual([WEB]);
+    expect([namesOf(itemsAt(facts), 'veth'), tablesOfWeb(facts)]).toEqual([[], []]);
   });
 
   it.each([true, false])('cuts a task off whose replacement runs elsewhere; all tasks are listed: %s', (isComplete) => {
-    const [facts, old] = [withCables(WEB.cable), testEndpoint(BLUE, 5, { heirSinceMs: 2 })];
+    const [facts, old] = [withVeths(WEB.cable), testEndpoint(BLUE, 5, { heirSinceMs: 2 })];
     const resultWith = (heirSinceMs: number) => {
       const views = new Map(
-        [...facts.views].map(([id, view]) => [id, { ...view, heirs: new Map([[old.address, heirSinceMs]]) }]),
+        [...facts.views].map(([id, view]) => [id, { ...view, takeovers: new Map([[old.address, heirSinceMs]]) }]),
       );
       const told = { ...facts, spec: { ...facts.spec, isComplete }, views, endpoints: [old] };
-      return { unplugged: wantedState(told).unplugged, cables: namesOf(itemsAt(told), 'cable') };
+      return { disconnected: wantedState(told).disconnected, veths: namesOf(itemsAt(told), 'veth') };
     };
-    expect(resultWith(1)).toEqual({ unplugged: [], cables: [old.cable] });
-    expect(resultWith(3)).toEqual({ unplugged: [old], cables: [] });
+    expect(resultWith(1)).toEqual({ disconnected: [], veths: [old.cable] });
+    expect(resultWith(3)).toEqual({ disconnected: [old], veths: [] });
   });
 
-  it('keeps unknown cables until all tasks are listed, and that of a macvlan permanently', () => {
-    const facts = withCables('unknown', MACVLAN_CABLE);
+  it('keeps unknown veth pairs until all tasks are listed, and that of a macvlan permanently', () => {
+    const facts = withVeths('unknown', MACVLAN_VETH);
     const early = { ...facts, spec: { ...facts.spec, isComplete: false } };
-    expect(namesOf(itemsAt(early), 'cable')).toEqual(['unknown', MACVLAN_CABLE]);
-    expect(namesOf(itemsAt(facts), 'cable')).toEqual([MACVLAN_CABLE]);
+    expect(namesOf(itemsAt(early), 'veth')).toEqual(['unknown', MACVLAN_VETH]);
+    expect(namesOf(itemsAt(facts), 'veth')).toEqual([MACVLAN_VETH]);
   });
 
-  it('keeps what an earlier process has left until the other nodes were heard', () => {
+  it('keeps what an earlier process has left until the other nodes were state', () => {
     const left: FoundItem[] = [
       { kind: 'balancer', name: '', isUnknown: true },
       { kind: 'address', name: '10.0.1.3/32' },

@@ -22,8 +22,8 @@ export interface Wanted {
   /** What to tell the other nodes, by network id. Undefined: what was told before. */
   readonly announcements: ReadonlyMap<string, readonly Announcement[] | undefined>;
   readonly names: LocalNames;
-  /** Endpoints of running containers whose cable somebody has removed, or that were replaced elsewhere. */
-  readonly unplugged: readonly LocalEndpoint[];
+  /** Endpoints of running containers whose veth pair somebody has removed, or that were replaced elsewhere. */
+  readonly disconnected: readonly LocalEndpoint[];
   /** The decision for each network, by its id. */
   readonly networks: ReadonlyMap<string, NetworkDecision>;
 }
@@ -45,8 +45,8 @@ export function wantedState(facts: Facts, earlier?: Wanted): Wanted {
     networks.set(id, isUnchanged ? known : decideNetwork(own));
   }
   const decisions = [...networks.values()];
-  const plugged = decisions.flatMap((decision) => decision.facts.endpoints);
-  const containers = wantedContainers(facts, plugged);
+  const connected = decisions.flatMap((decision) => decision.facts.endpoints);
+  const containers = wantedContainers(facts, connected);
   return {
     places: [
       ...decisions.map(({ wanted }) => wanted),
@@ -57,7 +57,7 @@ export function wantedState(facts: Facts, earlier?: Wanted): Wanted {
     ],
     announcements: new Map([...networks].map(([id, { announcements }]) => [id, announcements])),
     names: containers.names,
-    unplugged: decisions.flatMap((decision) => decision.facts.lost).filter(({ isPresent }) => isPresent),
+    disconnected: decisions.flatMap((decision) => decision.facts.lost).filter(({ containerExists }) => containerExists),
     networks,
   };
 }
@@ -71,14 +71,14 @@ function decideNetwork(facts: NetworkFacts): NetworkDecision {
   };
 }
 
-/** The view and the found items are large, and are replaced when they change. So their identity tells enough. */
+/** The view and the found items are large. They are replaced when they change, so they are compared by identity. */
 function areSameFacts(a: NetworkFacts, b: NetworkFacts): boolean {
   return a.view === b.view && a.found === b.found && isDeepStrictEqual(a, b);
 }
 
 function factsOfNetworks(facts: Facts, uplinks: ReadonlyMap<string, string>): readonly NetworkFacts[] {
   const { spec, source, linkMtu } = facts;
-  const { isComplete, wayOut } = spec;
+  const { isComplete, wayOut: gatewayBridge } = spec;
   const node = spec.node && { dataHost: spec.node.dataHost, vxlanPort: spec.node.vxlanPort };
   const byNetwork = Map.groupBy(facts.endpoints, ({ networkId }) => networkId);
   const replaced = replacedTasks(facts);
@@ -86,10 +86,10 @@ function factsOfNetworks(facts: Facts, uplinks: ReadonlyMap<string, string>): re
   return Object.values(spec.networks).map((network) => {
     const { plan } = network;
     const found = facts.found(networkPlace(plan));
-    const cables = found && cablesIn(found);
+    const veths = found && vethsIn(found);
     const { working = [], lost = [] } = Object.groupBy(byNetwork.get(plan.id) ?? [], ({ container, cable, owner }) => {
-      const hasCable = cables === undefined || container === undefined || cables.has(cable);
-      return hasCable && !replaced.has(owner?.taskId ?? '') ? 'working' : 'lost';
+      const hasVeth = veths === undefined || container === undefined || veths.has(cable);
+      return hasVeth && !replaced.has(owner?.taskId ?? '') ? 'working' : 'lost';
     });
     const subnets = (plan.isIngress ? working : []).flatMap(({ id, owner }) =>
       owner?.task.keepsClientIp ? [[id, ownSubnets(spec, owner.task)] as const] : [],
@@ -100,7 +100,7 @@ function factsOfNetworks(facts: Facts, uplinks: ReadonlyMap<string, string>): re
       source,
       linkMtu,
       isComplete,
-      wayOut,
+      gatewayBridge,
       uplink: uplinks.get(plan.id),
       view: facts.views.get(plan.id),
       found,
@@ -112,14 +112,14 @@ function factsOfNetworks(facts: Facts, uplinks: ReadonlyMap<string, string>): re
   });
 }
 
-const cablesIn = cached((found: readonly FoundItem[]): ReadonlySet<string> => new Set(namesOf(found, 'cable')));
+const vethsIn = cached((found: readonly FoundItem[]): ReadonlySet<string> => new Set(namesOf(found, 'veth')));
 
 /** Tasks whose address a younger one has on another node, because this node counted as lost. They are cut off. */
 function replacedTasks({ endpoints, views }: Facts): ReadonlySet<string> {
   return new Set(
     endpoints.flatMap(({ networkId, address, owner }) => {
-      const heirSinceMs = views.get(networkId)?.heirs.get(address) ?? 0;
-      return owner !== undefined && heirSinceMs > (owner.task.heirSinceMs ?? Infinity) ? owner.taskId : [];
+      const takenOverMs = views.get(networkId)?.takeovers.get(address) ?? 0;
+      return owner !== undefined && takenOverMs > (owner.task.heirSinceMs ?? Infinity) ? owner.taskId : [];
     }),
   );
 }
@@ -127,7 +127,8 @@ function replacedTasks({ endpoints, views }: Facts): ReadonlySet<string> {
 function wantedHost({ spec, views, found }: Facts, uplinks: ReadonlyMap<string, string>): readonly WantedPlace[] {
   const ingress = Object.values(spec.networks).findLast(({ plan }) => plan.isIngress);
   if (ingress === undefined) return [];
-  const [view, address] = [views.get(ingress.plan.id), uplinks.get(ingress.plan.id)];
+  const view = views.get(ingress.plan.id);
+  const address = uplinks.get(ingress.plan.id);
   if (view?.isSynced !== true || address === undefined || spec.wayOut === undefined) {
     return [HOST, ...(found(RELAYS) === undefined ? [] : [RELAYS])].map((place) => ({ place, items: undefined }));
   }
@@ -164,22 +165,22 @@ function relayOf({ protocol, port, targets }: PublishedPort, address: string): r
   return [{ kind: 'relay', name: `${port}/${protocol}`, protocol, port, address, way }];
 }
 
-function wantedFence({ spec: { tasks, wayOut } }: Facts): readonly WantedPlace[] {
+function wantedFence({ spec: { tasks, wayOut: gatewayBridge } }: Facts): readonly WantedPlace[] {
   const containers = Object.values(tasks).flatMap(({ privatePorts, localAddresses: addresses = [] }) =>
     privatePorts === undefined
       ? []
       : [{ addresses, ports: privatePorts.map(({ protocol, targetPort: port }) => ({ protocol, port })) }],
   );
   if (containers.length === 0) return [];
-  return [{ place: FENCE, items: [{ kind: 'fence', name: '', bridge: wayOut?.bridge ?? '', containers }] }];
+  return [{ place: FENCE, items: [{ kind: 'fence', name: '', bridge: gatewayBridge?.bridge ?? '', containers }] }];
 }
 
 function wantedEncryption({ spec, views, source, found }: Facts): readonly WantedPlace[] {
   const { node } = spec;
   const plans = Object.values(spec.networks).flatMap(({ plan }) => (plan.isEncrypted ? [plan] : []));
-  const present = found(ENCRYPTION) ?? [];
+  const existing = found(ENCRYPTION) ?? [];
   // The tunnel of a network that was left may still exist, so clear text stays blocked while the node is in the swarm.
-  if (plans.length === 0 && (node === undefined || itemsOf(present, 'policy').length === 0)) return [];
+  if (plans.length === 0 && (node === undefined || itemsOf(existing, 'policy').length === 0)) return [];
   if (node === undefined || source === undefined || spec.keys.length === 0) {
     return [{ place: ENCRYPTION, items: undefined }];
   }
@@ -191,5 +192,5 @@ function wantedEncryption({ spec, views, source, found }: Facts): readonly Wante
     ...encryptionItems({ source, advertised, hosts, port, keys: encryptionKeysOf(spec) }),
   ];
   const isKnown = spec.isComplete && plans.every(({ id }) => views.get(id)?.isSynced);
-  return [{ place: ENCRYPTION, items: isKnown ? items : withOthers(items, present) }];
+  return [{ place: ENCRYPTION, items: isKnown ? items : withOthers(items, existing) }];
 }

@@ -5,7 +5,7 @@ import type { Upkeep } from './upkeep.js';
 
 /** Where the ways into and out of this node's networks lead. */
 export interface WayEnds {
-  readonly wayOut: GatewayBridge;
+  readonly gatewayBridge: GatewayBridge;
   /** The key of the ingress network, and its address on the engine's bridge. */
   readonly key: string;
   readonly address: string;
@@ -18,11 +18,11 @@ export interface WayEnds {
 export type CheckWays = (ends: WayEnds) => Promise<ProbeAnswer>;
 
 /** Undefined until the machine leads published ports to the ingress network. */
-export function wayEnds({ networks, wayOut }: NodeSpec, host: Upkeep | undefined): WayEnds | undefined {
+export function wayEnds({ networks, wayOut: gatewayBridge }: NodeSpec, host: Upkeep | undefined): WayEnds | undefined {
   const key = Object.values(networks).findLast(({ plan }) => plan.isIngress)?.plan.key;
   const [entrance] = itemsOf(host?.found ?? [], 'entrance');
-  if (key === undefined || wayOut === undefined || entrance?.bridge !== wayOut.bridge) return undefined;
+  if (key === undefined || gatewayBridge === undefined || entrance?.bridge !== gatewayBridge.bridge) return undefined;
   const { address, ports, hasRelays } = entrance;
   const first = (wanted: Port['protocol']) => ports.find(({ protocol }) => protocol === wanted);
-  return { wayOut, key, address, port: first('tcp') ?? first('udp'), hasRelays };
+  return { gatewayBridge, key, address, port: first('tcp') ?? first('udp'), hasRelays };
 }

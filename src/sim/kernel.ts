@@ -25,7 +25,7 @@ export interface KernelProcess {
 export interface KernelEntry<Kind extends Item['kind'] = Item['kind']> {
   readonly item: ItemOf<Kind>;
   readonly writer: KernelProcess;
-  /** For a cable that a container has taken. */
+  /** For a veth pair that a container has taken. */
   device?: Device | undefined;
 }
 
@@ -37,7 +37,7 @@ export interface Sandbox {
   isRunning: boolean;
 }
 
-/** A container's end of a cable. */
+/** A container's end of a veth pair. */
 export interface Device {
   readonly sandbox: Sandbox;
   readonly network: Place;
@@ -155,23 +155,23 @@ export class SimKernel {
     return sandbox;
   }
 
-  /** Its cables and rules go with it. */
+  /** Its veth pairs and rules go with it. */
   removeSandbox(path: string): void {
     for (const device of this.sandboxes.get(path)?.devices ?? []) {
-      if (this.isPlugged(device)) this.remove(device.network, { kind: 'cable', name: device.cable });
+      if (this.isPlugged(device)) this.remove(device.network, { kind: 'veth', name: device.cable });
     }
     this.sandboxes.delete(path);
     this.#places.delete(placeKey(sandboxPlace(path)));
   }
 
-  /** Moves the free end of a cable into a container. Throws if there is no such cable. */
+  /** Moves the free end of a veth pair into a container. Throws if there is none. */
   plug(device: Device): void {
-    this.#need(device.network, 'cable', device.cable).device = device;
+    this.#need(device.network, 'veth', device.cable).device = device;
     device.sandbox.devices.push(device);
   }
 
   isPlugged(device: Device): boolean {
-    return this.entry(device.network, 'cable', device.cable)?.device === device;
+    return this.entry(device.network, 'veth', device.cable)?.device === device;
   }
 
   #need(place: Place, kind: Item['kind'], name: string): KernelEntry {

@@ -9,7 +9,7 @@ const HANG_MS_MAX = 10_000;
 /** The commands that put items, in their order. Items are removed afterwards, in the opposite order. */
 const COMMANDS: readonly (readonly Item['kind'][])[] = [
   ['bridge', 'tuning', 'clamp', 'isolation', 'guard', 'pass'],
-  ['address', 'cable', 'tunnel', 'uplink', 'association', 'policy'],
+  ['address', 'veth', 'tunnel', 'uplink', 'association', 'policy'],
   ['neighbour', 'forward'],
   ['balancer', 'entrance', 'fence', 'shield', 'delivery', 'names'],
   ['return-routes'],

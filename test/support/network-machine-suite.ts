@@ -27,7 +27,7 @@ export interface MachineFixture {
   open(): Process;
   addContainer(): Container;
   removeContainer(container: Container): void;
-  /** Moves a cable into a container, and gives it an address in a subnet of 24 bits. */
+  /** Moves a veth pair into a container, and gives it an address in a subnet of 24 bits. */
   plug(container: Container, network: Place, cable: string, address: string): void;
   /** Changes the device with the machine's address. */
   setLinkMtu(mtu: number): void;
@@ -42,7 +42,7 @@ const [GATEWAY, OWN, REMOTE, MAC] = ['10.0.1.1', '10.0.1.5', '10.0.1.6', '02:42:
 const PORT = { protocol: 'tcp', port: 8080 } as const;
 
 const BRIDGE: Item = { kind: 'bridge', name: '', mac: '02:42:0a:00:01:02' };
-const CABLE: ItemOf<'cable'> = { kind: 'cable', name: 'veth-one', mtu: 1_450 };
+const VETH: ItemOf<'veth'> = { kind: 'veth', name: 'veth-one', mtu: 1_450 };
 const TUNNEL: ItemOf<'tunnel'> = {
   kind: 'tunnel',
   name: 'vx-blue',
@@ -101,13 +101,13 @@ export const SAMPLES: Readonly<
       NEIGHBOUR,
       FORWARD,
       TUNNEL,
-      CABLE,
+      VETH,
       UPLINK,
       BRIDGE,
     ],
     changed: [
       { ...BRIDGE, mac: '02:42:0a:00:01:09' },
-      { ...CABLE, mtu: 1_400 },
+      { ...VETH, mtu: 1_400 },
       { kind: 'clamp', name: '', mtu: 1_230 },
       { ...NEIGHBOUR, mac: '02:42:0a:00:01:07' },
       { ...FORWARD, host: '192.0.2.3' },
@@ -248,22 +248,22 @@ export function testNetworkMachine(make: () => MachineFixture, hasEsp = true): v
   });
 
   it('applies the other items when one fails', async () => {
-    await expect(put(BLUE, NEIGHBOUR, FORWARD, BRIDGE, CABLE, BALANCER)).rejects.toThrow('vx-blue');
-    expect(await machine.read(BLUE)).toEqual(expect.arrayContaining([BRIDGE, CABLE, BALANCER]));
+    await expect(put(BLUE, NEIGHBOUR, FORWARD, BRIDGE, VETH, BALANCER)).rejects.toThrow('vx-blue');
+    expect(await machine.read(BLUE)).toEqual(expect.arrayContaining([BRIDGE, VETH, BALANCER]));
   });
 
-  it('loses cable and rules with their container, and ignores changes to it then', async () => {
+  it('loses the veth pair and the rules with their container, and ignores changes to it then', async () => {
     const container = fixture.addContainer();
     const place = { kind: 'container', container } as const;
-    fixture.plug(container, await filled('network'), CABLE.name, OWN);
-    await put(BLUE, CABLE);
+    fixture.plug(container, await filled('network'), VETH.name, OWN);
+    await put(BLUE, VETH);
     await put(place, ...SAMPLES.container.items);
     expect(machine.hasContainer(container)).toBe(true);
     fixture.removeContainer(container);
     expect(machine.hasContainer(container)).toBe(false);
     await put(place, ...SAMPLES.container.items);
     await expectItems(place, []);
-    await expect.poll(() => machine.read(BLUE), { timeout: 60_000 }).not.toContainEqual(CABLE);
+    await expect.poll(() => machine.read(BLUE), { timeout: 60_000 }).not.toContainEqual(VETH);
   });
 
   it("leads a container's look-ups to the listener, and then to its successor", async () => {
@@ -276,7 +276,7 @@ export function testNetworkMachine(make: () => MachineFixture, hasEsp = true): v
       });
     machine = answering('10.0.1.3');
     const container = fixture.addContainer();
-    fixture.plug(container, await filled('network'), CABLE.name, OWN);
+    fixture.plug(container, await filled('network'), VETH.name, OWN);
     await put({ kind: 'container', container }, ...SAMPLES.container.items);
     expect(await fixture.lookUp(container, 'web')).toEqual(['10.0.1.3']);
     await answering('10.0.1.4').apply(BLUE, { put: [{ kind: 'name-server', name: GATEWAY }], remove: [] });

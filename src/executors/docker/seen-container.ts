@@ -1,5 +1,5 @@
 import { NAME_SERVERS_LABEL, type Task } from '../../api/index.js';
-import { cableOf, MACVLAN_CABLE, overlaysOf, planOf, type SeenContainer } from '../../overlay/index.js';
+import { vethOf, MACVLAN_VETH, overlaysOf, planOf, type SeenContainer } from '../../overlay/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { containerOptions } from './container-options.js';
 import { copyName, endpointIn } from './overlay-copy.js';
@@ -17,7 +17,7 @@ export function seenContainer(task: Task, container: ContainerInspect): SeenCont
     const ownAliases = [...new Set([...(Aliases ?? []), ...(DNSNames ?? []), Id.slice(0, 12)])].filter(
       (one) => one !== name,
     );
-    const cable = found.copy === copyName(networkId) ? cableOf(id) : MACVLAN_CABLE;
+    const cable = found.copy === copyName(networkId) ? vethOf(id) : MACVLAN_VETH;
     return [[networkId, { ownAliases, ...(runs && id !== '' ? { endpoint: { id, mac, cable } } : {}) }] as const];
   });
   return {

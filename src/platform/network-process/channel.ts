@@ -52,7 +52,8 @@ export class Channel<Remote extends Methods<Remote>> {
     ...args: Parameters<Remote[Name]>
   ): Promise<Awaited<ReturnType<Remote[Name]>>> {
     if (this.socket.destroyed) throw gone();
-    const [id, answer] = [++this.#lastId, Promise.withResolvers<unknown>()];
+    const id = ++this.#lastId;
+    const answer = Promise.withResolvers<unknown>();
     this.#waiting.set(id, answer);
     this.#send({ id, method, args });
     return (await answer.promise.finally(() => this.#waiting.delete(id))) as Awaited<ReturnType<Remote[Name]>>;

@@ -34,9 +34,9 @@ export function driverAnswers(daemon: NetworkDaemon): PluginAnswers<DriverReques
     '/NetworkDriver.GetCapabilities': () => ({ Scope: 'local', ConnectivityScope: 'global' }),
     '/NetworkDriver.CreateEndpoint': (request) => ({ Interface: createEndpoint(daemon, request) }),
     '/NetworkDriver.Join': async ({ EndpointID = '', SandboxKey = '' }) => {
-      const { cable, routes } = await daemon.join(EndpointID, SandboxKey);
+      const { veth, routes } = await daemon.join(EndpointID, SandboxKey);
       return {
-        InterfaceName: { SrcName: cable, DstPrefix: 'eth' },
+        InterfaceName: { SrcName: veth, DstPrefix: 'eth' },
         StaticRoutes: routes.map(({ subnet, gateway }) => ({ Destination: subnet, RouteType: 0, NextHop: gateway })),
       };
     },

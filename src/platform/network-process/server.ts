@@ -43,7 +43,9 @@ export class NetworkServer {
 
   /** Runs until the signal aborts, the networks are cleared, or a successor has taken over. */
   async run(onListening: () => void): Promise<void> {
-    const [{ directory, socket, state }, { stateDir }, { log }] = [this.#files, this.#owner, this.#link];
+    const { directory, socket, state } = this.#files;
+    const { stateDir } = this.#owner;
+    const { log } = this.#link;
     const predecessor = await Channel.to<ProcessCalls>(socket, {});
     await predecessor?.call('retire');
     const lock = lockDirectory(directory);
@@ -83,7 +85,8 @@ export class NetworkServer {
         return isAttached;
       },
       clear: async () => {
-        [this.#isCleared, this.#dismissed] = [true, caller().closed];
+        this.#isCleared = true;
+        this.#dismissed = caller().closed;
         await daemon.clear();
         await this.#released.promise;
       },

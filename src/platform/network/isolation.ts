@@ -26,7 +26,7 @@ export class Isolation {
 
   /** Call it after {@link apply}. */
   withoutOpenCables({ put, remove }: Changes): Changes {
-    return { put: put.filter(({ kind, name }) => kind !== 'cable' || !this.#open.includes(name)), remove };
+    return { put: put.filter(({ kind, name }) => kind !== 'veth' || !this.#open.includes(name)), remove };
   }
 }
 

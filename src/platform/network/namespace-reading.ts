@@ -72,7 +72,7 @@ async function readDevices(namespace: string, key: string): Promise<readonly Fou
 function portOf(link: Link): readonly FoundItem[] {
   const { ifname: name, mtu, master, linkinfo } = link;
   const isWhole = master === BRIDGE && isUp(link);
-  if (linkinfo?.info_kind === 'veth') return [isWhole ? { kind: 'cable', name, mtu } : damaged('cable', name)];
+  if (linkinfo?.info_kind === 'veth') return [isWhole ? { kind: 'veth', name, mtu } : damaged('veth', name)];
   if (!name.startsWith(TUNNEL_PREFIX)) return [];
   const { id: vni = 0, port = 0, port_range: range, local = '', local6: source = local } = linkinfo?.info_data ?? {};
   const isEncrypted = range?.low === ENCRYPTED_SOURCE_PORT;

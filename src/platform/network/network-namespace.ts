@@ -187,7 +187,7 @@ function isReplaceable({ kind }: ItemId): boolean {
 function additions({ put }: Changes): readonly string[] {
   return [
     ...namesOf(put, 'address').map((address) => `address replace ${address} dev ${BRIDGE}`),
-    ...itemsOf(put, 'cable').flatMap(({ name, mtu }) => [
+    ...itemsOf(put, 'veth').flatMap(({ name, mtu }) => [
       `link add ${name} mtu ${mtu} type veth peer name ${name} mtu ${mtu} netns ${process.pid}`,
       `link set ${name} mtu ${mtu} master ${BRIDGE} up`,
     ]),
@@ -199,11 +199,7 @@ function additions({ put }: Changes): readonly string[] {
 }
 
 function removals({ remove }: Changes): readonly string[] {
-  const links = [
-    ...namesOf(remove, 'cable'),
-    ...namesOf(remove, 'tunnel'),
-    ...namesOf(remove, 'uplink').map(() => OUT),
-  ];
+  const links = [...namesOf(remove, 'veth'), ...namesOf(remove, 'tunnel'), ...namesOf(remove, 'uplink').map(() => OUT)];
   return [
     ...namesOf(remove, 'neighbour').flatMap((name) => [...neighbourRemoval(name), ...forgetNeighbour(name)]),
     ...namesOf(remove, 'address').map((address) => `address delete ${address} dev ${BRIDGE}`),

@@ -67,13 +67,13 @@ export class WayProbes {
 }
 
 async function examine(ends: WayEnds, ways: readonly Way[]): Promise<(way: Way) => Promise<Verdict>> {
-  const { bridge } = ends.wayOut;
+  const { bridge } = ends.gatewayBridge;
   const [link, forwarding, route] = await Promise.all([
     hostLink(bridge),
     readFile(`/proc/sys/net/ipv4/conf/${bridge}/forwarding`, 'utf8').catch(() => ''),
     routeOutside(),
   ]);
-  const common = bridgeVerdict(ends.wayOut, link, forwarding !== '0\n');
+  const common = bridgeVerdict(ends.gatewayBridge, link, forwarding !== '0\n');
   if (common !== undefined || route === undefined) return async () => common ?? unknown('it has no default route');
   await runTool(undefined, ['nft', '-f', '-'], traceRules());
   const fates = await follow(ends, ways, route);

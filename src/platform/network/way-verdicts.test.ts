@@ -5,8 +5,8 @@ import { wayFindings } from '../../features/paths/manager/way-rules.js';
 import type { Dropped } from './way-trace.js';
 import { verdictOn } from './way-verdicts.js';
 
-const wayOut = { id: '', bridge: 'docker_gwbridge', subnet: '172.18.0.0/16', gateway: '172.18.0.1' };
-const ENDS = { wayOut, key: 'k', address: '172.18.200.1', port: undefined };
+const gatewayBridge = { id: '', bridge: 'docker_gwbridge', subnet: '172.18.0.0/16', gateway: '172.18.0.1' };
+const ENDS = { gatewayBridge, key: 'k', address: '172.18.200.1', port: undefined };
 const DROPPED: Dropped = { kind: 'dropped', table: 'inet own', chain: 'forward', visited: ['forward', 'more'] };
 
 function listing(forward: readonly string[], more: readonly string[] = []): string {
@@ -41,7 +41,9 @@ it.each([
 it('asks for masquerading unless the operator has turned it off', () => {
   const fate = { kind: 'passed', device: 'eth0', source: ENDS.address, destination: '' } as const;
   expect(verdictOn('out', fate, ENDS, '').state).toBe('closed');
-  expect(verdictOn('out', fate, { ...ENDS, wayOut: { ...wayOut, isRouted: true } }, '').state).toBe('open');
+  expect(verdictOn('out', fate, { ...ENDS, gatewayBridge: { ...gatewayBridge, isRouted: true } }, '').state).toBe(
+    'open',
+  );
 });
 
 it('does not take a probe without a trace for an open way', () => {

@@ -27,8 +27,12 @@ function closed(reason: string, advice: Remedy): Verdict {
 }
 
 /** What closes both ways, whatever the firewall says. Undefined if nothing does. */
-export function bridgeVerdict(wayOut: GatewayBridge, link: Link | undefined, forwards: boolean): Verdict | undefined {
-  const { bridge, gateway, subnet } = wayOut;
+export function bridgeVerdict(
+  gatewayBridge: GatewayBridge,
+  link: Link | undefined,
+  forwards: boolean,
+): Verdict | undefined {
+  const { bridge, gateway, subnet } = gatewayBridge;
   if (link === undefined) return unknown(`${bridge} is missing`);
   const address = `${gateway}/${subnet.split('/')[1]}`;
   if (!link.flags.includes('UP') || !addressesOf(link).some((one) => one.startsWith(`${gateway}/`))) {
@@ -52,7 +56,7 @@ export function bridgeVerdict(wayOut: GatewayBridge, link: Link | undefined, for
 
 /** @param listed for a dropped probe, the output of `nft --handle list table`. */
 export function verdictOn(way: Way, fate: Fate | undefined, ends: WayEnds, listed: string): Verdict {
-  const { bridge, subnet, isRouted } = ends.wayOut;
+  const { bridge, subnet, isRouted } = ends.gatewayBridge;
   if (fate === undefined) return unknown('the probe was late, or lost outside nftables, as in iptables-legacy');
   if (fate.kind === 'diverted') return unknown('a program on the node gets the probe');
   if (fate.kind === 'dropped') return dropVerdict(way, fate, bridge, listed);

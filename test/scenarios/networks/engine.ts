@@ -2,7 +2,7 @@ import { TemporaryError } from '../../../src/agent/exec/index.js';
 import { taskName, type Task } from '../../../src/api/index.js';
 import { Code, errorText, isSwarmError, NEVER, sleep } from '../../../src/base/index.js';
 import { Conditions } from '../../../src/overlay/conditions.js';
-import { cableOf, HOST, macOf, networkPlace, planOf, version4Of } from '../../../src/overlay/index.js';
+import { vethOf, HOST, macOf, networkPlace, planOf, version4Of } from '../../../src/overlay/index.js';
 import type { NetworkDaemon, Place, SeenContainer } from '../../../src/overlay/index.js';
 import type { Sandbox, SimKernel } from '../../../src/sim/kernel.js';
 import { ProcessClock } from '../../../src/sim/process.js';
@@ -110,7 +110,7 @@ export class Engine {
 
   inspect({ task, sandbox, endpoints }: EngineContainer): SeenContainer {
     const seen = endpoints.map(
-      ({ networkId, id, mac }) => [networkId, { ownAliases: [], endpoint: { id, mac, cable: cableOf(id) } }] as const,
+      ({ networkId, id, mac }) => [networkId, { ownAliases: [], endpoint: { id, mac, cable: vethOf(id) } }] as const,
     );
     return {
       name: taskName(task),
@@ -139,8 +139,8 @@ export class Engine {
     const devices = [];
     for (const { network, ...endpoint } of container.endpoints) {
       await this.#callDriver((daemon) => daemon.createEndpoint(endpoint));
-      const { cable } = await this.#callDriver((daemon) => daemon.join(endpoint.id, path));
-      devices.push({ ...endpoint, network, cable });
+      const { veth } = await this.#callDriver((daemon) => daemon.join(endpoint.id, path));
+      devices.push({ ...endpoint, network, cable: veth });
     }
     await sleep(this.#clock, this.#someMs(100), NEVER);
     const sandbox = (container.sandbox = kernel.addSandbox(path));

@@ -27,8 +27,8 @@ function isNeeded(world: World, site: NetworkLocation, { item, device }: KernelE
   const { kernel, place } = site;
   switch (item.kind) {
     case 'bridge':
-      return kernel.entries(place, 'cable').length > 0 || kernel.entry(place, 'uplink') !== undefined;
-    case 'cable':
+      return kernel.entries(place, 'veth').length > 0 || kernel.entry(place, 'uplink') !== undefined;
+    case 'veth':
       return device?.sandbox.isRunning === true;
     case 'address': {
       const address = withoutPrefixLength(item.name);
