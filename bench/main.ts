@@ -14,6 +14,7 @@ import * as compose from './compose.bench.js';
 import * as converge from './converge.bench.js';
 import * as daily from './daily.bench.js';
 import * as dashboard from './dashboard.bench.js';
+import * as deadHosts from './dead-hosts.bench.js';
 import * as dumps from './dumps.bench.js';
 import * as growth from './growth.bench.js';
 import * as hold from './hold.bench.js';
@@ -73,6 +74,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   agents,
   classic,
   traffic,
+  'dead-hosts': deadHosts,
   proxy,
   'proxy-replicas': proxyReplicas,
   'host-names': hostNames,

@@ -77,9 +77,18 @@ export class Budget {
 
   /** `lagMs` is the time by which the tick has come too late. */
   onTick(lagMs: number): void {
-    const isLate = lagMs > LAG_MS * this.#slowdown || this.#late.size >= LATE_MEMBERS;
+    const isLate = this.#isLate(lagMs);
     if (isLate || ++this.#ticks % LATE_TICKS === 0) this.#late.clear();
     this.#slowdown = isLate ? Math.min(2 * this.#slowdown, SLOWDOWN_MAX) : Math.max(RECOVERY * this.#slowdown, 1);
+  }
+
+  /** Whether this node is calm, and would still be after a tick with this lag. */
+  staysCalm(lagMs: number): boolean {
+    return this.isCalm && !this.#isLate(lagMs);
+  }
+
+  #isLate(lagMs: number): boolean {
+    return lagMs > LAG_MS * this.#slowdown || this.#late.size >= LATE_MEMBERS;
   }
 
   #spend(packets: number): void {

@@ -3,6 +3,7 @@ import { orAborted, sleep, WakeUp, within, type Clock } from '../base/index.js';
 import type { Background } from './background.js';
 import type { Budget } from './budget.js';
 import { hasAdditions, type GossipMember, type Members } from './members.js';
+import type { Rest } from './rest.js';
 import type { Silence } from './silence.js';
 import type { Syncer } from './syncer.js';
 import { enveloped, PAYLOAD_BYTES_MAX } from './table-messages.js';
@@ -51,6 +52,7 @@ interface Round {
 export interface ConfirmerDeps {
   readonly clock: Clock;
   readonly budget: Budget;
+  readonly rest: Rest;
   readonly members: Members;
   readonly tables: Tables;
   readonly teller: Teller;
@@ -105,7 +107,7 @@ export class Confirmer {
     for (const event of events) tables.receive(event, spread);
     const fields = { nodeName: members.me.name, networkId, time };
     const answer = (): void =>
-      teller.sendPayload(member, enveloped(wire.MessageType.CONFIRMATION, wire.ConfirmationSchema, fields));
+      teller.sendPayload([member], enveloped(wire.MessageType.CONFIRMATION, wire.ConfirmationSchema, fields));
     const accepted = this.#accepted.get(nodeName) ?? new Map<string, { time: bigint; isApplied: boolean }>();
     const latest = accepted.get(networkId);
     if (!tables.attachments.takesPart(networkId)) answer();
@@ -139,11 +141,12 @@ export class Confirmer {
   }
 
   async run(signal: AbortSignal): Promise<never> {
-    const { clock, budget } = this.deps;
+    const { clock, budget, rest } = this.deps;
     this.#hasEnded = false;
     try {
       for (;;) {
         const open = [...this.#rounds].filter(([, { isOpen }]) => isOpen);
+        if (open.length > 0) rest.interrupt();
         const times = open.flatMap(([networkId, round]) => this.#advance(networkId, round) ?? []);
         const wakeAtMs = times.length === 0 ? undefined : Math.min(...times);
         await sleep(clock, budget.slowdown * GATHER_MS, signal);
@@ -200,10 +203,8 @@ export class Confirmer {
     let request = requestSince(sinceTime);
     // Changes that need a connection are sent only once.
     if (request.length > PAYLOAD_BYTES_MAX) request = requestSince(askedTime === time ? tables.nextTime() : askedTime);
-    for (const member of asked) {
-      if (request.length > PAYLOAD_BYTES_MAX) syncer.deliver(member, request);
-      else if (budget.hasCapacity) teller.sendPayload(member, request);
-    }
+    if (request.length <= PAYLOAD_BYTES_MAX) teller.sendPayload(asked, request, () => budget.hasCapacity);
+    else for (const member of asked) syncer.deliver(member, request);
   }
 }
 

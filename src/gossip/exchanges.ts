@@ -5,7 +5,7 @@ import { memberAddress, type GossipMember, type Members } from './members.js';
 import { decodeStreamMessage, encodeStreamMessage, SEALED, type StreamMessage } from './messages.js';
 import { withNumber } from './msgpack.js';
 import type { Tables } from './tables.js';
-import type { GossipTransport, PeerAddress } from './transport.js';
+import type { GossipTransport, KeepAliveEnd, PeerAddress } from './transport.js';
 
 /** Source: memberlist. */
 const EXCHANGE_TIMEOUT_MS = 10_000;
@@ -61,6 +61,12 @@ export class Exchanges {
       signal.throwIfAborted();
       return false;
     }
+  }
+
+  /** See {@link GossipTransport.keepAlive}. Only the member of this name replies to the ping. */
+  keepAlive(member: GossipMember, onStarted: () => void, signal: AbortSignal): Promise<KeepAliveEnd> {
+    const frame = this.#sealFrame({ kind: 'ping', sequence: 0, node: member.name });
+    return this.#deps.transport.keepAlive(memberAddress(member), frame, onStarted, signal);
   }
 
   /** Exchanges whole states with the member at an address. Returns its name, or undefined after a failure. */

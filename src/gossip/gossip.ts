@@ -7,11 +7,12 @@ import { Budget } from './budget.js';
 import { Confirmer } from './confirmer.js';
 import { Exchanges } from './exchanges.js';
 import { Keyring, type GossipCipher } from './keyring.js';
-import { ADDITIONS_META, hasAdditions, memberAddress, Members, type GossipMember } from './members.js';
+import { hasAdditions, memberAddress, Members, OWN_META, type GossipMember } from './members.js';
 import { addressBytes } from './messages.js';
 import { GOSSIP_PORT } from './port.js';
 import { Prober } from './prober.js';
 import { Receiver } from './receiver.js';
+import { Rest } from './rest.js';
 import { Seeker } from './seeker.js';
 import { Silence } from './silence.js';
 import { loadMember, saveMember, SNAPSHOT_FORMAT, type GossipSnapshot } from './snapshot.js';
@@ -75,7 +76,7 @@ export class Gossip implements Component, GossipReceiver {
   /** New in each run that resumes no snapshot, so that messages of an earlier run no longer count. */
   readonly name: string;
   readonly #self: PeerAddress;
-  readonly #deps: GossipDeps & { readonly budget: Budget };
+  readonly #deps: GossipDeps & { readonly budget: Budget; readonly rest: Rest };
   readonly #keyring: Keyring;
   readonly #members: Members;
   readonly #prober: Prober;
@@ -92,8 +93,9 @@ export class Gossip implements Component, GossipReceiver {
   readonly #replaced = new Map<string, { readonly untilMs: number; readonly successors: readonly GossipMember[] }>();
 
   constructor({ address: host, port = GOSSIP_PORT, resume, isRestart = false }: GossipOptions, deps: GossipDeps) {
-    this.#deps = { ...deps, log: deps.log.child({ module: 'gossip' }), budget: new Budget(deps.clock) };
     const { clock, random, onChanged } = deps;
+    const log = deps.log.child({ module: 'gossip' });
+    this.#deps = { ...deps, log, budget: new Budget(clock), rest: new Rest(clock) };
     const saved =
       resume?.format === SNAPSHOT_FORMAT && resume.host === host && resume.port === port ? resume : undefined;
     const name = saved?.name ?? Buffer.from(random.bytes(6)).toString('hex');
@@ -282,7 +284,7 @@ export class Gossip implements Component, GossipReceiver {
     const { host, port } = this.#self;
     // A higher incarnation refutes what was said about this node during a handover.
     const incarnation = (saved?.incarnation ?? 0) + 1;
-    const me = { name: this.name, address: addressBytes(host), port, meta: ADDITIONS_META, versions: VERSIONS };
+    const me = { name: this.name, address: addressBytes(host), port, meta: OWN_META, versions: VERSIONS };
     return new Members({ ...me, incarnation }, saved?.members.map(loadMember) ?? [], {
       random,
       broadcasts,
@@ -378,15 +380,28 @@ export class Gossip implements Component, GossipReceiver {
       this.#syncer.refresh(name);
     }
     for (;;) {
-      const dueMs = clock.monotonicMs() + budget.tickMs;
-      await sleep(clock, budget.tickMs, signal);
+      const lagMs = await this.#nextTick(signal);
       const nowMs = clock.monotonicMs();
-      const hasStalled = budget.isCalm && nowMs - dueMs > STALL_MS;
-      budget.onTick(nowMs - dueMs);
+      const hasStalled = budget.isCalm && lagMs > STALL_MS;
+      budget.onTick(lagMs);
       this.#silence.tick();
       for (const name of hasStalled ? this.peers : []) this.#syncer.onGap(name);
       if (budget.slowdown >= LOSSY_SLOWDOWN) this.#syncer.repair();
       for (const [name, { untilMs }] of this.#replaced) if (untilMs <= nowMs) this.#forget(name);
+    }
+  }
+
+  /** Waits for the next tick, with a rest before it if all is well. Returns how late it is. */
+  async #nextTick(signal: AbortSignal): Promise<number> {
+    const { clock, budget, rest } = this.#deps;
+    for (;;) {
+      const dueMs = clock.monotonicMs() + budget.tickMs;
+      await sleep(clock, budget.tickMs, signal);
+      const lagMs = clock.monotonicMs() - dueMs;
+      const isIdle = rest.isQuiet && budget.staysCalm(lagMs) && this.#replaced.size === 0;
+      if (!isIdle || !this.#silence.handOver()) return lagMs;
+      const stallMs = await rest.take(STALL_MS, signal);
+      if (stallMs > 0) return stallMs;
     }
   }
 }

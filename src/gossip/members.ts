@@ -15,7 +15,9 @@ const CONFIRMATIONS = SUSPICION_PERIODS - 2;
 const GONE_KEPT_MS = 30_000;
 
 /** Start of the node meta of members that know our additions to the protocol. Stock engines pass it on unread. */
-export const ADDITIONS_META = new TextEncoder().encode('skts1');
+const ADDITIONS_META = new TextEncoder().encode('skts1');
+/** The meta of this release. Its last letter says that the member holds connections open for keep-alives. */
+export const OWN_META = new TextEncoder().encode('skts1k');
 
 /** States of members; the index is the number on the wire. */
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const;
@@ -280,6 +282,10 @@ export function memberAddress({ address, port }: Pick<MemberFacts, 'address' | '
 
 export function hasAdditions({ meta }: MemberFacts): boolean {
   return ADDITIONS_META.every((byte, at) => meta[at] === byte);
+}
+
+export function takesKeepAlives({ meta }: MemberFacts): boolean {
+  return OWN_META.every((byte, at) => meta[at] === byte);
 }
 
 /** Up to `count` random items. */

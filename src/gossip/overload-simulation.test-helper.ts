@@ -33,8 +33,8 @@ const COUNTED_MS = 5_000;
 const DATAGRAMS_PER_CONNECTION = 4;
 /** Traffic counts as idle up to so many packets a second above that before the overload, for the random exchanges. */
 const IDLE_SLACK = 6;
-/** A ping is due within 500 ms. The second request to check follows five ticks later, and the others wait four. */
-const SILENT_MS_MAX = 2_750;
+/** A keep-alive fails within 1,540 ms. The request to check follows one tick later, and the others wait up to four. */
+const SILENT_MS_MAX = 2_850;
 
 /**
  * Starts a global service while other programs take the processors that the nodes share. Soon after that has ended,

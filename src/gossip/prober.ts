@@ -2,6 +2,7 @@ import { sleep, within, type Clock, type Random } from '../base/index.js';
 import type { Budget } from './budget.js';
 import { memberAddress, pick, PROBE_PERIOD_MS, type GossipMember, type Members } from './members.js';
 import { compound, encodeMessage, type MemberMessage, type Origin } from './messages.js';
+import type { Rest } from './rest.js';
 import type { PeerAddress } from './transport.js';
 
 /**
@@ -13,6 +14,7 @@ const INDIRECT_PINGS = 3;
 export interface ProberDeps {
   readonly clock: Clock;
   readonly budget: Budget;
+  readonly rest: Rest;
   readonly random: Random;
   readonly members: Members;
   readonly origin: Origin;
@@ -53,9 +55,11 @@ export class Prober {
     return sequence;
   }
 
-  /** Probes one member per period, and declares dead the members that were suspect for too long. */
+  /**
+   * Probes one member per period, or per wake-up of a rest. Declares dead the members that were suspect for too long.
+   */
   async run(signal: AbortSignal): Promise<never> {
-    const { clock, budget, random, members, origin } = this.deps;
+    const { clock, budget, rest, random, members, origin } = this.deps;
     await sleep(clock, random.float() * PROBE_PERIOD_MS, signal);
     for (;;) {
       const { slowdown } = budget;
@@ -72,7 +76,7 @@ export class Prober {
         members.expire(nowMs, budget.slowdown);
       }
       this.deps.onProbed();
-      await sleep(clock, Math.max(0, endMs - nowMs), signal);
+      if (!(await rest.wait(signal))) await sleep(clock, Math.max(0, endMs - clock.monotonicMs()), signal);
     }
   }
 

@@ -48,8 +48,9 @@ describe('a network is synced', () => {
     hosts.stall(hostOf(0), 300);
     const gossip = cluster.start(2, {}, ['10.1.0.3', '10.1.0.1']);
     expect(await syncedView(cluster, 2, 1_000)).toBe('0,1,2');
+    await cluster.clock.advance(3_000);
     const { frames } = hosts.sent;
-    await cluster.clock.advance(8_000);
+    await cluster.clock.advance(5_000);
     expect([gossip.peers.length, hosts.sent.frames]).toEqual([2, frames]);
   });
 });

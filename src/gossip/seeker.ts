@@ -5,6 +5,7 @@ import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
 import { memberAddress, pick, type Members } from './members.js';
 import type { Prober } from './prober.js';
+import type { Rest } from './rest.js';
 import type { LostAddress } from './snapshot.js';
 import type { Tables } from './tables.js';
 import type { PeerAddress } from './transport.js';
@@ -30,6 +31,7 @@ const REUNION_MS = 1_500;
 export interface SeekerDeps {
   readonly clock: Clock;
   readonly budget: Budget;
+  readonly rest: Rest;
   readonly random: Random;
   readonly members: Members;
   readonly tables: Tables;
@@ -79,6 +81,7 @@ export class Seeker {
   /** Searches at once, because other members may be reachable now. */
   hurry(): void {
     this.#connectedMs = -Infinity;
+    this.deps.rest.interrupt();
     this.#wakeUp.notify();
   }
 
@@ -123,9 +126,10 @@ export class Seeker {
 
   /** Exchanges whole states with whatever member has this address. */
   meet(address: PeerAddress): void {
-    const { budget, members, tables, exchanges, background, onProgress } = this.deps;
+    const { budget, rest, members, tables, exchanges, background, onProgress } = this.deps;
     if (this.#met.has(address.host) || this.#met.size >= MEETINGS_MAX / budget.slowdown || !budget.hasReserve) return;
     this.#met.add(address.host);
+    rest.interrupt();
     background.start(async (signal) => {
       const name = await exchanges.exchangeState(address, true, signal);
       if (this.#seeds.includes(address.host)) this.#answers.set(address.host, name);
@@ -138,9 +142,11 @@ export class Seeker {
   }
 
   async run(signal: AbortSignal): Promise<never> {
-    const { clock, budget } = this.deps;
+    const { clock, budget, rest } = this.deps;
     for (;;) {
-      await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + budget.slowdown * PING_PERIOD_MS, signal);
+      const dueMs = clock.monotonicMs() + budget.slowdown * PING_PERIOD_MS;
+      const isSearching = this.#pinged.size > 0 || !this.hasSearched;
+      if (isSearching || !(await rest.wait(signal))) await this.#wakeUp.waitUntil(clock, dueMs, signal);
       const nowMs = clock.monotonicMs();
       this.#searchEndMs = Math.min(this.#searchEndMs, nowMs + SEARCH_MS);
       for (const [host, { untilMs }] of this.#lost) if (untilMs <= nowMs) this.#lost.delete(host);

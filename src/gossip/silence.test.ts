@@ -16,7 +16,7 @@ describe('silence', () => {
       cluster.onChanged = (at) => told.add(at);
       const noticing = (): number => cluster.all.filter((gossip) => gossip.isSilent(cluster.at(1).name)).length;
       hosts.cut.add(hostOf(1));
-      await clock.advance(2_350);
+      await clock.advance(2_600);
       expect([noticing(), told.size]).toEqual([size - 1, size]);
       expect(cluster.views().map((view) => view.split(',').length)).toEqual([size]);
       told.clear();
@@ -30,7 +30,7 @@ describe('silence', () => {
     const cluster = await TestCluster.of(12);
     const gone = [0, 1, 2, 3, 4, 5].map((at) => cluster.at(at).name);
     for (const at of gone.keys()) cluster.hosts.cut.add(hostOf(at));
-    await cluster.clock.advance(2_500);
+    await cluster.clock.advance(3_000);
     for (const gossip of cluster.all.slice(6)) expect(gone.filter((name) => gossip.isSilent(name))).toEqual(gone);
   });
 

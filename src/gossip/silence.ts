@@ -3,10 +3,13 @@ import type { Clock } from '../base/index.js';
 import type { Background } from './background.js';
 import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
+import { KeepAlives } from './keep-alives.js';
 import { hasAdditions, memberAddress, type GossipMember, type Members } from './members.js';
 import type { Prober } from './prober.js';
+import type { Rest } from './rest.js';
 import { enveloped } from './table-messages.js';
 import type { Teller } from './teller.js';
+import type { KeepAliveEnd } from './transport.js';
 
 /**
  * Ticks without an answer after which updates may have been lost. Waits are counted in ticks, so a stall of this node is
@@ -15,11 +18,13 @@ import type { Teller } from './teller.js';
 const GAP_TICKS = 2;
 /** Ticks without an answer after which a neighbour asks all members to check, and asks once more. */
 const DOUBT_TICKS = 3;
-const DOUBT_AGAIN_TICKS = 5;
+const DOUBT_AGAIN_TICKS = 4;
 /** Ticks without an answer before a connection is tried, in case only datagrams get lost. */
 const CONTACT_TICKS = 4;
 const SILENT_TICKS = 6;
-/** Ticks between the pings to neighbours that answer. They are most of an idle node's work. */
+/** What an unanswered keep-alive counts for. It may be one lost packet, so one ping comes before the others are asked. */
+const KEEP_ALIVE_TICKS = DOUBT_TICKS - 1;
+/** Ticks between the pings to neighbours that answer. */
 const IDLE_PING_TICKS = 2;
 /** The ticks until the next ping and the next connection: a multiple of the ticks so far, up to a maximum. */
 const PING_BACK_OFF = { factor: 1 / 8, max: 4 };
@@ -51,6 +56,7 @@ interface Watch {
 export interface SilenceDeps {
   readonly clock: Clock;
   readonly budget: Budget;
+  readonly rest: Rest;
   readonly members: Members;
   readonly prober: Prober;
   readonly teller: Teller;
@@ -65,19 +71,24 @@ export interface SilenceDeps {
 /**
  * Finds members that do not answer, long before memberlist declares them dead. Each member pings its neighbours in the
  * ring of names, and asks all others to check one that stops answering. Each member judges only by its own pings.
+ * During a rest, keep-alives take the place of the pings to the neighbours.
  */
 export class Silence {
   readonly #watches = new Map<string, Watch>();
   readonly #silent: Set<string>;
   /** The tick in which each member has last answered. */
   readonly #answered = new Map<string, number>();
+  readonly #keepAlives: KeepAlives;
   #ticks = 0;
+  /** The latest member whose keep-alive went unanswered, until it answers a ping. */
+  #unanswered: string | undefined;
 
   constructor(
     silent: readonly string[],
     private readonly deps: SilenceDeps,
   ) {
     this.#silent = new Set(silent);
+    this.#keepAlives = new KeepAlives({ ...deps, onEnded: (name, end) => this.#onKeepAliveEnded(name, end) });
   }
 
   get silent(): ReadonlySet<string> {
@@ -86,7 +97,16 @@ export class Silence {
 
   /** Whether a member has answered the latest of the pings that neighbours get. */
   hasJustAnswered(name: string): boolean {
+    if (this.deps.rest.isResting) return false;
     return !this.#watches.has(name) && this.#ticks - (this.#answered.get(name) ?? -Infinity) < IDLE_PING_TICKS;
+  }
+
+  /** If all members answer, leaves the neighbours to the kernel. Returns whether it watches them now. */
+  handOver(): boolean {
+    const ring = this.deps.members.ring();
+    const isAllWell =
+      this.#watches.size === 0 && this.#silent.size === 0 && ring.every(({ state }) => state === 'alive');
+    return isAllWell && this.#keepAlives.cover(ring.slice(0, WATCHERS));
   }
 
   /** Pings a member until it answers. Answers to earlier pings no longer count. */
@@ -108,8 +128,9 @@ export class Silence {
   }
 
   onDoubt({ nodeNames }: wire.Doubt): void {
-    // One less, because the next tick may come at once.
-    for (const name of nodeNames) this.check(name, DOUBT_TICKS - 1);
+    // Unless the ticks only start now, the next one may come at once.
+    const ticks = this.deps.rest.isResting ? DOUBT_TICKS : DOUBT_TICKS - 1;
+    for (const name of nodeNames) this.check(name, ticks);
   }
 
   /** A member that sends pings is there. If it owes an answer, it is late; if it is silent, it may answer now. */
@@ -133,6 +154,7 @@ export class Silence {
     budget.onHeard(name, clock.monotonicMs() - watch.sinceMs);
     this.#watches.delete(name);
     this.#answered.set(name, this.#ticks);
+    if (name === this.#unanswered) this.#unanswered = undefined;
     members.prove(name);
     if (this.#silent.delete(name)) onChanged(name);
     // A member that was only busy answers the first ping too. It has lost nothing, and needs no more work.
@@ -142,6 +164,7 @@ export class Silence {
   forget(name: string): void {
     this.#watches.delete(name);
     this.#answered.delete(name);
+    if (name === this.#unanswered) this.#unanswered = undefined;
     this.#silent.delete(name);
   }
 
@@ -151,12 +174,15 @@ export class Silence {
     const neighbours = this.#neighbours(ring);
     // Behind a neighbour that does not answer, more may have failed.
     const isDue = ++this.#ticks % IDLE_PING_TICKS === 0 || (this.#watches.size > 0 && budget.isCalm);
+    // Those failed as long ago as the neighbour did, which the kernel has reported later than a ping would have.
+    const isReported = this.#unanswered !== undefined && !this.#silent.has(this.#unanswered);
+    const firstTicks = isReported ? KEEP_ALIVE_TICKS : 0;
     const doubted: string[] = [];
     for (const { name, state } of ring) {
       const watch = this.#watches.get(name);
       if (watch === undefined) {
         const isInDoubt = this.#silent.has(name) || (state === 'suspect' && budget.isCalm);
-        if (isInDoubt || (isDue && neighbours.has(name))) this.check(name);
+        if (isInDoubt || (isDue && neighbours.has(name))) this.check(name, firstTicks);
       } else if (this.#silent.has(name)) [watch.ticks, watch.isHeard] = [watch.ticks + 1, false];
       // A tick without a ping does not count against the member.
       else if (budget.hasReserve) {
@@ -172,6 +198,14 @@ export class Silence {
     while (doubted.length > 0) this.#doubt(doubted.splice(0, DOUBTS_MAX), ring);
   }
 
+  #onKeepAliveEnded(name: string, end: KeepAliveEnd): void {
+    this.deps.rest.interrupt();
+    // A process that has closed its connections may be restarting. The usual pings give it time.
+    if (end === 'closed') return;
+    this.check(name, KEEP_ALIVE_TICKS);
+    if (this.#watches.has(name)) this.#unanswered = name;
+  }
+
   #mostOverdue(): readonly Watch[] {
     return [...this.#watches.values()]
       .filter(({ name }) => this.#silent.has(name) && this.deps.members.other(name) !== undefined)
@@ -182,10 +216,8 @@ export class Silence {
   #doubt(nodeNames: string[], ring: readonly GossipMember[]): void {
     const { budget, teller } = this.deps;
     const doubt = enveloped(wire.MessageType.DOUBT, wire.DoubtSchema, { nodeNames });
-    for (const member of ring) {
-      if (hasAdditions(member) && !this.#silent.has(member.name) && budget.hasReserve)
-        teller.sendPayload(member, doubt);
-    }
+    const asked = ring.filter((member) => hasAdditions(member) && !this.#silent.has(member.name));
+    teller.sendPayload(asked, doubt, () => budget.hasReserve);
   }
 
   /** The next members in the ring. One that does not answer cannot watch, so this node takes over its neighbours. */
@@ -206,7 +238,8 @@ export class Silence {
   }
 
   #watch(member: GossipMember, ticks: number): void {
-    const { clock, prober } = this.deps;
+    const { clock, rest, prober } = this.deps;
+    if (rest.isResting) rest.interrupt();
     const sequences = { firstSequence: prober.newSequence(), sequence: prober.newSequence() };
     const times = { sinceMs: clock.monotonicMs(), ticks, pingTicks: ticks, contactTicks: CONTACT_TICKS };
     this.#watches.set(member.name, { name: member.name, ...sequences, ...times, isHeard: false });

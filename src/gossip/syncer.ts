@@ -1,5 +1,5 @@
 import type { gossip as wire } from '../api/index.js';
-import { backOffMs, sleep, WakeUp, type Clock, type Random } from '../base/index.js';
+import { backOffMs, delayOnGrid, sleep, WakeUp, type Clock, type Random } from '../base/index.js';
 import type { Background } from './background.js';
 import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
@@ -158,9 +158,13 @@ export class Syncer {
   async runAtRandom(signal: AbortSignal): Promise<never> {
     const { clock, budget, random } = this.deps;
     for (;;) {
-      const [sinceMs, share] = [clock.monotonicMs(), 0.5 + random.float()];
-      const dueMs = (): number =>
-        sinceMs + share * ((budget.isCalm ? REPAIR_PERIODS_MS[this.#repairs] : undefined) ?? STATE_PERIOD_MS);
+      const sinceMs = clock.monotonicMs();
+      const share = 0.5 + random.float();
+      const routineMs = delayOnGrid(clock, share * STATE_PERIOD_MS);
+      const dueMs = (): number => {
+        const repairMs = budget.isCalm ? REPAIR_PERIODS_MS[this.#repairs] : undefined;
+        return sinceMs + (repairMs === undefined ? routineMs : share * repairMs);
+      };
       while (clock.monotonicMs() < dueMs()) {
         // Nothing tells when the node is calm again.
         const wakeAtMs = budget.isCalm ? dueMs() : clock.monotonicMs() + budget.tickMs;
@@ -199,7 +203,7 @@ export class Syncer {
   /** Sends a request or its answer. If either gets lost, the member that lacks entries asks again, on a connection. */
   #sendEntries(member: GossipMember, bulk: Uint8Array, mayBeDatagram: boolean): void {
     const { teller, exchanges, background } = this.deps;
-    if (mayBeDatagram && bulk.length <= PAYLOAD_BYTES_MAX) teller.sendPayload(member, bulk);
+    if (mayBeDatagram && bulk.length <= PAYLOAD_BYTES_MAX) teller.sendPayload([member], bulk);
     else background.start((signal) => exchanges.send(member, bulk, signal));
   }
 

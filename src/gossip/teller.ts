@@ -5,6 +5,7 @@ import type { Budget } from './budget.js';
 import type { Keyring } from './keyring.js';
 import { memberAddress, pick, type GossipMember, type Members } from './members.js';
 import { compound, COMPOUND_BYTES_EACH, COMPOUND_MESSAGES_MAX, encodeMessage } from './messages.js';
+import type { Rest } from './rest.js';
 import { DATAGRAM_PAYLOAD_BYTES } from './table-messages.js';
 import type { Tables } from './tables.js';
 import type { GossipTransport, PeerAddress } from './transport.js';
@@ -24,6 +25,7 @@ const TRICKLE_MAX = 8;
 export interface TellerDeps {
   readonly clock: Clock;
   readonly budget: Budget;
+  readonly rest: Rest;
   readonly random: Random;
   readonly transport: GossipTransport;
   readonly keyring: Keyring;
@@ -42,15 +44,12 @@ export class Teller {
   constructor(private readonly deps: TellerDeps) {}
 
   sendTo(to: PeerAddress, message: Uint8Array): void {
-    const { budget, transport, keyring } = this.deps;
-    if (!keyring.hasKey) return;
-    budget.spendDatagram();
-    transport.send(to, keyring.seal(message));
+    this.#sendToEach([to], message);
   }
 
-  /** Sends a message about networks. */
-  sendPayload(member: GossipMember, payload: Uint8Array): void {
-    this.#send(member, userMessage(payload));
+  /** Sends a message about networks. Before each member, `maySend` can end the sending. */
+  sendPayload(members: readonly GossipMember[], payload: Uint8Array, maySend?: () => boolean): void {
+    this.#sendToEach(members.map(memberAddress), userMessage(payload), maySend);
   }
 
   /** Tells one member that this one is alive, ahead of the gossip. */
@@ -65,17 +64,18 @@ export class Teller {
       .take(DATAGRAM_PAYLOAD_BYTES / 2, 0, 1, 2)
       .map((payload) => userMessage(payload));
     const farewell = compound([members.farewell(), ...news]);
-    for (const member of pick(members.others(), 2 * TOLD_AT_ONCE, random)) this.#send(member, farewell);
+    this.#sendToEach(pick(members.others(), 2 * TOLD_AT_ONCE, random).map(memberAddress), farewell);
   }
 
   /** Sends updates at once, then repeats them. Those that wait for the budget get to share datagrams. */
   async run(signal: AbortSignal): Promise<never> {
-    const { clock, budget, random, memberNews, tables } = this.deps;
+    const { clock, budget, rest, random, memberNews, tables } = this.deps;
     for (let trickles = 0; ; ) {
       const repeatAtMs = clock.monotonicMs() + budget.slowdown * TELL_PERIOD_MS;
       const networks = tables.networksWithNews();
       const queues = [memberNews, tables.attachments.news, ...networks.map((id) => tables.tableNews(id))];
       const waiting = Math.max(...queues.map((queue) => queue?.size ?? 0));
+      if (waiting > 0) rest.interrupt();
       trickles = waiting > 0 && waiting <= TRICKLE_MAX ? trickles + 1 : 0;
       if (budget.hasReserve) this.#tellAll();
       for (const networkId of pick(networks, networks.length, random)) if (budget.hasCapacity) this.#tellIn(networkId);
@@ -101,7 +101,7 @@ export class Teller {
     );
     const messages = [...own, ...others.map((payload) => userMessage(payload))];
     if (messages.length === 0) return;
-    for (const member of members.some(TOLD_AT_ONCE, clock.monotonicMs())) this.#send(member, compound(messages));
+    this.#sendToEach(members.some(TOLD_AT_ONCE, clock.monotonicMs()).map(memberAddress), compound(messages));
   }
 
   /** Sends the next batch of a network's entries. */
@@ -115,11 +115,20 @@ export class Teller {
       ?.take(DATAGRAM_PAYLOAD_BYTES, COMPOUND_BYTES_EACH + 1, participants.length + 1, COMPOUND_MESSAGES_MAX);
     if (entries === undefined || entries.length === 0) return;
     const datagram = compound(entries.map((payload) => userMessage(payload)));
-    for (const member of pick(participants, TOLD_AT_ONCE, random)) this.#send(member, datagram);
+    this.#sendToEach(pick(participants, TOLD_AT_ONCE, random).map(memberAddress), datagram);
   }
 
-  #send(member: GossipMember, message: Uint8Array): void {
-    this.sendTo(memberAddress(member), message);
+  /** Encrypts the message once for all. */
+  #sendToEach(addresses: readonly PeerAddress[], message: Uint8Array, maySend = () => true): void {
+    const { budget, transport, keyring } = this.deps;
+    if (!keyring.hasKey) return;
+    let datagram: Uint8Array | undefined;
+    for (const to of addresses) {
+      if (!maySend()) return;
+      datagram ??= keyring.seal(message);
+      budget.spendDatagram();
+      transport.send(to, datagram);
+    }
   }
 }
 

@@ -12,6 +12,12 @@ export interface GossipReceiver {
 }
 
 /**
+ * Why keep-alives have ended. `unanswered`: the other host may have been gone for up to 1.7 s, or one packet was lost.
+ * `closed`: the other process has ended or refused them, or they could not be started.
+ */
+export type KeepAliveEnd = 'unanswered' | 'closed';
+
+/**
  * Carries messages between members: single datagrams, and connections with one frame and at most one reply. A frame
  * starts with one byte for its kind and four for the length of the rest.
  */
@@ -23,6 +29,11 @@ export interface GossipTransport {
    * @throws SwarmError Unavailable when the other member cannot be reached or closes the connection early.
    */
   exchange(to: PeerAddress, frame: Uint8Array, wantsReply: boolean, signal: AbortSignal): Promise<Uint8Array>;
+  /**
+   * Has the kernel check twice a second that another member's host answers. That member must reply to the frame first.
+   * Calls `onStarted` once the checks run, and resolves when they have ended. Rejects only when the signal aborts.
+   */
+  keepAlive(to: PeerAddress, frame: Uint8Array, onStarted: () => void, signal: AbortSignal): Promise<KeepAliveEnd>;
   /** Receives until the signal aborts. Rejects when the port cannot be opened. */
   serve(receiver: GossipReceiver, signal: AbortSignal): Promise<void>;
 }

@@ -15,11 +15,12 @@ import {
 } from '../base/index.js';
 import { AesGcm } from '../platform/index.js';
 import { SimClock, SeededRandom } from '../sim/index.js';
+import { simulateKeepAlive } from '../sim/keep-alive.js';
 import { SimThread, type SimProcessors } from '../sim/processors.js';
 import { Gossip, type GossipDeps, type GossipOptions } from './gossip.js';
 import type { GossipCipher } from './keyring.js';
 import type { GossipSnapshot } from './snapshot.js';
-import type { GossipReceiver, GossipTransport, PeerAddress } from './transport.js';
+import type { GossipReceiver, GossipTransport, KeepAliveEnd, PeerAddress } from './transport.js';
 
 /** The cluster's gossip key with this number. */
 export function gossipKey(time: number): EncryptionKey {
@@ -50,11 +51,11 @@ export class TestHosts {
   readonly #receivers = new Map<string, GossipReceiver>();
   /** Hosts cut off from all others. Connections across the cut hang. */
   readonly cut = new Set<string>();
-  /** Share of datagrams that get lost. */
+  /** Share of datagrams and keep-alives that get lost. */
   loss = 0;
   /** Further addresses of hosts, as behind NAT. */
   readonly aliases = new Map<string, string>();
-  readonly sent = { datagrams: 0, frames: 0 };
+  readonly sent = { datagrams: 0, frames: 0, keepAlives: 0 };
   readonly #stalledUntilMs = new Map<string, number>();
 
   constructor(seed: number) {
@@ -85,7 +86,7 @@ export class TestHosts {
 
   transport(host: string): GossipTransport {
     const isOpen = (to: string): boolean => this.cut.has(host) === this.cut.has(to);
-    return {
+    const transport: GossipTransport = {
       send: (address: PeerAddress, datagram) => {
         const to = this.aliases.get(address.host) ?? address.host;
         this.sent.datagrams++;
@@ -104,12 +105,26 @@ export class TestHosts {
         await sleep(this.clockOf(host, 1), 1, signal);
         return reply ?? frame;
       },
+      keepAlive: (address, frame, onStarted, signal) => {
+        const to = this.aliases.get(address.host) ?? address.host;
+        const receiver = this.#receivers.get(to);
+        this.sent.keepAlives++;
+        const path = {
+          connect: () => transport.exchange(address, frame, true, signal),
+          isReachable: () => isOpen(to),
+          isLost: () => this.random.float() < this.loss,
+          isOpen: () => this.#receivers.get(to) === receiver,
+        };
+        const resumed = (end: KeepAliveEnd) => sleep(this.clockOf(host, 1), 1, signal).then(() => end);
+        return simulateKeepAlive(this.clock, path, onStarted, signal).then(resumed);
+      },
       serve: async (receiver, signal) => {
         this.#receivers.set(host, receiver);
         await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
         this.#receivers.delete(host);
       },
     };
+    return transport;
   }
 }
 

@@ -73,6 +73,7 @@ export class PathProbes {
     return {
       send: transport.send.bind(transport),
       exchange: transport.exchange.bind(transport),
+      keepAlive: transport.keepAlive.bind(transport),
       serve: (gossip, signal) => {
         this.#transport = transport;
         return transport.serve(filtered(gossip), signal).finally(() => {

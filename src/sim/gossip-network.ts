@@ -1,5 +1,6 @@
 import { aborted, Code, concatBytes, sameBytes, sleep, SwarmError } from '../base/index.js';
 import { GOSSIP_PORT, type GossipCipher, type GossipReceiver, type GossipTransport } from '../gossip/index.js';
+import { simulateKeepAlive } from './keep-alive.js';
 import type { SimNetwork } from './network.js';
 import type { ProcessClock } from './process.js';
 
@@ -29,7 +30,7 @@ export class SimGossipNetwork {
       while (network.isBlocked(from, to) || network.isBlocked(to, from)) await sleep(clock, RETRANSMIT_MS, signal);
       await sleep(clock, network.delayMs(from, to), signal);
     };
-    return {
+    const transport: GossipTransport = {
       send: ({ host: to }, datagram) => {
         if (!clock.isAlive || network.isBlocked(host, to)) return;
         if (this.drops({ from: host, to, way: 'udp', bytes: datagram.length })) return;
@@ -45,6 +46,17 @@ export class SimGossipNetwork {
         if (receiver !== undefined && (reply !== undefined || !wantsReply)) return reply ?? new Uint8Array();
         throw new SwarmError(Code.UNAVAILABLE, `${to} has refused or closed the connection`);
       },
+      keepAlive: ({ host: to, port }, frame, onStarted, signal) => {
+        const receiver = this.#receiverAt(to);
+        const isBlocked = (): boolean => network.isBlocked(host, to) || network.isBlocked(to, host);
+        const path = {
+          connect: () => transport.exchange({ host: to, port }, frame, true, signal),
+          isReachable: () => !isBlocked() && !this.drops({ from: host, to, way: 'tcp', bytes: 0 }),
+          isOpen: () => this.#receiverAt(to) === receiver,
+          isAlive: () => clock.isAlive,
+        };
+        return simulateKeepAlive(network.clock, path, onStarted, signal);
+      },
       serve: async (receiver, signal) => {
         if (this.#receiverAt(host) !== undefined) throw new Error('simulated: address already in use');
         this.#servers.set(host, { receiver, clock });
@@ -52,6 +64,7 @@ export class SimGossipNetwork {
         if (clock.isAlive) this.#servers.delete(host);
       },
     };
+    return transport;
   }
 
   #receiverAt(host: string): GossipReceiver | undefined {

@@ -12,6 +12,8 @@ const SLICE_MS = 2;
 /** What a socket holds until its process reads it. Sources: Linux's default buffer, and the real transport. */
 const DATAGRAMS_MAX = 256;
 const CONNECTIONS_MAX = 128;
+/** Source: the real transport. */
+const KEEP_ALIVE_CONNECTIONS = 2;
 
 /** Processors that simulated processes share equally, as the guests of one hypervisor do. */
 export class SimProcessors {
@@ -89,6 +91,13 @@ export class SimThread {
         await orAborted(this.#after(wantsReply ? costOf(TIMER_MS, reply) : TIMER_MS), signal);
         // A process that was killed goes no further.
         return isAlive() ? reply : new Promise<never>(() => undefined);
+      },
+      keepAlive: async (to, frame, onStarted, signal) => {
+        traffic.connections += KEEP_ALIVE_CONNECTIONS;
+        await orAborted(this.#after(KEEP_ALIVE_CONNECTIONS * costOf(CONNECTION_MS, frame)), signal);
+        const end = await transport.keepAlive(to, frame, onStarted, signal);
+        await orAborted(this.#after(TIMER_MS), signal);
+        return isAlive() ? end : new Promise<never>(() => undefined);
       },
       serve: (receiver, signal) =>
         transport.serve(

@@ -2,8 +2,10 @@ import { createSocket, type Socket as DatagramSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 
-import { aborted, Code, errorText, SwarmError, type Logger } from '../../base/index.js';
-import type { GossipReceiver, GossipTransport, PeerAddress } from '../../gossip/index.js';
+import { aborted, Code, concatBytes, errorText, MINUTE_MS, SwarmError, type Logger } from '../../base/index.js';
+import type { GossipReceiver, GossipTransport, KeepAliveEnd, PeerAddress } from '../../gossip/index.js';
+import { SystemClock } from '../clock.js';
+import { KeepAlivePairs } from './keep-alive-pairs.js';
 
 /** Frame header: one byte for the kind, and four for the length of the rest. */
 const HEAD_BYTES = 5;
@@ -13,10 +15,17 @@ const FRAME_BYTES_MAX = 20 * 1024 * 1024;
 const CONNECTIONS_MAX = 128;
 /** Timeout for idle connections, in milliseconds. Source: memberlist. */
 const SILENCE_MAX_MS = 10_000;
+/** Kind of a frame that wraps another, and asks to hold the connection open after the reply. memberlist does not use it. */
+const HOLD = 0xf0;
+/** Maximum number of held connections. Two members watch this one, each with two. */
+const HELD_MAX = 16;
 
 /** Carries the gossip over UDP and TCP, on one port of all addresses of this machine. */
 export class GossipNetwork implements GossipTransport {
   #datagrams: DatagramSocket | undefined;
+  readonly #pairs = KeepAlivePairs.load(new SystemClock());
+  /** Connections on which other members send keep-alives, the oldest first. */
+  readonly #held = new Set<Socket>();
 
   constructor(
     private readonly port: number,
@@ -45,6 +54,25 @@ export class GossipNetwork implements GossipTransport {
     } finally {
       socket.destroy();
     }
+  }
+
+  async keepAlive(
+    to: PeerAddress,
+    frame: Uint8Array,
+    onStarted: () => void,
+    signal: AbortSignal,
+  ): Promise<KeepAliveEnd> {
+    const head = Buffer.alloc(HEAD_BYTES);
+    head.writeUInt8(HOLD);
+    head.writeUInt32BE(frame.length, 1);
+    const open = async (inner: AbortSignal): Promise<Socket> => {
+      const socket = connect({ host: to.host, port: to.port, signal: inner });
+      socket.setTimeout(SILENCE_MAX_MS, () => socket.destroy());
+      socket.write(concatBytes([head, frame]));
+      await readFrame(socket);
+      return expectNothing(socket);
+    };
+    return (await this.#pairs?.run(open, onStarted, signal)) ?? 'closed';
   }
 
   async serve(receiver: GossipReceiver, signal: AbortSignal): Promise<void> {
@@ -77,14 +105,34 @@ export class GossipNetwork implements GossipTransport {
 
   async #answer(socket: Socket, receiver: GossipReceiver): Promise<void> {
     try {
-      const reply = await receiver.onFrame(await readFrame(socket));
+      const frame = await readFrame(socket);
+      const asksToHold = frame[0] === HOLD;
+      // Only a frame that is sealed with the cluster's key gets a reply.
+      const reply = await receiver.onFrame(asksToHold ? frame.subarray(HEAD_BYTES) : frame);
       if (reply === undefined) socket.end();
+      else if (asksToHold) this.#hold(socket, reply);
       else socket.end(reply);
     } catch (error) {
       this.log.debug({ addr: socket.remoteAddress, error: errorText(error) }, 'a connection of the gossip was refused');
       socket.destroy();
     }
   }
+
+  /** The oldest connection makes room, so that replayed frames cannot use up the connections. Its owner pings instead. */
+  #hold(socket: Socket, reply: Uint8Array): void {
+    if (socket.destroyed) return;
+    this.#held.add(socket);
+    socket.on('close', () => this.#held.delete(socket));
+    for (const oldest of [...this.#held].slice(0, -HELD_MAX)) oldest.destroy();
+    // These keep-alives end the connection if the other host has died.
+    expectNothing(socket).setKeepAlive(true, MINUTE_MS).write(reply);
+  }
+}
+
+/** Lets a connection be idle for any time, and closes it as soon as the other side sends data or ends. */
+function expectNothing(socket: Socket): Socket {
+  const close = (): void => void socket.destroy();
+  return socket.setTimeout(0).on('data', close).on('end', close);
 }
 
 /** Rejects when the connection ends too early. */
