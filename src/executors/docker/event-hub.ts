@@ -49,10 +49,13 @@ export const ATTACHMENT_EVENTS: EventKind = {
   keysOf: ({ Actor }) => [Actor.Attributes['container'] ?? Actor.ID, ...attachmentsOf(Actor.Attributes)],
 };
 
+/** The key of {@link CHANGE_EVENTS} for a signal to a container, which changes nothing yet. */
+export const KILL_KEY = 'kill';
+
 /** Events that change what the engine says about itself or about its running containers, by their type. */
 export const CHANGE_EVENTS: EventKind = {
-  filters: { type: ['daemon', 'container'], event: ['reload', 'start', 'die', 'rename', 'pause', 'unpause'] },
-  keysOf: ({ Type }) => [Type],
+  filters: { type: ['daemon', 'container'], event: ['reload', 'start', 'kill', 'die', 'rename', 'pause', 'unpause'] },
+  keysOf: ({ Type, Action }) => [Action === 'kill' ? KILL_KEY : Type],
 };
 
 type Listener = Pick<WakeUp, 'notify'>;

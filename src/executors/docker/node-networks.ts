@@ -7,6 +7,7 @@ import { EngineNetworks } from './engine-networks.js';
 import type { DockerExecutorDeps } from './options.js';
 import { OverlayCopies } from './overlay-copies.js';
 import { GatewayBridgeUpkeep } from './gateway-bridge.js';
+import { watchForShutdown } from './shutdown-watch.js';
 
 /** Delay before unused networks of a previous run are removed. By then all restored tasks keep their networks again. */
 const SWEEP_AFTER_MS = 30_000;
@@ -40,12 +41,17 @@ export class NodeNetworks {
   }
 
   configure(node: Node): void {
-    this.overlay?.configure(node);
-    if (this.#gatewayBridge === undefined || this.#running !== undefined) return;
+    const { overlay } = this;
+    overlay?.configure(node);
+    if (overlay === undefined || this.#gatewayBridge === undefined || this.#running !== undefined) return;
     const life = new AbortController();
     this.#running = {
       life,
-      ended: Promise.allSettled([this.#gatewayBridge.run(life.signal), this.#sweep(life.signal)]),
+      ended: Promise.allSettled([
+        this.#gatewayBridge.run(life.signal),
+        this.#sweep(life.signal),
+        watchForShutdown(this.#engine, (isUp) => overlay.setEngineUp(isUp), life.signal),
+      ]),
     };
   }
 
