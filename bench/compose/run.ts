@@ -12,6 +12,8 @@ import { median } from '../surroundings.js';
 import { gapOf, PORT, writeRarelyProbed } from './gap.js';
 
 const ROUNDS = setting('BENCH_ROUNDS', { usual: 5, quick: 1 });
+/** The rows to measure. Undefined means all. */
+const PARTS = process.env['BENCH_PARTS']?.split(',');
 
 const SERVER = ['sh', '-c', 'trap exit TERM; httpd -f -p 80 -h /etc & wait'];
 const HEALTH = { test: 'wget -q -O /dev/null http://127.0.0.1/hostname', interval: '1s' };
@@ -86,16 +88,16 @@ try {
     }
     return rowOf(name, 's', median(times.ours.slice(1)), median(times.compose.slice(1)));
   };
-  const rows = [
-    await measure('a changed version, beside Compose (goal: twice)', (round) => writeProject(folder, round, true)),
-    await measure('unchanged and without jobs (goal: 2 s more)', () => writeProject(folder, 0, false)),
-    await measure(
-      'gap of one replica, probed each 60 s (goal: 2 s more)',
-      (round) => writeRarelyProbed(folder, round),
-      gaps,
-    ),
-    await measure('outage of a takeover, beside down and up (goal: 1.5 times)', async () => {}, outages),
-  ];
+  const parts = {
+changed: () => measure('a changed version, beside Compose (goal: ratio 1.0)', (round) => writeProject(folder, round, true)),
+unchanged: () => measure('unchanged and without jobs (goal: 2 s more)', () => writeProject(folder, 0, false)),
+gap: () => measure('gap of one replica, probed each 60 s (goal: 2 s more)', (round) => writeRarelyProbed(folder, round), gaps),
+takeover: () => measure('outage of a takeover, beside down and up (goal: 1.5 times)', async () => {}, outages),
+};
+const rows: Row[] = [];
+for (const [name, measurePart] of Object.entries(parts)) {
+if (PARTS?.includes(name) !== false) rows.push(await measurePart());
+}
   await new Promise((resolve) => process.send?.(rows, resolve));
 } finally {
   await lab.dispose();
