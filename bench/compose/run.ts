@@ -89,15 +89,21 @@ try {
     return rowOf(name, 's', median(times.ours.slice(1)), median(times.compose.slice(1)));
   };
   const parts = {
-changed: () => measure('a changed version, beside Compose (goal: ratio 1.0)', (round) => writeProject(folder, round, true)),
-unchanged: () => measure('unchanged and without jobs (goal: 2 s more)', () => writeProject(folder, 0, false)),
-gap: () => measure('gap of one replica, probed each 60 s (goal: 2 s more)', (round) => writeRarelyProbed(folder, round), gaps),
-takeover: () => measure('outage of a takeover, beside down and up (goal: 1.5 times)', async () => {}, outages),
-};
-const rows: Row[] = [];
-for (const [name, measurePart] of Object.entries(parts)) {
-if (PARTS?.includes(name) !== false) rows.push(await measurePart());
-}
+    changed: () =>
+      measure('a changed version, beside Compose (goal: ratio 1.0)', (round) => writeProject(folder, round, true)),
+    unchanged: () => measure('unchanged and without jobs (goal: 2 s more)', () => writeProject(folder, 0, false)),
+    gap: () =>
+      measure(
+        'gap of one replica, probed each 60 s (goal: 2 s more)',
+        (round) => writeRarelyProbed(folder, round),
+        gaps,
+      ),
+    takeover: () => measure('outage of a takeover, beside down and up (goal: 1.5 times)', async () => {}, outages),
+  };
+  const rows: Row[] = [];
+  for (const [name, measurePart] of Object.entries(parts)) {
+    if (PARTS?.includes(name) !== false) rows.push(await measurePart());
+  }
   await new Promise((resolve) => process.send?.(rows, resolve));
 } finally {
   await lab.dispose();

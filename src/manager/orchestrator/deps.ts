@@ -32,6 +32,9 @@ export function reconciling(begin: (deps: OrchestratorDeps, tx: ReadTransaction)
 export interface StartGate {
   load(tx: ReadTransaction, services: Iterable<Service>, tasks: readonly Task[]): void;
   observe(event: ObjectEvent & { readonly table: 'service' }, monotonicMs: number): void;
+  /** Whether this change of a task may end a wait, so that {@link observeTask} must get it. Must be very cheap. */
+  concernsTask(event: ObjectEvent & { readonly table: 'task' }): boolean;
+  observeTask(event: ObjectEvent & { readonly table: 'task' }): void;
   /** Whether tasks of the service's spec may not start yet. */
   holds(tx: ReadTransaction, service: Service): boolean;
   /** The task to create in the place of `made`: during the wait a copy of an old one, or else one that waits. */

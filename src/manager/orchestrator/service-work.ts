@@ -196,6 +196,7 @@ export class ServiceWork implements Reconciler {
     if (hasEnded(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
     if (this.#handovers.concerns(task) || (event.kind === 'create' && followsData(task))) return true;
     if (event.kind === 'update' && event.oldObject.standby !== undefined) return true;
+    if (this.gate?.concernsTask(event) === true) return true;
     const isAssignment = task.nodeId !== '' && (event.kind === 'create' || event.oldObject.nodeId !== task.nodeId);
     return isAssignment && this.#rules.concernsAssignment(task);
   };
@@ -206,6 +207,7 @@ export class ServiceWork implements Reconciler {
     this.updates.observe(event, this.deps.clock.monotonicMs());
     if (event.table === 'cluster' && event.kind !== 'remove') this.#cluster = event.object;
     if (event.table === 'service') this.#observeService(event);
+    if (event.table === 'task') this.gate?.observeTask(event);
     if (event.table === 'task' && event.kind === 'create' && followsData(event.object)) this.#adopt(event.object);
     this.#rules.observe(event);
   }

@@ -69,7 +69,7 @@ export async function deployProject(
     const backUp = flags.backup === true ? () => backUpFirst(session, stack) : undefined;
     const submitted = submitAgreed(session, { stack, order: ready.order, flags, agree, backUp });
     return await submitted.then(
-      (following) => (ready.adopts() ? 'takeover' : following),
+      (following) => (ready.adopts() ? ('takeover' as const) : { ...following, mayWatch: toolchain.isAdmin }),
       (error: unknown) => (ready.adopts() ? unlessBegun(session, stack, ready.order.id, error) : Promise.reject(error)),
     );
   };

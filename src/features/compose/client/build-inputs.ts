@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { isAbsolute, join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
 import { Pace } from '../../../base/index.js';
 import { findImage } from '../../images/client/push.js';
-import { imageFingerprint } from '../../images/model/image-fingerprint.js';
+import { imageFingerprint, type ImageInspect } from '../../images/model/image-fingerprint.js';
 import { plainName, referenceIn } from '../../images/model/image-names.js';
 import { contextFiles, type BuildContext } from '../model/build-context.js';
 import { builtNamesOf } from '../model/builds.js';
@@ -56,18 +57,27 @@ const STEP_KEYWORD = /(?<=^#\d+ \[[^\]]*\d+\/\d+\] )\S+/gm;
 /** A digest, or undefined if what it stands for cannot be known. */
 type Digest = string | undefined;
 
+/** Returns the digest of a build's inputs, given the image that the build has made. */
+export type PendingDigest = (built: ImageInspect) => Promise<Digest>;
+
+/** The inputs of a build whose files are hashed, and whose base images are being identified. */
+interface StartedInputs {
+  readonly digest: Promise<Digest>;
+  /** Set if the build has one base image, whose layers its result will have. */
+  readonly onlyBase: Promise<ImageInspect | undefined> | undefined;
+}
+
 /**
  * Hashes what goes into the builds of one deployment: Dockerfiles, their options, the files that they read, and the base
  * images. Unlike the hash of an image, this is the same on a machine that has no build cache.
  */
 export class BuildInputs {
-  /** The images that were built to identify base images. The caller removes them. */
-  readonly temporaryImages: string[] = [];
+  readonly #temporaryImages: string[] = [];
   readonly #deps: ProjectDeps;
   readonly #project: Project;
   readonly #runId: string;
   readonly #flags: BuildFlags;
-  readonly #baseDigests = new Map<string, Promise<Digest>>();
+  readonly #bases = new Map<string, Promise<ImageInspect | undefined>>();
   /** Each hashed context, with the sizes and times that its files had. */
   readonly #hashed: { readonly context: BuildContext; readonly stamp: string }[] = [];
   #defaultPlatform: Promise<string> | undefined;
@@ -80,11 +90,37 @@ export class BuildInputs {
   }
 
   /**
-   * Hashes the inputs of one service's build. Call it before the build: if a base image changes in between, the next
-   * deployment then sees the change.
+   * Hashes the inputs of one service's build. Await it before the build, and call the result with the built image.
+   *
+   * The digest must not name a newer base image than the build has used, or the next deployment would keep the outdated
+   * image. So base images are identified before the build. The usual build has only the one on which its result rests.
+   * That is identified during the build, because the result's layers show afterwards whether it was the same.
+   */
+  async begin(name: string): Promise<PendingDigest> {
+    const inputs = await this.#readInputs(name, []);
+    if (inputs === undefined) return async () => undefined;
+    const { digest, onlyBase } = inputs;
+    if (onlyBase === undefined) await digest;
+    return async (built) => (onlyBase === undefined || isBuiltOn(built, await onlyBase) ? digest : undefined);
+  }
+
+  /** The images that were built to identify base images, once those builds have ended. The caller removes them. */
+  async temporaryImages(): Promise<readonly string[]> {
+    await Promise.allSettled([this.#defaultPlatform]);
+    await Promise.allSettled(this.#bases.values());
+    return this.#temporaryImages;
+  }
+
+  /** Whether a file was edited since it was hashed. The build may then have read either version. */
+  haveFilesChanged(): boolean {
+    return this.#hashed.some(({ context, stamp }) => stampOf(contextFiles(this.#deps.docker, context)) !== stamp);
+  }
+
+  /**
+   * Hashes the files of a build, and starts to identify its base images. Undefined if its inputs cannot be known.
    * @param dependents the services whose `service:` contexts led here, to detect a cycle.
    */
-  async digestOf(name: string, dependents: readonly string[] = []): Promise<Digest> {
+  async #readInputs(name: string, dependents: readonly string[]): Promise<StartedInputs | undefined> {
     const { build, platform } = this.#project.services[name] ?? {};
     if (build === undefined || dependents.includes(name) || !this.#isUnderstood(build)) return undefined;
     const { context: directory = '', dockerfile_inline: inline, additional_contexts: named = {} } = build;
@@ -99,30 +135,30 @@ export class BuildInputs {
     const contextNames = Object.keys(named).sort();
     const bases = inputs.images.filter((image) => !contextNames.map(plainName).includes(plainName(image.name)));
     const platforms = build.platforms ?? [platform];
-    const imageDigest = async (image: BaseImage): Promise<Digest> =>
-      combinedDigest(await Promise.all(platforms.map((one) => this.#baseDigest(image, one, build.pull === true))));
+    const alwaysPulls = build.pull === true;
+    const imageDigest = async (image: BaseImage): Promise<Digest> => {
+      const found = await Promise.all(platforms.map((one) => this.#baseImage(image, one, alwaysPulls)));
+      return combinedDigest(found.map((one) => one && imageFingerprint({ ...one, Created: '', Manifests: [] })));
+    };
     const namedDigest = async (source = ''): Promise<Digest> => {
       const [, kind, rest = ''] = /^(service:|docker-image:\/\/)(.*)$/.exec(source) ?? [];
-      if (kind === 'service:') return this.digestOf(swarmName(rest), [...dependents, name]);
+      if (kind === 'service:') return (await this.#readInputs(swarmName(rest), [...dependents, name]))?.digest;
       if (kind !== undefined) return imageDigest({ name: rest });
       if (!isAbsolute(source)) return undefined;
       return this.#contextDigest({ directory: source, ignoreList: '', sources: [WHOLE_CONTEXT] });
     };
-    const others = await Promise.all([
-      ...bases.map(imageDigest),
-      ...contextNames.map((key) => namedDigest(named[key])),
-    ]);
     const options = HASHED_KEYS.map((key) => build[key as keyof Build]);
-    return combinedDigest([
-      JSON.stringify([dockerfile, ignoreList, options, platform, contextNames]),
-      files,
-      ...others,
-    ]);
-  }
+    const recipe = JSON.stringify([dockerfile, ignoreList, options, platform, contextNames]);
+    const others = Promise.all([...bases.map(imageDigest), ...contextNames.map((key) => namedDigest(named[key]))]);
+    const digest = others.then((parts) => combinedDigest([recipe, files, ...parts]));
 
-  /** Whether a file was edited since it was hashed. The build may then have read either version. */
-  haveFilesChanged(): boolean {
-    return this.#hashed.some(({ context, stamp }) => stampOf(contextFiles(this.#deps.docker, context)) !== stamp);
+    const { finalBase } = inputs;
+    const hasOneBase = contextNames.length === 0 && bases.every((one) => isDeepStrictEqual(one, finalBase));
+    const isVerifiable = finalBase !== undefined && hasOneBase && platforms.length === 1;
+    const onlyBase = isVerifiable ? this.#baseImage(finalBase, platforms[0], alwaysPulls) : undefined;
+    // If the build fails, nobody awaits these.
+    void Promise.allSettled([digest, onlyBase]);
+    return { digest, onlyBase };
   }
 
   /**
@@ -172,7 +208,11 @@ export class BuildInputs {
     return hash.digest('hex');
   }
 
-  async #baseDigest(image: BaseImage, platform: string | undefined, alwaysPulls: boolean): Promise<Digest> {
+  async #baseImage(
+    image: BaseImage,
+    platform: string | undefined,
+    alwaysPulls: boolean,
+  ): Promise<ImageInspect | undefined> {
     // A base image that this project builds does not exist yet, so it cannot be identified.
     const isBuiltHere = builtNamesOf(this.#project).includes(plainName(image.name));
     if (isBuiltHere || referenceIn(image.name) === undefined) return undefined;
@@ -184,9 +224,9 @@ export class BuildInputs {
     ];
     const dockerfile = `FROM ${image.platform === undefined ? '' : `--platform=${image.platform} `}${image.name}\n`;
     const key = JSON.stringify([dockerfile, flags]);
-    const digest = this.#baseDigests.get(key) ?? this.#resolveBase(dockerfile, flags);
-    this.#baseDigests.set(key, digest);
-    return digest;
+    const base = this.#bases.get(key) ?? this.#resolveBase(dockerfile, flags);
+    this.#bases.set(key, base);
+    return base;
   }
 
   /**
@@ -194,23 +234,27 @@ export class BuildInputs {
    * because the result depends on its driver, mirrors and logins, and on the engine's images. The real build reuses the
    * layers.
    */
-  async #resolveBase(dockerfile: string, flags: readonly string[]): Promise<Digest> {
+  async #resolveBase(dockerfile: string, flags: readonly string[]): Promise<ImageInspect | undefined> {
     const { docker, engine, connection } = this.#deps;
-    const name = `${SWARM_IMAGE_DOMAIN}/building:${this.#runId}-base-${this.temporaryImages.length}`;
-    this.temporaryImages.push(name);
+    const name = `${SWARM_IMAGE_DOMAIN}/building:${this.#runId}-base-${this.#temporaryImages.length}`;
+    this.#temporaryImages.push(name);
     const args = ['buildx', 'build', '--load', '--progress=plain', `--tag=${name}`, ...flags, '-'];
     const { code, err } = await docker.run(args, { input: dockerfile }, connection.signal);
     // Further steps come from the base's ONBUILD instructions, which may read anything.
     const keywords = new Set(err.match(STEP_KEYWORD));
     if (code !== 0 || keywords.size !== 1 || !keywords.has('FROM')) return undefined;
-    const image = await findImage(engine, name, connection.signal);
-    return image && imageFingerprint({ ...image, Created: '', Manifests: [] });
+    return findImage(engine, name, connection.signal);
   }
 }
 
 /** Combines digests into one. Undefined if any of them is unknown. */
 export function combinedDigest(parts: readonly Digest[]): Digest {
   return parts.includes(undefined) ? undefined : createHash('sha256').update(JSON.stringify(parts)).digest('hex');
+}
+
+function isBuiltOn(built: ImageInspect, base: ImageInspect | undefined): boolean {
+  const layers = built.RootFS?.Layers ?? [];
+  return base?.RootFS?.Layers?.every((layer, at) => layer === layers[at]) === true;
 }
 
 function contentOf(file: LocalFile): Uint8Array | undefined {

@@ -74,6 +74,7 @@ interface RawProject extends WrittenProject {
   readonly secrets?: Named<{ readonly environment?: string; readonly 'x-#value'?: string }>;
 }
 
+const CONFIG = ['config', '--format=json'];
 const RAW = ['config', '--no-interpolate', '--format=json'];
 
 /** The stack, folder and flags with which every Compose command of one deployment runs. */
@@ -120,6 +121,8 @@ export class ComposeCli {
   #cached: {
     flags?: Promise<readonly string[]>;
     raw?: Promise<RawProject>;
+    plain?: Promise<DockerResult | undefined>;
+    allServices?: Promise<DockerResult>;
     serviceFiles?: Promise<Named<readonly EnvFile[]>>;
     envOverrides?: Promise<readonly string[]>;
   } = {};
@@ -182,6 +185,15 @@ export class ComposeCli {
     this.#cached = {};
   }
 
+  /**
+   * Starts the commands whose output `read` needs, so that they run while the swarm is asked. Their errors are thrown
+   * by the methods that use the output.
+   * @param needsAllServices whether `allServices` will be called too.
+   */
+  startReading(needsAllServices: boolean): void {
+    void Promise.allSettled([this.#readPlain(), this.written(), needsAllServices && this.#listAllServices()]);
+  }
+
   /** The files under `env_file`, by the names that the services have in the project. */
   serviceFiles(): Promise<Named<readonly EnvFile[]>> {
     return (this.#cached.serviceFiles ??= this.#readServiceFiles());
@@ -192,17 +204,14 @@ export class ComposeCli {
    * @param only the service of a one-off command, as the files name it.
    */
   async read(remarks: Remarks, only?: string): Promise<Project> {
-    const words = ['config', '--format=json'];
-    // Most projects need no env overrides, so the plain reading runs in parallel with the search for env files.
-    const mayBePlain = (await this.known()).variables.every(({ file }) => file === DOT_ENV);
     const [plain, last, raw, byService] = await Promise.all([
-      mayBePlain ? this.#runWith([], words) : undefined,
+      this.#readPlain(),
       this.#envOverrides(),
       this.written(),
       this.serviceFiles(),
     ]);
     const { printed: whole, warnings } = await this.#parsed(
-      plain && last.length === 0 ? plain : await this.#run(words),
+      plain && last.length === 0 ? plain : await this.#run(CONFIG),
     );
     const printed = only === undefined ? whole : withOnlyService(whole, only);
     const ofServices = Object.keys({ ...printed.services }).flatMap((name) => byService[name] ?? []);
@@ -242,7 +251,7 @@ export class ComposeCli {
 
   /** The names of all services, also of those whose profile is off. */
   async allServices(): Promise<readonly string[]> {
-    const { code, out, err } = await this.#run(['--profile=*', 'config', '--services']);
+    const { code, out, err } = await this.#listAllServices();
     if (code !== 0) throw invalid(`with all profiles: ${failureText(messageOf(err), this.invocation)}`);
     return out.split('\n').filter(Boolean).map(swarmName);
   }
@@ -283,6 +292,7 @@ export class ComposeCli {
 
   /** The value of a variable in the shell or in the project's files of variables. Empty if it is not set. */
   async variable(name: string): Promise<string> {
+    if (!(await this.#mayBeSet(name))) return '';
     return (await this.#values([name]))[name] ?? '';
   }
 
@@ -334,6 +344,29 @@ export class ComposeCli {
       'x-#stored': printed.services[name]?.environment ?? {},
     }));
     return { ...project, services };
+  }
+
+  /**
+   * Reads the project without env overrides. Most projects need none, so this runs in parallel with the search for env
+   * files. Undefined if the stack has variables that need them.
+   */
+  #readPlain(): Promise<DockerResult | undefined> {
+    return (this.#cached.plain ??= this.known().then(({ variables }) =>
+      variables.every(({ file }) => file === DOT_ENV) ? this.#runWith([], CONFIG) : undefined,
+    ));
+  }
+
+  #listAllServices(): Promise<DockerResult> {
+    return (this.#cached.allServices ??= this.#run(['--profile=*', 'config', '--services']));
+  }
+
+  /** Whether the shell, an env file or the stored variables have this name. If not, Compose need not be asked. */
+  async #mayBeSet(name: string): Promise<boolean> {
+    const isInFile = this.invocation.envFiles.some(
+      ({ bytes }) => bytes === undefined || Buffer.from(bytes).includes(name),
+    );
+    const isStored = (await this.known()).variables.some((one) => one.name === name);
+    return name in this.deps.machine.environment || isInFile || isStored;
   }
 
   async #readServiceFiles(): Promise<Named<readonly EnvFile[]>> {

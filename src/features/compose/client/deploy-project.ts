@@ -114,6 +114,7 @@ export async function readyProject(
   const { connection, machine } = toolchain;
   await checkStack(toolchain, stack, flags);
   const compose = await ComposeCli.open(toolchain, { ...flags, stack });
+  compose.startReading(flags.prune === true);
   const services = flags.services?.length ? flags.services.map(swarmName) : undefined;
   const deps = {
     ...toolchain,
@@ -133,13 +134,17 @@ export async function readyProject(
   }
   const obstacle = first.conflict ?? largeFilesObstacle(first.opened.takeover?.matches ?? [], flags.largeFiles);
   if (obstacle !== undefined) throw refusal(obstacle);
-  let built = await buildImages(deps, first, flags);
+  // Git is asked for the commit while the images are built.
+  const ordering = newOrder(connection, machine, compose.invocation.directory);
+  ordering.catch(() => undefined);
+  await using cleanUp = new AsyncDisposableStack();
+  let built = await buildImages(deps, first, cleanUp, flags);
   // A takeover pulls nothing: that could move the tags of the running containers, whose volumes are known anyway.
   const learnsVolumes =
     first.opened.takeover === undefined && (await pullNewImages({ ...deps, built }, first.project, first.deployTarget));
   let prepared = learnsVolumes || built.size > 0 ? await prepare(deps, first, built) : first;
   const hasStoredVariables = (await compose.known()).variables.length > 0;
-  const order = { ...(await newOrder(connection, machine, compose.invocation.directory)), hasStoredVariables };
+  const order = { ...(await ordering), hasStoredVariables };
   let adopts = false;
   const agree = async (isFirst: boolean): Promise<Agreed> => {
     // The translation depends on the deployed services, which have changed if this is a retry.

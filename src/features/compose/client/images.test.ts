@@ -8,7 +8,7 @@ import {
   TaskSchema,
   TaskState,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, SECOND_MS, sleep, SwarmError } from '../../../base/index.js';
 import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
 import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
 import { bindService } from '../../../rpc/index.js';
@@ -149,7 +149,7 @@ describe('a build', () => {
 
   it('gives the names of its run to bases too, but not to a service that only shares a build', () => {
     const api = { build: { additional_contexts: { first: 'service:base' } } };
-    const all = { web: { build: {} }, base: { build: {} }, matched: { build: {} }, api, db: { image: 'db' } };
+    const all = { web: { build: {} }, base: { build: {} }, sharer: { build: {} }, api, db: { image: 'db' } };
     expect([...runImagesOf({ name: 'shop', services: all }, 'run').keys()]).toEqual(['web', 'base', 'api']);
   });
 
@@ -209,14 +209,56 @@ describe('a build', () => {
   });
 });
 
+describe('the programs of a changed deployment', () => {
+  /** Lets each program take one second of virtual time, and returns those that start together. */
+  async function stepsFor(dockerfile_inline: string): Promise<readonly (readonly string[])[]> {
+    services = { web: { build: { context: '/app', dockerfile_inline } } };
+    await deploy();
+    [source, result] = ['two', imageOf('changed')];
+    const docker = await world.openDocker();
+    const starts: { readonly atMs: number; readonly name: string }[] = [];
+    const run: typeof docker.run = async (args, options, signal) => {
+      const words = args.filter((word) => !word.startsWith('-'));
+      const name = words.slice(0, words[0] === 'compose' ? 2 : 1).join(' ') || args.join(' ');
+      starts.push({ atMs: world.clock.nowMs(), name });
+      await sleep(world.clock, SECOND_MS, signal);
+      return docker.run(args, options, signal);
+    };
+    world.openDocker = async () => ({ ...docker, run });
+    expect(await world.runInTime('stack deploy shop --yes --detach --take-over --prune')).toMatchObject({ code: 0 });
+    return [...Map.groupBy(starts, ({ atMs }) => atMs).values()].map((step) => step.map(({ name }) => name).sort());
+  }
+
+  it('are ten, in five steps', async () => {
+    expect(await stepsFor('FROM base\nCOPY . /')).toEqual([
+      ['--version', 'compose version', 'context'],
+      ['compose config', 'compose config', 'compose config'],
+      ['buildx', 'compose build'],
+      ['tag'],
+      ['rmi'],
+    ]);
+  });
+
+  it('identify a base image before the build if the result will not show it', async () => {
+    const steps = await stepsFor('FROM base\nCOPY . /\nFROM scratch\nCOPY --from=0 / /');
+    expect(steps.slice(2, 4)).toEqual([['buildx'], ['compose build']]);
+  });
+});
+
 describe('a build without a cache', () => {
   const build = { context: '/app', dockerfile_inline: 'FROM base\nCOPY . /' };
-  beforeEach(() => void (services = { web: { build } }));
+  beforeEach(() => {
+    services = { web: { build } };
+    result = { ...result, RootFS: { Layers: ['base', 'own'] } };
+  });
 
   /** Each build yields other layers. Returns whether the service has got that image. */
   async function isReplaced(flags = ''): Promise<boolean> {
     const before = deployedImage();
-    result = imageOf(`build ${calls.length}`);
+    result = {
+      ...imageOf(`build ${calls.length}`),
+      RootFS: { Layers: [...(base.RootFS?.Layers ?? []), `build ${calls.length}`] },
+    };
     expect(await deploy(`--yes --detach --take-over ${flags}`.trim())).toMatchObject({ code: 0 });
     return deployedImage() !== before;
   }
@@ -240,6 +282,13 @@ describe('a build without a cache', () => {
     await deploy();
     change();
     expect(await isReplaced()).toBe(true);
+  });
+
+  it('is deployed if the last build has used another base image than the one that was identified beside it', async () => {
+    result = { ...result, RootFS: { Layers: ['older base', 'own'] } };
+    await deploy();
+    expect(await isReplaced()).toBe(true);
+    expect(await isReplaced()).toBe(false);
   });
 
   it.each<[string, object]>([
@@ -352,6 +401,7 @@ describe('an image for another processor', () => {
     [{ image: 'mine', pull_policy: 'never' }, {}, 'build or pull the image for their platform'],
   ])('is refused before anything is sent if no node fits: %j', async (web, given, remedy) => {
     [services, variables] = [{ web }, given];
+    Object.assign(world.environment, given);
     images.set('mine', result);
     const { code, err } = await deploy();
     expect(err).toContain('services.web: its image is for arm64, and the nodes are x86_64: ');

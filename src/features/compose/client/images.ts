@@ -17,7 +17,7 @@ import {
 } from '../model/builds.js';
 import { managersHave } from '../model/defaults.js';
 import { deployedImage, type DeployTarget } from '../model/placement.js';
-import { BuildInputs, combinedDigest } from './build-inputs.js';
+import { BuildInputs, combinedDigest, type PendingDigest } from './build-inputs.js';
 import type { BuildFlags, ProjectDeps } from './compose-cli.js';
 import { contentTag, earlierTags, settingsDigest, type WholeImage } from './content-name.js';
 import { refusal } from './environment-checks.js';
@@ -32,10 +32,12 @@ const CLEAN_UP_MS = 20_000;
 /**
  * Builds the project's images, and tags each by its content, so that an unchanged image replaces no task. The build
  * itself uses unique temporary tags, because other deployments may build the same names on this engine meanwhile.
+ * @param cleanUp gets the wait for the removal of those tags, so that the caller can continue in the meantime.
  */
 export async function buildImages(
   deps: ProjectDeps,
   { project, deployTarget, file }: Prepared,
+  cleanUp: AsyncDisposableStack,
   flags: BuildFlags = {},
 ): Promise<BuiltImages> {
   const local = localImagesOf(project)
@@ -46,14 +48,14 @@ export async function buildImages(
   const own = runImagesOf(project, runId);
   const inputs = new BuildInputs(deps, project, runId, flags);
   try {
-    const digests = new Map<string | undefined, string | undefined>();
+    const digests = new Map<string | undefined, PendingDigest>();
     if (builders.length > 0) {
       await deps.report({
         kind: 'building',
         manager: buildingManager(deps, deployTarget),
         context: deps.manager.context,
       });
-      await Promise.all(builders.map(async (name) => digests.set(name, await inputs.digestOf(name))));
+      await Promise.all(builders.map(async (name) => digests.set(name, await inputs.begin(name))));
       await build(deps, deployTarget, builders, own, flags);
       if (inputs.haveFilesChanged()) digests.clear();
     }
@@ -61,7 +63,7 @@ export async function buildImages(
     for (const one of local) {
       const source = own.get(one.builder ?? '')?.image ?? one.name;
       const whole = await wholeImage(deps, await localImage(deps.engine, source, deps.connection.signal));
-      const digest = combinedDigest([digests.get(one.builder), settingsDigest(whole.image)]);
+      const digest = combinedDigest([await digests.get(one.builder)?.(whole.image), settingsDigest(whole.image)]);
       const image = await nameImage(deps, one, deployTarget, {
         whole,
         inputs: digest,
@@ -71,7 +73,9 @@ export async function buildImages(
     }
     return images;
   } finally {
-    await removeNames(deps, [...[...own.values()].map(({ image }) => image), ...inputs.temporaryImages]);
+    const runImages = [...own.values()].map(({ image }) => image);
+    const removal = inputs.temporaryImages().then((bases) => removeNames(deps, [...runImages, ...bases]));
+    cleanUp.defer(() => removal);
   }
 }
 

@@ -70,7 +70,8 @@ export async function openInactive(
   // No plan would announce a push, so the image is copied to the nodes if that is possible.
   const copied = canCopy(deps, first.deployTarget) ? [swarmName(name)] : [];
   const source = { ...first, written: withCopied(first.written, copied), project: withCopied(first.project, copied) };
-  const built = await buildImages(deps, source);
+  await using cleanUp = new AsyncDisposableStack();
+  const built = await buildImages(deps, source, cleanUp);
   const prepared = built.size > 0 ? await prepare(deps, source, built) : first;
   const { deployTarget, claims, directories } = prepared;
   const images = namesOf(built);

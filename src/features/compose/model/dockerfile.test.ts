@@ -9,6 +9,14 @@ function inputsOf(dockerfile: string, build = {}): string | undefined {
 }
 
 it.each([
+  ['FROM a\nFROM b\nCOPY --from=0 /x /', 'b'],
+  ['FROM a AS one\nFROM b AS two\nFROM one\nCOPY --from=two /x /', 'a'],
+  ['FROM a\nFROM scratch\nCOPY --from=0 /x /', undefined],
+])('finds the image whose layers the result of %j has', (dockerfile, name) => {
+  expect(dockerfileInputs(dockerfile, {})?.finalBase?.name).toBe(name);
+});
+
+it.each([
   ['FROM a\nCOPY --chown=1 x y* /to/\nadd z /', 'a | x y* z'],
   ['\uFEFF# syntax=docker/dockerfile:1\r\nFROM a\r\nCOPY x \\\r\n# a comment\r\n\r\n  y /to/', 'a | x y'],
   ['FROM scratch\nCOPY ["a b", "/to"]', ' | a b'],

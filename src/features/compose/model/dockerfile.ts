@@ -6,6 +6,8 @@ export interface DockerfileInputs {
   readonly images: readonly BaseImage[];
   /** Patterns for the files that it takes from the context. `.` is all of them. */
   readonly sources: readonly string[];
+  /** The image on which the target stage is built, directly or through earlier stages. Undefined for `scratch`. */
+  readonly finalBase: BaseImage | undefined;
 }
 
 export interface BaseImage {
@@ -65,12 +67,17 @@ export function dockerfileInputs(
   const sources: string[] = [];
   // The loop also visits the stages that it adds.
   const needed = new Set([last]);
+  // The earliest stage found so far whose layers the target has.
+  let finalAncestor = last;
+  let finalBase: BaseImage | undefined;
   for (const stage of needed) {
     const base = baseOf(stage.from, variables);
     if (base === undefined) return undefined;
     const parent = stageNamed(base.name, stages.slice(0, stages.indexOf(stage)));
     if (parent !== undefined) needed.add(parent);
     else if (base.name !== 'scratch') images.push(base);
+    if (stage === finalAncestor && parent !== undefined) finalAncestor = parent;
+    else if (stage === finalAncestor && base.name !== 'scratch') finalBase = base;
 
     for (const read of stage.steps.flatMap((step) => readsOf(step))) {
       if (read === undefined) return undefined;
@@ -84,7 +91,7 @@ export function dockerfileInputs(
       else images.push({ name: read.from });
     }
   }
-  return { images, sources };
+  return { images, sources, finalBase };
 }
 
 /** Joins continued lines, and leaves out comments and the bodies of here-documents. */

@@ -4,14 +4,21 @@ import {
   Deployment_Origin,
   isRunnable,
   msFromTimestamp,
+  WatchActionKind,
   type Deployment,
   type Task,
 } from '../../../api/index.js';
-import { Code, SECOND_MS, sleep, SwarmError } from '../../../base/index.js';
+import { canceled, Code, LinkedController, SECOND_MS, SwarmError, WakeUp } from '../../../base/index.js';
 import { pollBy, withRetries, type Connection, type Report } from '../../connection.js';
 import { endOfLog } from '../../logs/model/end-of-log.js';
 import { failedUrls } from '../../proxy/model/url-checks.js';
-import { isFinished, witnessOf } from '../../stacks/model/index.js';
+import {
+  DEPLOYMENT_KIND,
+  deploymentResourceName,
+  deploymentsIn,
+  isFinished,
+  witnessOf,
+} from '../../stacks/model/index.js';
 import { HiddenValues } from './hidden-values.js';
 import { readRecord, readDeployments, type ReadDeployment } from './records.js';
 
@@ -26,6 +33,8 @@ export interface Following {
   readonly reread: ReadDeployment;
   /** On the monotonic clock. */
   readonly deadlineMs: number;
+  /** Whether the user may use the Watch API, which tells of the end at once. Only admins may, and refusals are audited. */
+  readonly mayWatch?: boolean;
 }
 
 /** The task that explains why a service has failed. */
@@ -45,19 +54,45 @@ export function followingRecord(connection: Connection, deployment: Deployment, 
 /** Reports the record after each check, without hidden values, and returns it when the deployment has ended, well or not. */
 export async function followDeployment(
   connection: Connection,
-  { deployment, reread, deadlineMs }: Following,
+  { deployment, reread, deadlineMs, mayWatch = false }: Following,
   report: Report<{ readonly kind: 'progress'; readonly deployment: Deployment }>,
 ): Promise<Deployment> {
   const { clock, signal } = connection;
   const hidden = new HiddenValues(deployment.stack);
   const startMs = clock.monotonicMs();
+  const ended = new WakeUp();
+  // Under a stock or older leader, the deployment has no record, and so the number 0.
+  await using _watch = mayWatch && deployment.number > 0 ? watchForEnd(connection, deployment, ended) : undefined;
   for (let record = deployment; ; record = await pollBy(connection, deadlineMs, (limited) => reread(limited, record))) {
     const shown = await pollBy(connection, deadlineMs, (limited) => hidden.deployment(limited, record));
     await report({ kind: 'progress', deployment: shown });
     if (isFinished(shown)) return shown;
     if (clock.monotonicMs() >= deadlineMs) throw timedOut(shown);
-    await sleep(clock, Math.min(POLL_MS_MAX, POLL_MS_MIN + (clock.monotonicMs() - startMs) * POLL_MS_PER_MS), signal);
+    const nowMs = clock.monotonicMs();
+    const pauseMs = Math.min(POLL_MS_MAX, POLL_MS_MIN + (nowMs - startMs) * POLL_MS_PER_MS);
+    await ended.waitUntil(clock, nowMs + pauseMs, signal);
   }
+}
+
+/** Notifies `ended` when the deployment's record is final. The watch may fail or miss that: the next poll then finds it. */
+function watchForEnd({ watch, signal }: Connection, { stack, number }: Deployment, ended: WakeUp): AsyncDisposable {
+  const stop = new LinkedController(signal);
+  const filters = [{ By: { case: 'name' as const, value: deploymentResourceName(stack, number) } }];
+  const entries = [{ kind: DEPLOYMENT_KIND, action: WatchActionKind.WATCH_ACTION_UPDATE, filters }];
+  const listen = async (): Promise<void> => {
+    for await (const { events } of watch.watch({ entries }, { signal: stop.signal })) {
+      const resources = events.flatMap(({ object }) => (object?.Object.case === 'resource' ? object.Object.value : []));
+      if (deploymentsIn(resources).some(isFinished)) ended.notify();
+    }
+  };
+  const listening = listen().catch(() => undefined);
+  return {
+    [Symbol.asyncDispose]: async () => {
+      stop.abort(canceled('the watch of a deployment'));
+      stop[Symbol.dispose]();
+      await listening;
+    },
+  };
 }
 
 function timedOut({ services }: Deployment): SwarmError {

@@ -1,6 +1,14 @@
 import { equals } from '@bufbuild/protobuf';
 
-import { Deployment_State, DeploymentSchema, timestampFromMs, type Deployment } from '../../../api/index.js';
+import {
+  Deployment_State,
+  NAMESPACE_LABEL,
+  taskState,
+  TaskState,
+  DeploymentSchema,
+  timestampFromMs,
+  type Deployment,
+} from '../../../api/index.js';
 import {
   errorText,
   isSwarmError,
@@ -40,6 +48,12 @@ const POLL_MS_MAX = 5 * SECOND_MS;
 const POLL_MS_PER_MS = 0.05;
 const POLL_MS_PER_TASK = 0.5;
 
+/** When one of its tasks runs or ends, a small deployment is judged at once, but no sooner than this after the last time. */
+const EVENT_PAUSE_MS = 10;
+
+/** Failures wait for the next poll, by which the orchestrator has decided whether the task restarts. */
+const PROGRESS_STATES = [TaskState.RUNNING, TaskState.COMPLETE, TaskState.SHUTDOWN];
+
 /** A part may have half a megabyte, so others get a turn before the next one. */
 const PART_PAUSE_MS = 1;
 
@@ -59,11 +73,13 @@ interface Watched {
   /** When the checks of its URLs began. Their answers usually come at once, so the checks become frequent again. */
   checkedSinceMs?: number;
   dueMs: number;
+  /** The earliest time to which a change of a task may advance `dueMs`. */
+  earliestMs: number;
 }
 
 /** Finishes the writing of large deployments, and keeps the records of running ones up to date until they end. */
 export class DeploymentWatch implements Reconciler {
-  readonly tables: readonly TableName[] = ['resource'];
+  readonly tables: readonly TableName[] = ['resource', 'task'];
   readonly #watched = new Map<string, Watched>();
 
   constructor(
@@ -74,11 +90,17 @@ export class DeploymentWatch implements Reconciler {
   }
 
   readonly filter = (event: ObjectEvent): boolean =>
-    event.table === 'resource' && deploymentIn(event.object) !== undefined;
+    event.table === 'resource'
+      ? deploymentIn(event.object) !== undefined
+      : this.#watched.size > 0 && stackWithProgress(event) !== undefined;
 
   observe(event: ObjectEvent): void {
     const deployment = event.table === 'resource' ? deploymentIn(event.object) : undefined;
     if (deployment !== undefined) this.#follow(deployment);
+    const stack = stackWithProgress(event);
+    for (const watched of this.#watched.values()) {
+      if (watched.stack === stack) watched.dueMs = Math.min(watched.dueMs, watched.earliestMs);
+    }
   }
 
   #follow(deployment: Deployment): void {
@@ -86,7 +108,8 @@ export class DeploymentWatch implements Reconciler {
     const key = `${number} ${stack}`;
     const sinceMs = this.deps.clock.monotonicMs();
     if (isFinished(deployment) || this.#watched.has(key)) return;
-    this.#watched.set(key, { stack, number, sinceMs, dueMs: sinceMs + POLL_MS_MIN });
+    const dueMs = sinceMs + POLL_MS_MIN;
+    this.#watched.set(key, { stack, number, sinceMs, dueMs, earliestMs: dueMs });
   }
 
   async act(pace: Pace, isolation: Isolation): Promise<number | undefined> {
@@ -123,7 +146,10 @@ export class DeploymentWatch implements Reconciler {
     if (urls.length > 0) watched.checkedSinceMs ??= clock.monotonicMs();
     const sinceMs = watched.checkedSinceMs ?? watched.sinceMs;
     const ageMs = Math.min(POLL_MS_MAX, (clock.monotonicMs() - sinceMs) * POLL_MS_PER_MS);
-    return Math.max(POLL_MS_MIN, ageMs, services.reduce((sum, { wanted }) => sum + wanted, 0) * POLL_MS_PER_TASK);
+    const sizeMs = services.reduce((sum, { wanted }) => sum + wanted, 0) * POLL_MS_PER_TASK;
+    const isSmall = sizeMs < POLL_MS_MIN;
+    watched.earliestMs = isSmall ? clock.monotonicMs() + Math.max(EVENT_PAUSE_MS, sizeMs) : Infinity;
+    return Math.max(POLL_MS_MIN, ageMs, sizeMs);
   }
 
   #judge(tx: WriteTransaction, watched: Watched): Deployment | undefined {
@@ -179,6 +205,14 @@ export class DeploymentWatch implements Reconciler {
 function doOthersRun(tx: ReadTransaction, { stack, services }: Deployment, nowMs: number): boolean {
   const members = new Set(services.map(({ serviceId }) => serviceId));
   return servicesOfStack(tx, stack).every((service) => members.has(service.id) || runningMs(tx, service, nowMs) >= 0);
+}
+
+/** The stack of a task that has just started, completed or stopped. Undefined for other events. */
+function stackWithProgress(event: ObjectEvent): string | undefined {
+  if (event.table !== 'task' || event.kind !== 'update') return undefined;
+  const state = taskState(event.object);
+  const hasProgressed = PROGRESS_STATES.includes(state) && state !== taskState(event.oldObject);
+  return hasProgressed ? event.object.serviceAnnotations?.labels[NAMESPACE_LABEL] : undefined;
 }
 
 function recordOf(tx: ReadTransaction, { stack, number }: Watched): Deployment | undefined {

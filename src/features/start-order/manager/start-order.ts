@@ -1,7 +1,9 @@
 import {
   isJob,
   isRunnable,
+  NAMESPACE_LABEL,
   stackOf,
+  taskState,
   TaskState,
   type Service,
   type ServiceSpec,
@@ -34,6 +36,9 @@ const POLL_MS = 1_000;
 const FIRST_POLL_MS = 100;
 const POLL_MS_PER_MS = 0.05;
 
+/** In a whole deployment, a task that gets ready also causes a check, after at least this part of the interval. */
+const EVENT_PAUSE_RATIO = 0.2;
+
 const RETRY_MS_MAX = 60_000;
 const AFTER_ERROR: Wait = { ...DEPLOYMENT_WAIT, obstacle: 'busy', text: 'waits after an internal error' };
 
@@ -42,6 +47,8 @@ interface Gate {
   readonly spec: ServiceSpec | undefined;
   readonly sinceMs: number;
   reconcileAtMs: number;
+  /** The earliest time to which a task that gets ready may advance `reconcileAtMs`. Undefined if it may not. */
+  readonly earliestMs?: number | undefined;
   wait: Wait;
 }
 
@@ -90,6 +97,21 @@ class StartOrder implements StartGate {
       for (const gate of this.#gates.values()) if (stackOf(gate.spec) === stack) gate.reconcileAtMs = monotonicMs;
     } catch (error) {
       this.#fail(id, error);
+    }
+  }
+
+  concernsTask(event: ObjectEvent & { readonly table: 'task' }): boolean {
+    if (this.#gates.size === 0 || event.kind !== 'update') return false;
+    const state = taskState(event.object);
+    const readyState = event.object.jobIteration === undefined ? TaskState.RUNNING : TaskState.COMPLETE;
+    return state === readyState && state !== taskState(event.oldObject);
+  }
+
+  observeTask(event: ObjectEvent & { readonly table: 'task' }): void {
+    if (!this.concernsTask(event)) return;
+    const stack = event.object.serviceAnnotations?.labels[NAMESPACE_LABEL];
+    for (const gate of this.#gates.values()) {
+      if (stackOf(gate.spec) === stack) gate.reconcileAtMs = Math.min(gate.reconcileAtMs, gate.earliestMs ?? Infinity);
     }
   }
 
@@ -167,7 +189,8 @@ class StartOrder implements StartGate {
     if (wait === undefined) return this.#clear(tx, service);
     const pauseMs =
       quietAtMs === 0 ? Math.min(POLL_MS, FIRST_POLL_MS + (monotonicMs - sinceMs) * POLL_MS_PER_MS) : POLL_MS;
-    this.#gates.set(id, { spec, sinceMs, reconcileAtMs: monotonicMs + pauseMs, wait });
+    const earliestMs = quietAtMs === 0 ? monotonicMs + pauseMs * EVENT_PAUSE_RATIO : undefined;
+    this.#gates.set(id, { spec, sinceMs, reconcileAtMs: monotonicMs + pauseMs, earliestMs, wait });
     noteImage(tx, this.deps.random, service);
     if (this.#models.get(spec) === undefined && updateWait(service) === undefined) return;
     const told = withWait(service, wait, nowMs);
