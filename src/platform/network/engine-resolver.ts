@@ -52,8 +52,8 @@ export class EngineResolver {
     const doubt = Promise.withResolvers<'late'>();
     using _ = setTimeout(doubt.resolve, DOUBT_MS, 'late');
     if ((await Promise.race([first, doubt.promise])) !== 'late') return first;
-    const present = await this.#findPort(namespace);
-    return present === known ? first : askAt(present);
+    const current = await this.#findPort(namespace);
+    return current === known ? first : askAt(current);
   }
 
   async #findPort(namespace: string): Promise<number | undefined> {

@@ -102,8 +102,8 @@ function openByProcess(namespace: Namespace, address: string, port: number): Pro
     const keep = (socket: Socket): void => void accepted.push(socket.on('error', () => undefined));
     const received: [Buffer, RemoteInfo][] = [];
     const hold = (message: Buffer, from: RemoteInfo): void => void received.push([message, from]);
-    let said = '';
-    child.stderr?.setEncoding('utf8').on('data', (text: string) => (said += text));
+    let errors = '';
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => (errors += text));
     child.on('error', reject);
     child.on('message', (name, handle) => {
       given[name as string] = handle;
@@ -122,7 +122,7 @@ function openByProcess(namespace: Namespace, address: string, port: number): Pro
       if ('questions' in given) return;
       for (const socket of accepted) socket.destroy();
       for (const handle of Object.values(given)) (handle as Server | undefined)?.close();
-      const reason = said.trim() || `ended with ${child.signalCode ?? `exit code ${child.exitCode}`}`;
+      const reason = errors.trim() || `ended with ${child.signalCode ?? `exit code ${child.exitCode}`}`;
       reject(new Error(`no name server at ${address}: ${reason}`));
     }, reject);
   });

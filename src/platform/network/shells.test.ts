@@ -9,7 +9,7 @@ describe('Shells', () => {
   it('passes arguments and input as text', async () => {
     const shells = newShells();
     const text = `it's "$HOME" \`id\` $(id) \\n %s * ä\n\n`;
-    expect(await shells.run(['printf', '%s', text], '')).toEqual({ output: text, said: '', end: 0 });
+    expect(await shells.run(['printf', '%s', text], '')).toEqual({ output: text, errors: '', end: 0 });
     expect((await shells.run(['cat'], text.repeat(10_000))).output).toBe(text.repeat(10_000));
     expect((await shells.run(['cat'], '')).output).toBe('');
   });
@@ -18,9 +18,9 @@ describe('Shells', () => {
     const shells = newShells();
     const first = await shells.run(PARENT, '');
     const failing = ['sh', '-c', 'printf 12; echo no >&2; exit 3'];
-    expect(await shells.run(failing, 'unread')).toEqual({ output: '12', said: 'no\n', end: 3 });
+    expect(await shells.run(failing, 'unread')).toEqual({ output: '12', errors: 'no\n', end: 3 });
     expect(await shells.run(['no-such-tool'], '')).toMatchObject({
-      said: expect.stringMatching(/not found/),
+      errors: expect.stringMatching(/not found/),
       end: 127,
     });
     expect(await shells.run(PARENT, '')).toEqual(first);

@@ -16,7 +16,7 @@ export interface ShellOptions {
 export interface ShellResult {
   readonly output: string;
   /** The text on standard error. */
-  readonly said: string;
+  readonly errors: string;
   /** The exit code, or the signal that has ended the shell. */
   readonly end: number | NodeJS.Signals;
 }
@@ -60,7 +60,7 @@ class Shell {
   /** Follows what a program has written, on both streams. */
   readonly #mark = randomUUID();
   readonly #child: ChildProcessWithoutNullStreams;
-  #texts = { output: '', said: '' };
+  #texts = { output: '', errors: '' };
   #running: PromiseWithResolvers<ShellResult> | undefined;
 
   constructor(private readonly options: ShellOptions) {
@@ -71,12 +71,13 @@ class Shell {
     child.on('close', (code, signal) => this.#running?.resolve({ ...this.#texts, end: signal ?? (code || 1) }));
     child.stdin.on('error', () => undefined);
     child.stdout.setEncoding('utf8').on('data', (text: string) => this.#take('output', text));
-    child.stderr.setEncoding('utf8').on('data', (text: string) => this.#take('said', text));
+    child.stderr.setEncoding('utf8').on('data', (text: string) => this.#take('errors', text));
     for (const part of [child, child.stdin, child.stdout, child.stderr]) (part as Socket).unref();
   }
 
   async run(line: string): Promise<ShellResult> {
-    [this.#texts, this.#running] = [{ output: '', said: '' }, Promise.withResolvers()];
+    this.#texts = { output: '', errors: '' };
+    this.#running = Promise.withResolvers();
     this.#child.stdin.write(`${line}; printf %3d${this.#mark} $?; printf ${this.#mark} >&2\n`);
     using _ = setTimeout(() => this.#kill(), this.options.timeoutMs);
     return await this.#running.promise;
@@ -86,13 +87,13 @@ class Shell {
     this.#child.stdin.end();
   }
 
-  #take(stream: 'output' | 'said', text: string): void {
+  #take(stream: 'output' | 'errors', text: string): void {
     this.#texts[stream] += text;
-    const { output, said } = this.#texts;
-    if (!said.endsWith(this.#mark) || !output.endsWith(this.#mark)) return;
+    const { output, errors } = this.#texts;
+    if (!errors.endsWith(this.#mark) || !output.endsWith(this.#mark)) return;
     const codeAt = -this.#mark.length - 3;
     const end = Number(output.slice(codeAt, codeAt + 3));
-    this.#running?.resolve({ output: output.slice(0, codeAt), said: said.slice(0, -this.#mark.length), end });
+    this.#running?.resolve({ output: output.slice(0, codeAt), errors: errors.slice(0, -this.#mark.length), end });
   }
 
   #kill(): void {

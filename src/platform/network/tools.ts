@@ -19,10 +19,10 @@ export type Namespace = string | undefined;
 
 /** Runs a system tool and resolves to its output. Rejects with Internal and the first line of its error text. */
 export async function runTool(namespace: Namespace, command: readonly string[], input = ''): Promise<string> {
-  const { output, said, end } = await SHELLS.run(inNamespace(namespace, command), input);
+  const { output, errors, end } = await SHELLS.run(inNamespace(namespace, command), input);
   if (end === 0) return output;
-  const reason = said.trim().split('\n')[0] || `ended with ${typeof end === 'number' ? `exit code ${end}` : end}`;
-  throw new SwarmError(Code.INTERNAL, `${command[0]}: ${reason}`, { details: { said } });
+  const reason = errors.trim().split('\n')[0] || `ended with ${typeof end === 'number' ? `exit code ${end}` : end}`;
+  throw new SwarmError(Code.INTERNAL, `${command[0]}: ${reason}`, { details: { errors } });
 }
 
 export function inNamespace(namespace: Namespace, command: readonly string[]): readonly string[] {
@@ -41,10 +41,10 @@ export async function runBatch(namespace: Namespace, tool: 'ip' | 'bridge', line
   try {
     await runTool(namespace, [tool, '-force', '-batch', '-'], `${lines.join('\n')}\n`);
   } catch (error) {
-    const said = isSwarmError(error) ? String(error.details['said']) : '';
+    const errors = isSwarmError(error) ? String(error.details['errors']) : '';
     // After some errors the tools end at once, even with -force.
-    if (!/Command failed -:\d+\n$/.test(said)) throw error;
-    checkBatch(tool, lines, said, 1);
+    if (!/Command failed -:\d+\n$/.test(errors)) throw error;
+    checkBatch(tool, lines, errors, 1);
   }
 }
 

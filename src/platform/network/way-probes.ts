@@ -12,9 +12,9 @@ import { inNamespace, OWN_NODE, runBatch, runTool, TOOL_ENVIRONMENT } from './to
 import { FAR_END, Trace, traceRules, WAY_TABLE, type Fate } from './way-trace.js';
 import { bridgeVerdict, unknown, verdictOn, type Verdict } from './way-verdicts.js';
 
-/** The machine's end of the cable from the sender of inward probes. */
-const CABLE = 'swarmkit-probe';
-const CABLE_MAC = '02:53:57:4b:00:01';
+/** The machine's end of the veth pair from the sender of inward probes. */
+const VETH = 'swarmkit-probe';
+const VETH_MAC = '02:53:57:4b:00:01';
 
 /** A firewall that lets containers out at all is most likely to allow this port. */
 const OUTWARD: Port = { protocol: 'tcp', port: 443 };
@@ -117,21 +117,21 @@ async function follow(ends: WayEnds, ways: readonly Way[], route: Route): Promis
 
 /**
  * The kernel takes these probes for packets that have arrived on the real interface, so that rules for interfaces and
- * zones apply as they do to clients. The sender's namespace and its cable end with the sender.
+ * zones apply as they do to clients. The sender's namespace and its veth pair end with the sender.
  */
 async function sendInward(programs: Programs, { dev, prefsrc }: Route, port: Port): Promise<void> {
   const { pid } = await programs.ready(['unshare', '--net', ...sender(prefsrc, port)]);
   await runBatch(undefined, 'ip', [
-    `link delete ${CABLE}`,
-    `link add ${CABLE} address ${CABLE_MAC} up type veth peer name eth0 netns ${pid}`,
+    `link delete ${VETH}`,
+    `link add ${VETH} address ${VETH_MAC} up type veth peer name eth0 netns ${pid}`,
   ]);
   const redirect = `protocol ip u32 match u32 0 0 action mirred ingress redirect dev ${dev}`;
-  const filter = `qdisc add dev ${CABLE} ingress\nfilter add dev ${CABLE} ingress ${redirect}\n`;
+  const filter = `qdisc add dev ${VETH} ingress\nfilter add dev ${VETH} ingress ${redirect}\n`;
   await runTool(undefined, ['tc', '-batch', '-'], filter);
   await runBatch(`/proc/${pid}/ns/net`, 'ip', [
     'link set eth0 up',
     `address add ${FAR_END}/32 dev eth0`,
-    `neighbour add ${prefsrc} lladdr ${CABLE_MAC} dev eth0`,
+    `neighbour add ${prefsrc} lladdr ${VETH_MAC} dev eth0`,
     'route add default dev eth0',
   ]);
 }
