@@ -91,10 +91,11 @@ requires({ root: true, netns: true })('a machine that is set up', () => {
     return { machine, network, container, repair, programs };
   }
 
-  it('starts no program to check it, also with traffic, until an hour has passed', async () => {
+  it('starts no program to check it, also with traffic and other devices, until an hour has passed', async () => {
     const { container, repair, programs } = await setUp();
     const send = `dgram.createSocket('udp4').send('?', 9, '10.0.1.1', () => process.exit())`;
     execFileSync('nsenter', [`--net=${container.sandbox}`, process.execPath, '-e', send]);
+    run('ip link add other up type bridge', 'ip link delete other');
     expect(await repair()).toEqual([]);
     expect(programs.mock.calls).toEqual([]);
     await waitFor('the end of all programs', () => children().length === 0);

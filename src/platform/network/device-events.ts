@@ -12,6 +12,7 @@ const RTM_NEWNEIGH = 28;
 const RTM_DELNEIGH = 29;
 /** Marks the entries of a VXLAN device, unlike those of its bridge. */
 const NTF_SELF = 0x2;
+const DEVICE_INDEX_OFFSET = 4;
 const NEIGHBOUR_FLAGS_OFFSET = 10;
 
 /**
@@ -53,6 +54,11 @@ export class DeviceEvents {
 export function isConfiguration({ type, requester, body }: Message): boolean {
   if (type !== RTM_NEWNEIGH && type !== RTM_DELNEIGH) return true;
   return requester !== 0 || (body.readUInt8(NEIGHBOUR_FLAGS_OFFSET) & NTF_SELF) !== 0;
+}
+
+/** For a report about a device or an address. */
+export function deviceIndexOf({ body }: Message): number {
+  return body.readUInt32LE(DEVICE_INDEX_OFFSET);
 }
 
 /** The kernel reports an address as new each time that a router extends its lifetime. */

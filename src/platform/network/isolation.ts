@@ -8,7 +8,7 @@ const TABLE = 'bridge swarmkit-ts-previews';
 /** The rules on a network's bridge that keep previews apart from all tasks but the proxy's. */
 export class Isolation {
   readonly #table = new RareTable('isolation', TABLE, isolationRules);
-  /** The cables whose rules the last change has failed to write. */
+  /** The veth pairs whose rules the last change has failed to write. */
   #open: readonly string[] = [];
 
   read(namespace: string): Promise<readonly FoundItem[]> {
@@ -18,14 +18,14 @@ export class Isolation {
   async apply(namespace: string, changes: Changes): Promise<void> {
     this.#open = itemsOf(changes.put, 'isolation').flatMap(({ previews }) => previews.map(({ device }) => device));
     await this.#table.apply(namespace, changes).catch((error: unknown) => {
-      // A kernel without tables for bridges may fail to read and remove one. Rules for cables that are gone do no harm.
+      // A kernel without tables for bridges may fail to read and remove one. Rules for veth pairs that are gone do no harm.
       if (this.#open.length > 0) throw error;
     });
     this.#open = [];
   }
 
   /** Call it after {@link apply}. */
-  withoutOpenCables({ put, remove }: Changes): Changes {
+  withoutOpenVeths({ put, remove }: Changes): Changes {
     return { put: put.filter(({ kind, name }) => kind !== 'veth' || !this.#open.includes(name)), remove };
   }
 }

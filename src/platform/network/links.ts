@@ -8,6 +8,7 @@ export const OUT = 'eth0';
 
 /** A device, as `ip -json -details address` prints it. */
 export interface Link {
+  readonly ifindex: number;
   readonly ifname: string;
   readonly address: string;
   readonly mtu: number;

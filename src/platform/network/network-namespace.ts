@@ -95,7 +95,7 @@ export class NetworkNamespace {
       () => this.#isolation.apply(namespace, changes),
       ...itemsOf(put, 'tunnel').map((tunnel) => () => putTunnel(this.key, this.#ip, tunnel)),
       () => this.#bridge.run(forwardAdditions(changes)),
-      () => this.#ip.run(additions(this.#isolation.withoutOpenCables(changes))),
+      () => this.#ip.run(additions(this.#isolation.withoutOpenVeths(changes))),
       async () => this.#noteMacs(put),
       async () => this.#noteTakeovers(put),
       ...namesOf(put, 'name-server').map((address) => () => this.#serveNames(address)),
