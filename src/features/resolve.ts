@@ -123,7 +123,8 @@ async function placesOf(
 async function tasksInPlace({ control, call }: Connection, given: string): Promise<readonly Task[]> {
   const dot = given.lastIndexOf('.');
   if (dot <= 0) return [];
-  const [name, place] = [given.slice(0, dot), given.slice(dot + 1)];
+  const name = given.slice(0, dot);
+  const place = given.slice(dot + 1);
   const [{ services }, { nodes }] = await Promise.all([
     control.listServices({ filters: { names: [name] } }, call),
     control.listNodes({ filters: { names: [place] } }, call),

@@ -137,7 +137,8 @@ function compare(given: TaskSpec, actual: TaskSpec): SpecDifference {
  */
 function withNamesOf(actual: TaskSpec, wanted: TaskSpec): TaskSpec {
   if (actual.runtime.case !== 'container' || wanted.runtime.case !== 'container') return wanted;
-  const [now, before] = [wanted.runtime.value, actual.runtime.value];
+  const now = wanted.runtime.value;
+  const before = actual.runtime.value;
   if (now.secrets.length + now.configs.length === 0) return wanted;
   const secretNames = new Map(before.secrets.map(({ secretId, secretName }) => [secretId, secretName]));
   const configNames = new Map(before.configs.map(({ configId, configName }) => [configId, configName]));

@@ -106,7 +106,9 @@ export interface PastProblem {
 
 /** One message tells of its beginning and its end. */
 export function pastEntry({ what, why, startMs, endMs }: PastProblem): AlertEntry {
-  const [id, since, ended] = [`outage:${Math.round(startMs)}`, wholeTime(startMs), wholeTime(endMs)];
+  const id = `outage:${Math.round(startMs)}`;
+  const since = wholeTime(startMs);
+  const ended = wholeTime(endMs);
   const action = 'swarmctl cluster history';
   return create(AlertEntrySchema, { id, severity: 'critical', what, why, action, since, ended });
 }

@@ -23,7 +23,9 @@ export class Heartbeat {
   }
 
   async beatIfDue(signal: AbortSignal): Promise<void> {
-    const [dueMs, nowMs, periodMs] = [this.#dueMs, this.deps.clock.monotonicMs(), this.target.heartbeatMs];
+    const dueMs = this.#dueMs;
+    const nowMs = this.deps.clock.monotonicMs();
+    const periodMs = this.target.heartbeatMs;
     if (nowMs < dueMs) return;
     this.#dueMs = Infinity;
     let nextMs = nowMs + HEARTBEAT_MS_MIN;
@@ -39,7 +41,8 @@ export class Heartbeat {
   /** Resolves with what went wrong. Only a change of that is written to the Raft log. */
   async beat(signal: AbortSignal): Promise<string> {
     const error = await post(this.target, [], this.deps, signal);
-    const [{ ledger }, nowMs] = [this.#keeper, this.deps.clock.nowMs()];
+    const { ledger } = this.#keeper;
+    const nowMs = this.deps.clock.nowMs();
     this.tries[error === '' ? 'delivered' : 'failed']++;
     if (error === '') this.lastSentMs = nowMs;
     if (error !== ledger.lastError)

@@ -135,7 +135,8 @@ export class AuditLog {
   /** Logs a deed, unless the same was logged within the last minute. */
   once(deed: Deed, result: string): void {
     if (!this.isOn) return;
-    const [key, nowMs] = [JSON.stringify([deed, result]), this.#deps.clock.monotonicMs()];
+    const key = JSON.stringify([deed, result]);
+    const nowMs = this.#deps.clock.monotonicMs();
     for (const [other, atMs] of this.#recurring) if (nowMs - atMs >= RECURRING_MS) this.#recurring.delete(other);
     if (this.#recurring.has(key)) return;
     this.#recurring.set(key, nowMs);

@@ -29,14 +29,16 @@ export async function readLog(
   { since, until, user }: Pick<ReadAuditRequest, 'since' | 'until' | 'user'>,
   signal: AbortSignal,
 ): Promise<Excerpt> {
-  const [fromMs, toMs] = [since ? msFromTimestamp(since) : 0, until ? msFromTimestamp(until) : Infinity];
+  const fromMs = since ? msFromTimestamp(since) : 0;
+  const toMs = until ? msFromTimestamp(until) : Infinity;
   const found = new Map<string, Line & { readonly atMs: number }>();
   for (const path of logPaths(stateDir)) {
     if (found.size > ENTRIES_MAX || !(await disk.exists(path))) continue;
     for await (const lines of linesOf(disk, path)) {
       signal.throwIfAborted();
       for (const line of lines) {
-        const [atMs, key] = [Date.parse(line.time), `${line.time} ${line.number}`];
+        const atMs = Date.parse(line.time);
+        const key = `${line.time} ${line.number}`;
         const isWanted = atMs >= fromMs && atMs <= toMs && (user === '' || user === line.user);
         if (isWanted && (line.result !== BEGUN || !found.has(key))) found.set(key, { ...line, atMs });
       }
@@ -63,7 +65,8 @@ export function newest(excerpts: readonly Excerpt[]): Excerpt {
 async function* linesOf(disk: Disk, path: string): AsyncIterable<readonly Line[]> {
   const file = await disk.open(path, { create: false, mode: 0o600 });
   try {
-    const [size, decoder] = [await file.size(), new TextDecoder()];
+    const size = await file.size();
+    const decoder = new TextDecoder();
     for (let at = 0, rest = ''; at < size; at += CHUNK_BYTES) {
       const texts = (rest + decoder.decode(await file.read(at, CHUNK_BYTES), { stream: true })).split('\n');
       rest = texts.pop() ?? '';

@@ -70,15 +70,18 @@ export function specChanges(before?: ServiceSpec, after?: ServiceSpec, view: Cha
 
 function describeField(change: FieldChange, view: ChangeView): readonly Change[] {
   const path = pathOf(change.field);
-  const [before, after] = [valueOf(change.before), valueOf(change.after)];
+  const before = valueOf(change.before);
+  const after = valueOf(change.after);
   const name = fieldHolds(path.slice(0, -1)) === 'map' ? '' : (path.at(-1) ?? '');
   const words = wordsOf(path, 0);
-  const [items, title] = [ITEMS.get(name), words.join(' ')];
+  const items = ITEMS.get(name);
+  const title = words.join(' ');
   if (name !== 'env' && items === undefined) {
     const topic = /(label|sysctl)$/.test(words[0] ?? '') ? `${words[0]}s` : (words[0] ?? '');
     return [{ ...valuesOf(path, before, name === 'replicas' ? (after ?? '0') : after, view), title, topic }];
   }
-  const [old, now] = [byKey(before, items), byKey(after, items)];
+  const old = byKey(before, items);
+  const now = byKey(after, items);
   const { parts = [], keys = [] } = Object.groupBy(new Set([...old.keys(), ...now.keys()]), (key) =>
     name === 'secrets' && volumeOfPart(key) !== undefined ? 'parts' : 'keys',
   );

@@ -24,12 +24,14 @@ export function diffSpecs(before: ServiceSpec | undefined, after: ServiceSpec): 
 
 /** `field` is the path that leads to the two values. */
 export function diffJson(before: JsonValue | undefined, after: JsonValue | undefined, field = ''): FieldChange[] {
-  const [old, now] = [before ?? {}, after ?? {}];
+  const old = before ?? {};
+  const now = after ?? {};
   if (!isObject(old) || !isObject(now)) {
     const texts = [textOf(before), textOf(after)] as const;
     return texts[0] === texts[1] ? [] : [{ field, before: texts[0], after: texts[1] }];
   }
-  const [olds, nows] = [new Map(Object.entries(old)), new Map(Object.entries(now))];
+  const olds = new Map(Object.entries(old));
+  const nows = new Map(Object.entries(now));
   return [...new Set([...olds.keys(), ...nows.keys()])].flatMap((key) => {
     const name = /^\w+$/.test(key) ? (field === '' ? key : `${field}.${key}`) : `${field}[${JSON.stringify(key)}]`;
     return diffJson(olds.get(key), nows.get(key), name);

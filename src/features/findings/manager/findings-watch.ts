@@ -165,7 +165,8 @@ export class FindingsWatch implements Component {
 
   async #scan(ageMsMax: number, signal: AbortSignal): Promise<readonly Finding[]> {
     const { store, clock } = this.#deps;
-    const [atMs, standing] = [clock.monotonicMs(), this.#deps.standing?.() ?? ''];
+    const atMs = clock.monotonicMs();
+    const standing = this.#deps.standing?.() ?? '';
     if (atMs - this.#examined.atMs >= ageMsMax || standing !== this.#examined.standing) {
       const findings = await this.#apply('managers', signal);
       if (atMs >= this.#examined.atMs) this.#examined = { atMs, standing, findings };

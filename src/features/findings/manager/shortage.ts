@@ -99,7 +99,8 @@ export function isRecent(end: Task, nowMs: number): boolean {
  * leaves a published port without an answer, or has made an update fail.
  */
 function isResting(slot: readonly Task[], service: Service): boolean {
-  const [last, next] = [slot.find(hasEnded), slot.find(isRunnable)];
+  const last = slot.find(hasEnded);
+  const next = slot.find(isRunnable);
   if (last !== undefined && !isComplete(last)) return false;
   if (next === undefined) return last !== undefined && !isPaused(service) && !service.spec?.endpoint?.ports.length;
   if ((msFromDuration(next.spec?.restart?.delay) ?? 0) < INTERVAL_MS) return false;

@@ -48,7 +48,8 @@ export async function rollbackChanges(
   return earlier
     .filter(({ archiveId }) => archiveId !== '')
     .flatMap((folder) => {
-      const [now, then] = [filesOf(current.find(({ volume }) => volume === folder.volume)), filesOf(folder)];
+      const now = filesOf(current.find(({ volume }) => volume === folder.volume));
+      const then = filesOf(folder);
       return [...new Set([...now.keys(), ...then.keys()])].flatMap((path) => {
         const action = actionBetween(now.get(path), then.get(path));
         return action === undefined ? [] : { path: pathOfSent(stack, folder.volume, path, folder.isFile), action };

@@ -40,7 +40,8 @@ export class SentListing {
   async *list(request: ListSentFilesRequest, signal: AbortSignal): AsyncGenerator<SentFolder, void, undefined> {
     const pace = new Pace(this.deps.clock, signal);
     for (const { volume, revision, currentId, always, once } of this.deps.store.view((tx) => foldersOf(tx, request))) {
-      const [settings, data] = [await this.#firstWhole(always, pace), await this.#firstWhole(once, pace)];
+      const settings = await this.#firstWhole(always, pace);
+      const data = await this.#firstWhole(once, pace);
       const { service, secrets = [], files = [], spared = [], removed = [] } = settings ?? {};
       const archiveId = idOfArchive(secrets);
       const mounts = containerOfSpec(service?.spec?.task)?.mounts.filter(({ source }) => source === volume) ?? [];

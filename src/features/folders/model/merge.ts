@@ -52,7 +52,8 @@ function actionFor(known: KnownFile, file: SentFile, sent: string, live: string 
 
 /** Tells whether the project has deleted a file that this archive lacks. Otherwise it is only not sent. */
 export function deletionsIn({ spared = [], removed = [] }: Archive): (path: string, known: KnownFile) => boolean {
-  const [kept, gone] = [new Set(spared), new Set(removed)];
+  const kept = new Set(spared);
+  const gone = new Set(removed);
   return (path, { isTracked }) =>
     gone.has(path) || (isTracked === true && !pathsDownTo(path).some((one) => kept.has(one)));
 }

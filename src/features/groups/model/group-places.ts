@@ -56,7 +56,8 @@ export class GroupPlaces {
   placeOf(group: Group): DataPlace | undefined {
     const home = group.home(this.#facts);
     if (home === undefined) return undefined;
-    const [{ nodeId, record }, { name }] = [home, group];
+    const { nodeId, record } = home;
+    const { name } = group;
     if (record !== undefined && isMoving(record)) {
       return {
         nodeId: undefined,

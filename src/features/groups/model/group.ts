@@ -89,7 +89,8 @@ export class Groups {
   /** Returns whether the service is or was in a group. */
   update(service: Service, isGone: boolean): boolean {
     const name = nameOf(service);
-    const [before, key] = [this.#keys.get(name), isGone ? undefined : groupKeyOf(service)];
+    const before = this.#keys.get(name);
+    const key = isGone ? undefined : groupKeyOf(service);
     if (before !== undefined) {
       this.#keys.delete(name);
       this.#built.delete(before);

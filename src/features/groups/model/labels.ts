@@ -15,7 +15,8 @@ export function checkGroupLabel(value: string, { mode }: ServiceSpec): void {
 export function parseExposedPorts(value: string): readonly string[] {
   return value.split(',').flatMap((entry) => {
     const [, from, to = from, protocol = 'tcp'] = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/.exec(entry.trim()) ?? [];
-    const [first, last] = [Number(from), Number(to)];
+    const first = Number(from);
+    const last = Number(to);
     if (!(first >= 1 && first <= last && last <= 65_535)) {
       throw wrongLabel(EXPOSE_LABEL, value, 'must be a list of ports from 1 to 65535', '80,7000-7005,53/udp');
     }

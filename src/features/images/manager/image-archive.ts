@@ -32,7 +32,8 @@ interface Repacking {
  */
 export async function* withOnlyTag(archive: Bytes, image: string, how: Repacking): AsyncGenerator<Uint8Array, void> {
   const { extract, pack } = await import('tar-stream');
-  const [entries, copy] = [extract(), pack()];
+  const entries = extract();
+  const copy = pack();
   pour(archive, entries).catch((error: Error) => entries.destroy(error));
   repack(entries as AsyncIterable<Entry>, copy, image, how).catch((error: Error) => copy.destroy(error));
   try {

@@ -56,7 +56,8 @@ export function heldPortFindings(
   return uses.flatMap(({ service, ports, nodeId }): Finding[] => {
     const holders = holdersOn(ports, all);
     if (holders.length === 0) return [];
-    const [name, host] = [nameOf(service), nodeName(node)];
+    const name = nameOf(service);
+    const host = nodeName(node);
     const containers = [...new Set(holders.map(({ container }) => container))];
     const effect = nodeId === undefined ? `IPv4 clients reach ${name} instead` : `tasks of ${name} cannot start there`;
     return [
@@ -81,12 +82,14 @@ export function heldPortFindings(
 }
 
 function usesOf(tx: ReadTransaction, service: Service): readonly WatchedUse[] {
-  const [mesh, local] = [meshPorts(service.endpoint?.ports), localPorts(service.spec)];
+  const mesh = meshPorts(service.endpoint?.ports);
+  const local = localPorts(service.spec);
   if (mesh.length + local.length === 0) return [];
   const tasks = tx.find('task', by.service(service.id));
   const nodesWith = (test: (task: Task) => boolean): Set<string> =>
     new Set(tasks.filter(test).map(({ nodeId }) => nodeId));
-  const [running, wanted] = [nodesWith((task) => taskState(task) === TaskState.RUNNING), nodesWith(isRunnable)];
+  const running = nodesWith((task) => taskState(task) === TaskState.RUNNING);
+  const wanted = nodesWith(isRunnable);
   const failing = [...nodesWith((task) => taskState(task) === TaskState.FAILED)].filter(
     (id) => wanted.has(id) && !running.has(id),
   );

@@ -41,7 +41,8 @@ export interface NetworkEntry extends Labelled {
 
 /** Images that Compose has built pass its project and service on to any container, but never the label `oneoff`. */
 export function composeContainerOf(entry: ContainerEntry): ComposeContainer | undefined {
-  const [project, oneOff] = [composeLabel(entry, 'project'), composeLabel(entry, 'oneoff')];
+  const project = composeLabel(entry, 'project');
+  const oneOff = composeLabel(entry, 'oneoff');
   if (project === '' || oneOff === '' || isTaskContainer(entry)) return undefined;
   return create(ComposeContainerSchema, {
     id: entry.Id ?? '',

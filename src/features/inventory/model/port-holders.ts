@@ -29,7 +29,8 @@ export function holdersOf(
       program: '',
     })),
   );
-  const [isAsked, isPublished] = [overlapsAny(asked), overlapsAny(published.map(({ port }) => port))];
+  const isAsked = overlapsAny(asked);
+  const isPublished = overlapsAny(published.map(({ port }) => port));
   const listening = sockets
     .filter(({ port }) => !isPublished(port))
     .map(({ port, owner }) => ({
@@ -58,7 +59,8 @@ export function overlapsAny(ports: readonly NodePort[]): (port: NodePort) => boo
 }
 
 function sharesAddress(one: string, other: string): boolean {
-  const [a, b] = [subnetOf(one), subnetOf(other)];
+  const a = subnetOf(one);
+  const b = subnetOf(other);
   return a === undefined || b === undefined || subnetContains(a, b.address) || subnetContains(b, a.address);
 }
 

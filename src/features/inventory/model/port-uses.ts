@@ -47,7 +47,8 @@ export function newPortUses(specs: readonly ServiceSpec[], swarm: PortSurroundin
     const mesh = meshPorts(spec.endpoint?.ports).filter((port) => !inMesh.has(portText(port)));
     const local = localPorts(spec).filter((port) => !had.has(keyOf(port)));
     if (mesh.length + local.length === 0) return [];
-    const [candidates, meshNodes] = [candidatesFor(spec, swarm), swarm.nodes.filter(isInMesh)];
+    const candidates = candidatesFor(spec, swarm);
+    const meshNodes = swarm.nodes.filter(isInMesh);
     const isOnEach = spec.mode.case === 'global' || spec.mode.case === 'globalJob';
     // Without a routing mesh, as with the process executor, only the node of a task serves its ports.
     const uses =

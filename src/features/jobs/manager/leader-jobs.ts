@@ -60,7 +60,8 @@ export function endedTask(
   nodeId: string,
   nowMs: number,
 ): Task | 'removed' | undefined {
-  const [job, node] = [tx.get('service', id), tx.get('node', nodeId)];
+  const job = tx.get('service', id);
+  const node = tx.get('node', nodeId);
   if (job === undefined) return 'removed';
   // After an election, the scheduler can place the task only once its node has connected again.
   const sinceMs = nodeTrouble(node) === 'not connected' ? nowMs : Math.max(createdMs(job), node ? updatedMs(node) : 0);

@@ -49,8 +49,10 @@ function timesOf(schedule: Schedule, zone: TimeZone, day: number): readonly numb
   for (const hour of schedule.hours) {
     for (const minute of schedule.minutes) {
       const shown = day * DAY_MS + hour * HOUR_MS + minute * MINUTE_MS;
-      const [before, after] = [shown - change.beforeMs, shown - change.afterMs];
-      const [isBefore, isAfter] = [before < change.atMs, after >= change.atMs];
+      const before = shown - change.beforeMs;
+      const after = shown - change.afterMs;
+      const isBefore = before < change.atMs;
+      const isAfter = after >= change.atMs;
       if (isBefore) times.add(before);
       // If the clocks are set back, this time occurs twice.
       if (isAfter && (!isBefore || schedule.everyHour)) times.add(after);

@@ -67,7 +67,8 @@ export function parseSchedule(text: string): Schedule {
 /** Whether the schedule has times on this calendar day. */
 export function isOnDay(schedule: Schedule, month: number, day: number, weekday: number): boolean {
   if (!schedule.months.has(month)) return false;
-  const [byDay, byWeekday] = [schedule.days.has(day), schedule.weekdays.has(weekday)];
+  const byDay = schedule.days.has(day);
+  const byWeekday = schedule.weekdays.has(weekday);
   return schedule.eitherDay ? byDay || byWeekday : byDay && byWeekday;
 }
 

@@ -39,7 +39,8 @@ export class TimeZone {
     // No zone is more than 14 hours away from UTC.
     let from = day * DAY_MS - 14 * 60 * MINUTE_MS;
     let to = (day + 1) * DAY_MS + 14 * 60 * MINUTE_MS;
-    const [beforeMs, afterMs] = [this.offsetMs(from), this.offsetMs(to)];
+    const beforeMs = this.offsetMs(from);
+    const afterMs = this.offsetMs(to);
     if (beforeMs === afterMs) return { beforeMs, afterMs, atMs: Infinity };
     while (to - from > MINUTE_MS) {
       const middle = from + Math.floor((to - from) / 2 / MINUTE_MS) * MINUTE_MS;

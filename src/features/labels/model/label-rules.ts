@@ -23,7 +23,8 @@ export const LABEL_PLACES = {
  */
 export function usesLabel({ label, place, check }: LabelRule, spec: ServiceSpec | undefined): boolean {
   if (spec === undefined) return false;
-  const [ofService, ofContainer] = [spec.annotations?.labels[label], containerLabelsOf(spec.task)[label]];
+  const ofService = spec.annotations?.labels[label];
+  const ofContainer = containerLabelsOf(spec.task)[label];
   const [value, misplaced] = place === 'service' ? [ofService, ofContainer] : [ofContainer, ofService];
   if (misplaced !== undefined && misplaced !== value) {
     throw invalid(`label ${label} is in the wrong place: put it ${LABEL_PLACES[place]}`);

@@ -51,6 +51,7 @@ export function putLogin(tx: WriteTransaction, random: Random, login: Login): vo
 function loginIn(secret: Secret, prefix: string): StoredLogin {
   const { id, meta, spec } = secret;
   const { username = '', helper = '', error = '' } = spec?.annotations?.labels ?? {};
-  const [createdAtMs, updatedAtMs] = [msFromTimestamp(meta?.createdAt), msFromTimestamp(meta?.updatedAt)];
+  const createdAtMs = msFromTimestamp(meta?.createdAt);
+  const updatedAtMs = msFromTimestamp(meta?.updatedAt);
   return { id, prefix, username, password: secretText(secret), helper, error, createdAtMs, updatedAtMs };
 }

@@ -224,7 +224,8 @@ async function encrypt(
   if (await isEncrypted(connection)) return;
   if (request.encrypt === false) return report({ kind: 'not encrypted', why: 'declined' });
   if (!(await machine.canEncrypt())) return report({ kind: 'not encrypted', why: 'no esp' });
-  const [{ nodes }, { services }] = [await control.listNodes({}, call), await control.listServices({}, call)];
+  const { nodes } = await control.listNodes({}, call);
+  const { services } = await control.listServices({}, call);
   if (!isNew || nodes.length !== 1 || services.length > 0) return report({ kind: 'not encrypted', why: 'in use' });
   const change = create(NetworkOptionsChangeSchema, { set: { [ENCRYPTED_OPTION]: '' } });
   await step({ kind: 'encrypting' }, () => changeNetworkOptions(connection, change, report));

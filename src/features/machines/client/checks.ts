@@ -69,7 +69,8 @@ export function clockProblems(
   { nowMs }: Facts,
   reference: { readonly name: string; readonly fromMs: number; readonly toMs: number },
 ): readonly string[] {
-  const [aheadMs, behindMs] = [nowMs - reference.toMs, reference.fromMs - nowMs];
+  const aheadMs = nowMs - reference.toMs;
+  const behindMs = reference.fromMs - nowMs;
   if (Math.max(aheadMs, behindMs) <= CLOCK_DIFFERENCE_MS_MAX) return [];
   const difference = `${Math.round(Math.max(aheadMs, behindMs) / 1_000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'}`;
   return [`its clock is ${difference} that of ${reference.name}: run "timedatectl set-ntp true" where it is wrong`];

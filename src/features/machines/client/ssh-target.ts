@@ -35,7 +35,8 @@ export function parseSshTarget(text: string): SshTarget {
 
 /** The host of a docker context. */
 export function sshUrl({ user, host, port }: SshTarget): string {
-  const [login, name] = [user === undefined ? '' : `${user}@`, host.includes(':') ? `[${host}]` : host];
+  const login = user === undefined ? '' : `${user}@`;
+  const name = host.includes(':') ? `[${host}]` : host;
   return `ssh://${login}${name}${port === undefined ? '' : `:${port}`}`;
 }
 

@@ -150,7 +150,8 @@ interface Info {
 
 function dockerFacts(infoText: string, versionText: string): DockerFacts | undefined {
   type Version = { readonly Components?: readonly { readonly Name: string; readonly Version: string }[] };
-  const [info, version] = [jsonOf(infoText) as Info | undefined, jsonOf(versionText) as Version | undefined];
+  const info = jsonOf(infoText) as Info | undefined;
+  const version = jsonOf(versionText) as Version | undefined;
   if (!info?.ServerVersion || version === undefined) return undefined;
   return {
     version: info.ServerVersion,

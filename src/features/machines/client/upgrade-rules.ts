@@ -21,7 +21,8 @@ export function runs(facts: Facts, { build }: Build): boolean {
  * has written the machine's state.
  */
 export function newerRelease({ docker, installed }: Facts, { version }: Build): string | undefined {
-  const [own, offered] = [releaseIn(docker?.swarmdVersion ?? installed?.version), releaseIn(version)];
+  const own = releaseIn(docker?.swarmdVersion ?? installed?.version);
+  const offered = releaseIn(version);
   if (own === undefined || offered === undefined) return undefined;
   return own.localeCompare(offered, 'en', { numeric: true }) > 0 ? own : undefined;
 }

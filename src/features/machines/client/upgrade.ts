@@ -139,7 +139,9 @@ class Upgrade {
     const nodes = await this.#nodes();
     const [problems, queue]: [string[], Candidate[]] = [[], []];
     for (const { machine, facts } of this.machines) {
-      const [kind, file, id] = [kindOf(facts), choosePackage(packages, facts), nodeIdOf(facts)];
+      const kind = kindOf(facts);
+      const file = choosePackage(packages, facts);
+      const id = nodeIdOf(facts);
       const refuse = (problem: string): number => problems.push(`${machine.target.text}: ${problem}`);
       if (kind === 'stock') await this.#report(machine, { kind: 'stock' });
       else if (kind !== 'ours') refuse(kind.problem);

@@ -156,7 +156,8 @@ export class PathChecks implements Component {
   }
 
   async #askWays(node: Node, signal: AbortSignal): Promise<WayAnswer> {
-    const [{ id }, obstacle] = [node, this.#obstacleOf(node)];
+    const { id } = node;
+    const obstacle = this.#obstacleOf(node);
     const name = node.description?.hostname || id;
     const answer = obstacle === undefined ? await this.#ask([id, 'ways', []], signal) : undefined;
     if (answer === undefined) return { id, name, answer, obstacle: obstacle ?? NO_ANSWER };

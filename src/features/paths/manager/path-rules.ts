@@ -48,7 +48,8 @@ export function pathFindings(
   networks: readonly Network[],
   nodes: readonly Node[],
 ): readonly Diagnosis[] {
-  const [small, large] = [faults.filter((fault) => !isLarge(fault)), faults.filter(isLarge)];
+  const small = faults.filter((fault) => !isLarge(fault));
+  const large = faults.filter(isLarge);
   return [...closedPaths(small, nodes), ...narrowPaths(large, networks)];
 }
 

@@ -81,7 +81,8 @@ export class PathSurvey {
     const narrow = await this.#measure(lost.filter((trial) => isLarge(trial) && open.has(wayKey(trial))));
     const decided = new Set([...passed, ...lost]);
     const undecided = [...trials.filter((trial) => !decided.has(trial)), ...narrow.undecided];
-    const [unknown, ids] = [new Set(undecided.map(wayKey)), new Set(nodes.map(({ id }) => id))];
+    const unknown = new Set(undecided.map(wayKey));
+    const ids = new Set(nodes.map(({ id }) => id));
     const tried = new Set(trials.map(wayKey));
     const kept = earlier
       .filter(({ from, to }) => ids.has(from.id) && ids.has(to.id))
@@ -109,7 +110,8 @@ export class PathSurvey {
         [...sizesBetween(passes, fails), trial.bytes].map((bytes) => ({ ...trial, bytes })),
       );
       const outcome = await this.#round(sized.flat());
-      const [done, missed] = [new Set(outcome.done), new Set(outcome.missed)];
+      const done = new Set(outcome.done);
+      const missed = new Set(outcome.missed);
       ranges = ranges.flatMap((range, at) => {
         const tried = sized[at] ?? [];
         if (!tried.every((trial) => done.has(trial) || missed.has(trial))) return [];

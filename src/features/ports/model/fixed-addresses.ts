@@ -45,7 +45,8 @@ function subnetOf({ ipam, spec }: Network, address: string) {
 
 function purposeOf(network: Network, address: string): string | undefined {
   const config = subnetOf(network, address);
-  const [subnet, range] = [parseSubnet(config?.subnet ?? ''), parseSubnet(config?.range ?? '')];
+  const subnet = parseSubnet(config?.subnet ?? '');
+  const range = parseSubnet(config?.range ?? '');
   if (config === undefined || subnet === undefined) return undefined;
   const size = 1n << BigInt(32 - subnet.prefixLength);
   const first = subnet.address.value - (subnet.address.value % size);

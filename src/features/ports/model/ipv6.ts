@@ -34,7 +34,8 @@ export function checkIpv6(value: string, spec: ServiceSpec): void {
     throw wrongLabel(IPV6_LABEL, value, `the service has no port in the routing mesh: ${remedy}`, '');
   }
   if (value === 'true' || value === 'proxy-protocol') return;
-  const [entries, published] = [entriesOf(value), (spec.endpoint?.ports ?? []).filter(canBeRelayed).map(entryOf)];
+  const entries = entriesOf(value);
+  const published = (spec.endpoint?.ports ?? []).filter(canBeRelayed).map(entryOf);
   if (entries.length > 0 && entries.every((entry) => published.includes(entry))) return;
   const problem = "must be true, false, proxy-protocol, or a list of the service's published TCP and UDP ports";
   throw wrongLabel(IPV6_LABEL, value, problem, published.filter((entry) => !entry.startsWith('0/')).join() || 'true');

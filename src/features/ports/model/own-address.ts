@@ -23,7 +23,8 @@ export function reservedAddressesOf({ spec }: Network): readonly string[] {
 }
 
 export function isInSubnet(address: string, subnet: string): boolean {
-  const [parsed, range] = [parseIp(address), parseSubnet(subnet)];
+  const parsed = parseIp(address);
+  const range = parseSubnet(subnet);
   return parsed !== undefined && range !== undefined && subnetContains(range, parsed);
 }
 

@@ -59,7 +59,8 @@ export function privateAddressOf({ name }: PortConfig): string | undefined {
 function parseEntry(entry: string): Parsed {
   const [, host, outer = '', inner = '', protocolName = 'tcp'] = ENTRY.exec(entry) ?? [];
   if (host === undefined) return { problem: 'must have the form ADDRESS:PUBLISHED:TARGET[/PROTOCOL]' };
-  const [address, protocol] = [addressOf(host), PROTOCOLS.get(protocolName)];
+  const address = addressOf(host);
+  const protocol = PROTOCOLS.get(protocolName);
   if (address === undefined) return { problem: 'must begin with an IP address or a subnet' };
   if (/^(0\.0\.0\.0|::)(\/0)?$/.test(address)) {
     return { problem: 'means every address: name one, or publish the port under "ports" (--publish)' };
@@ -78,7 +79,8 @@ function parseEntry(entry: string): Parsed {
 
 function addressOf(host: string): string | undefined {
   const bare = host === 'localhost' ? '127.0.0.1' : host.replace(/^\[(.+)\](?=\/|$)/, '$1');
-  const [address, subnet] = [parseIp(bare), parseSubnet(bare)];
+  const address = parseIp(bare);
+  const subnet = parseSubnet(bare);
   return address === undefined ? subnet && formatSubnet(subnet) : formatIp(address);
 }
 

@@ -38,7 +38,8 @@ interface Use {
 
 /** Marks the containers of a preview, and the volumes that they create. An engine labels no volume that exists. */
 export function withPreviewMarks(tx: ReadTransaction, spec: ServiceSpec): ServiceSpec {
-  const [preview, container] = [previewOf(tx, spec), containerOfSpec(spec.task)];
+  const preview = previewOf(tx, spec);
+  const container = containerOfSpec(spec.task);
   if (preview === undefined || container === undefined || spec.task === undefined) return spec;
   const mark = { [PREVIEW_LABEL]: 'true' };
   const mounts = container.mounts.map((mount) => {

@@ -187,7 +187,8 @@ export class Rebalancer implements Component {
   }
 
   #gather(tx: Parameters<Moves['begin']>[0], taskId: string, serviceId: string, now: Instant): void {
-    const [task, service] = [tx.get('task', taskId), tx.get('service', serviceId)];
+    const task = tx.get('task', taskId);
+    const service = tx.get('service', serviceId);
     if (task !== undefined && service !== undefined)
       this.#moves.begin(tx, task, service, { reason: 'rebalance', budget: 0, now });
   }

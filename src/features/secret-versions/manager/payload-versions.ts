@@ -82,7 +82,8 @@ export function preparedPayload<T extends PayloadSpec>(spec: T, old: Payload | u
 
 /** What has no effect in a request. Answers about secrets and configs have no space for a warning. */
 function ignoredIn(spec: PayloadSpec, old: Payload | undefined): string | undefined {
-  const [given, before] = [labelsOf(spec), labelsOf(old?.spec)];
+  const given = labelsOf(spec);
+  const before = labelsOf(old?.spec);
   if (given[VERSIONS_LABEL] === undefined) {
     const isMistyped = given[VERSION_LABEL] !== undefined && given[VERSION_LABEL] !== before[VERSION_LABEL];
     return isMistyped ? VERSION_LABEL : undefined;

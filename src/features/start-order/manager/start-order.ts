@@ -200,7 +200,8 @@ class StartOrder implements StartGate {
   /** After an unexpected error, only this service waits. */
   #fail(id: string, error: unknown): void {
     containBug(this.deps.supervisor, 'start-order', error);
-    const [known, nowMs] = [this.#gates.get(id), this.deps.clock.monotonicMs()];
+    const known = this.#gates.get(id);
+    const nowMs = this.deps.clock.monotonicMs();
     const sinceMs = known?.wait === AFTER_ERROR ? known.sinceMs : nowMs;
     const reconcileAtMs = nowMs + Math.min(RETRY_MS_MAX, POLL_MS + nowMs - sinceMs);
     this.#gates.set(id, { spec: undefined, sinceMs, reconcileAtMs, wait: AFTER_ERROR });
@@ -225,7 +226,8 @@ class StartOrder implements StartGate {
   }
 
   #tellTask(tx: WriteTransaction, service: Service, task: Task): void {
-    const [said, wait] = [taskWait(task), this.#gates.get(service.id)?.wait];
+    const said = taskWait(task);
+    const wait = this.#gates.get(service.id)?.wait;
     if (said !== undefined && isSuperseded(service, task)) {
       tx.update('task', { ...task, desiredState: TaskState.REMOVE });
       this.deps.reconcile(service.id);

@@ -20,7 +20,8 @@ export function leftImages(tx: ReadTransaction, service: Service, tasks: readonl
 
 /** Notes the image with which the service waits. After a third version or a rollback, no task or spec tells of it. */
 export function noteImage(tx: WriteTransaction, random: Random, { id, spec }: Service): void {
-  const [noted, image] = [notedImages(tx, id), imageOfSpec(spec?.task).replaceAll(' ', '')];
+  const noted = notedImages(tx, id);
+  const image = imageOfSpec(spec?.task).replaceAll(' ', '');
   if (image === '' || noted.includes(image)) return;
   const labels = { images: [...noted, image].slice(-IMAGES_MAX).join(' ') };
   putResource(tx, random, KIND, create(ResourceSchema, { annotations: { name: PREFIX + id, labels } }));
@@ -43,6 +44,7 @@ function notedImages(tx: ReadTransaction, serviceId: string): readonly string[] 
 
 /** The docker CLI adds the digest only when it reaches the registry. */
 export function isSameImage(one: string, other: string): boolean {
-  const [[name, digest], [otherName, otherDigest]] = [one.split('@'), other.split('@')];
+  const [name, digest] = one.split('@');
+  const [otherName, otherDigest] = other.split('@');
   return digest === undefined || otherDigest === undefined ? name === otherName : digest === otherDigest;
 }

@@ -56,7 +56,8 @@ function isQueued(service: Service): boolean {
 
 /** The services of a stack whose turn has come, in their next phase. */
 function takeTurns(tx: ReadTransaction, stack: readonly Service[], nowMs: number): readonly Service[] {
-  const [dependencies, check] = [dependenciesIn(stack), new DirtyCheck()];
+  const dependencies = dependenciesIn(stack);
+  const check = new DirtyCheck();
   const ending = stack.filter((service) => hasStopPhase(service) && !hasHalted(tx, service));
   return stack.filter(isQueued).flatMap((service): readonly Service[] => {
     if (!isHalted(service)) {

@@ -78,7 +78,8 @@ export class AgentTunnels implements RequestTaker {
     if (isWithdrawn) return this.#open.get(tunnelId)?.abort(canceled('the tunnel'));
     using life = new LinkedController(signal);
     this.#open.set(tunnelId, life);
-    const [input, output] = [new Handoff<TunnelPart>(), new TunnelOutbox()];
+    const input = new Handoff<TunnelPart>();
+    const output = new TunnelOutbox();
     let serving: Promise<void> | undefined;
     try {
       const { channel, dialAgain } = this.#deps.connection;

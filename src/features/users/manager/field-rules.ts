@@ -167,7 +167,8 @@ export function fieldProblems(schema: DescMessage, message: Message, scope: Scop
   const ofType = FIELD_RULES.get(schema.typeName);
   const problems = (message.$unknown?.length ?? 0) > 0 ? [`${path}(a field of a newer release): ${FOR_ADMINS}`] : [];
   for (const field of schema.fields) {
-    const [rule, value] = [ofType?.[field.localName] ?? 'admin', valueOf(message, field)];
+    const rule = ofType?.[field.localName] ?? 'admin';
+    const value = valueOf(message, field);
     const problem = typeof rule === 'function' ? rule(message, scope) : rule === 'admin' && isSet(value) && FOR_ADMINS;
     if (problem) problems.push(`${path}${field.name}: ${problem}`);
     const inner = innerSchema(field);

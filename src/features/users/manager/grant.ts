@@ -43,7 +43,8 @@ export function changedUser(old: User, change: Pick<UpdateUserRequest, 'role' | 
   if (!USER_ROLES.includes(role as UserRole)) throw invalid(`--role: must be one of ${USER_ROLES.join(', ')}`);
   const grant = create(UserGrantSchema);
   for (const list of GRANT_LISTS) {
-    const [flag, present] = [`--${GRANT_FLAGS[list]}`, granted(old, list)];
+    const flag = `--${GRANT_FLAGS[list]}`;
+    const present = granted(old, list);
     const [added = [], removed = []] = [change.add, change.remove].map((each) =>
       each?.[list].map((text) => itemOf(list, text)),
     );

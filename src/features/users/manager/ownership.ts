@@ -72,7 +72,8 @@ export function ownerOf(facts: Facts, annotations: Annotations | undefined): Ann
 
 export function whyNotOwn(user: User, annotations: Annotations | undefined): string | undefined {
   if (isOwn(user, annotations)) return undefined;
-  const [stack, stacks] = [stackOf({ annotations }), granted(user, 'stacks')];
+  const stack = stackOf({ annotations });
+  const stacks = granted(user, 'stacks');
   if (stack !== undefined)
     return stacks.includes(stack) ? `its name must begin with ${stack}_` : notGranted(user, 'stacks', stack);
   const [example = 'STACK'] = stacks;

@@ -59,7 +59,9 @@ export function hiddenDeployment(swarm: Quoted, deployment: Deployment): Deploym
 function maskOf(swarm: Quoted, member: DeployedService): (text: string) => string {
   const { serviceId, reason, maskedReason, endedTaskIds } = member;
   if (reason === '') return (text) => text;
-  const [service, tasks, quoted] = [swarm.serviceOf(serviceId), swarm.tasksOf(serviceId), endedTaskIds.at(-1)];
+  const service = swarm.serviceOf(serviceId);
+  const tasks = swarm.tasksOf(serviceId);
+  const quoted = endedTaskIds.at(-1);
   if (service === undefined || (quoted !== undefined && !tasks.some(({ id }) => id === quoted))) {
     return (text) => (maskedReason === '' ? text && HIDDEN : text.replaceAll(reason, () => maskedReason));
   }

@@ -22,7 +22,8 @@ export class StartedCommands {
     requests: AsyncIterable<T>,
     open: (requests: AsyncIterable<T>) => AsyncIterable<TunnelMessage>,
   ): AsyncIterable<TunnelMessage> {
-    let [taskId, execId] = ['', ''];
+    let taskId = '';
+    let execId = '';
     const noteStart = (request: T): T => {
       const kind = request.part?.case === 'start' ? request.part.value.kind : undefined;
       if (kind?.case === 'task') taskId ||= kind.value.taskId ?? '';

@@ -105,7 +105,8 @@ export function stepsTo(units: Units, present: HostState, program: string): read
 /** Writes and removes the files that differ. */
 export function fileSteps(units: Units, present: Units): readonly Step[] {
   return (['needrestart', 'tasks', 'socket', 'service', 'engineSocket'] as const).flatMap((name): readonly Step[] => {
-    const [path, text] = [UNIT_FILES[name], units[name]];
+    const path = UNIT_FILES[name];
+    const text = units[name];
     if (text === present[name]) return [];
     return [text === undefined ? { kind: 'remove', path } : { kind: 'write', path, text }];
   });
