@@ -1,6 +1,6 @@
 import { Code, isSwarmError, SwarmError } from '../base/index.js';
 import type { IncomingRequest } from '../engine-api/index.js';
-import { resultOf, type Deed } from '../features/audit/manager/index.js';
+import { resultOf, type AuditEvent } from '../features/audit/manager/index.js';
 import { guardedControl, needsRole, type Guard, type ManagerUsers } from '../features/users/manager/index.js';
 import type { LoginSession } from './access.js';
 import { callOf } from './manager.js';
@@ -22,7 +22,7 @@ export function checkRoute(requestContext: RequestContext, right: Right): void {
   const { request, session, users } = requestContext;
   if (hasRight(session.role, right)) return;
   const refusal = lackOf(session, right);
-  users?.audit.refused(deedOf(requestContext, request.path.slice(1), ''), refusal.message);
+  users?.audit.refused(auditEventOf(requestContext, request.path.slice(1), ''), refusal.message);
   throw refusal;
 }
 
@@ -61,8 +61,9 @@ export async function audited<T>(
   object: string,
   work: () => Promise<T>,
 ): Promise<T> {
-  const [audit, deed] = [requestContext.users?.audit, deedOf(requestContext, action, object)];
-  const end = requestContext.session.pass === undefined ? audit?.begin(deed) : await audit?.beginOrRefuse(deed);
+  const [audit, auditEvent] = [requestContext.users?.audit, auditEventOf(requestContext, action, object)];
+  const end =
+    requestContext.session.pass === undefined ? audit?.begin(auditEvent) : await audit?.beginOrRefuse(auditEvent);
   try {
     const result = await work();
     end?.('ok');
@@ -81,7 +82,7 @@ export function auditRefusal(
 ): (error: unknown) => never {
   return (error) => {
     if (isSwarmError(error, Code.PERMISSION_DENIED))
-      requestContext.users?.audit.refused(deedOf(requestContext, action, object), error.message);
+      requestContext.users?.audit.refused(auditEventOf(requestContext, action, object), error.message);
     throw error;
   };
 }
@@ -92,7 +93,7 @@ function guardOf({ session: { role, pass }, users }: RequestContext): Guard | un
   throw new SwarmError(Code.PERMISSION_DENIED, 'the role deploy needs a user: swarmctl user add');
 }
 
-function deedOf({ request, session, users }: RequestContext, action: string, object: string): Deed {
+function auditEventOf({ request, session, users }: RequestContext, action: string, object: string): AuditEvent {
   const user = session.pass === undefined ? `link:${session.name}` : session.name;
   return {
     user,

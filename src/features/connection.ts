@@ -48,16 +48,13 @@ const LONG_CALL_TIMEOUT_MS = 120_000;
 const ATTEMPTS_MAX = 20;
 const RETRY_MS = 1_000;
 
-/**
- * A check that is in progress at a deadline has this much more time, so that a slow manager can still tell how things
- * stand.
- */
+/** The extra time for a poll that is in progress at the deadline, so that a slow manager can still report the state. */
 const LAST_POLL_MS = 5_000;
 
-/** Takes the progress of a client's work. The work continues when the event has been taken. */
+/** Receives the progress of a client's work. The work continues when the call has returned. */
 export type Report<Event> = (event: Event) => void | Promise<void>;
 
-/** A client's refusal of what its caller has given, whatever the state of the swarm. */
+/** A client's refusal of its caller's arguments, whatever the state of the swarm. */
 export class ArgumentError extends SwarmError {
   constructor(message: string) {
     super(Code.INVALID_ARGUMENT, message);
@@ -159,8 +156,8 @@ export async function withRetries<T>(
 }
 
 /**
- * One pass over a wait that has a deadline, on the monotonic clock. The calls of the connection that `look` gets end
- * then.
+ * Runs one poll of a wait that has a deadline on the monotonic clock. The calls of the connection that `look` gets are
+ * aborted shortly after it.
  * @throws ManagerSilent
  */
 export async function pollBy<T>(

@@ -12,15 +12,15 @@ export interface Feature {
 
 export interface Label {
   /**
-   * What the role deploy may do with it. `checked`: the guard judges the value. `unchanged`: only send back the stored
-   * value, because it ties an object to another. `admin`: nothing.
+   * What the role deploy may do with it. `free`: set any value. `checked`: set values that the guard allows.
+   * `unchanged`: only send back the stored value, because it ties an object to another. `admin`: nothing.
    */
   readonly deploy: 'free' | 'checked' | 'unchanged' | 'admin';
   /** Where it belongs in a service. Labels that change the container belong to that, so a change replaces the tasks. */
   readonly place?: 'service' | 'container';
-  /** A right value for error messages, if users set the label and it has no check that names one. */
+  /** A valid value for error messages, if users set the label and its check names none. */
   readonly example?: string;
-  /** Throws `wrongLabel` for a wrong value. Returns false for one that asks for nothing. */
+  /** Throws `wrongLabel` for an invalid value. Returns false for one that has no effect. */
   readonly check?: (value: string, spec: ServiceSpec) => unknown;
   /** What happens to the service while a stock or older manager leads. Absent if nothing does. */
   readonly loss?: string;

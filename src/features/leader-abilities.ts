@@ -6,7 +6,7 @@ import type { Connection } from './connection.js';
 
 type ExplainAccess = Pick<Connection, 'explain' | 'call'>;
 
-/** For `catch`: no answer if the manager does not know the call. */
+/** For `catch`: returns undefined if the manager does not implement the call, and rethrows other errors. */
 export function unlessUnknown(error: unknown): undefined {
   if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
   return undefined;
@@ -17,7 +17,7 @@ export function olderLeaderAmong(nodes: readonly Node[]): Node | undefined {
   return nodes.find((node) => node.managerStatus?.leader === true && isStockOrOlder(node));
 }
 
-/** All our releases have the Explain service, also those that announce no abilities. */
+/** Whether the leader runs stock Docker. All our releases have the Explain service, even those without abilities. */
 export function isLeaderStock({ explain, call }: ExplainAccess): Promise<boolean> {
   return explain.explainTask({}, call).then(
     () => false,

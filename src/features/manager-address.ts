@@ -1,7 +1,7 @@
 /** Default control socket of swarmd. */
 export const DEFAULT_SOCKET = '/var/run/swarmd.sock';
 
-/** The beginning of a command in a message. */
+/** Matches the beginning of a swarmctl command in a message. */
 const HINT =
   /(?<![\w/-]|admin can run:? )swarmctl(?= (alert|audit|certificate|cluster|config|dashboard|data|image|network|node|proxy|registry|secret|service|stack|task|user|volume|watch)\b)/g;
 
@@ -16,7 +16,7 @@ export function swarmctlFor({ context }: ManagerAddress): string {
   return context === undefined ? 'swarmctl' : `swarmctl --context ${context}`;
 }
 
-/** Adds the context to the commands in a text. Those for an admin stay, who has another one. */
+/** Adds the context to the commands in a text. Commands for an admin are left alone: the admin has another context. */
 export function withContextFlag(text: string, manager: ManagerAddress): string {
   return text.replaceAll(HINT, swarmctlFor(manager));
 }

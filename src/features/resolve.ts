@@ -76,7 +76,7 @@ export function resolveService(connection: Connection, given: string): Promise<S
  */
 export async function resolveTask(connection: Connection, given: string, wanted: 'old' | 'new' = 'old'): Promise<Task> {
   const tasks = await tasksInPlace(connection, given);
-  const inPlace = presentOf(tasks.length > 0 ? tasks : await tasksOfOnlyPlace(connection, given), wanted);
+  const inPlace = currentOf(tasks.length > 0 ? tasks : await tasksOfOnlyPlace(connection, given), wanted);
   if (inPlace !== undefined) return inPlace;
   return resolve(connection, 'task', given).catch(async (error: unknown) => {
     if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
@@ -84,7 +84,10 @@ export async function resolveTask(connection: Connection, given: string, wanted:
   });
 }
 
-/** Users often leave out the slot or the name of the stack, and do not know that the slots of jobs start at 0. */
+/**
+ * Advice for a task that was not found. Users often leave out the slot or the stack, or do not know that a job's slots
+ * start at 0.
+ */
 async function taskHint(connection: Connection, given: string): Promise<string> {
   const { services } = await connection.control.listServices({}, connection.call);
   const names = [given, given.replace(/\.[^.]*$/, '')];
@@ -137,8 +140,8 @@ async function tasksInPlace({ control, call }: Connection, given: string): Promi
   return tasks.filter(isThere);
 }
 
-/** Completed tasks of a job's earlier runs stay, and do not count. */
-function presentOf(tasks: readonly Task[], wanted: 'old' | 'new'): Task | undefined {
+/** The current task among those of one slot. Completed tasks of a job's earlier runs do not count. */
+function currentOf(tasks: readonly Task[], wanted: 'old' | 'new'): Task | undefined {
   const run = tasks.reduce((last, task) => Math.max(last, Number(jobRunOf(task))), 0);
   const inPlace = tasks.filter((task) => Number(jobRunOf(task)) === run).sort((a, b) => createdMs(b) - createdMs(a));
   // After a clock change, the newest timestamp may not belong to the current task.
@@ -146,7 +149,10 @@ function presentOf(tasks: readonly Task[], wanted: 'old' | 'new'): Task | undefi
   return runnable.find((task) => isStandingBy(task) === (wanted === 'new')) ?? runnable[0] ?? inPlace[0];
 }
 
-/** After a restore or a rejoin, the node that a machine was has the same name, and is down. */
+/**
+ * Finds a node, and prefers the ready one among namesakes. After a restore or a rejoin, a machine's former node has the
+ * same name.
+ */
 export async function resolveReadyNode(connection: Connection, given: string): Promise<Node> {
   const { nodes } = await connection.control.listNodes({ filters: { names: [given] } }, connection.call);
   const [ready, ...others] = nodes.filter(({ status }) => status?.state === NodeStatus_State.READY);

@@ -1,6 +1,6 @@
 import { canceled, Code, LinkedController, NEVER, SwarmError, type Clock, type Timer } from '../base/index.js';
 
-/** At the deadline, a wait looks once more and tells how things stand. Whatever still runs this much later is aborted. */
+/** At the deadline, a wait polls once more and reports the state. Whatever still runs this much later is aborted. */
 const GRACE_MS = 10_000;
 
 /** The time that the user has given a whole command. All its waits share it. */
@@ -54,7 +54,7 @@ export class TimeLimit implements Disposable {
     });
   }
 
-  /** Stops the time, as while the user reads a question. */
+  /** Pauses the limit during the work, as while the user reads a question. */
   async pausedFor<T>(work: Promise<T>): Promise<T> {
     const startMs = this.#clock.monotonicMs();
     this.#timer?.cancel();

@@ -30,7 +30,7 @@ import {
   type PayloadSpec,
   type PayloadTable,
 } from '../features/secret-versions/manager/payload-versions.js';
-import { withPresentData } from '../features/secret-versions/manager/references.js';
+import { withCurrentData } from '../features/secret-versions/manager/references.js';
 import { PayloadRollout } from '../features/secret-versions/manager/rollout.js';
 import { STACK_ROLLBACK_LABEL } from '../features/stacks/model/index.js';
 import type { ReadTransaction, WriteTransaction } from '../store/index.js';
@@ -69,7 +69,7 @@ export class Automation {
 
   prepared(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
     checkLabelRules(spec, old?.spec);
-    if (!hasOwnLabels(spec.annotations) && !hasOwnLabels(old?.spec?.annotations)) return withPresentData(tx, spec);
+    if (!hasOwnLabels(spec.annotations) && !hasOwnLabels(old?.spec?.annotations)) return withCurrentData(tx, spec);
     checkService(spec, old?.spec);
     return this.#written(withDataForUpdate(tx, spec, old, this.#deps.clock.nowMs()), old);
   }
@@ -79,7 +79,7 @@ export class Automation {
   }
 
   restored(tx: ReadTransaction, spec: ServiceSpec, old: Service): ServiceSpec {
-    return this.#written(withPresentData(tx, withoutFallbacks(spec)), old);
+    return this.#written(withCurrentData(tx, withoutFallbacks(spec)), old);
   }
 
   remembered(tx: ReadTransaction, spec: ServiceSpec, next?: ServiceSpec): ServiceSpec {

@@ -13,13 +13,17 @@ import {
   type Service,
   type Task,
 } from '../api/index.js';
+import { HOUR_MS } from '../base/index.js';
 import { pinOf } from './data-pin.js';
 import { memberOf } from './members.js';
 import { replicasOf, type Replica } from './replicas.js';
 import { DirtyCheck, sameProgram } from './task-dirty.js';
 
-/** The swarm forgets the tasks of a node that has been down for a day. Their replacements are a little younger. */
-const FORGOTTEN_MS = 23 * 3_600_000;
+/**
+ * A pending task of this age counts as having run before. The swarm deletes the tasks of a node that has been down for
+ * a day, and their replacements are a little younger.
+ */
+const FORGOTTEN_MS = 23 * HOUR_MS;
 
 /** A replica that has no node, because the one that it needs is unavailable. */
 export interface WaitingReplica extends Replica {
@@ -42,7 +46,7 @@ export function replicasWithoutNode(
   });
 }
 
-/** Whether the service's present program has run in the replica. That of a job must have completed. */
+/** Whether the service's current program has run in the replica. That of a job must have completed. */
 export function hasRunBefore(service: Service, { tasks, live }: Replica, nowMs: number): boolean {
   const isProof = (task: Task): boolean =>
     (isJob(service) ? isComplete(task) : taskState(task) >= TaskState.RUNNING && task.nodeId !== '') &&

@@ -1,8 +1,9 @@
 import { create, PlacementSchema, type ServiceSpec, type TaskSpec } from '../api/index.js';
 
 /**
- * Begins the pin: the constraint that keeps tasks with their data under a stock or older leader. They ignore the case of
- * the key, and its spelling tells the pin from a user's constraint. Our leaders ignore pins and follow the records.
+ * The prefix of the pin: the constraint that keeps tasks with their data under a stock or older leader. Those ignore
+ * the case of the key, so its spelling can distinguish the pin from a user's constraint. Our leaders ignore pins and
+ * follow the records.
  */
 const PIN = 'NODE.id==';
 

@@ -20,7 +20,7 @@ export function oneOffOf(annotations: Annotations | undefined): string | undefin
   return annotations?.name.startsWith(oneOffPrefix(service)) === true ? service : undefined;
 }
 
-/** A cron job stands for its runs, which may be of an earlier spec, and a service for its one-off commands. */
+/** Whether a user has declared the service. Runs of cron jobs and one-off commands are derived from another one. */
 export function isDeclared({ spec }: Pick<Service, 'spec'>): boolean {
   return (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined;
 }

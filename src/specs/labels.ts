@@ -17,13 +17,13 @@ export const NETWORK_MODE_LABEL = 'com.swarmkit.network-mode';
 /** The services of a stack that have the same value are the members of one replicated group. */
 export const MEMBER_OF_LABEL = 'com.swarmkit.member-of';
 
-/** Of a container: the volumes that stand for folders of a project, and that its node prepares. */
+/** A container label: the volumes that hold folders of a project, and that its node prepares. */
 export const FOLDERS_LABEL = 'com.swarmkit.folders';
 
 /** Marks a service that has got the defaults with which it behaves as under Compose. */
 export const DEFAULTS_LABEL = 'com.swarmkit.compose-defaults';
 
-/** Of a service: whether it keeps the anonymous volumes of its image. It also marks their mounts. */
+/** A service label: whether it keeps the anonymous volumes of its image. It also marks their mounts. */
 export const DATA_KEEP_LABEL = 'com.swarmkit.data.keep';
 
 /** Marks the proxy's own containers. */

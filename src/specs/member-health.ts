@@ -41,7 +41,7 @@ export interface SwarmObjects {
 }
 
 export type Member = {
-  /** That of its service, with the slot if the service has several replicas. */
+  /** The name of its service, with the slot if the service has several replicas. */
   readonly name: string;
   readonly service: Service;
 } /** `unknown`: it ran, and its node has not reported since an election. */ & (
@@ -82,7 +82,10 @@ export function memberWords(member: Member): string {
   return `member ${member.name}, ${STATE_WORDS[member.kind]}`;
 }
 
-/** For drains and moves: another member that is not healthy. A task that does not run waits for nobody. */
+/**
+ * Another member that is not healthy, for which a drain or a move of this task waits. A task that is not running never
+ * waits.
+ */
 export function missingBeside(task: Task, members: readonly Member[]): Member | undefined {
   if (!members.some((member) => runs(member, task))) return undefined;
   return members.find((member) => member.kind !== 'healthy' && !runs(member, task));
@@ -98,7 +101,7 @@ export function awaitedMember(service: Service, task: Task, swarm: SwarmObjects,
     (member) => member.kind === 'starting' || member.kind === 'unknown' || isFresh(member, nowMs),
   );
   if (coming !== undefined) return coming;
-  // An update never breaks so many, so the group was broken before, and the cause may be in this member.
+  // An update alone never breaks a majority. So the group was broken before, and updating this member may repair it.
   const isBroken = others.filter(({ kind }) => kind === 'unhealthy').length > members.length / 2;
   if (isBroken && isRecentUpdate(service, nowMs)) return undefined;
   const keepsMajority = members.filter(isRunning).length - 1 > members.length / 2;
@@ -115,8 +118,8 @@ export function memberInTheWay(service: Service, swarm: SwarmObjects, nowMs: num
 }
 
 /**
- * Whether a safe drain stops the task where it is, since other members take over its work. So it does with the tasks
- * that run on one node with a member.
+ * Whether a safe drain stops the task instead of moving it, because other members take over its work. The same holds
+ * for tasks that are grouped on one node with a member.
  */
 export function stopsInPlace(own: Service, task: Task, swarm: SwarmObjects): boolean {
   const isRedundant = (service: Service): boolean => {
@@ -130,7 +133,7 @@ export function stopsInPlace(own: Service, task: Task, swarm: SwarmObjects): boo
   );
 }
 
-/** Whether the member needs more than time. */
+/** Whether the member will not become healthy by waiting. */
 export function isStuck({ kind }: Member): boolean {
   return kind === 'unhealthy' || kind === 'without node';
 }
@@ -140,7 +143,7 @@ function membersIn(service: Service, swarm: SwarmObjects): readonly Member[] {
   const tasks = swarm.tasksOf(service.id);
   const waiting = replicasWithoutNode(service, tasks, swarm.nodes);
   const replicas = replicasOf(service, tasks).filter(({ live }) => live.length > 0);
-  const present = replicas.slice(0, wanted).map((replica): Member => {
+  const existing = replicas.slice(0, wanted).map((replica): Member => {
     const name = wanted > 1 ? `${nameOf(service)}.${replica.key}` : nameOf(service);
     const task = replica.running;
     const node = task && swarm.nodes().find(({ id }) => id === task.nodeId);
@@ -155,10 +158,13 @@ function membersIn(service: Service, swarm: SwarmObjects): readonly Member[] {
     return { name, service, kind: isComing ? 'starting' : 'unhealthy' };
   });
   const absent: Member = { name: nameOf(service), service, kind: 'unhealthy' };
-  return [...present, ...Array.from({ length: wanted - present.length }, () => absent)];
+  return [...existing, ...Array.from({ length: wanted - existing.length }, () => absent)];
 }
 
-/** A task with a volume gets its node only when the one before it has stopped. */
+/**
+ * Whether a replica's next task is on its way. A task with a volume gets its node only after the previous one has
+ * stopped.
+ */
 function isStarting({ tasks, live }: Replica): boolean {
   const isStopping = tasks.some((task) => !isRunnable(task) && taskState(task) === TaskState.RUNNING);
   return live.some((task) => !isOverdue(task) && (isStopping || task.nodeId !== ''));

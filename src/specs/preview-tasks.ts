@@ -10,7 +10,7 @@ const ADDRESS_SHARE = 1 / 2;
 /** Previews take none of the last free addresses, so that other services can restart and update their tasks. */
 const SPARED_SHARE = 1 / 8;
 
-/** What the task holds of its node. A preview holds nothing, whatever its spec asks for. */
+/** The resources that a task reserves on its node. A preview reserves none, whatever its spec asks for. */
 export function heldReservations(spec: TaskSpec | undefined): Resources | undefined {
   const reservations = spec?.resources?.reservations;
   return reservations === undefined || isPreviewTask(spec) ? undefined : reservations;
@@ -24,12 +24,12 @@ export function addressesSparedByPreviews(subnetSize: number): number {
   return Math.ceil(subnetSize * SPARED_SHARE);
 }
 
-/** The names of all services of a preview, also of its one-off commands, begin with its name and an underscore. */
+/** The preview of a task. The names of its services and one-off commands begin with its name and an underscore. */
 export function previewOfTask({ spec, serviceAnnotations }: Task): string | undefined {
   return isPreviewTask(spec) ? cutAt(serviceAnnotations?.name ?? '', '_')[0] : undefined;
 }
 
-/** The previews that those of these tasks belong to which have not ended. */
+/** The previews that have a live task among these, sorted. */
 export function previewsAmong(tasks: readonly Task[]): readonly string[] {
   const live = tasks.filter((task) => !hasEnded(task));
   return [...new Set(live.flatMap((task) => previewOfTask(task) ?? []))].sort();

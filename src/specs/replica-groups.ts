@@ -1,4 +1,4 @@
-// The page of the dashboard has rows instead of messages, so this file imports nothing.
+// This file imports nothing, so that the dashboard's page can use it with its rows instead of messages.
 
 /** How the tasks of a service are read. */
 export interface TaskReader<T> {
@@ -30,7 +30,10 @@ export function groupReplicas<T>(tasks: readonly T[], read: TaskReader<T>): read
   });
 }
 
-/** The slots of a replicated job count from 0, and its next attempt may run on another node. */
+/**
+ * Identifies a replica: by its slot, or by its node for a global service. A replicated job has a real slot 0, whose
+ * next attempt may run on another node.
+ */
 export function keyOfReplica(slot: number, nodeId: string, isReplicatedJob: boolean): string {
   return slot === 0 && !isReplicatedJob ? nodeId : String(slot);
 }

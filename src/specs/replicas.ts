@@ -12,7 +12,7 @@ import {
 } from '../api/index.js';
 import { groupReplicas, keyOfReplica, type ReplicaGroup } from './replica-groups.js';
 
-/** When a replica counts as running. The more harm a wrong yes would do, the longer it must have run. */
+/** When a replica counts as running. The more harm a false positive would do, the longer it must have run. */
 export const THRESHOLDS = {
   /** `service create`, `update` and `scale` end when the service has kept its state for this long. */
   command: { steadyMs: 1_000 },

@@ -153,7 +153,7 @@ function isDone(task: Task | undefined, service: Service, wantedNodes: ReadonlyS
 
 function slotsOf({ service, tasks }: ServiceView, dirty: (task: Task) => boolean): readonly Slot[] {
   return replicasOf(service, tasks).map(({ tasks: inSlot, live }) => {
-    // The same spec may have run before. What came of it then does not count once another one has had its turn.
+    // The same spec may have run before. Those tasks do not count once another spec has run in the slot.
     const at = inSlot.findIndex((task) => dirty(task) || task.wasHalted === true);
     const latest = at < 0 ? inSlot : inSlot.slice(0, at);
     const isTaken = live.some(dirty);
@@ -186,11 +186,9 @@ function headlineOf(
     ...(outdated > 0 ? [`${outdated} to be replaced`] : []),
     ...(stopping > 0 ? [`${stopping} stopping`] : []),
   ];
-  const phase = isUpdating(service)
-    ? service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED
-      ? ', rolling back'
-      : ', updating'
-    : '';
+  const isRollback = service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
+  const updatePhase = isRollback ? ', rolling back' : ', updating';
+  const phase = isUpdating(service) ? updatePhase : '';
   return `${running}/${desired} running${phase}${parts.length === 0 ? '' : `: ${parts.join(', ')}`}`;
 }
 

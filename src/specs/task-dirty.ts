@@ -104,7 +104,7 @@ export function sameTaskSpec(one: TaskSpec | undefined, other: TaskSpec | undefi
   return one === other || equals(TaskSpecSchema, withKeptMounts(one, []), withKeptMounts(other, []), STRICT);
 }
 
-/** Whether two specs run the same, on whichever node and with whichever registry password. */
+/** Whether two specs run the same program, ignoring the placement and the registry password. */
 export function sameProgram(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
   return one === other || compare({ ...one, placement: other.placement }, other).equalButPullOptions;
@@ -179,7 +179,8 @@ function sameEndpoint(wanted: EndpointSpec | undefined, task: Task): boolean {
   return task.endpoint === undefined || sameEndpointSpec(wanted, task.endpoint.spec);
 }
 
-// Constraints were validated with the service. One of another version that does not parse is ignored, as in SwarmKit.
+// Parses constraints. They were validated with the service, but perhaps by another version, so invalid ones are
+// ignored, as in SwarmKit.
 function parseOrNone(expressions: readonly string[]): readonly Constraint[] {
   try {
     return parseConstraints(expressions);

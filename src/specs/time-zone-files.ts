@@ -1,4 +1,7 @@
-/** Many projects mount these from the host, and reading them gives a task no rights there. */
+/**
+ * Whether a path is one of the host's time zone files. Many projects mount them, and reading them gives a task no
+ * rights.
+ */
 export function isTimeZoneFile(path: string): boolean {
   return path === '/etc/localtime' || path === '/etc/timezone';
 }

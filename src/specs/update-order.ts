@@ -26,7 +26,10 @@ export function stopsLast({ stops, start }: Pick<PlannedSlot, 'stops' | 'start'>
   return start !== undefined && (start.first || (start.error !== '' && stops.some(({ nodeId }) => nodeId !== '')));
 }
 
-/** If only the node can tell, the new task waits there, and the leader stops the old one then. */
+/**
+ * Whether the service is known to run a database server. If only the node can tell, the new task waits there, and the
+ * leader then stops the old one.
+ */
 function servesDatabase(tx: ReadTransaction, { id, spec }: Service, slot: readonly Task[]): boolean {
   const isSoleWriter = (task: Task): boolean =>
     !hasEnded(task) && dataOfTask(tx, task).some(({ writerServiceIds }) => writerServiceIds.join() === id);

@@ -37,7 +37,7 @@ const STATES = {
   failed: WaitNote_State.FAILED,
 } as const;
 
-/** A leader of 0.9.0 goes by the words, so they must stay while such a manager can be in the swarm. */
+/** The endings must not change while a manager of 0.9.0 can be in the swarm, because it matches them. */
 export const OBSTACLES = {
   busy: { stored: WaitNote_Obstacle.BUSY, state: 'waiting', ending: '' },
   deployment: { stored: WaitNote_Obstacle.DEPLOYMENT, state: 'waiting', ending: '' },
@@ -64,7 +64,7 @@ export function isSameWait(one: Wait, other: Wait | undefined): boolean {
   return one.obstacle === other?.obstacle && one.service === other.service;
 }
 
-/** The status with another message, and with the wait that this tells of. */
+/** The status with a new message, and with the wait that the message describes. */
 export function withMessage(status: UpdateStatus, message: string, wait?: Wait): UpdateStatus {
   return { ...status, message, wait: wait && waitNote(wait, message) };
 }

@@ -241,7 +241,7 @@ function fail({ signal }: Session, error: unknown): never {
       `to see why: journalctl --unit swarmd, on ${error.host}`,
       'to continue: run the same command again',
     ],
-    next: { text: 'to go back', command: error.wayBack },
+    next: { text: 'to go back', command: error.rollbackCommand },
   });
 }
 

@@ -1,5 +1,5 @@
 import { errorText } from '../../base/index.js';
-import type { Deed } from '../../features/audit/manager/index.js';
+import type { AuditEvent } from '../../features/audit/manager/index.js';
 import type { ManagerUsers, Pass } from '../../features/users/manager/index.js';
 import {
   ApiError,
@@ -11,7 +11,7 @@ import {
   type RouterOptions,
 } from '../http/index.js';
 import type { EventLog, RouteContext } from '../routes/index.js';
-import { deedOf, isAudited, isRecurring, plainPath, refusalIn, resultIn } from './deed.js';
+import { auditEventOf, isAudited, isRecurring, plainPath, refusalIn, resultIn } from './audit-event.js';
 import { limitedRoutes } from './limited-routes.js';
 
 interface Deps {
@@ -54,23 +54,23 @@ export class UserApi {
     if (users === undefined) throw new ApiError('unavailable', 'this node is not a manager now: use another one');
     if (peer?.certificate === undefined) throw new ApiError('forbidden', noCertificate(peer?.isExpired === true));
     const { name, fingerprint } = peer.certificate;
-    const deed = (): Promise<Deed> => deedOf(request, name, this.#deps.context.node.store());
+    const auditEvent = (): Promise<AuditEvent> => auditEventOf(request, name, this.#deps.context.node.store());
     let pass: Pass;
     try {
       pass = users.passes.admit(name, fingerprint);
     } catch (error) {
-      users.audit.refused(await deed(), errorText(error));
+      users.audit.refused(await auditEvent(), errorText(error));
       throw error;
     }
     peer.closeWith(pass.signal);
     const router = this.#routerOf(pass);
     const isLogged = pass.user.role !== 'view' && isAudited(request);
-    const end = isLogged ? await users.audit.beginOrRefuse(await deed()) : undefined;
+    const end = isLogged ? await users.audit.beginOrRefuse(await auditEvent()) : undefined;
     const answer = await router.handle({ ...request, pass });
     const refusal = refusalIn(answer);
     if (end !== undefined) end(resultIn(answer));
-    else if (refusal !== undefined) users.audit.refused(await deed(), refusal);
-    else if (isRecurring(request)) users.audit.once(await deed(), resultIn(answer));
+    else if (refusal !== undefined) users.audit.refused(await auditEvent(), refusal);
+    else if (isRecurring(request)) users.audit.once(await auditEvent(), resultIn(answer));
     return answer;
   }
 

@@ -11,7 +11,7 @@ import {
   type Random,
 } from '../../../base/index.js';
 import type { BoundService } from '../../../rpc/index.js';
-import { Courier, type CourierDeps, type Tries } from './courier.js';
+import { Notifier, type NotifierDeps, type Tries } from './notifier.js';
 import { pastEntry, type PastProblem } from './decide.js';
 import { Heartbeat } from './heartbeat.js';
 import { memoryKeeper, ResourceKeeper, type KeeperDeps } from './ledger-keeper.js';
@@ -23,31 +23,31 @@ import { actsForLeader } from './stand-in.js';
 
 const POLL_PERIOD_MS = 5_000;
 
-/** The list waits for managers that do not answer, but only for seconds. */
+/** The timeout for the list of findings, which itself waits some seconds for managers that do not answer. */
 const LIST_TIMEOUT_MS = 30_000;
 
-/** Then having no leader is a problem, which is sent like any other: after a minute in all. */
+/** How long a manager has no leader before that is a problem. It is then sent like any other, after a minute in all. */
 const LEADERLESS_MS = 30_000;
 
-export interface AlertsDeps extends CourierDeps, KeeperDeps, ChoiceDeps {
+export interface AlertsDeps extends NotifierDeps, KeeperDeps, ChoiceDeps {
   readonly random: Random;
   readonly findings: (signal: AbortSignal) => Promise<readonly Finding[]>;
   readonly isPreview: IsPreview;
 }
 
-/** Of one target: for the problems of the swarm, and for what this manager says about itself. */
-type Couriers = Readonly<Record<'swarm' | 'own', Courier>>;
+/** The senders of one target: for the problems of the swarm, and for those of this manager itself. */
+type Notifiers = Readonly<Record<'swarm' | 'own', Notifier>>;
 
-/** Tells the targets when problems begin and end. It runs on every manager, and is idle without targets. */
+/** Notifies the targets when problems begin and end. It runs on every manager, and is idle without targets. */
 export class Alerts implements Component {
   /** Requests of this manager to receivers. */
   readonly tries: Tries = { delivered: 0, failed: 0 };
   readonly #deps: AlertsDeps;
   readonly #choice: SenderChoice;
-  readonly #couriers = new Map<string, Couriers>();
-  /** Each version of a target is another object. */
+  readonly #notifiers = new Map<string, Notifiers>();
+  /** Keyed by the stored object, so a changed target gets a new heartbeat. */
   readonly #heartbeats = new WeakMap<StoredTarget, Heartbeat>();
-  /** Nobody waits for these, so that a slow receiver delays no other. */
+  /** The deliveries in progress. The loops do not wait for them, so that a slow receiver delays no other. */
   readonly #deliveries = new Set<Promise<void>>();
   #leaderlessSince: Instant | undefined;
   #wasChosen = false;
@@ -63,16 +63,16 @@ export class Alerts implements Component {
       test: (target, signal) =>
         target.heartbeatMs > 0
           ? this.#heartbeatOf(target).beat(signal)
-          : this.#couriersOf(target).swarm.test(target, signal),
+          : this.#notifiersOf(target).swarm.test(target, signal),
       lastBeatMs: (target) => this.#heartbeats.get(target)?.lastSentMs,
     });
   }
 
-  /** Tells the targets, unless alerts are muted. */
+  /** Sends a problem that is already over, unless alerts are muted. */
   report(problem: PastProblem): void {
     const { store, clock } = this.#deps;
     if (store.view((tx) => mutedUntilMs(tx, clock.nowMs())) !== undefined) return;
-    for (const target of this.#messageTargets()) this.#couriersOf(target).swarm.report(pastEntry(problem));
+    for (const target of this.#messageTargets()) this.#notifiersOf(target).swarm.report(pastEntry(problem));
   }
 
   /** One for each target whose last delivery failed. */
@@ -118,7 +118,7 @@ export class Alerts implements Component {
     // What a manager sees without a leader is out of date as soon as there is one.
     const list = group.status().hasLostQuorum ? undefined : await within(clock, LIST_TIMEOUT_MS, signal, findings);
     const isChosen = list !== undefined && (await this.#choice.isSelf(signal));
-    // A new sender leaves the old one a period to record its last message.
+    // A newly chosen manager waits one period, so that the previous one can record its last message.
     this.#show('swarm', list ?? [], isChosen && this.#wasChosen, signal);
     this.#wasChosen = isChosen;
   }
@@ -138,13 +138,14 @@ export class Alerts implements Component {
       this.#start(target, () => this.#heartbeatOf(target).beatIfDue(signal), signal);
   }
 
-  #show(to: keyof Couriers, findings: readonly Finding[], isSender: boolean, signal: AbortSignal): void {
+  #show(to: keyof Notifiers, findings: readonly Finding[], isSender: boolean, signal: AbortSignal): void {
     const { store, clock } = this.#deps;
     const targets = this.#messageTargets();
-    for (const id of this.#couriers.keys()) if (!targets.some((target) => target.id === id)) this.#couriers.delete(id);
+    for (const id of this.#notifiers.keys())
+      if (!targets.some((target) => target.id === id)) this.#notifiers.delete(id);
     for (const target of targets) {
       const snapshot = store.view((tx) => snapshotOf(tx, target, findings, instantOf(clock), this.#deps.isPreview));
-      this.#start(target, () => this.#couriersOf(target)[to].reconcile(target, snapshot, isSender, signal), signal);
+      this.#start(target, () => this.#notifiersOf(target)[to].reconcile(target, snapshot, isSender, signal), signal);
     }
   }
 
@@ -169,12 +170,12 @@ export class Alerts implements Component {
     return heartbeat;
   }
 
-  #couriersOf(target: StoredTarget): Couriers {
-    const couriers = this.#couriers.get(target.id) ?? {
-      swarm: new Courier(new ResourceKeeper(target, this.#deps), this.tries, this.#deps),
-      own: new Courier(memoryKeeper(), this.tries, this.#deps),
+  #notifiersOf(target: StoredTarget): Notifiers {
+    const notifiers = this.#notifiers.get(target.id) ?? {
+      swarm: new Notifier(new ResourceKeeper(target, this.#deps), this.tries, this.#deps),
+      own: new Notifier(memoryKeeper(), this.tries, this.#deps),
     };
-    this.#couriers.set(target.id, couriers);
-    return couriers;
+    this.#notifiers.set(target.id, notifiers);
+    return notifiers;
   }
 }

@@ -9,19 +9,19 @@ import {
 import { argv, remedy, type Instant, type RemedyStep } from '../../../base/index.js';
 import { SEVERITIES } from './target.js';
 
-/** Restarts and elections are over sooner, and wake nobody. */
+/** How long a problem must last before it is sent. Restarts and elections end sooner. */
 const FIRE_AFTER_MS = 30_000;
 
-/** A problem that comes back sooner is still the same. */
+/** How long a problem must be absent before it is cleared. One that returns sooner counts as the same. */
 const CLEAR_AFTER_MS = 60_000;
 
 /** How long a message waits for others that are nearly due. */
 const GATHER_MS = 10_000;
 
-/** For each severity, so that warnings never crowd out a critical problem. One more entry stands for the rest. */
+/** The most entries of each severity, so that warnings never crowd out a critical problem. One more counts the rest. */
 const ENTRIES_MAX = 50;
 
-/** Of each text. With the above, a ledger stays under 200 KiB. */
+/** The longest text in an entry. With {@link ENTRIES_MAX}, a ledger stays under 200 KiB. */
 const TEXT_BYTES_MAX = 500;
 
 /** Since when each id has been in some state, on the monotonic clock. */
@@ -32,7 +32,7 @@ export interface FindingsSnapshot {
   /** The problems that the target wants to hear of. */
   readonly wanted: readonly Finding[];
   /** Ids of all problems. One that has become less severe, or exempt, has not ended. */
-  readonly present: ReadonlySet<string>;
+  readonly currentIds: ReadonlySet<string>;
   readonly isMuted: boolean;
   readonly at: Instant;
 }
@@ -48,12 +48,12 @@ export function decide(
   snapshot: FindingsSnapshot,
   times: { readonly seen: Times; readonly missed: Times },
 ): { readonly entries: AlertEntry[]; readonly missed: Times } {
-  const { at, present } = snapshot;
+  const { at, currentIds } = snapshot;
   const known = new Set(entries.map(({ id }) => id));
   const unknown = snapshot.wanted.filter(({ id }) => !known.has(id));
   const begun = withinLimit(due(unknown, times.seen, FIRE_AFTER_MS, at), entries);
   const rests = new Set(unknown.map(({ severity }) => restId(severity)));
-  const absent = entries.filter(({ id }) => !present.has(id) && !rests.has(id));
+  const absent = entries.filter(({ id }) => !currentIds.has(id) && !rests.has(id));
   const missed = timesOf(absent, times.missed, at);
   const ending = absent.filter(({ ended }) => ended === undefined);
   const over = new Set(due(ending, missed, CLEAR_AFTER_MS, at));
@@ -96,7 +96,7 @@ function entryOf({ id, severity, what, why, steps, sinceMs }: Finding): AlertEnt
   return create(AlertEntrySchema, { id, severity, ...texts, since: wholeTime(sinceMs) });
 }
 
-/** A problem that kept the managers from telling of it while it lasted. */
+/** A problem that is over, and that the managers could not report while it lasted. */
 export interface PastProblem {
   readonly what: string;
   readonly why: string;
@@ -104,7 +104,7 @@ export interface PastProblem {
   readonly endMs: number;
 }
 
-/** One message tells of its beginning and its end. */
+/** The entry for a past problem, whose beginning and end are sent in one message. */
 export function pastEntry({ what, why, startMs, endMs }: PastProblem): AlertEntry {
   const id = `outage:${Math.round(startMs)}`;
   const since = wholeTime(startMs);
@@ -113,7 +113,7 @@ export function pastEntry({ what, why, startMs, endMs }: PastProblem): AlertEntr
   return create(AlertEntrySchema, { id, severity: 'critical', what, why, action, since, ended });
 }
 
-/** A command is whole or absent, because one that was cut would do something else. */
+/** Shortens a remedy by whole steps, because a truncated command could do something else. */
 function shortAction(steps: readonly RemedyStep[]): string {
   const { action } = remedy({ steps });
   if (Buffer.byteLength(action) <= TEXT_BYTES_MAX) return action;

@@ -1,5 +1,5 @@
 import { within } from '../../../base/index.js';
-import type { Tries } from './courier.js';
+import type { Tries } from './notifier.js';
 import { ResourceKeeper, type KeeperDeps } from './ledger-keeper.js';
 import { afterDelivery, afterFailure } from './ledger.js';
 import { post, type PostDeps } from './post.js';
@@ -8,7 +8,7 @@ import { HEARTBEAT_MS_MIN } from './target.js';
 
 const QUORUM_TIMEOUT_MS = 5_000;
 
-/** Requests the URL of one version of a target again and again, so that its receiver can report the silence. */
+/** Requests a target's URL periodically, so that its receiver can raise an alarm when the requests stop. */
 export class Heartbeat {
   lastSentMs: number | undefined;
   readonly #keeper: ResourceKeeper;
@@ -31,14 +31,14 @@ export class Heartbeat {
     let nextMs = nowMs + HEARTBEAT_MS_MIN;
     try {
       const isSent = (await this.#hasQuorum(signal)) && (await this.beat(signal)) === '';
-      // Small delays do not add up.
+      // Count from the due time, so that small delays do not add up.
       if (isSent) nextMs = (nowMs - dueMs < HEARTBEAT_MS_MIN ? dueMs : nowMs) + periodMs;
     } finally {
       this.#dueMs = nextMs;
     }
   }
 
-  /** Resolves with what went wrong. Only a change of that is written to the Raft log. */
+  /** Sends one heartbeat. Resolves with the error, or an empty string. The ledger is written only when that changes. */
   async beat(signal: AbortSignal): Promise<string> {
     const error = await post(this.target, [], this.deps, signal);
     const { ledger } = this.#keeper;

@@ -12,7 +12,7 @@ import {
   type StoredTarget,
 } from './records.js';
 
-/** Longer than an election. A message waits at most this long for a log that is stuck. */
+/** The timeout for saving a ledger: longer than an election. A stuck Raft log delays a message by at most this. */
 const SAVE_TIMEOUT_MS = 10_000;
 
 export interface LedgerKeeper {
@@ -29,7 +29,7 @@ export interface KeeperDeps {
   readonly log: FeatureLog;
 }
 
-/** For what a manager says while nothing can be stored. */
+/** A ledger that is kept in memory, for the alerts that a manager sends while nothing can be stored. */
 export function memoryKeeper(): LedgerKeeper {
   return { ledger: create(AlertLedgerSchema), save: () => Promise.resolve() };
 }
@@ -40,7 +40,7 @@ export class ResourceKeeper implements LedgerKeeper {
   readonly #deps: KeeperDeps;
   #ledger = create(AlertLedgerSchema);
   #saved = this.#ledger;
-  /** Of the resource as last read or written. The store of a follower may be behind it. */
+  /** The version of the resource as last read or written. A follower's store may be behind it. */
   #version = 0n;
 
   constructor(target: StoredTarget, deps: KeeperDeps) {

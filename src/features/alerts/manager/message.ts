@@ -1,9 +1,12 @@
 import { msFromTimestamp, type AlertEntry } from '../../../api/index.js';
 
-/** Slack may split texts above 4,000 characters, and ntfy makes a file of more than 4,096 bytes. The last lines follow. */
+/**
+ * The size limit for the lines about problems, which leaves room for the closing lines. Slack may split texts above
+ * 4,000 characters, and ntfy turns more than 4,096 bytes into a file.
+ */
 const LINES_BYTES_MAX = 3_800;
 
-/** One thing to tell. */
+/** The beginning or the end of one problem, as part of a message. */
 export interface Notice {
   readonly state: 'firing' | 'cleared' | 'test';
   readonly entry: AlertEntry;
@@ -34,7 +37,8 @@ export function messageOf(format: string, notices: readonly Notice[], cluster: s
 
 function jsonOf({ state, entry }: Notice, cluster: string): object {
   const { id, severity, what, why, action } = entry;
-  const [since, until] = [entry.since, entry.ended].map((time) => new Date(msFromTimestamp(time)).toISOString());
+  const since = new Date(msFromTimestamp(entry.since)).toISOString();
+  const until = new Date(msFromTimestamp(entry.ended)).toISOString();
   return { id, state, severity, what, why, action, since, ...(state === 'cleared' ? { until } : {}), cluster };
 }
 
@@ -52,7 +56,7 @@ function ntfyMessage(notices: readonly Notice[], cluster: string): Message {
   return { headers, body: textOf(notices, cluster, (text) => text) };
 }
 
-/** With reasons and remedies if all of them fit, else as many headlines as fit. */
+/** The text of a message: with reasons and remedies if all of them fit, and otherwise as many headlines as fit. */
 function textOf(notices: readonly Notice[], cluster: string, escape: (text: string) => string): string {
   const whole = fitting(notices.map((notice) => escape(headline(notice) + details(notice))));
   const lines = whole.length === notices.length ? whole : fitting(notices.map((notice) => escape(headline(notice))));
@@ -81,7 +85,10 @@ function lasted(ms: number): string {
   return minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
 }
 
-/** These three make links and mentions. `mrkdwn: false` turns the other markup off. Source: Slack's documentation. */
+/**
+ * Escapes the characters that make links and mentions. `mrkdwn: false` turns the other markup off. Source: Slack's
+ * documentation.
+ */
 function forSlack(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }

@@ -4,7 +4,7 @@ import type { Target } from './target.js';
 
 const TRY_TIMEOUT_MS = 10_000;
 
-/** Some receivers of heartbeats accept no other method. */
+/** The request of a heartbeat. Some receivers accept only GET. */
 const BEAT = { method: 'GET', headers: {}, body: '' } as const;
 
 export interface HttpPost extends Message {
@@ -44,7 +44,7 @@ export async function post(
   }
 }
 
-/** The receiver's own words are not shown: they often repeat the URL. */
+/** Explains an HTTP status. The receiver's own response is not shown, because it often repeats the URL. */
 function meaningOf(status: number, format: string): string {
   if (status < 400) return 'redirects are not followed; give the final URL';
   if (status === 401 || status === 403) return 'the receiver requires a different password or token in the URL';

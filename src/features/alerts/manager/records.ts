@@ -26,19 +26,21 @@ export const ALERT_KIND = 'com.swarmkit.alert';
 export const ALERT_EXTENSION = { annotations: { name: ALERT_KIND }, description: 'What was sent, for swarmctl alert' };
 const KIND = { name: ALERT_KIND, description: ALERT_EXTENSION.description };
 
-/** Of a target's secret and of its ledger. */
+/** The prefix of the names of a target's secret and of its ledger. */
 const NAME_PREFIX = `${ALERT_KIND}/`;
 const MUTE_NAME = `${ALERT_KIND}.mute`;
 
 export interface StoredTarget extends Target {
-  /** Of its secret. */
+  /** The id of its secret. */
   readonly id: string;
   readonly version: bigint;
 }
 
 const TARGETS = secretKind(NAME_PREFIX, targetIn);
 
-/** Under another name, because older managers would send messages to them, which would count as beats. */
+/**
+ * Heartbeat targets have a prefix of their own. Older managers would send them messages, which would count as beats.
+ */
 const HEARTBEATS = secretKind(`${ALERT_KIND}.heartbeat/`, targetIn);
 
 function targetIn(secret: Secret, name: string): StoredTarget {
@@ -89,7 +91,10 @@ export function ledgerResource(tx: ReadTransaction, target: Target): Resource | 
   return tx.find('resource', by.name(recordName(target)))[0];
 }
 
-/** Users can remove and overwrite resources. The ledger is empty then, and lasting problems are sent again. */
+/**
+ * The ledger of a target. It is empty if a user has removed or overwritten it, and lasting problems are then sent
+ * again.
+ */
 export function ledgerOf(tx: ReadTransaction, target: Target): AlertLedger {
   const resource = ledgerResource(tx, target);
   return (resource && unpacked(AlertLedgerSchema, resource)) ?? create(AlertLedgerSchema);

@@ -3,7 +3,10 @@ import { Code, isSwarmError, within, type Clock } from '../../../base/index.js';
 import type { GroupMember, RaftGroup } from '../../../consensus/group/index.js';
 import { createClient, dialManager, type DialDeps } from '../../../rpc/index.js';
 
-/** Generous, because two managers send if one takes the other for gone. */
+/**
+ * The timeout for asking another manager. It is long, because two managers send if one wrongly thinks the other is
+ * down.
+ */
 const ASK_TIMEOUT_MS = 5_000;
 
 type Answer = 'able' | 'unable' | 'away';
@@ -14,10 +17,13 @@ export interface ChoiceDeps extends DialDeps {
   readonly clock: Clock;
 }
 
-/** The leader sends. If it is stock or an earlier release, the manager with the lowest node id that can does. */
+/**
+ * Decides which manager sends alerts: the leader, or, if that is stock or older, the capable one with the lowest node
+ * id.
+ */
 export class SenderChoice {
   readonly #deps: ChoiceDeps;
-  /** A leader runs the same program for its whole term. */
+  /** The leader's answer, cached for its term, during which its program cannot change. */
   #leader: { readonly term: bigint; readonly answer: Answer } | undefined;
 
   constructor(deps: ChoiceDeps) {

@@ -11,7 +11,7 @@ import {
   type SetAlertRequest,
   type TestAlertRequest,
 } from '../../../api/index.js';
-import { Code, invalid, SwarmError, type Clock, type Random } from '../../../base/index.js';
+import { Code, HOUR_MS, invalid, SwarmError, type Clock, type Random } from '../../../base/index.js';
 import type { RaftGroup } from '../../../consensus/group/index.js';
 import { bindService, type BoundService, type CallContext } from '../../../rpc/index.js';
 import type { ReadTransaction, Store, WriteTransaction } from '../../../store/index.js';
@@ -28,10 +28,10 @@ import {
 } from './records.js';
 import { checkName, hostOf, requestedTarget, type Target } from './target.js';
 
-/** Each has a ledger, which every manager reads every few seconds. */
+/** The most targets. Each has a ledger, which every manager reads every few seconds. */
 const TARGETS_MAX = 16;
 
-/** A silence must not be forgotten permanently. */
+/** The longest mute, so that a forgotten one ends by itself. */
 const MUTE_HOURS_MAX = 720;
 
 interface ServicesDeps {
@@ -40,7 +40,7 @@ interface ServicesDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly test: (target: StoredTarget, signal: AbortSignal) => Promise<string>;
-  /** Beats are not stored, so only the manager that sends them knows. */
+  /** When the last heartbeat was sent. That is not stored, so only the sending manager knows it. */
   readonly lastBeatMs: (target: StoredTarget) => number | undefined;
 }
 
@@ -76,7 +76,7 @@ export function alertServices({
       },
       muteAlerts: async ({ duration }) => {
         const ms = msFromDuration(duration) ?? 0;
-        if (ms < 0 || ms > MUTE_HOURS_MAX * 3_600_000) {
+        if (ms < 0 || ms > MUTE_HOURS_MAX * HOUR_MS) {
           const text = `duration: must be from 0 to ${MUTE_HOURS_MAX}h; for longer, remove the targets: swarmctl alert rm NAME`;
           throw invalid(text);
         }

@@ -8,7 +8,7 @@ import { hostOf, type Target } from './target.js';
 
 export type IsPreview = (tx: ReadTransaction, stack: string | undefined) => boolean;
 
-/** A target hears of the failures of other targets, but not of its own. */
+/** Selects the findings for one target. It is notified of the failures of other targets, but not of its own. */
 export function snapshotOf(
   tx: ReadTransaction,
   target: Target,
@@ -20,7 +20,7 @@ export function snapshotOf(
   const isSevere = ({ severity }: Finding): boolean => severity === 'critical' || target.minSeverity !== 'critical';
   return {
     wanted: problems.filter((finding) => isSevere(finding) && !isExempt(tx, finding, isPreview)),
-    present: new Set(problems.flatMap(({ id, covers = [] }) => [id, ...covers])),
+    currentIds: new Set(problems.flatMap(({ id, covers = [] }) => [id, ...covers])),
     isMuted: mutedUntilMs(tx, at.nowMs) !== undefined,
     at,
   };

@@ -1,11 +1,11 @@
 import { msFromDuration, type SetAlertRequest } from '../../../api/index.js';
-import { invalid } from '../../../base/index.js';
+import { DAY_MS, invalid } from '../../../base/index.js';
 
 const FORMATS = ['json', 'slack', 'ntfy', 'heartbeat'];
 
-/** Receivers limit the rate of requests. */
+/** The shortest heartbeat interval, because receivers limit the rate of requests. */
 export const HEARTBEAT_MS_MIN = 10_000;
-const HEARTBEAT_MS_MAX = 24 * 3_600_000;
+const HEARTBEAT_MS_MAX = DAY_MS;
 
 /** Severities that are sent, the worst first. */
 export const SEVERITIES = ['critical', 'warning'] as const;

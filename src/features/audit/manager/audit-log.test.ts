@@ -8,7 +8,7 @@ import { AuditLog } from './audit-log.js';
 import { logPaths } from './log-files.js';
 import { readLog } from './read-log.js';
 
-const DEED = { user: 'ci', address: '', action: 'service create', object: 'a\n"b' };
+const EVENT = { user: 'ci', address: '', action: 'service create', object: 'a\n"b' };
 
 async function opened() {
   const [disk, clock] = [new SimDisk(), new SimClock()];
@@ -22,17 +22,17 @@ const read = (disk: SimDisk, filter = {}) => readLog({ stateDir: '/s', disk }, {
 test('entries follow a torn line, and outlast a power cut after a second', async () => {
   const { disk, clock, audit } = await opened();
   await disk.writeFileAtomic('/s/audit.log', Buffer.from('null\n{"time":"20'), 0o600);
-  audit.begin(DEED)('ok');
-  audit.begin(DEED);
+  audit.begin(EVENT)('ok');
+  audit.begin(EVENT);
   await clock.advance(1_000);
-  expect((await read(disk.crash())).entries).toMatchObject([{ ...DEED, result: 'ok' }, { result: 'begun' }]);
+  expect((await read(disk.crash())).entries).toMatchObject([{ ...EVENT, result: 'ok' }, { result: 'begun' }]);
 });
 
 test('a full file pushes out the tenth, and all of them go with the node', async () => {
   const { disk, audit } = await opened();
   for (const path of logPaths('/s')) await disk.writeFileAtomic(path, Buffer.from(path), 0o600);
   await disk.writeFileAtomic('/s/audit.log', Buffer.alloc(10 * 2 ** 20 - 200, `${'x'.repeat(99_999)}\n`), 0o600);
-  (await audit.beginOrRefuse(DEED))('ok');
+  (await audit.beginOrRefuse(EVENT))('ok');
   await audit.close();
   expect(await disk.list('/s')).toHaveLength(10);
   expect(Buffer.from(await disk.readFile('/s/audit.log.9')).toString()).toBe('/s/audit.log.8');
@@ -45,7 +45,7 @@ test('refusals are bounded, and so is an answer', async () => {
   const { disk, clock, audit } = await opened();
   const until = timestampFromMs(clock.nowMs());
   for (let minute = 0; minute < 21; minute++) {
-    for (let count = 0; count < 150; count++) audit.refused(DEED, 'no');
+    for (let count = 0; count < 150; count++) audit.refused(EVENT, 'no');
     await clock.advance(60_000);
   }
   expect(await read(disk)).toMatchObject({ hasMore: true, entries: { length: 2_000 } });

@@ -11,31 +11,35 @@ import {
 } from '../../../base/index.js';
 import { LogFiles } from './log-files.js';
 
-/** Stands for whoever may open a socket of swarmd. */
+/** The user name that is logged for clients of swarmd's sockets. */
 export const SOCKET_USER = 'socket';
 
-/** The action of every read whose answer holds the join tokens. */
+/** The action that is logged for every read whose answer holds the join tokens. */
 export const TOKENS_READ = 'join-token read';
 
 /** The result in the line that is written before a change. */
 export const BEGUN = 'begun';
 
-/** A power cut loses at most the lines of this time. */
+/** How often the file is synced. A power cut loses at most the lines of this time. */
 const SYNC_MS = 1_000;
 
-/** Lines that wait in memory while the disk fails. */
+/** The most lines that are kept in memory while the disk fails. */
 const WAITING_MAX = 5_000;
 
-/** Clients choose names, and must not fill the log with one. */
+/** The longest text in a line. Clients choose names, and must not be able to fill the log with one. */
 const TEXT_LENGTH_MAX = 200;
 
-/** For each user and minute, so that a revoked key cannot soon push its own deeds out of the log. */
+/**
+ * The most refusals logged per user and minute, so that a revoked key cannot quickly push its own actions out of the
+ * log.
+ */
 const REFUSALS_MAX = 100;
 
-/** For so long, the entry of a recurring deed also stands for its repetitions. */
+/** How long the entry of a recurring action also covers its repetitions. */
 const RECURRING_MS = 60_000;
 
-export interface Deed {
+/** What a user has done or tried, as the audit log records it. */
+export interface AuditEvent {
   readonly user: string;
   readonly address: string;
   readonly action: string;
@@ -52,18 +56,21 @@ export interface RequestDetails {
 }
 
 /** A line of the file. Both lines of a change have the same time and number. */
-export interface Line extends Deed {
+export interface Line extends AuditEvent {
   readonly time: string;
   readonly number: number;
   readonly result: string;
 }
 
-export interface DeedObserver {
-  /** Hears of each deed that begins, also while the log is off. Its result is called if the deed succeeds. */
-  readonly onBegin?: ((deed: Deed) => () => void) | undefined;
+export interface AuditObserver {
+  /**
+   * Called when an action begins, even while the log is off. The function that it returns is called if the action
+   * succeeds.
+   */
+  readonly onBegin?: ((auditEvent: AuditEvent) => () => void) | undefined;
 }
 
-interface Deps extends DeedObserver {
+interface Deps extends AuditObserver {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Logger;
@@ -72,7 +79,10 @@ interface Deps extends DeedObserver {
 
 type End = (result: string) => void;
 
-/** Only the code of a failure, because its text may quote the request. */
+/**
+ * The result that is logged for an error. Except for a refusal it is only the code, because the text may quote the
+ * request.
+ */
 export function resultOf(error: unknown): string {
   const { code, message } = toSwarmError(error);
   return code === Code.PERMISSION_DENIED ? `refused: ${message}` : `failed: ${codeName(code)}`;
@@ -84,7 +94,7 @@ export class AuditLog {
   readonly #files: LogFiles;
   readonly #waiting: string[] = [];
   #refusals = { minute: 0, counts: new Map<string, number>() };
-  /** When each recurring deed was last logged. */
+  /** When each recurring action was last logged. */
   readonly #recurring = new Map<string, number>();
   #work = Promise.resolve();
   #sync: Timer | undefined;
@@ -101,20 +111,23 @@ export class AuditLog {
     return !this.#isClosed && this.#deps.isOn();
   }
 
-  /** Never waits and never fails: the sockets must work on a full disk. */
-  begin(deed: Deed): End {
-    const end = this.#entry(deed);
+  /** Logs the beginning of an action. It never waits or fails, because the sockets must work on a full disk. */
+  begin(auditEvent: AuditEvent): End {
+    const end = this.#entry(auditEvent);
     end(BEGUN);
-    const succeeded = this.#deps.onBegin?.(deed);
+    const succeeded = this.#deps.onBegin?.(auditEvent);
     return (result) => {
       end(result);
       if (result === 'ok') succeeded?.();
     };
   }
 
-  /** For users. @throws SwarmError Unavailable unless the beginning is in the file. */
-  async beginOrRefuse(deed: Deed): Promise<End> {
-    const end = this.begin(deed);
+  /**
+   * Logs the beginning of a user's action, and waits until that is in the file. @throws SwarmError Unavailable
+   * otherwise.
+   */
+  async beginOrRefuse(auditEvent: AuditEvent): Promise<End> {
+    const end = this.begin(auditEvent);
     await this.requireWritten().catch((error: unknown) => {
       end('refused: the audit log could not be written');
       throw error;
@@ -132,24 +145,26 @@ export class AuditLog {
     );
   }
 
-  /** Logs a deed, unless the same was logged within the last minute. */
-  once(deed: Deed, result: string): void {
+  /** Logs an action, unless the same was logged within the last minute. */
+  once(auditEvent: AuditEvent, result: string): void {
     if (!this.isOn) return;
-    const key = JSON.stringify([deed, result]);
+    const key = JSON.stringify([auditEvent, result]);
     const nowMs = this.#deps.clock.monotonicMs();
     for (const [other, atMs] of this.#recurring) if (nowMs - atMs >= RECURRING_MS) this.#recurring.delete(other);
     if (this.#recurring.has(key)) return;
     this.#recurring.set(key, nowMs);
-    this.#entry(deed)(result);
+    this.#entry(auditEvent)(result);
   }
 
-  refused(deed: Deed, reason: string): void {
+  refused(auditEvent: AuditEvent, reason: string): void {
     const minute = Math.floor(this.#deps.clock.monotonicMs() / 60_000);
     if (minute !== this.#refusals.minute) this.#refusals = { minute, counts: new Map() };
-    const count = (this.#refusals.counts.get(deed.user) ?? 0) + 1;
-    this.#refusals.counts.set(deed.user, count);
+    const count = (this.#refusals.counts.get(auditEvent.user) ?? 0) + 1;
+    this.#refusals.counts.set(auditEvent.user, count);
     if (count > REFUSALS_MAX) return;
-    this.#entry(deed)(`refused: ${count < REFUSALS_MAX ? reason : 'further refusals in this minute are not logged'}`);
+    this.#entry(auditEvent)(
+      `refused: ${count < REFUSALS_MAX ? reason : 'further refusals in this minute are not logged'}`,
+    );
   }
 
   /** Waits for the lines so far. Returns why they could not be written. */
@@ -165,7 +180,7 @@ export class AuditLog {
     await this.#work;
   }
 
-  #entry({ user, address, action, object }: Deed): End {
+  #entry({ user, address, action, object }: AuditEvent): End {
     const time = new Date(this.#deps.clock.nowMs()).toISOString();
     const line = { time, number: ++this.#number, user: cut(user), address, action: cut(action), object: cut(object) };
     return (result) => {

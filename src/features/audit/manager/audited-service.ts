@@ -4,15 +4,15 @@ import { Control, Images, masked, type Acceptance } from '../../../api/index.js'
 import { Code, isSwarmError, relay } from '../../../base/index.js';
 import { mapHandlers, type AnyHandler, type BoundService } from '../../../rpc/index.js';
 import type { Store } from '../../../store/index.js';
-import { resultOf, SOCKET_USER, TOKENS_READ, type AuditLog, type Deed } from './audit-log.js';
+import { resultOf, SOCKET_USER, TOKENS_READ, type AuditLog, type AuditEvent } from './audit-log.js';
 import { objectName } from './object-name.js';
 import { detailsOf, isInspection, subjectOf } from './subject.js';
 
-/** Every other method is logged, so a new one is too. */
+/** Matches the methods that only read. All others are logged, so a new one is logged by default. */
 const ONLY_READS = /^(Get(?!UnlockKey)|List|Read|Check|Examine|Explain|Plan|Compare|Watch|Subscribe)/;
 
 /** Whose calls are logged. */
-export interface Auditee extends Pick<Deed, 'user' | 'address'> {
+export interface Auditee extends Pick<AuditEvent, 'user' | 'address'> {
   /** Undefined for clients of a socket. */
   readonly role?: string | undefined;
 }
@@ -29,14 +29,14 @@ export function auditedService(
   { user, address, role }: Auditee = SOCKET,
 ): BoundService {
   return mapHandlers(bound, (handler, method) => {
-    const deedOf = (request: unknown): Deed => {
+    const auditEventOf = (request: unknown): AuditEvent => {
       const { action, objects } = subjectOf(method, request as object);
       const object = store.view((tx) => objects.map((id) => objectName(tx, id)).join(' '));
       return { user, address, action, object: masked(object), about: detailsOf(method, request as object) };
     };
     const ifRefused = (request: unknown) => (outcome: CallResult) => {
       if (!('error' in outcome) || !isSwarmError(outcome.error, Code.PERMISSION_DENIED)) return;
-      audit.refused(deedOf(request), outcome.error.message);
+      audit.refused(auditEventOf(request), outcome.error.message);
     };
     if ((role ?? 'admin') === 'admin' && readsTokens(method)) {
       return (request, context) => {
@@ -51,10 +51,10 @@ export function auditedService(
     const inner = role === undefined ? handler : checked(handler, method, () => audit.requireWritten());
     const logged = withEntry(inner, method, (request) => {
       if (isInspection(method, request as object)) return ifRefused(request);
-      const end = audit.begin(deedOf(request));
+      const end = audit.begin(auditEventOf(request));
       return (outcome) => end(resultIn(outcome));
     });
-    // The history wants the authors of changes also while the log is off.
+    // The history needs the authors of changes even while the log is off.
     return (request, context) => (audit.isOn || method.methodKind === 'unary' ? logged : handler)(request, context);
   });
 }
@@ -91,7 +91,7 @@ function checked(handler: AnyHandler, method: DescMethod, check?: () => Promise<
   };
 }
 
-/** The same items, once the first is there. */
+/** Waits for the first item, and returns all of them. */
 async function begun<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T>> {
   const rest = items[Symbol.asyncIterator]();
   const first = await rest.next();

@@ -2,7 +2,10 @@ import type { ReadTransaction } from '../../../store/index.js';
 
 const WITH_SPEC = ['service', 'network', 'secret', 'config', 'volume', 'cluster'] as const;
 
-/** The name of the object with this id, which says more once the object is gone. Any other text stays as it is. */
+/**
+ * The name of the object with this id, which stays meaningful after the object is gone. Any other text is returned as
+ * it is.
+ */
 export function objectName(tx: ReadTransaction, id: string): string {
   const task = tx.get('task', id);
   if (task !== undefined) return `${task.serviceAnnotations?.name}.${task.slot || task.nodeId}.${id}`;

@@ -10,7 +10,7 @@ import { readJson, type Disk } from '../../../base/index.js';
 import { BEGUN, type Line } from './audit-log.js';
 import { logPaths } from './log-files.js';
 
-/** So many of the longest entries fit into one message. */
+/** The most entries in an answer. This many of the longest fit into one message. */
 const ENTRIES_MAX = 2_000;
 
 /** Parsing this much blocks the manager for a few milliseconds. */

@@ -21,7 +21,7 @@ interface Access extends ControlAccess {
   readonly explain: RpcClient<typeof Explain>;
 }
 
-/** A request in the form of a label, which our managers fulfil and never store. */
+/** A request in the form of a label, which our managers act on and never store. */
 interface LabelRequest {
   readonly label: string;
   readonly value: string;
@@ -41,15 +41,15 @@ export async function askByLabel(
 ): Promise<Service> {
   const isStored = ({ spec }: Service): boolean => spec?.annotations?.labels[label] !== undefined;
   const send = (wanted: string | undefined): Promise<Service> =>
-    onLatest(find, async (present) => {
-      check(present);
-      const spec = withLabels(present.spec ?? create(ServiceSpecSchema), { [label]: wanted });
-      const version = present.meta?.version === undefined ? {} : { serviceVersion: present.meta.version };
-      const request = { serviceId: present.id, ...version, spec };
-      return (await control.updateService(request, call)).service ?? present;
+    onLatest(find, async (current) => {
+      check(current);
+      const spec = withLabels(current.spec ?? create(ServiceSpecSchema), { [label]: wanted });
+      const version = current.meta?.version === undefined ? {} : { serviceVersion: current.meta.version };
+      const request = { serviceId: current.id, ...version, spec };
+      return (await control.updateService(request, call)).service ?? current;
     });
   const service = await find();
-  // A stock manager would take the label for an update, and forget the previous spec.
+  // A stock manager would treat the label as an update, and overwrite the previous spec.
   if (await isLeaderStock({ explain, call })) throw needsNewerLeader('do this');
   if (isStored(service)) await send(undefined);
   const changed = await send(value);

@@ -22,7 +22,7 @@ export interface AutomaticCause {
   readonly kind: keyof typeof KINDS;
   /** For a rollback: whether the start order does not apply. */
   readonly isExempt: boolean;
-  /** For people. */
+  /** The reason as users see it. */
   readonly reason: string;
 }
 
@@ -66,13 +66,13 @@ export function changedByItself(
   const knownFrom = automaticChange(old)?.knownFrom ?? lastChangeByPerson(old);
   const before = old.specVersion ?? create(VersionSchema);
   const specVersion = create(VersionSchema, { index: old.meta?.version?.index ?? 0n });
-  const present = labelled(spec, { ...cause, knownFrom, specVersion: specVersion.index });
+  const current = labelled(spec, { ...cause, knownFrom, specVersion: specVersion.index });
   // The caller may keep the previous spec anyway.
   const changes = [
-    noteOn(present, cause),
+    noteOn(current, cause),
     ...old.changes.filter(({ sentence }) => sentence === labelOf(old.previousSpec)),
   ];
-  const changed = { ...kept, spec: present, specVersion, changes };
+  const changed = { ...kept, spec: current, specVersion, changes };
   if (previous === 'kept') return changed;
   // A failed update may restore this spec automatically, so its label must be correct too.
   const previousSpec = labelled(previous ?? create(ServiceSpecSchema), {

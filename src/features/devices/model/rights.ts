@@ -14,7 +14,7 @@ export interface Device {
   readonly permissions: string;
 }
 
-/** What a container may use of its node beyond the usual. */
+/** The devices and privileges that a container gets on its node. */
 export interface Rights {
   readonly devices: readonly Device[];
   /** The number of cards that it has to itself, or all of them, shared. */
@@ -48,7 +48,7 @@ export function parseDevices(value = ''): readonly Device[] {
 }
 
 function parseDevice(entry: string, refuse: (problem: string) => never): Device {
-  // Names under /dev/serial/by-id and by-path hold colons, so one separates only before a path or a last word.
+  // Names under /dev/serial/by-id and by-path contain colons, so a colon separates only before a path or the last word.
   const [, paths = entry, word] = /^(.*):\s*([a-z]*)\s*$/is.exec(entry) ?? [];
   const permissions = word?.toLowerCase() ?? 'rwm';
   if (!PERMISSIONS.test(permissions))

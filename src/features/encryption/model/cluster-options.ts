@@ -42,7 +42,8 @@ export function withNetworkOptions(
   old: Cluster,
   change: NetworkOptionsChange | undefined,
 ): ClusterSpec {
-  const [given, stored] = [spec, old.spec].map((each) => each?.annotations?.labels[NETWORK_OPTIONS_LABEL]);
+  const given = spec.annotations?.labels[NETWORK_OPTIONS_LABEL];
+  const stored = old.spec?.annotations?.labels[NETWORK_OPTIONS_LABEL];
   if (given !== undefined && given !== stored) {
     throw wrongLabel(NETWORK_OPTIONS_LABEL, given, 'change it with swarmctl cluster update --network-opt', '');
   }
@@ -82,7 +83,9 @@ export function changeIngress(
   return create(IngressChangeSchema, { name: old.spec?.annotations?.name ?? '', replaced, services, tasks });
 }
 
-/** The network's own values win. None of them turns encryption off. */
+/**
+ * Adds the swarm's default options to an overlay network. Its own values win, but none of them turns encryption off.
+ */
 export function withDefaultOptions(tx: ReadTransaction, spec: NetworkSpec): NetworkSpec {
   const defaults = defaultNetworkOptions(tx.find('cluster', by.all())[0]);
   if (Object.keys(defaults).length === 0 || networkDriverScope(spec.driverConfig) !== 'global') return spec;
@@ -119,7 +122,10 @@ function successorSpec({ spec = create(NetworkSpecSchema), ipam }: Network, opti
   };
 }
 
-/** Also counts tasks that are stopping: a stock engine that still has one keeps the old network until it restarts. */
+/**
+ * Counts the tasks in a network, with those that are stopping: a stock engine that has one keeps the old network until
+ * it restarts.
+ */
 function countLiveTasks(tx: ReadTransaction, { id }: Network): number {
   return tx
     .find('task', by.all())

@@ -20,7 +20,7 @@ import {
 
 type Fact = Pick<Finding, 'severity' | 'code' | 'what' | 'why' | keyof Remedy>;
 
-/** Where a swarm that encrypts its new networks falls short. */
+/** The findings of a swarm that encrypts new networks, but still has unencrypted or broken paths. */
 export function encryptionFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   if (!encryptsByDefault(tx.find('cluster', by.all())[0])) return [];
   const nodes = tx.find('node', by.all());

@@ -6,7 +6,7 @@ import { HIDDEN, IMAGE_LABEL, INPUTS_LABEL, type ServiceSpec } from '../../../ap
 import { AUTO_LABEL } from '../../automation/model/index.js';
 import { volumeOfPart } from '../../data/model/sent-files.js';
 import { textOf, valueText, wordsOf } from './field-words.js';
-import { fieldHolds, maskedValue, type Path } from './shown-values.js';
+import { valueKindAt, maskedValue, type Path } from './shown-values.js';
 import { diffJson, diffSpecs, isObject, pathOf, valueOf, type FieldChange } from './spec-diff.js';
 
 /** One difference between two specs, in the user's words. */
@@ -28,9 +28,9 @@ export interface ChangeView {
   readonly networkName?: (id: string) => string | undefined;
 }
 
-/** A list whose items are compared one by one. */
+/** How to compare the items of a list one by one. */
 interface Items {
-  /** What tells an item from the others. */
+  /** Identifies an item. */
   readonly key: (item: JsonObject) => string;
   /** The field that says most about an item. */
   readonly main?: string;
@@ -58,10 +58,10 @@ const DIGEST = /(@sha256:\w{12})\w+$/;
  */
 export function describeChanges(fields: readonly FieldChange[], view: ChangeView = {}): readonly Change[] {
   const hasImage = fields.some(({ field }) => field === 'task.container.image');
-  const echoes = [AUTO_LABEL, ...(hasImage ? [IMAGE_LABEL, INPUTS_LABEL] : [])].map(
+  const derivedFields = [AUTO_LABEL, ...(hasImage ? [IMAGE_LABEL, INPUTS_LABEL] : [])].map(
     (label) => `annotations.labels["${label}"]`,
   );
-  return fields.flatMap((change) => (echoes.includes(change.field) ? [] : describeField(change, view)));
+  return fields.flatMap((change) => (derivedFields.includes(change.field) ? [] : describeField(change, view)));
 }
 
 export function specChanges(before?: ServiceSpec, after?: ServiceSpec, view: ChangeView = {}): readonly Change[] {
@@ -72,7 +72,7 @@ function describeField(change: FieldChange, view: ChangeView): readonly Change[]
   const path = pathOf(change.field);
   const before = valueOf(change.before);
   const after = valueOf(change.after);
-  const name = fieldHolds(path.slice(0, -1)) === 'map' ? '' : (path.at(-1) ?? '');
+  const name = valueKindAt(path.slice(0, -1)) === 'map' ? '' : (path.at(-1) ?? '');
   const words = wordsOf(path, 0);
   const items = ITEMS.get(name);
   const title = words.join(' ');
@@ -110,7 +110,8 @@ function describeItem(
   view: ChangeView,
 ): readonly Omit<Change, 'topic'>[] {
   if (!isObject(before) || !isObject(after)) {
-    const [old, now] = [before, after].map((item) => (isObject(item) ? item[main] : undefined));
+    const old = isObject(before) ? before[main] : undefined;
+    const now = isObject(after) ? after[main] : undefined;
     return [{ ...valuesOf([...path, main], old, now, view), kind: kindOf(before, after), title }];
   }
   return diffJson(before, after).flatMap((change) => {
@@ -124,7 +125,7 @@ function describeItem(
   });
 }
 
-/** Without `items`, the list holds variables. */
+/** The items of a list by their keys. Without `items`, the list holds environment variables. */
 function byKey(list: JsonValue | undefined, items: Items | undefined): ReadonlyMap<string, JsonValue> {
   return new Map(
     (Array.isArray(list) ? list : []).map((item): [string, JsonValue] => {
@@ -156,14 +157,14 @@ function valuesOf(
   if (field === 'task.forceUpdate') return WITHOUT_VALUES;
   const texts = [before, after].map((value) => {
     if (value === undefined) return '';
-    if (!showValues && fieldHolds(path) === 'text') return HIDDEN;
+    if (!showValues && valueKindAt(path) === 'text') return HIDDEN;
     return valueText(path, showValues ? value : maskedValue(path, value));
   });
   const [old = '', now = ''] = field === 'task.container.image' ? imageTexts(texts) : texts;
   return { kind: kindOf(before, after), before: old, after: now };
 }
 
-/** Digests matter only if the names are equal. */
+/** Two images as a change shows them. Their digests appear only if the names are equal. */
 function imageTexts(images: readonly string[]): readonly string[] {
   const names = images.map((image) => image.replace(/@.*/, ''));
   return names[0] === names[1] ? images.map((image) => image.replace(DIGEST, '$1')) : names;

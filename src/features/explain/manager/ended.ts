@@ -27,18 +27,18 @@ export function endedReasons(facts: TaskFacts): readonly Reason[] {
 function endReason(facts: TaskFacts): Reason {
   const { task, node } = facts;
   const where = task.nodeId === '' ? '' : ` on ${nodeWords(node, task.nodeId)}`;
-  const said = statusWords(task);
+  const details = statusWords(task);
   switch (taskState(task)) {
     case TaskState.COMPLETE:
-      return { kind: 'completed', text: completedWords(facts, `${where}${said}`) };
+      return { kind: 'completed', text: completedWords(facts, `${where}${details}`) };
     case TaskState.FAILED:
-      return { kind: 'failed', text: `it failed${where}${exitWords(task)}${said}` };
+      return { kind: 'failed', text: `it failed${where}${exitWords(task)}${details}` };
     case TaskState.REJECTED:
-      return { kind: 'rejected', text: `it could not be run${where}${said}` };
+      return { kind: 'rejected', text: `it could not be run${where}${details}` };
     case TaskState.ORPHANED:
-      return { kind: 'orphaned', text: `${nodeWords(node, task.nodeId)} was unreachable for too long${said}` };
+      return { kind: 'orphaned', text: `${nodeWords(node, task.nodeId)} was unreachable for too long${details}` };
     case TaskState.REMOVE:
-      return { kind: 'removed', text: `it is being removed${said}` };
+      return { kind: 'removed', text: `it is being removed${details}` };
     default:
       return unwantedReason(facts);
   }
@@ -58,10 +58,10 @@ function exitWords(task: Task): string {
 }
 
 function afterwards(facts: TaskFacts): readonly Reason[] {
-  const { task, service, mates } = facts;
+  const { task, service, siblings } = facts;
   if (task.serviceId === '') return [];
-  const replacement = mates
-    .filter((mate) => createdMs(mate) > createdMs(task) && jobRunOf(mate) >= jobRunOf(task))
+  const replacement = siblings
+    .filter((sibling) => createdMs(sibling) > createdMs(task) && jobRunOf(sibling) >= jobRunOf(task))
     .sort((a, b) => createdMs(a) - createdMs(b))[0];
   if (replacement !== undefined) {
     return [
@@ -99,7 +99,7 @@ function jobReason({ task, tx }: TaskFacts, service: Service): Reason | undefine
   return { kind: 'job', text: `${completed} of ${mode.value.totalCompletions} tasks of the job are complete${atOnce}` };
 }
 
-function policyReason({ task, mates }: TaskFacts, service: Service): Reason | undefined {
+function policyReason({ task, siblings }: TaskFacts, service: Service): Reason | undefined {
   const policy = effectiveRestart(service.spec?.task?.restart);
   const complete = taskState(task) === TaskState.COMPLETE;
   if (policy.condition === RestartPolicy_RestartCondition.NONE) {
@@ -113,7 +113,7 @@ function policyReason({ task, mates }: TaskFacts, service: Service): Reason | un
     return { kind: 'restart-policy', text: `it exited with code 0, so it is not restarted (${why})` };
   }
   // There were at least this many restarts: older tasks may have been deleted.
-  const attempts = mates.filter((mate) => mate.specVersion?.index === task.specVersion?.index).length;
+  const attempts = siblings.filter((sibling) => sibling.specVersion?.index === task.specVersion?.index).length;
   if (policy.maxAttempts === 0n || BigInt(attempts) < policy.maxAttempts) return undefined;
   return { kind: 'restart-policy', text: `its service restarts a task at most ${policy.maxAttempts} times` };
 }

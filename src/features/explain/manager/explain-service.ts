@@ -80,13 +80,13 @@ export class ExplainServer {
     return store.view((tx) => check(tx, request));
   }
 
-  /** The time that it takes reveals only the length of the data. */
+  /** Compares in constant time, so that the duration reveals only the length of the data. */
   #hasData(secretId: string, data: Uint8Array): boolean {
     if (secretId === '') throw invalid('secret_id: must not be empty');
     const secret = this.#deps.store.view((tx) => unlessInternal(tx.get('secret', secretId)));
     if (secret === undefined) throw new SwarmError(Code.NOT_FOUND, `secret ${secretId} not found`);
-    const present = secret.spec?.data ?? new Uint8Array();
-    return present.length === data.length && timingSafeEqual(present, data);
+    const stored = secret.spec?.data ?? new Uint8Array();
+    return stored.length === data.length && timingSafeEqual(stored, data);
   }
 
   #explainTask(taskId: string): object {

@@ -24,7 +24,7 @@ const NOW_MS = 1_000_000_000;
 interface Case {
   readonly what: string;
   readonly task: Task;
-  readonly mates?: readonly Task[];
+  readonly siblings?: readonly Task[];
   /** Null: it does not exist. */
   readonly service?: Service | null;
   readonly node?: Node | null;
@@ -180,14 +180,14 @@ const CASES: readonly Case[] = [
   {
     what: 'READY, held by the restart delay',
     task: held('t'),
-    mates: [stopped('old')],
+    siblings: [stopped('old')],
     kinds: ['restart-delay', 'failed-before'],
     text: /the restart delay ends at .* \(in 3 s\)/,
   },
   {
     what: 'READY, held until the task before it has stopped',
     task: held('t', { meta: { createdAt: ago(20_000) } }),
-    mates: [stopped('old', TaskState.RUNNING)],
+    siblings: [stopped('old', TaskState.RUNNING)],
     kinds: ['predecessor'],
     text: 'task old on node host-a has to stop first',
   },
@@ -258,14 +258,14 @@ const CASES: readonly Case[] = [
   {
     what: 'to be stopped: updated',
     task: testTask('t', { desiredState: TaskState.SHUTDOWN, ...status(TaskState.RUNNING) }),
-    mates: [testTask('next', { specVersion: { index: 2n } })],
+    siblings: [testTask('next', { specVersion: { index: 2n } })],
     kinds: ['updated', 'stopping'],
     text: 'an update of its service replaced it by task next',
   },
   {
     what: 'to be stopped: moved, from a node that is lost meanwhile',
     task: testTask('t', { desiredState: TaskState.SHUTDOWN, ...status(TaskState.RUNNING) }),
-    mates: [testTask('next', { nodeId: 'b', annotations: { labels: { [MOVE_LABEL]: 't' } } })],
+    siblings: [testTask('next', { nodeId: 'b', annotations: { labels: { [MOVE_LABEL]: 't' } } })],
     node: testNode('a', { status: { state: NodeStatus_State.DOWN } }),
     kinds: ['moved', 'agent-contact'],
     text: 'task next has replaced it on another node',
@@ -310,7 +310,7 @@ const CASES: readonly Case[] = [
         runtimeStatus: { case: 'container', value: { exitCode: 3 } },
       },
     }),
-    mates: [testTask('next', { meta: { createdAt: ago(1000) }, status: { state: TaskState.PREPARING } })],
+    siblings: [testTask('next', { meta: { createdAt: ago(1000) }, status: { state: TaskState.PREPARING } })],
     kinds: ['failed', 'replaced'],
     text: 'it failed on node host-a with exit code 3 (task: non-zero exit (3))',
   },
@@ -321,7 +321,7 @@ const CASES: readonly Case[] = [
       meta: { createdAt: ago(1000) },
       ...status(TaskState.FAILED),
     }),
-    mates: [stopped('first')],
+    siblings: [stopped('first')],
     service: policy(RestartPolicy_RestartCondition.ANY, 1n),
     kinds: ['failed', 'restart-policy'],
     text: 'it failed on node host-a',
@@ -379,17 +379,17 @@ const CASES: readonly Case[] = [
 ];
 
 describe('an explanation of a task that is', () => {
-  it.each(CASES)('$what', async ({ task, mates, service, node, verdicts, kinds, text }) => {
+  it.each(CASES)('$what', async ({ task, siblings, service, node, verdicts, kinds, text }) => {
     const store = new MemoryStore({}, { clock: new SimClock() });
     await store.update((tx) => {
       if (service !== null) tx.create('service', service ?? testService());
       if (node !== null) tx.create('node', node ?? testNode('a'));
       tx.create('task', task);
-      for (const mate of mates ?? []) tx.create('task', mate);
+      for (const sibling of siblings ?? []) tx.create('task', sibling);
     });
     // The store sets its own timestamps, but this test needs those of the case.
     const objects = new Map<string, Task | Node>(
-      [task, ...(mates ?? []), ...(node ? [node] : [])].map((each) => [each.id, each]),
+      [task, ...(siblings ?? []), ...(node ? [node] : [])].map((each) => [each.id, each]),
     );
     const explanation = store.view((tx) =>
       explainTask(

@@ -56,11 +56,11 @@ export function explainTask(
     task,
     service: task.serviceId === '' ? undefined : tx.get('service', task.serviceId),
     node: task.nodeId === '' ? undefined : tx.get('node', task.nodeId),
-    mates: matesOf(tx, task),
+    siblings: siblingsOf(tx, task),
     tx,
     nowMs,
   };
-  const verdicts = waitsForNode(task) ? (scheduler.verdicts(task.id) ?? []).toSorted(byChance) : [];
+  const verdicts = waitsForNode(task) ? (scheduler.verdicts(task.id) ?? []).toSorted(fittingFirst) : [];
   const network = networkReasons(facts, problems);
   const reasons = [...reasonsOf(facts, verdicts, network), ...automaticReasons(facts)];
   return { summary: summaryOf(task, reasons), reasons, verdicts };
@@ -88,17 +88,18 @@ function waitsForNode(task: Task): boolean {
   return taskState(task) === TaskState.PENDING && isRunnable(task);
 }
 
-function matesOf(tx: ReadTransaction, task: Task): readonly Task[] {
+function siblingsOf(tx: ReadTransaction, task: Task): readonly Task[] {
   if (task.serviceId === '') return [];
   const all =
     task.slot === 0n ? tx.find('task', by.node(task.nodeId)) : tx.find('task', by.slot(task.serviceId, task.slot));
-  return all.filter((mate) => mate.id !== task.id && mate.serviceId === task.serviceId);
+  return all.filter((sibling) => sibling.id !== task.id && sibling.serviceId === task.serviceId);
 }
 
-function byChance(a: Verdict, b: Verdict): number {
+function fittingFirst(a: Verdict, b: Verdict): number {
   const fits = Number(a.refusal !== undefined) - Number(b.refusal !== undefined);
   if (fits !== 0) return fits;
-  return a.hostname === b.hostname ? (a.nodeId < b.nodeId ? -1 : 1) : a.hostname < b.hostname ? -1 : 1;
+  if (a.hostname === b.hostname) return a.nodeId < b.nodeId ? -1 : 1;
+  return a.hostname < b.hostname ? -1 : 1;
 }
 
 function summaryOf(task: Task, reasons: readonly Reason[]): string {
@@ -190,25 +191,25 @@ function volumeWords(tx: ReadTransaction, id: string, source: string, nodeId: st
 
 function agentReasons({ task, node, nowMs }: TaskFacts): readonly Reason[] {
   const where = nodeWords(node, task.nodeId);
-  const said = `${sinceWords(task, nowMs)}${statusWords(task)}`;
+  const details = `${sinceWords(task, nowMs)}${statusWords(task)}`;
   const state = taskState(task);
-  if (state === TaskState.RUNNING) return [{ kind: 'running', text: `it has been running on ${where}${said}` }];
+  if (state === TaskState.RUNNING) return [{ kind: 'running', text: `it has been running on ${where}${details}` }];
   if (state === TaskState.ASSIGNED) {
     return [{ kind: 'agent', text: `the agent of ${where} has not accepted it${sinceWords(task, nowMs)}` }];
   }
-  if (state === TaskState.ACCEPTED) return [{ kind: 'agent', text: `${where} has accepted it${said}` }];
+  if (state === TaskState.ACCEPTED) return [{ kind: 'agent', text: `${where} has accepted it${details}` }];
   if (state === TaskState.PREPARING) {
     const container = containerOfSpec(task.spec);
     const what = container === undefined || container.image === '' ? '' : ` (image ${container.image})`;
-    return [{ kind: 'image', text: `${where} has been preparing it${what}${said}` }];
+    return [{ kind: 'image', text: `${where} has been preparing it${what}${details}` }];
   }
   if (state === TaskState.READY) {
     if (task.desiredState <= TaskState.READY) return [];
-    return [{ kind: 'starting', text: `${where} is about to start it${said}` }];
+    return [{ kind: 'starting', text: `${where} is about to start it${details}` }];
   }
   return hasHealthCheck(task.spec)
-    ? [{ kind: 'health', text: `it was started on ${where} and is not healthy yet${said}` }]
-    : [{ kind: 'starting', text: `${where} has been starting it${said}` }];
+    ? [{ kind: 'health', text: `it was started on ${where} and is not healthy yet${details}` }]
+    : [{ kind: 'starting', text: `${where} has been starting it${details}` }];
 }
 
 function updateReasons({ task, service }: TaskFacts): readonly Reason[] {

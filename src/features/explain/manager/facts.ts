@@ -14,7 +14,7 @@ export interface TaskFacts {
   /** Undefined when the task has no node, or when its node no longer exists. */
   readonly node: Node | undefined;
   /** The other tasks of its slot; for a global service, those on its node. */
-  readonly mates: readonly Task[];
+  readonly siblings: readonly Task[];
   readonly tx: ReadTransaction;
   readonly nowMs: number;
 }

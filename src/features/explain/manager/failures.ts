@@ -8,9 +8,9 @@ import { nodeWords } from './words.js';
 const FAILURES: ReadonlySet<TaskState> = new Set([TaskState.FAILED, TaskState.REJECTED]);
 
 /** Earlier failures in the task's slot with the same version: they show that it keeps failing. */
-export function earlierFailures({ task, mates, tx }: TaskFacts): readonly Reason[] {
-  const failed = mates
-    .filter((mate) => FAILURES.has(taskState(mate)) && mate.specVersion?.index === task.specVersion?.index)
+export function earlierFailures({ task, siblings, tx }: TaskFacts): readonly Reason[] {
+  const failed = siblings
+    .filter((sibling) => FAILURES.has(taskState(sibling)) && sibling.specVersion?.index === task.specVersion?.index)
     .sort((a, b) => endedMs(a) - endedMs(b));
   const last = failed.at(-1);
   if (last === undefined) return [];

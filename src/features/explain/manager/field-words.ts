@@ -1,14 +1,14 @@
 import type { JsonValue } from '@bufbuild/protobuf';
 
 import { humanSize } from '../../../base/index.js';
-import { fieldHolds, type Path } from './shown-values.js';
+import { valueKindAt, type Path } from './shown-values.js';
 import { isObject } from './spec-diff.js';
 
-/** Fields that only group others. */
-const UNSAID =
+/** Fields that only group others, and so do not appear in titles. */
+const GROUPING_FIELDS =
   /^(annotations|task|container|replicated|endpoint|privileges|test|file|(volume|bind|tmpfs|pull)Options)$/;
 
-/** For the fields whose own names would not do. */
+/** The words for fields whose own names would be unclear. */
 const WORDS = new Map(
   Object.entries({
     replicatedJob: 'job',
@@ -41,28 +41,28 @@ const WORDS = new Map(
 /** The words for a field, such as `health check`, `interval`. The first `from` names are left out. */
 export function wordsOf(path: Path, from: number): readonly string[] {
   const words = path.map((name, at) => {
-    if (fieldHolds(path.slice(0, at)) === 'map') return name;
+    if (valueKindAt(path.slice(0, at)) === 'map') return name;
     if (name === 'labels' && path[at - 1] === 'container') return 'container label';
     if (name === 'options' && at < path.length - 1) return 'option';
-    if (UNSAID.test(name)) return '';
+    if (GROUPING_FIELDS.test(name)) return '';
     return WORDS.get(name) ?? name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
   });
   return words.slice(from).filter((word) => word !== '');
 }
 
 export function valueText(path: Path, value: JsonValue): string {
-  const holds = fieldHolds(path);
+  const valueKind = valueKindAt(path);
   if (Array.isArray(value))
-    return holds === 'text' ? JSON.stringify(value) : value.map((item) => valueText(path, item)).join(', ');
+    return valueKind === 'text' ? JSON.stringify(value) : value.map((item) => valueText(path, item)).join(', ');
   if (isObject(value))
     return Object.entries(value)
       .map(([key, item]) => valueText([...path, key], item))
       .join(' ');
   const text = textOf(value);
-  if (holds === 'enum') return text.toLowerCase().replaceAll('_', '-');
-  if (holds === 'plain' && path.at(-1) === 'nanoCpus') return String(Number(text) / 1e9);
-  if (holds === 'plain' && path.at(-1)?.endsWith('Bytes') === true) return humanSize(BigInt(text));
-  if (holds === 'plain' && path.at(-1) === 'mode') return `0${Number(text).toString(8)}`;
+  if (valueKind === 'enum') return text.toLowerCase().replaceAll('_', '-');
+  if (valueKind === 'plain' && path.at(-1) === 'nanoCpus') return String(Number(text) / 1e9);
+  if (valueKind === 'plain' && path.at(-1)?.endsWith('Bytes') === true) return humanSize(BigInt(text));
+  if (valueKind === 'plain' && path.at(-1) === 'mode') return `0${Number(text).toString(8)}`;
   return value === '' ? '""' : text;
 }
 

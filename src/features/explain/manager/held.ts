@@ -18,7 +18,7 @@ import { momentWords, nodeWords } from './words.js';
 
 /** Why a task that could start is held at READY. */
 export function heldReasons(facts: TaskFacts): readonly Reason[] {
-  const { task, mates, service, tx, nowMs } = facts;
+  const { task, siblings, service, tx, nowMs } = facts;
   if (task.desiredState !== TaskState.READY) return [];
   const wait = taskWait(task);
   if (wait !== undefined) return [{ kind: 'start-order', text: `it ${wait.text}` }];
@@ -30,12 +30,12 @@ export function heldReasons(facts: TaskFacts): readonly Reason[] {
   }
   const reasons: Reason[] = [];
   const startsAtMs = delayEndMs(task);
-  if (startsAtMs !== undefined && startsAtMs > nowMs && mates.some(hasEnded)) {
+  if (startsAtMs !== undefined && startsAtMs > nowMs && siblings.some(hasEnded)) {
     reasons.push({ kind: 'restart-delay', text: `the restart delay ends at ${momentWords(startsAtMs, nowMs)}` });
   }
-  for (const mate of mates.filter(isStopping)) {
-    const where = nodeWords(tx.get('node', mate.nodeId), mate.nodeId);
-    reasons.push({ kind: 'predecessor', text: `task ${mate.id} on ${where} has to stop first` });
+  for (const sibling of siblings.filter(isStopping)) {
+    const where = nodeWords(tx.get('node', sibling.nodeId), sibling.nodeId);
+    reasons.push({ kind: 'predecessor', text: `task ${sibling.id} on ${where} has to stop first` });
   }
   const from = movedFrom(task);
   if (from !== undefined && reasons.length === 0) {

@@ -144,7 +144,8 @@ interface Wave {
 }
 
 /**
- * As in a real update, a replacement gets its node while the old task runs, so no waiting task can take that capacity.
+ * Places one wave. As in a real update, a replacement gets its node while the old task still runs, so that no waiting
+ * task can take that capacity.
  */
 async function placeWave(trial: Trial, { wave, tasks, service, first, unplaced }: Wave, pace: Pace) {
   const starts = new Map<PlanStep, Awaited<ReturnType<Trial['place']>>[number] | undefined>();

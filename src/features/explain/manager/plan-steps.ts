@@ -148,11 +148,11 @@ function updateSteps(
 ): Steps {
   const check = new DirtyCheck();
   const dirty = slots.filter((slot) => {
-    // A task that only stands by goes without a trace if the old one may stay.
+    // A standby task does not count: it is simply removed if the old task may stay.
     const [task = slot[0], ...others] = slot.filter((one) => !isStandingBy(one));
     return others.length > 0 || check.isDirty(service, task, tx.get('node', task.nodeId));
   });
-  // Slots that are down have their turn first.
+  // Slots that are down are updated first.
   dirty.sort((left, right) => Number(left.some(isUp)) - Number(right.some(isUp)));
   const config = effectiveUpdate(service.spec?.update);
   const parallelism = config.parallelism === 0n ? Math.max(1, dirty.length) : Number(config.parallelism);

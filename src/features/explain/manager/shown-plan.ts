@@ -8,7 +8,7 @@ export interface ShownPlan extends PlanServiceResponse {
   readonly differences: readonly Change[];
 }
 
-/** Every leader answers with the real values, so each client passes the answer through this. */
+/** Masks a plan for printing. The leader answers with the real values, so every client must call this. */
 export function shownPlan(plan: PlanServiceResponse, showValues = false): ShownPlan {
   const differences = describeChanges(plan.changes, { showValues, networkName: (id) => plan.networkNames[id] });
   if (showValues) return { ...plan, differences };

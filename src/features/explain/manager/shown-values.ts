@@ -7,8 +7,10 @@ import { isObject } from './spec-diff.js';
 /** The names that lead from a spec to a value, without positions in lists. */
 export type Path = readonly string[];
 
-/** `plain` fields hold numbers, switches or durations. */
-type Holds = 'plain' | 'enum' | 'map' | 'name' | 'text';
+/**
+ * The kind of value in a field. `plain` is a number, a boolean or a duration. `name` may be shown, and `text` may not.
+ */
+type ValueKind = 'plain' | 'enum' | 'map' | 'name' | 'text';
 
 /** The only fields whose text a plan shows, by message. They name something. Any other text may be a password. */
 const NAMES: Readonly<Record<string, readonly string[]>> = {
@@ -29,10 +31,10 @@ const NAMES: Readonly<Record<string, readonly string[]>> = {
   VolumeOptions: ['subpath'],
 };
 
-let fields: ReadonlyMap<string, Holds> | undefined;
+let fields: ReadonlyMap<string, ValueKind> | undefined;
 
-/** Undefined for a message, a key of a map, and a field that only a newer leader knows. */
-export function fieldHolds(path: Path): Holds | undefined {
+/** The kind of value at a path. Undefined for a message, a key of a map, and a field that only a newer leader knows. */
+export function valueKindAt(path: Path): ValueKind | undefined {
   fields ??= new Map(fieldsOf(ServiceSpecSchema, ''));
   return fields.get(path.join('.'));
 }
@@ -43,36 +45,37 @@ export function maskedValue(path: Path, value: JsonValue): JsonValue {
   if (isObject(value))
     return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, maskedValue([...path, key], item)]));
   if (typeof value !== 'string') return value;
-  if (path.at(-1) === 'env' && fieldHolds(path) === 'text') return value.replace(/(?<==).*/s, HIDDEN);
+  if (path.at(-1) === 'env' && valueKindAt(path) === 'text') return value.replace(/(?<==).*/s, HIDDEN);
   return isShown(path) ? withoutSettings(value) : HIDDEN;
 }
 
-/** Even a name may hold a credential, as in a URL or in the constraint `node.labels.token==x`. */
+/** Masks credentials within a name, as in a URL or in the constraint `node.labels.token==x`. */
 export function withoutSettings(text: string): string {
   return maskedSettings(text, () => HIDDEN);
 }
 
-/** SwarmKit's error for an invalid template quotes the value, and a random password may contain `{{`. */
+/** Hides the value that SwarmKit's error for an invalid template quotes. A random password may contain `{{`. */
 export function withoutTemplate(error: string): string {
   const remedy = 'it is not a valid template; if {{ is part of the value, write {{"{{"}} in its place';
   return error.replace(/(expanding (?:env "[^=]*=|map entry "[^=]*=")).*/s, `$1${HIDDEN}": ${remedy}`);
 }
 
 function isShown(path: Path): boolean {
-  const [holds, key = ''] = [fieldHolds(path), path.at(-1)];
-  if (holds !== undefined) return holds !== 'text' && holds !== 'map';
+  const valueKind = valueKindAt(path);
+  const key = path.at(-1) ?? '';
+  if (valueKind !== undefined) return valueKind !== 'text' && valueKind !== 'map';
   return path.at(-2) === 'labels' && (LABELS.has(key) || key === IMAGE_LABEL || key === NAMESPACE_LABEL);
 }
 
-function fieldsOf(message: DescMessage, prefix: string): readonly (readonly [string, Holds])[] {
+function fieldsOf(message: DescMessage, prefix: string): readonly (readonly [string, ValueKind])[] {
   return message.fields.flatMap((field) => {
     const path = prefix + field.jsonName;
     const isNested = field.message !== undefined && !field.message.typeName.startsWith('google.');
-    return isNested ? fieldsOf(field.message, `${path}.`) : [[path, holdsOf(field)] as const];
+    return isNested ? fieldsOf(field.message, `${path}.`) : [[path, kindOfField(field)] as const];
   });
 }
 
-function holdsOf(field: DescField): Holds {
+function kindOfField(field: DescField): ValueKind {
   if (field.fieldKind === 'map') return 'map';
   if (field.enum !== undefined) return 'enum';
   if (NAMES[field.parent.name]?.includes(field.jsonName) === true) return 'name';

@@ -9,11 +9,11 @@ export function stoppingReasons(facts: TaskFacts): readonly Reason[] {
 }
 
 /** Why a task should not run, whether it has ended or not. */
-export function unwantedReason({ task, service, node, mates }: TaskFacts): Reason {
+export function unwantedReason({ task, service, node, siblings }: TaskFacts): Reason {
   if (task.serviceId !== '' && service === undefined) {
     return { kind: 'service-removed', text: 'its service was removed' };
   }
-  const replacement = mates.find((mate) => movedFrom(mate) === task.id);
+  const replacement = siblings.find((sibling) => movedFrom(sibling) === task.id);
   if (replacement !== undefined)
     return { kind: 'moved', text: `task ${replacement.id} has replaced it on another node` };
   if (task.desiredState === TaskState.REMOVE) {
@@ -23,7 +23,7 @@ export function unwantedReason({ task, service, node, mates }: TaskFacts): Reaso
   if (isDrained(node)) {
     return { kind: 'drained', text: `${nodeWords(node, task.nodeId)} is drained` };
   }
-  const newer = mates.find((mate) => isNewerVersion(mate, task));
+  const newer = siblings.find((sibling) => isNewerVersion(sibling, task));
   if (newer !== undefined) return { kind: 'updated', text: `an update of its service replaced it by task ${newer.id}` };
   return { kind: 'unwanted', text: 'it is not meant to run any more' };
 }
@@ -51,6 +51,6 @@ function replicasWords(service: Service | undefined): string {
   return mode?.case === 'replicated' ? ` to ${mode.value.replicas}` : '';
 }
 
-function isNewerVersion(mate: Task, task: Task): boolean {
-  return (mate.specVersion?.index ?? 0n) > (task.specVersion?.index ?? 0n);
+function isNewerVersion(sibling: Task, task: Task): boolean {
+  return (sibling.specVersion?.index ?? 0n) > (task.specVersion?.index ?? 0n);
 }

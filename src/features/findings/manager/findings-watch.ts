@@ -15,7 +15,7 @@ import { lastBackups } from '../../backups/model/index.js';
 import { stackFindings } from '../../deployments/manager/index.js';
 import { backupFindings, trustFindings } from '../../backups/manager/index.js';
 import { dataFindings } from '../../data/manager/index.js';
-// Not through the index of that folder: swarmctl would then load the Control service at every start.
+// Imported directly: through that folder's index, swarmctl would load the Control service at every start.
 import { deploymentFindings } from '../../deployments/manager/deployment-rules.js';
 import { traefikFindings } from '../../deployments/manager/checks/traefik-names.js';
 import { encryptionFindings } from '../../encryption/model/findings.js';
@@ -35,20 +35,22 @@ import { identified, listed, superseded } from './listing.js';
 import { memberFindings } from './member-rules.js';
 import { ServiceFindings } from './service-findings.js';
 
-/** Polling interval while nobody asks. They give findings their start times, and feed the metrics. */
+/** The interval of the background scans, which give findings their start times, and feed the metrics. */
 const PERIOD_MS = 5_000;
 
-/** How long an examination holds while somebody asks, and while nobody does. Each one calls every manager. */
+/** How long an examination is reused for requests, and for background scans. Each one calls every manager. */
 const EXAMINED_MS = 15_000;
 const EXAMINED_IDLE_MS = 60_000;
 
-/** A check of the store holds this many times as long as it took, so that a large swarm spends little on it. */
-const REST_FACTOR = 50;
-const REST_MS_MAX = 15_000;
+/**
+ * A scan of the store is reused for this many times as long as it took, so that a large swarm spends little on scans.
+ */
+const REUSE_FACTOR = 50;
+const REUSE_MS_MAX = 15_000;
 
-/** The one way by which findings come into the list. */
+/** A source of findings. Every finding in the list comes from one. */
 export interface FindingRule {
-  /** Decides how long its findings hold. `managers` stands for calls to other machines. */
+  /** What the rule reads, which decides how long its findings are reused. `managers` means calls to other machines. */
   readonly reads: 'managers' | 'store' | 'memory';
   /** A finding replaces those of earlier rules that have its id, or that it covers. */
   readonly find: (scan: Scan) => readonly Finding[] | Promise<readonly Finding[]>;
@@ -58,15 +60,15 @@ interface Scan {
   readonly nowMs: number;
   readonly pace: Pace;
   readonly signal: AbortSignal;
-  /** Of the earlier rules that read the same. */
+  /** The findings of the earlier rules with the same `reads`. */
   readonly found: readonly Finding[];
 }
 
 export interface FindingsDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
   readonly log: FeatureLog;
-  /** Those that need more than the store. */
+  /** Further rules, which need more than the store. */
   readonly rules?: () => readonly FindingRule[];
-  /** Changes when the last examination is outdated, as after an election. */
+  /** A value that changes when the last examination is outdated, as after an election. */
   readonly standing?: () => string;
 }
 
@@ -123,7 +125,10 @@ export class FindingsWatch implements Component {
   readonly #storeRules: readonly FindingRule[];
   #examined = { atMs: -Infinity, standing: '', findings: [] as readonly Finding[] };
   #stored = { untilMs: -Infinity, findings: [] as readonly Finding[] };
-  /** By the rule's index. A rule that fails keeps its findings, or alerts would call them resolved. */
+  /**
+   * The last result of each rule, by its index. A rule that fails keeps its findings, or alerts would call them
+   * resolved.
+   */
   readonly #results = new Map<number, { readonly findings: readonly Finding[]; readonly failure?: string }>();
   #latest: readonly Finding[] | undefined;
 
@@ -175,7 +180,7 @@ export class FindingsWatch implements Component {
     if (ageMsMax === 0 || startMs >= this.#stored.untilMs) {
       const findings = await this.#apply('store', signal);
       this.#stored = {
-        untilMs: startMs + Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startMs)),
+        untilMs: startMs + Math.min(REUSE_MS_MAX, REUSE_FACTOR * (clock.monotonicMs() - startMs)),
         findings,
       };
     }

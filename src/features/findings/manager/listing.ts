@@ -41,7 +41,7 @@ export function listed(found: readonly Finding[], before: readonly Finding[]): r
   return all.sort((a, b) => worseFirst(a, b) || placeOf(a) - placeOf(b) || depthOf(a) - depthOf(b));
 }
 
-/** Adds findings to a manager's list. That keeps its order, because only the manager knows what follows from what. */
+/** Adds findings to a manager's list. The list keeps its order, because only the manager knows the causes of each. */
 export function listedWith(list: readonly Finding[], more: readonly Finding[]): readonly Finding[] {
   return [...list, ...more].sort(worseFirst);
 }

@@ -12,8 +12,8 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
   return [...oneOfEach].flatMap(([key, service]): readonly Finding[] => {
     const running = membersWith(service, objectsIn(tx)).flatMap((member) => ('task' in member ? member : []));
     const byNode = Map.groupBy(running, ({ task }) => task.nodeId);
-    const crowd = [...byNode.values()].find(({ length }) => length > 1) ?? [];
-    const last = crowd.toSorted((a, b) => createdMs(a.task) - createdMs(b.task)).at(-1);
+    const onSameNode = [...byNode.values()].find(({ length }) => length > 1) ?? [];
+    const last = onSameNode.toSorted((a, b) => createdMs(a.task) - createdMs(b.task)).at(-1);
     const node = last && tx.get('node', last.task.nodeId);
     if (last === undefined || node === undefined) return [];
     const [record] = dataOfTask(tx, last.task);
@@ -23,7 +23,7 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
         severity: 'warning',
         code: 'members-share-node',
         subject: nameOf(last.service),
-        what: `${listOf(crowd.map(({ name }) => name).sort())} are members of ${memberOf(service)}, and share ${nodeName(node)}`,
+        what: `${listOf(onSameNode.map(({ name }) => name).sort())} are members of ${memberOf(service)}, and share ${nodeName(node)}`,
         why: 'the loss of that node would stop them together',
         ...remedy(
           record === undefined

@@ -2,7 +2,7 @@ import { TaskState, type Service, type Task } from '../../../api/index.js';
 import { hasEndedItself, replicaKey } from '../../../specs/replicas.js';
 import type { ObjectEvent } from '../../../store/index.js';
 
-/** For each service: enough to tell that some of its replicas crash. */
+/** The most tasks that are remembered for one service: enough to tell that some of its replicas crash. */
 const KEPT_MAX = 30;
 
 /** Remembers tasks that ended by themselves. With a low task history limit, the store drops them at once. */

@@ -13,12 +13,12 @@ import { ReapedTasks } from './reaped-tasks.js';
 import { findingOfService } from './service-rules.js';
 import type { Shortage } from './shortage.js';
 
-/** Applies the rules to all services. It skips those that were well and have not changed, which are nearly all. */
+/** Applies the rules to all services. It skips those that were healthy and have not changed, which are nearly all. */
 export class ServiceFindings implements Component {
-  readonly #well = new Set<string>();
+  readonly #healthy = new Set<string>();
   readonly #reaped = new ReapedTasks();
   readonly #check = new DirtyCheck();
-  /** A service whose rules fail keeps its findings. */
+  /** The findings of the last scan, by service. A service whose rules fail keeps them. */
   #last = new Map<string, readonly Finding[]>();
   #shortages: ReadonlyMap<string, Shortage> = new Map();
 
@@ -33,12 +33,12 @@ export class ServiceFindings implements Component {
     const serviceIdOf = (object: { readonly id: string; readonly serviceId?: string }): string =>
       object.serviceId ?? object.id;
     const begin = (): Reconciler => {
-      this.#well.clear();
+      this.#healthy.clear();
       return {
         tables: ['service', 'task'],
-        filter: (event) => this.#well.has(serviceIdOf(event.object)) || this.#reaped.concerns(event),
+        filter: (event) => this.#healthy.has(serviceIdOf(event.object)) || this.#reaped.concerns(event),
         observe: (event) => {
-          this.#well.delete(serviceIdOf(event.object));
+          this.#healthy.delete(serviceIdOf(event.object));
           this.#reaped.observe(event, (id) => this.deps.store.view((tx) => tx.get('service', id)) !== undefined);
         },
         act: async () => undefined,
@@ -52,7 +52,7 @@ export class ServiceFindings implements Component {
     const findings = new Map<string, readonly Finding[]>();
     const shortages = new Map<string, Shortage>();
     for (const { id } of store.view((tx) => tx.find('service', by.all()))) {
-      if (this.#well.has(id)) continue;
+      if (this.#healthy.has(id)) continue;
       store.view((tx) => {
         const service = tx.get('service', id);
         try {
@@ -87,7 +87,7 @@ export class ServiceFindings implements Component {
     // Backup jobs have findings of their own.
     if (isCronJob(service))
       return backedUpBy(service) !== undefined ? findings : [...findings, ...cronFindings(tx, service, nowMs)];
-    if (isFinal && findings.length === 0) this.#well.add(service.id);
+    if (isFinal && findings.length === 0) this.#healthy.add(service.id);
     return findings;
   }
 }

@@ -51,22 +51,22 @@ import { lastBackups } from '../../backups/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
 import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 import { previewsInTheWay } from '../../previews/model/in-the-way.js';
-import { incumbents, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
+import { currentTasks, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
 import { lostNodeRemedy } from './lost-node.js';
 import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
 /** How long a service may lack replicas, because starting takes time. */
 const LACK_MS = 60_000;
-/** The same if nothing runs at all, because users are already affected. */
+/** How long a service may have no replica at all. It is shorter, because users are already affected. */
 const OUTAGE_MS = 10_000;
-/** The same while tasks are starting, and none has failed: images are pulled, and health checks begin late. */
+/** How long a service may lack replicas that are starting without a failure, as while their images are pulled. */
 const START_MS = 120_000;
 /** This many failures within this time are a problem, even if all tasks run now. */
 const FAILURES = 3;
 const FAILURES_WITHIN_MS = 15 * 60_000;
 
-/** A finding without what follows from its service. A warning by default. */
-type Trouble = Omit<Finding, 'id' | 'subject' | 'severity'> & Partial<Pick<Finding, 'severity'>>;
+/** A finding without the fields that come from its service. Its severity is `warning` by default. */
+type Problem = Omit<Finding, 'id' | 'subject' | 'severity'> & Partial<Pick<Finding, 'severity'>>;
 
 type Cause = Pick<Finding, 'why' | 'taskId'> & Remedy;
 
@@ -113,22 +113,22 @@ export function findingOfService(facts: ServiceFacts, before: Shortage | undefin
   };
 }
 
-/** A service that waits may have its problem from any of those that it starts after. */
+/** The findings that may be the cause of a waiting service's problem: those of the services that it starts after. */
 function causes({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'follows'> {
   if ((waitOf(service, tasks) ?? waitInVain(service)) === undefined) return {};
   const upstream = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
   return { follows: upstream.map(({ name }) => serviceFindingId(name)) };
 }
 
-/** A replicated group works as long as a majority of its members does. */
-function asMember(trouble: Trouble | undefined, { tx, service }: ServiceFacts): Trouble | undefined {
-  const members = trouble === undefined ? [] : membersWith(service, objectsIn(tx));
-  if (trouble === undefined || members.length < 2) return trouble;
+/** Rates the problem of a member of a replicated group: it is critical only if the group has lost its majority. */
+function asMember(problem: Problem | undefined, { tx, service }: ServiceFacts): Problem | undefined {
+  const members = problem === undefined ? [] : membersWith(service, objectsIn(tx));
+  if (problem === undefined || members.length < 2) return problem;
   const severity = hasMajority(members) ? 'warning' : 'critical';
-  return { ...trouble, severity, what: `${trouble.what}; ${healthWords(service, members)}` };
+  return { ...problem, severity, what: `${problem.what}; ${healthWords(service, members)}` };
 }
 
-function waitingMember({ tx, service, nowMs }: ServiceFacts): Trouble | undefined {
+function waitingMember({ tx, service, nowMs }: ServiceFacts): Problem | undefined {
   const member = memberInTheWay(service, objectsIn(tx), nowMs);
   const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
   if (member === undefined || !isStuck(member) || nowMs - sinceMs < LACK_MS) return undefined;
@@ -146,7 +146,7 @@ function waitingMember({ tx, service, nowMs }: ServiceFacts): Trouble | undefine
   };
 }
 
-function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceMs }: Shortage): Trouble | undefined {
+function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceMs }: Shortage): Problem | undefined {
   const { service, replicas, nowMs } = facts;
   const isDown = downSinceMs !== undefined && nowMs - downSinceMs >= OUTAGE_MS;
   const sinceMs = isDown ? downSinceMs : [...idleSinceMs.values()].reduce((a, b) => Math.min(a, b));
@@ -154,8 +154,9 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   const idle = [...idleSinceMs.keys()].map((key) => replicas.get(key));
   if (nowMs - sinceMs < START_MS && idle.every((replica) => isStarting(replica, nowMs))) return undefined;
   const tasks = latestFirst(idle.flatMap((replica) => replica?.tasks ?? []));
-  const tells = (task: Task): boolean => (isRunnable(task) || isPresent(task, facts)) && taskReason(task) !== '';
-  const task = tasks.find(tells) ?? tasks.find(isRunnable) ?? tasks[0];
+  const hasReason = (task: Task): boolean =>
+    (isRunnable(task) || hasCurrentSpec(task, facts)) && taskReason(task) !== '';
+  const task = tasks.find(hasReason) ?? tasks.find(isRunnable) ?? tasks[0];
   const name = nameOf(service);
   const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, facts), facts), facts) };
   return isDown
@@ -163,8 +164,8 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
     : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
 }
 
-function neverHealthy(facts: ServiceFacts, shortage: Shortage | undefined): Trouble | undefined {
-  const task = facts.tasks.find((one) => (isOverdue(one) || hasClosedPort(one)) && isPresent(one, facts));
+function neverHealthy(facts: ServiceFacts, shortage: Shortage | undefined): Problem | undefined {
+  const task = facts.tasks.find((one) => (isOverdue(one) || hasClosedPort(one)) && hasCurrentSpec(one, facts));
   if (task === undefined) return undefined;
   const name = nameOf(facts.service);
   return {
@@ -187,7 +188,7 @@ function isStarting(replica: Replica | undefined, nowMs: number): boolean {
   return replica.tasks.some((task) => isRunnable(task) && taskState(task) >= TaskState.ASSIGNED && !task.status?.err);
 }
 
-function failing(facts: ServiceFacts): Trouble | undefined {
+function failing(facts: ServiceFacts): Problem | undefined {
   const { service, replicas, nowMs } = facts;
   const open = [...replicas.values()].filter(({ tasks }) =>
     tasks.some((task) => isRunnable(task) && !isComplete(task)),
@@ -199,20 +200,20 @@ function failing(facts: ServiceFacts): Trouble | undefined {
   // A reboot ends many tasks, but each only once.
   const isRepeated = new Set(failures.map((task) => replicaKey(service, task))).size < failures.length;
   if (first === undefined || failures.length < FAILURES || !isRepeated) return undefined;
-  // Rare failures take longer to rule out, or the finding would come and go between them.
+  // The rarer the failures, the longer the finding stays. Otherwise it would come and go between them.
   if (nowMs - lastMs >= Math.max(THRESHOLDS.finding.recentMs, lastMs - statusMs(first))) return undefined;
   const name = nameOf(service);
   const what = `tasks of ${name} keep failing`;
   return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(causeIn(failures[0], facts), facts) };
 }
 
-/** A version that was replaced and is deployed again begins with a clean slate. */
+/** The tasks of a slot since another version last ran there. Earlier failures of a redeployed version do not count. */
 function sinceReplacement({ tasks: slot }: Replica, facts: ServiceFacts): readonly Task[] {
-  const replaced = slot.findIndex((task) => !isPresent(task, facts) && taskState(task) >= TaskState.RUNNING);
-  return (replaced < 0 ? slot : slot.slice(0, replaced)).filter((task) => isPresent(task, facts));
+  const replaced = slot.findIndex((task) => !hasCurrentSpec(task, facts) && taskState(task) >= TaskState.RUNNING);
+  return (replaced < 0 ? slot : slot.slice(0, replaced)).filter((task) => hasCurrentSpec(task, facts));
 }
 
-function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
+function pausedUpdate(facts: ServiceFacts): Problem | undefined {
   const { PAUSED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
   const state = facts.service.updateStatus?.state;
   if ((state !== PAUSED && state !== ROLLBACK_PAUSED) || updateWait(facts.service) !== undefined) return undefined;
@@ -229,8 +230,11 @@ function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
   return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, ...fix, ...updateFailure(facts) };
 }
 
-/** With `start-first` the old tasks continue, so no replica lacks. */
-function waitingUpdate(facts: ServiceFacts): Trouble | undefined {
+/**
+ * Reports an update whose new task has no node. With `start-first` the old tasks keep running, so no replica is
+ * missing.
+ */
+function waitingUpdate(facts: ServiceFacts): Problem | undefined {
   const task = unplaced(facts);
   if (task === undefined) return undefined;
   const name = nameOf(facts.service);
@@ -239,7 +243,7 @@ function waitingUpdate(facts: ServiceFacts): Trouble | undefined {
   return { code: 'update-waits', what, sinceMs: createdMs(task), ...causeIn(task, facts) };
 }
 
-function rolledBack(facts: ServiceFacts): Trouble | undefined {
+function rolledBack(facts: ServiceFacts): Problem | undefined {
   if (!hasRolledItselfBack(facts.service)) return undefined;
   const { id, updateStatus } = facts.service;
   const failure = updateFailure(facts);
@@ -266,8 +270,8 @@ function updateFailure({ service, tasks }: ServiceFacts): Pick<Finding, 'why' | 
   return { sinceMs, why: `a new task failed: ${taskReason(first) || 'it ended'}`, taskId: first.id };
 }
 
-/** A global service gets no task that could tell why it does not run. It may be meant for nodes that come later. */
-function withoutNode(facts: ServiceFacts): Trouble | undefined {
+/** Reports a global service that fits no node, and so has no task with an error. It may be meant for future nodes. */
+function withoutNode(facts: ServiceFacts): Problem | undefined {
   const { service, tasks, replicas, nowMs } = facts;
   if (!isPerNode(service) || nowMs - updatedMs(facts.service) < LACK_MS) return undefined;
   if ([...replicas.values()].some((replica) => isNeeded(replica, facts))) return undefined;
@@ -291,7 +295,7 @@ function whyNoNode({ tx, service, check }: ServiceFacts): string {
   return spec?.placement?.constraints.length ? 'no active node meets its constraints' : 'no active node can take it';
 }
 
-function failedJob(facts: ServiceFacts): Trouble | undefined {
+function failedJob(facts: ServiceFacts): Problem | undefined {
   const { service, replicas } = facts;
   const givenUp = [...replicas.values()].filter(
     ({ tasks }) => !tasks.some((task) => isRunnable(task) || isComplete(task)),
@@ -303,7 +307,7 @@ function failedJob(facts: ServiceFacts): Trouble | undefined {
   return { code: 'job-failed', what: `job ${name} failed`, sinceMs: statusMs(last), event, ...causeIn(last, facts) };
 }
 
-function waitingJob(facts: ServiceFacts): Trouble | undefined {
+function waitingJob(facts: ServiceFacts): Problem | undefined {
   const task = unplaced(facts);
   // It may wait for the capacity that the job's other tasks take.
   const isBusy = (other: Task): boolean => isLive(other) && taskState(other) >= TaskState.ASSIGNED;
@@ -323,7 +327,7 @@ function unplaced({ tasks, nowMs }: ServiceFacts): Task | undefined {
   );
 }
 
-/** An unfinished update is the likely cause, and the user may not have made it. */
+/** Adds an unfinished update to the cause. It is the likely reason, and may have been automatic. */
 function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
   const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
   const state = service.updateStatus?.state;
@@ -340,7 +344,7 @@ function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
   };
 }
 
-/** A service has one finding, and a worse problem must not hide the wait. */
+/** Adds what the service waits for to the cause. A service has only one finding, which must not hide the wait. */
 function withWait(cause: Cause, { service, tasks }: ServiceFacts): Cause {
   const wait = waitOf(service, tasks);
   return wait === undefined ? cause : { ...cause, why: joinReasons(cause.why, `it also ${wait.text}`) };
@@ -359,10 +363,10 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   return { why: joinReasons(why, previews.why), ...remedy(previews, fix), taskId: task.id };
 }
 
-/** What tasks of a replaced spec did says nothing about the service. While its update waits, the old spec runs. */
-function isPresent(task: Task, { tx, service, replicas, check }: ServiceFacts): boolean {
+/** Whether the task has the service's current spec. While an update waits, the old spec counts as current. */
+function hasCurrentSpec(task: Task, { tx, service, replicas, check }: ServiceFacts): boolean {
   if (updateWait(service) === undefined) return !check.isDirty(service, task, tx.get('node', task.nodeId));
-  return incumbents(replicas.get(replicaKey(service, task))?.tasks ?? []).some(({ spec }) =>
+  return currentTasks(replicas.get(replicaKey(service, task))?.tasks ?? []).some(({ spec }) =>
     sameProgram(spec, task.spec),
   );
 }

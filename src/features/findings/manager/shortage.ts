@@ -20,10 +20,10 @@ import { THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { sameTaskSpec, type DirtyCheck } from '../../../specs/task-dirty.js';
 import type { ReadTransaction } from '../../../store/index.js';
 
-/** A service that ends well and waits this long for its restart works at intervals on purpose. */
+/** A service whose tasks exit with 0 and have a restart delay of at least this is meant to run at intervals. */
 const INTERVAL_MS = 60_000;
 
-/** Stands for all replicas that have no task. */
+/** The key under which all replicas without a task are counted. */
 const MISSING = '';
 
 /** What the rules know about a service. */
@@ -58,7 +58,7 @@ export function shortageOf(facts: ServiceFacts, before: Shortage | undefined): S
   for (const [key, replica] of replicas) {
     if (!isNeeded(replica, facts)) continue;
     const slot = replica.tasks;
-    if (slot.some((task) => serves(task, replica, facts)) || isResting(slot, service)) working++;
+    if (slot.some((task) => serves(task, replica, facts)) || isIdleOnPurpose(slot, service)) working++;
     else idleSinceMs.set(key, before?.idleSinceMs.get(key) ?? Math.min(nowMs, idleSince(slot)));
   }
   const mode = service.spec?.mode;
@@ -95,10 +95,10 @@ export function isRecent(end: Task, nowMs: number): boolean {
 }
 
 /**
- * Whether the last task ended well, and the restart policy wants no other one yet. A permanent end is not well if it
- * leaves a published port without an answer, or has made an update fail.
+ * Whether the slot is idle on purpose: its last task completed, and the restart policy wants no other yet. A final end
+ * does not count if it leaves a published port unserved, or has made an update fail.
  */
-function isResting(slot: readonly Task[], service: Service): boolean {
+function isIdleOnPurpose(slot: readonly Task[], service: Service): boolean {
   const last = slot.find(hasEnded);
   const next = slot.find(isRunnable);
   if (last !== undefined && !isComplete(last)) return false;

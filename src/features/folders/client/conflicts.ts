@@ -2,7 +2,7 @@ import { FileConflict_Kept, type FileConflict, type FolderConflicts } from '../.
 import { pathOfSent } from '../model/folder-names.js';
 import { withRetries, type Connection } from '../../connection.js';
 
-/** A conflict with its place. Its path is that in the project. */
+/** A conflict with the folder that has it. Its path is relative to the project. */
 export interface Conflict extends Pick<FileConflict, 'id' | 'path' | 'atMs' | 'isSettled'> {
   /** The version that is not in use. */
   readonly kept: 'service' | 'project' | 'deletion';

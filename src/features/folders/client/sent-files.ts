@@ -5,7 +5,7 @@ import { unlessUnknown } from '../../leader-abilities.js';
 import type { FileChange } from '../model/changes.js';
 import { byFolder } from '../model/records.js';
 
-/** What the volumes of a stack were sent last, or in one of its revisions. */
+/** The files that were last sent to the volumes of a stack, or those of one of its revisions. */
 export function listSentFiles(connection: Connection, stack: string, revision = 0): Promise<readonly SentFolder[]> {
   return withRetries(connection, async () => {
     const all = await Array.fromAsync(connection.folders.listSentFiles({ stack, revision }, longCall(connection)));
@@ -34,7 +34,7 @@ export async function readSentFiles(
   return new Map(chosen.map(([, file]) => [file, all.subarray(end, (end += file.size))]));
 }
 
-/** What a rollback does to the files in the stack's volumes. A stock or older leader does not tell. */
+/** What a rollback does to the files in the stack's volumes. Empty under a stock or older leader. */
 export async function rollbackChanges(
   connection: Connection,
   { name: stack, services }: { readonly name: string; readonly services: readonly Service[] },

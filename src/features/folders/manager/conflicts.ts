@@ -19,7 +19,7 @@ import { COPY_LABEL, dataRecord, isMoving } from '../../data/model/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 import { byFolder, folderRecord } from '../model/records.js';
 
-/** Each deployment ends with this question, so a silent node must not hold it up for long. */
+/** The timeout for a node's answer. Every deployment ends by listing conflicts, so it must be short. */
 const ANSWER_MS = 10_000;
 
 type Deps = Pick<DataDeps, 'store' | 'clock' | 'tunnels'>;
@@ -36,7 +36,7 @@ export function listConflicts(stack: string, deps: Deps, signal: AbortSignal): P
       return { ...folder, error: errorText(error) };
     }
   };
-  return Promise.all(deps.store.view((tx) => placesOf(tx, stack)).map(ask));
+  return Promise.all(deps.store.view((tx) => foldersToAsk(tx, stack)).map(ask));
 }
 
 /** The request names a service that may write to the volume, so that the user's right to that service is enough. */
@@ -53,8 +53,11 @@ export async function resolveConflict(
   await new RemoteVolume(volume, nodeId, deps, signal).ask({ case: 'conflicts', value: choice ?? {} });
 }
 
-/** Only a volume that gets settings and is no read-only copy can have conflicts. */
-function placesOf(tx: ReadTransaction, stack: string): readonly FolderConflicts[] {
+/**
+ * The volumes and nodes to ask for conflicts. Only a volume that gets settings and is not a read-only copy can have
+ * any.
+ */
+function foldersToAsk(tx: ReadTransaction, stack: string): readonly FolderConflicts[] {
   return [...byFolder(servicesOfStack(tx, stack))].flatMap(([volume, services]) => {
     const mounts = services.flatMap((service) => mountsOf(service, volume));
     if (mounts.some(({ volumeOptions }) => volumeOptions?.labels[COPY_LABEL] !== undefined)) return [];

@@ -17,12 +17,12 @@ import { byFolder, FOLDER_KIND, folderRecord, idOfArchive, putFolderRecord, secr
 
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 60_000, perLaneMax: 1 };
 
-/** Enough to write the largest archive on a busy node. */
+/** The timeout for rewriting a task's settings: enough for the largest archive on a busy node. */
 const RENEW_MS = 300_000;
 
 /**
- * Keeps the records of folders, and brings settings back after a rollback that starts no task. That happens if a
- * migration or a task beside the old one has brought the new settings, and has then failed.
+ * Keeps the records of folders, and restores the old settings after a rollback that starts no task. That happens if a
+ * migration, or a new task beside the old one, has written the new settings and then failed.
  */
 export class FolderKeeper implements Component {
   constructor(private readonly deps: Pick<DataDeps, 'store' | 'clock' | 'random' | 'log' | 'tunnels'>) {}

@@ -16,7 +16,7 @@ import { listedFile, unpacked, type Archive } from '../../data/model/sent-files.
 import { revisionsOf, servicesIn, servicesOfStack } from '../../stacks/model/index.js';
 import { archiveAt, byFolder, folderRecord, idOfArchive, secretsOf } from '../model/records.js';
 
-/** Both keep a message below the 4 MiB that a client takes, also with the longest paths. */
+/** Both limits keep a message below the 4 MiB that a client accepts, even with the longest paths. */
 const PATHS_PER_MESSAGE = 500;
 const BYTES_PER_MESSAGE = 2 ** 20;
 
@@ -32,7 +32,7 @@ interface Held {
 
 /** Reads the archives in a stack's secrets for the next deployment, which cannot read secrets itself. */
 export class SentListing {
-  /** By the last secret of an archive, with the id of that. */
+  /** A cache of each archive's id and index, keyed by its last secret. */
   readonly #indexes = new WeakMap<Secret, readonly [string, Index]>();
 
   constructor(private readonly deps: { readonly store: Store; readonly clock: Clock }) {}
@@ -40,8 +40,8 @@ export class SentListing {
   async *list(request: ListSentFilesRequest, signal: AbortSignal): AsyncGenerator<SentFolder, void, undefined> {
     const pace = new Pace(this.deps.clock, signal);
     for (const { volume, revision, currentId, always, once } of this.deps.store.view((tx) => foldersOf(tx, request))) {
-      const settings = await this.#firstWhole(always, pace);
-      const data = await this.#firstWhole(once, pace);
+      const settings = await this.#firstComplete(always, pace);
+      const data = await this.#firstComplete(once, pace);
       const { service, secrets = [], files = [], spared = [], removed = [] } = settings ?? {};
       const archiveId = idOfArchive(secrets);
       const mounts = containerOfSpec(service?.spec?.task)?.mounts.filter(({ source }) => source === volume) ?? [];
@@ -71,8 +71,11 @@ export class SentListing {
     for (let at = 0; at < all.length; at += BYTES_PER_MESSAGE) yield { data: all.subarray(at, at + BYTES_PER_MESSAGE) };
   }
 
-  /** A service that was left behind gets the new versions of its secrets, but no additional ones. */
-  async #firstWhole(candidates: readonly Held[], pace: Pace): Promise<(Held & Index) | undefined> {
+  /**
+   * The first of these archives that is complete. A service that a deployment has left out gets new versions of its
+   * secrets, but no additional ones, so its archive may lack parts.
+   */
+  async #firstComplete(candidates: readonly Held[], pace: Pace): Promise<(Held & Index) | undefined> {
     for (const held of candidates) {
       const index = await this.#indexOf(held.secrets, pace);
       if (index !== undefined) return { ...held, ...index };
@@ -98,7 +101,7 @@ export class SentListing {
   }
 }
 
-/** Each with its archives, the newest first. */
+/** The folder volumes of a stack or of one of its revisions, each with its archives, the newest first. */
 function foldersOf(tx: ReadTransaction, { stack, revision }: ListSentFilesRequest) {
   const current = byFolder(servicesOfStack(tx, stack));
   const earlier = revisionsOf(tx, stack).filter(({ number }) => number === revision);

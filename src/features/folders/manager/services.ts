@@ -38,7 +38,10 @@ export function folderServices(
   ];
 }
 
-/** A task that only its node knows, such as the server of a restore, has no newer settings. */
+/**
+ * Tells a node whether a task's settings are newer than the volume's. They never are for a task that is not in the
+ * store, such as the server of a restore.
+ */
 function checkFolder(
   tx: WriteTransaction,
   { taskId, volume, archiveId }: CheckFolderRequest,

@@ -1,6 +1,6 @@
 import { compareTexts } from '../../../base/index.js';
 
-/** Of each action. The others are counted. */
+/** The most paths that are listed for each action. The rest are only counted. */
 const NAMED_MAX = 5;
 
 /** What a deployment or rollback does to a file, unless a service has changed it. */
@@ -18,7 +18,7 @@ const ACTIONS = [
   { action: 'remove', sign: '-', remark: '' },
 ] as const;
 
-/** For a plan. */
+/** The lines with which a plan shows the changes. */
 export function fileChangeLines(changes: readonly FileChange[]): readonly string[] {
   const lines = ACTIONS.flatMap(({ action, sign, remark }) => {
     const paths = changes.flatMap((change) => (change.action === action ? change.path : [])).sort(compareTexts);

@@ -8,10 +8,10 @@ export interface FolderName {
   readonly path: string;
 }
 
-/** Such files only make git keep an empty folder, and a database would refuse one that has them. */
+/** Matches files that only make git keep an empty folder. A database would refuse a folder that has them. */
 export const PLACEHOLDER = /(^|\/)\.(gitkeep|gitignore|keep)$/;
 
-/** What a volume's name cannot have, and what would be taken for a separator or an escape. */
+/** Matches characters that a volume's name cannot have, or that would be mistaken for a separator or an escape. */
 const ESCAPED = /[^\w.-]|^-|-$|-(?=-)|_(?=x)/gu;
 
 /** A config's name has up to 64 characters, and its old versions get a suffix such as `.v123`. */
@@ -20,7 +20,7 @@ const NAME_LENGTH_MAX = 58;
 /** Begins the key of a config that stands for a file of the project. */
 export const KEY_PREFIX = 'file.';
 
-/** Of the config for a file. It is the same on every machine that has the project. */
+/** The key of the config that holds a file. It is the same on every machine that has the project. */
 export function keyOfFile(stack: string, path: string): string {
   const hash = createHash('sha256').update(path).digest('hex').slice(0, 8);
   const lengthMax = NAME_LENGTH_MAX - `${stack}_${KEY_PREFIX}.${hash}`.length;
@@ -28,7 +28,10 @@ export function keyOfFile(stack: string, path: string): string {
   return `${KEY_PREFIX}${name.slice(0, Math.max(lengthMax, 0))}.${hash}`;
 }
 
-/** Such as `folder.data--db`. The record of a volume outlasts its stack, so the name must tell the whole path. */
+/**
+ * The key of a folder's volume, such as `folder.data--db`. It encodes the whole path, because the record of a volume
+ * outlasts its stack.
+ */
 export function keyOfFolder({ kind, path }: FolderName): string {
   const escape = (text: string): string => Buffer.from(text).toString('hex').replaceAll(/../g, '_x$&');
   return `${kind}.${path
@@ -44,19 +47,19 @@ export function folderOfVolume(stack: string, volume: string): FolderName | unde
   return { kind, path: rest.replaceAll('--', '/').replaceAll(/(_x[\da-f]{2})+/g, unescape) } as FolderName;
 }
 
-/** As a Compose file writes it. */
+/** A relative path as a Compose file writes it, such as `./conf`. */
 export function writtenPath(path: string): string {
   return /^(\.\.?|~)(\/|$)/.test(path) ? path : `./${path}`;
 }
 
-/** The same for a path of this machine. */
+/** An absolute path of this machine, as the project's Compose file would write it. */
 export function projectPath(source: string, { directory }: { readonly directory: string }): string {
   return writtenPath(posix.relative(directory, source) || '.');
 }
 
 /**
- * The same for a path in a volume. Only the Compose file knows the folder of a volume with a `name` of its own.
- * @param isFile whether a copy is that of a single file.
+ * A path in a volume, as the Compose file would write it. For a volume with its own `name`, the folder is unknown.
+ * @param isFile whether the volume is the copy of a single file.
  */
 export function pathOfSent(stack: string, volume: string, path: string, isFile = false): string {
   const folder = folderOfVolume(stack, volume);

@@ -5,26 +5,32 @@ export interface KnownFile {
   /** The digest and mode of the version that was sent last. */
   readonly sent?: string | undefined;
   readonly mode?: number | undefined;
-  /** The digest of what a deployment wrote last. Any other content is a service's, even if it was sent later. */
+  /**
+   * The digest of what a deployment wrote last. Any other content counts as written by a service, even if it was sent
+   * later.
+   */
   readonly written?: string | undefined;
   readonly isTracked?: boolean | undefined;
-  /** Whether it was data at any time. Tracking it with git does not end that. */
+  /** Whether the file has ever counted as data. Tracking it with git does not change that. */
   readonly isData?: boolean | undefined;
   /** Whether the last archive lacked it. */
   readonly isUnsent?: boolean | undefined;
 }
 
-/** `replace` and `leave` are conflicts, in which the volume keeps the other version too. */
+/**
+ * What to do with the file in the volume. `replace` and `leave` are conflicts, in which the other version is kept too.
+ */
 export type MergeAction = 'none' | 'write' | 'replace' | 'leave';
 
-/** Whether the live file need not even be read. */
+/** Whether the same version was sent last time. The file in the volume then need not be read. */
 export function isUnchanged(known: KnownFile, { content, mode }: SentFile): boolean {
   return known.isUnsent !== true && known.mode === mode && known.sent === digestOfContent(content);
 }
 
 /**
- * Compares the version that was sent last, the one that is sent now, and the live one.
- * @param live its digest; undefined if nothing is there.
+ * Decides a three-way merge between the version that was sent last, the one that is sent now, and the one in the
+ * volume.
+ * @param live the digest of the file in the volume; undefined if there is none.
  */
 export function mergeFile(
   known: KnownFile,
@@ -41,6 +47,10 @@ export function mergeFile(
   return { action, next: { sent, mode, written, isTracked, ...(isData && { isData }) } };
 }
 
+/**
+ * A conflict arises only if both the project and a service have changed the file. The project then wins for settings,
+ * and the service for data.
+ */
 function actionFor(known: KnownFile, file: SentFile, sent: string, live: string | undefined): MergeAction {
   const isEdited = known.sent !== sent;
   if (live === undefined) return isEdited || known.isUnsent === true ? 'write' : 'none';
@@ -50,7 +60,7 @@ function actionFor(known: KnownFile, file: SentFile, sent: string, live: string 
   return file.content.length > 0 && (isSetting || file.isForced === true) ? 'replace' : 'leave';
 }
 
-/** Tells whether the project has deleted a file that this archive lacks. Otherwise it is only not sent. */
+/** Returns a test for a file that this archive lacks: whether the project has deleted it, or has merely not sent it. */
 export function deletionsIn({ spared = [], removed = [] }: Archive): (path: string, known: KnownFile) => boolean {
   const kept = new Set(spared);
   const gone = new Set(removed);

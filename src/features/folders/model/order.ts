@@ -7,7 +7,7 @@ export const HISTORY_MAX = 100;
 export interface Holder {
   readonly id: string;
   readonly archiveId: string;
-  /** Whether the swarm has handed it the newest secrets, which nobody has asked for. */
+  /** Whether its secrets come from an automatic update, and not from a user's deployment. */
   readonly isAutomatic: boolean;
 }
 
@@ -48,7 +48,9 @@ export function ordered(record: FolderRecord, holders: readonly Holder[], restor
   });
 }
 
-/** Only the current settings take the place of unknown ones, such as those in a restored backup. */
+/**
+ * Whether one archive is newer than another. If the other is unknown, as in a restored backup, only the current one is.
+ */
 export function isNewer({ archiveIds }: FolderRecord, archiveId: string, thanId: string): boolean {
   const other = archiveIds.indexOf(thanId);
   return other < 0 ? archiveIds.at(-1) === archiveId : archiveIds.indexOf(archiveId) > other;

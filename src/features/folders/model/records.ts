@@ -52,7 +52,7 @@ export function secretsOf(
   return parts.flatMap(({ secretId }) => tx.get('secret', secretId) ?? []);
 }
 
-/** Empty without secrets. */
+/** The id of the archive that these secrets make up. Empty if there are none. */
 export function idOfArchive([first]: readonly Secret[]): string {
   return archiveIdOf(first?.spec && digestOfPacked(first.spec.data));
 }
@@ -76,14 +76,14 @@ export function archiveAt({ stackRevisions }: FolderRecord, revision: number | u
   return stackRevisions.find(({ number }) => number === revision)?.archiveId;
 }
 
-/** A new record removes those of the volumes that no service mounts any more. */
+/** Stores a record. Adding one also removes records of volumes that no service mounts any more. */
 export function putFolderRecord(tx: WriteTransaction, random: Random, record: FolderRecord): void {
   const stored = RECORDS.get(tx, record.volume);
   if (record.archiveIds.length === 0 || (stored && equals(FolderRecordSchema, stored, record))) return;
   if (stored === undefined) {
     const mounted = byFolder(tx.find('service', by.all()));
     const all = tx.find('resource', by.resourceKind(KIND.name));
-    // Two at a time keep up with the new ones, and leave space in the transaction.
+    // Removing two for each new record is enough to catch up, and keeps the transaction small.
     const unused = all.filter((resource) => !mounted.has(RECORDS.recordIn(resource)?.volume ?? '')).slice(0, 2);
     for (const { id } of unused) tx.remove('resource', id);
   }

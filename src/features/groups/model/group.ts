@@ -7,7 +7,7 @@ import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord, isMoving, isPerSlot, volumePatterns } from '../../data/model/index.js';
 
-/** What decides about the node of a group: the store, or the scheduler's view of it. */
+/** The objects that determine the node of a group, from the store or from the scheduler's view of it. */
 export interface GroupFacts {
   record(volume: string): DataRecord | undefined;
   node(id: string): Node | undefined;
@@ -35,8 +35,8 @@ export class Group {
   }
 
   /**
-   * The node of its volumes, or else the one with most of its tasks. Undefined if the next task chooses the node: none
-   * runs, their node is lost or being drained, or a member needs another node and there is one for all.
+   * The group's node: that of its volumes, or else the one with most of its tasks. Undefined if the next task chooses:
+   * when no task runs, their node is lost or being drained, or a member needs another node and one suits all members.
    */
   home(facts: GroupFacts): GroupHome | undefined {
     const records = this.volumes.flatMap((volume) => facts.record(volume) ?? []);
@@ -104,7 +104,7 @@ export class Groups {
     return true;
   }
 
-  /** It stays the same object until a member changes. */
+  /** The group of a service. It stays the same object until a member changes. */
   of(serviceName: string): Group | undefined {
     const key = this.#keys.get(serviceName);
     if (key === undefined) return undefined;

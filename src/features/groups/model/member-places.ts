@@ -35,7 +35,7 @@ export class MemberPlaces {
     const own = this.#byName.get(serviceName);
     if (own === undefined) return undefined;
     const on = (nodeId: string): string | undefined => {
-      // Its data come first: a member that cannot start protects nothing.
+      // A member may always run where its data are: one that cannot start protects nothing.
       if (this.#isTied(own, [slot], nodeId)) return undefined;
       const others = [...fellowMembers(own, [...this.#byName.values()]), ...(memberCount(own) > 1 ? [own] : [])];
       const fellow = others.find((other) => this.#runsOn(other, nodeId) || this.#isTied(other, slotsOf(other), nodeId));
@@ -50,7 +50,7 @@ export class MemberPlaces {
     );
   }
 
-  /** A member keeps its node while it is restarted or stopped. */
+  /** Whether a volume or a group ties a member to the node, which it then keeps while it is restarted or stopped. */
   #isTied(service: Service, slots: readonly bigint[], nodeId: string): boolean {
     if (slots.length === 0) return false;
     const volumes = volumePatterns(service).flatMap((pattern) =>

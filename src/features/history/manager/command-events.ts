@@ -2,7 +2,7 @@
 
 import { listOf } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import type { Deed } from '../../audit/manager/index.js';
+import type { AuditEvent } from '../../audit/manager/index.js';
 import { stackOfVolumes } from './subjects.js';
 import type { TimelineEvent } from './timeline.js';
 
@@ -66,7 +66,7 @@ const VARIABLES_NAMED_MAX = 10;
  */
 export function commandEvent(
   tx: ReadTransaction,
-  request: Deed,
+  request: AuditEvent,
   startMs: number,
   storeVersion: bigint,
 ): TimelineEvent | undefined {
@@ -88,7 +88,7 @@ export function commandEvent(
   };
 }
 
-function changedVariables({ about }: Deed): string {
+function changedVariables({ about }: AuditEvent): string {
   const { set = [], removed = [] } = about?.variables ?? {};
   const parts = [
     set.length > 0 && `set ${listOf(set, VARIABLES_NAMED_MAX)}`,

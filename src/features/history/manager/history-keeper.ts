@@ -3,7 +3,7 @@ import { errorText, isSwarmError, Pace, runTogether, sleep, SteadyClock, type Co
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { Store } from '../../../store/index.js';
 import { actsForLeader, type PastProblem } from '../../alerts/manager/index.js';
-import { objectName, type Deed } from '../../audit/manager/index.js';
+import { objectName, type AuditEvent } from '../../audit/manager/index.js';
 import { KEPT_MS, MINUTE_MS } from '../model/ranges.js';
 import { addSample, expireSamples, readChart } from './charts.js';
 import { commandEvent } from './command-events.js';
@@ -90,7 +90,7 @@ export class HistoryKeeper implements Component {
   }
 
   /** The audit log calls it when a client of this manager begins a request, and calls the result if that succeeds. */
-  begin(request: Deed): () => void {
+  begin(request: AuditEvent): () => void {
     const { clock, store } = this.#deps;
     const event = store.view((tx) => commandEvent(tx, request, clock.nowMs(), store.version));
     return () => {

@@ -2,7 +2,7 @@ import { wrongLabel, type ContainerSpec } from '../../../api/index.js';
 import { isObject, readJson } from '../../../base/index.js';
 import { POST_START_LABEL } from './labels.js';
 
-/** A variable holds the hooks, because they may contain passwords, and every role sees labels. */
+/** The variable that holds the hooks. They may contain passwords, and every role can read labels. */
 const VARIABLE = 'SWARM_POST_START';
 
 const PRIVILEGED = 'privileged';
@@ -38,7 +38,7 @@ export function hookSettings(hooks: readonly Hook[]): { readonly labels: Texts; 
   };
 }
 
-/** Only the label counts for rights, because a template can make anything of the variable on the node. */
+/** Whether hooks may be privileged. Only the label counts, because a template can change the variable on the node. */
 export function allowsPrivilegedHooks(labels: Texts): boolean {
   return labels[POST_START_LABEL] === PRIVILEGED;
 }

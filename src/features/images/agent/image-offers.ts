@@ -29,9 +29,9 @@ async function takeImage(
   const client = createClient(Images, channel);
   const { offerId, name } = offer;
   const receive = async (): Promise<void> => {
-    const present = (await executor.images?.present(offer, signal)) ?? 0;
-    if (present !== 'all') {
-      const parts = client.receiveImage({ offerId, layersPresent: present }, { signal });
+    const existing = (await executor.images?.present(offer, signal)) ?? 0;
+    if (existing !== 'all') {
+      const parts = client.receiveImage({ offerId, layersPresent: existing }, { signal });
       await executor.images?.load(dataOf(parts), signal);
       log.info({ image: name }, 'received an image');
     }

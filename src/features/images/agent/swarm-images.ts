@@ -4,7 +4,7 @@ import { aborted, Code, errorText, orAborted, sleep, SwarmError, type Clock } fr
 import { createClient, type RpcChannel, type SentPart } from '../../../rpc/index.js';
 import { dataOf } from './image-offers.js';
 
-/** After an election, the agents of the managers need some seconds to reach the new leader. */
+/** More than one attempt, because after an election the managers' agents need some seconds to reach the new leader. */
 const ATTEMPTS_MAX = 3;
 const RETRY_MS = 2_000;
 
@@ -16,7 +16,7 @@ interface Connected {
 /** Images that no registry has. A node that missed their push gets them from a manager when a task needs them. */
 export class SwarmImages {
   #session: Connected | undefined;
-  /** By image: its tasks share one transfer. */
+  /** The transfers in progress, by image. All tasks with an image share one. */
   readonly #transfers = new Map<string, Promise<void>>();
 
   constructor(private readonly deps: { readonly executor: Pick<Executor, 'images'>; readonly clock: Clock }) {}
@@ -46,13 +46,11 @@ export class SwarmImages {
   /** Serves the tunnel through which the leader reads an image of this node. */
   async *send(name: string, signal: AbortSignal): AsyncGenerator<SentPart, void, undefined> {
     const { images } = this.deps.executor;
-    if (
-      images === undefined ||
-      !isSwarmImage(name) ||
-      !(await (images.canSave?.(name, signal) ?? images.has(name, signal)))
-    ) {
-      throw new SwarmError(Code.NOT_FOUND, 'it is not there');
-    }
+    const canSend =
+      images !== undefined &&
+      isSwarmImage(name) &&
+      (await (images.canSave?.(name, signal) ?? images.has(name, signal)));
+    if (!canSend) throw new SwarmError(Code.NOT_FOUND, 'it is not there');
     yield { case: 'ready', value: {} };
     for await (const value of images.save(name, signal)) yield { case: 'data', value };
   }
@@ -74,7 +72,10 @@ export class SwarmImages {
   }
 }
 
-/** Reads the first part before the engine is called, which would report a refusal as a broken archive. */
+/**
+ * Loads an image into the engine. It reads the first part beforehand, because the engine would report the manager's
+ * refusal as a broken archive.
+ */
 async function load(
   parts: AsyncGenerator<Uint8Array, void, undefined>,
   images: ImageStore,

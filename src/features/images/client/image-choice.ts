@@ -4,7 +4,7 @@ import type { RegistryAnswer } from './registry.js';
 
 /** An image as a spec names it. */
 export interface ExactImage {
-  /** With a digest, unless no registry gave one. */
+  /** Has a digest, unless no registry gave one. */
   readonly image: string;
   readonly platforms: readonly Platform[];
 }
@@ -13,7 +13,7 @@ export interface ExactImage {
 export interface ImageUse {
   /** As `plainName` writes it. */
   readonly name: string;
-  /** What the services have that were deployed with this name and still have it. The one changed last comes first. */
+  /** The images of the services that were deployed with this name and still use it, the most recently changed first. */
   readonly held: readonly ExactImage[];
   /** Whether the file gives the name to a service that does not have it now. */
   readonly hasNewUser: boolean;
@@ -28,8 +28,9 @@ export interface ImageFacts {
 }
 
 /**
- * The one image that all services with this name run. A name keeps what the stack has. It gets the registry's current
- * image if it is new or followed, if its services differ, or if a service joins others that have no digest.
+ * Chooses the one image that all services with this name run. Normally that is the image that the stack has. The
+ * registry's current image is taken if the name is new or followed, if its services differ, or if a service joins
+ * others that have no digest.
  */
 export function chooseImage(use: ImageUse, { policy, answer }: ImageFacts): ExactImage {
   const { name, held } = use;
@@ -39,7 +40,7 @@ export function chooseImage(use: ImageUse, { policy, answer }: ImageFacts): Exac
   return held.find(({ image }) => digestOf(image) !== undefined) ?? held[0] ?? { image: name, platforms: [] };
 }
 
-/** Whether the stack itself tells which image the name stands for. */
+/** Whether the deployed services agree on the image for this name, so that the registry is not needed. */
 export function isSettled({ held, hasNewUser }: ImageUse): boolean {
   const digests = new Set(held.map(({ image }) => digestOf(image)));
   return digests.size === 1 && !(hasNewUser && digests.has(undefined));

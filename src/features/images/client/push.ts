@@ -36,9 +36,9 @@ export type PushEvent =
   | { readonly kind: 'sent'; readonly nodes: readonly { readonly nodeId: string; readonly error: string }[] };
 
 export interface PushResult {
-  /** A name for this image alone. */
+  /** A name that refers to this image only. */
   readonly exact: string;
-  /** The ids of the nodes that the events have told of. */
+  /** The ids of the nodes that were offered the image, or skipped. */
   readonly asked: readonly string[];
   /** The ids of those that have answered with an error. */
   readonly refusers: readonly string[];
@@ -47,7 +47,7 @@ export interface PushResult {
 
 interface Push {
   readonly name: string;
-  /** Empty: all that can receive images. */
+  /** The nodes to send it to. If empty, all that can receive images. */
   readonly nodes: readonly Node[];
   /** The manager that the source belongs to. The leader then reads the archive there, and it does not pass this machine. */
   readonly sourceNodeId?: string | undefined;
@@ -75,11 +75,14 @@ export async function pushImage(
   const refusers = answering(OfferedNode_Answer.REFUSED).map(({ nodeId }) => nodeId);
   if (ready.length > 0) {
     if (!isWholeImage(image)) throw brokenImage(name);
-    const present = Math.min(...ready.map(({ layersPresent }) => layersPresent));
+    const sharedLayers = Math.min(...ready.map(({ layersPresent }) => layersPresent));
     const { offerId } = offer;
     const parts =
       sourceNodeId === undefined
-        ? partsOf(offerId, reportingBytes(await archiveOf(source, exact, layers, present, connection.signal), report))
+        ? partsOf(
+            offerId,
+            reportingBytes(await archiveOf(source, exact, layers, sharedLayers, connection.signal), report),
+          )
         : ReadableStream.from([{ offerId, sourceNodeId }]);
     const sent = await connection.images.pushImage(parts, connection.stream);
     await report({ kind: 'sent', nodes: sent.nodes });
@@ -115,14 +118,14 @@ async function archiveOf(
   source: ImageSource,
   name: string,
   layers: readonly string[],
-  present: number,
+  sharedLayers: number,
   signal: AbortSignal,
 ): Promise<AsyncIterable<Uint8Array>> {
   const read = (): AsyncIterable<Uint8Array> =>
     source.stream({ method: 'GET', path: `/images/${encodeURIComponent(name)}/get` }, signal);
-  if (present === 0) return read();
+  if (sharedLayers === 0) return read();
   const { withoutLowestLayers } = await import('../model/archive.js');
-  return withoutLowestLayers(read, layers, present);
+  return withoutLowestLayers(read, layers, sharedLayers);
 }
 
 async function* partsOf(
@@ -137,12 +140,13 @@ async function* partsOf(
     length += chunk.length;
     if (length < PART_BYTES) continue;
     yield create(PushImageRequestSchema, { data: Buffer.concat(waiting) });
-    [waiting, length] = [[], 0];
+    waiting = [];
+    length = 0;
   }
   if (length > 0) yield create(PushImageRequestSchema, { data: Buffer.concat(waiting) });
 }
 
-/** A name for this image alone. For a name without a tag, engines inspect `latest`, but export all tags. */
+/** A name that refers to this image only. For a name without a tag, engines inspect `latest`, but export all tags. */
 function exactName(name: string, { Id, RepoTags }: ImageInspect): string {
   if (/:[\w][\w.-]*$|@/.test(name)) return name;
   const latest = `${name}:latest`;

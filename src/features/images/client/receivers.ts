@@ -2,7 +2,7 @@ import { NodeStatus_State, runsArchitecture, type Node } from '../../../api/inde
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import type { Connection, Report } from '../../connection.js';
 
-/** `emulated`: a named node has another architecture than the image. `skipped`: another node has. */
+/** A node has another architecture than the image. It is `emulated` if the user named it, and otherwise `skipped`. */
 export interface MismatchEvent {
   readonly kind: 'emulated' | 'skipped';
   readonly node: Node;

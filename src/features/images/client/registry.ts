@@ -3,13 +3,13 @@ import { Code, errorText, isSwarmError } from '../../../base/index.js';
 import type { ImageSource } from './image-source.js';
 
 /**
- * Time for an answer without which a deployment can continue. A swarm without a way to the registry waits no longer.
+ * The timeout for a registry's answer that a deployment can do without, as in a swarm that cannot reach the registry.
  */
 export const ADVICE_MS = 10_000;
 
 export type RegistryAnswer =
   | { readonly kind: 'found'; readonly digest: string; readonly platforms: readonly Platform[] }
-  /** `denied`: many registries say so about a repository that does not exist, too. */
+  /** `denied` may also mean that the repository does not exist: many registries do not distinguish the two. */
   | { readonly kind: 'missing' | 'denied' | 'unasked' }
   | { readonly kind: 'failed'; readonly reason: string };
 
@@ -32,7 +32,7 @@ export async function askRegistry(
   return { kind: 'found', digest: found.Descriptor.digest, platforms: platformsIn(found) };
 }
 
-/** Engines pass the registry's status on. */
+/** The answer for an engine's error, which carries the registry's status. */
 export function failedAnswer(error: unknown): RegistryAnswer {
   if (isSwarmError(error, Code.NOT_FOUND)) return { kind: 'missing' };
   if (isSwarmError(error, Code.UNAUTHENTICATED) || isSwarmError(error, Code.PERMISSION_DENIED))
@@ -40,7 +40,10 @@ export function failedAnswer(error: unknown): RegistryAnswer {
   return { kind: 'failed', reason: errorText(error) };
 }
 
-/** Attestations are listed as `unknown`. No node calls itself `arm`, so such an image may go to any, as with stock. */
+/**
+ * The platforms of an image, without attestations, which are listed as `unknown`. No node reports the architecture
+ * `arm`, so that matches any node, as with stock Docker.
+ */
 function platformsIn({ Platforms }: Distribution): readonly Platform[] {
   const names = (Platforms ?? []).flatMap(({ os = '', architecture = '' }) =>
     os === 'unknown' ? [] : `${os}/${architecture === 'arm' ? '' : architecture}`,

@@ -15,9 +15,9 @@ import { chooseImage, imageRemarks, type ExactImage, type ImageFacts, type Image
 import { digestOf, isImageOf, isSameImage, plainName } from '../model/image-names.js';
 
 /**
- * Stands in for the digest of an image that no registry has: `NODE/FINGERPRINT` of what a manager had under its name.
- * The container gets it only when that has changed, because a label there replaces the tasks.
- * It lacks our prefix, because older leaders report or refuse such labels if they do not know them.
+ * Replaces the digest for an image that no registry has: `NODE/FINGERPRINT` of the image that a manager had under the
+ * name. It is copied to the container's labels only when it has changed, because that replaces the tasks. It lacks our
+ * prefix, because older leaders report or refuse unknown labels that have it.
  */
 const CONTENT_LABEL = `${IMAGE_LABEL}.content`;
 
@@ -61,7 +61,10 @@ export async function withExactImages(
   };
 }
 
-/** Leaves out the services whose image was set by hand. The one changed last comes first. */
+/**
+ * The specs of the deployed services by image name, the most recently changed first. Services whose image was set by
+ * hand are left out.
+ */
 function holdersByName(deployed: readonly Service[]): ReadonlyMap<string, readonly ServiceSpec[]> {
   const holders = deployed
     .toSorted((a, b) => msFromTimestamp(b.meta?.updatedAt) - msFromTimestamp(a.meta?.updatedAt))
@@ -69,7 +72,10 @@ function holdersByName(deployed: readonly Service[]): ReadonlyMap<string, readon
   return Map.groupBy(holders, writtenName);
 }
 
-/** Services that this file does not give the name count only if no other has it, as after a rename. */
+/**
+ * How the stack uses a name. Services that the file no longer gives this name count only if no other service has it, as
+ * after a rename.
+ */
 function useOf(name: string, users: readonly ServiceSpec[], holders: readonly ServiceSpec[]): ImageUse {
   const names = new Set(users.map(serviceName));
   const staying = holders.filter((spec) => names.has(serviceName(spec)));
@@ -94,8 +100,9 @@ function withImage(spec: ServiceSpec, chosen: ExactImage, old: ServiceSpec | und
 }
 
 /**
- * Without a digest, each new task runs what its node has under the name. So the other tasks are replaced when that
- * changes. Two managers may have different images forever, so only what the same manager has seen is compared.
+ * Sets {@link CONTENT_LABEL}. Without a digest, each new task runs whatever its node has under the name, so all tasks
+ * are replaced when that changes. Two managers may have different images forever, so only images of the same manager
+ * are compared.
  */
 function withContent(spec: ServiceSpec, { local }: ImageFacts, old: ServiceSpec | undefined): ServiceSpec {
   const { annotations, task } = spec;

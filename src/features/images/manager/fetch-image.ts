@@ -1,4 +1,12 @@
-import { create, imageOfSpec, ImagePartSchema, NodeRole, type ImagePart, type TaskSpec } from '../../../api/index.js';
+import {
+  create,
+  imageOfSpec,
+  ImagePartSchema,
+  NodeRole,
+  type ImagePart,
+  type Task,
+  type TaskSpec,
+} from '../../../api/index.js';
 import { Code, errorText, SwarmError } from '../../../base/index.js';
 import {
   callingNode,
@@ -25,11 +33,9 @@ export async function* fetchImage(
   deps: FetchDeps,
 ): AsyncGenerator<ImagePart, void, undefined> {
   const tasks = deps.store.view((tx) => tx.find('task', by.node(callingNode(context))));
-  if (
-    !tasks.some(({ spec }) =>
-      [spec, deps.companionOf?.(spec)].some((one) => one !== undefined && imageOfSpec(one) === name),
-    )
-  ) {
+  const usesImage = ({ spec }: Task): boolean =>
+    [spec, deps.companionOf?.(spec)].some((one) => one !== undefined && imageOfSpec(one) === name);
+  if (!tasks.some(usesImage)) {
     throw new SwarmError(Code.PERMISSION_DENIED, 'name: must be the image of a task on this node');
   }
   using tunnel = await openImage(name, deps, context.signal);
@@ -54,7 +60,9 @@ export async function archiveFrom(
   return (await import('../model/archive.js')).withoutLowestLayers(read, layers, layersPresent);
 }
 
-/** Workers are no source: they must not decide what other nodes run. */
+/**
+ * Reads an image from the first manager that has it. Workers are not asked: they must not decide what other nodes run.
+ */
 export async function openImage(name: string, { store, tunnels }: FetchDeps, signal: AbortSignal): Promise<Tunnel> {
   const managers = store.view((tx) => tx.find('node', by.all())).filter(({ role }) => role === NodeRole.MANAGER);
   const refusals: string[] = [];

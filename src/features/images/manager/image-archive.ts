@@ -34,7 +34,7 @@ export async function* withOnlyTag(archive: Bytes, image: string, how: Repacking
   const { extract, pack } = await import('tar-stream');
   const entries = extract();
   const copy = pack();
-  pour(archive, entries).catch((error: Error) => entries.destroy(error));
+  pipe(archive, entries).catch((error: Error) => entries.destroy(error));
   repack(entries as AsyncIterable<Entry>, copy, image, how).catch((error: Error) => copy.destroy(error));
   try {
     yield* copy as Bytes;
@@ -51,7 +51,7 @@ async function repack(entries: AsyncIterable<Entry>, copy: Pack, image: string, 
   const lists = new Map<string, string>();
   for await (const entry of entries) {
     const { name, type, size, linkname } = entry.header;
-    if (type === 'file' && CONTENT.test(name)) await pour(entry, copy.entry({ name, size }));
+    if (type === 'file' && CONTENT.test(name)) await pipe(entry, copy.entry({ name, size }));
     else if ([MANIFEST, INDEX].includes(name) && size <= MANIFEST_BYTES_MAX)
       lists.set(name, String(await buffer(entry)));
     else for await (const _ of entry);
@@ -90,7 +90,7 @@ function indexFor(index: string, image: string): string {
   return JSON.stringify({ schemaVersion: 2, manifests: [{ mediaType, digest, size, annotations }] });
 }
 
-/** The library's streams work with those of Node.js, but have types of their own. */
-function pour(from: Bytes, to: object): Promise<void> {
+/** Pipes bytes into a stream of `tar-stream`, which works with Node's streams but has types of its own. */
+function pipe(from: Bytes, to: object): Promise<void> {
   return pipeline(from, to as NodeJS.WritableStream);
 }

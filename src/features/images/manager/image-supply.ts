@@ -16,7 +16,7 @@ import type { Diagnosis } from '../../operator/manager/index.js';
 /** Time for a manager's engine to say whether it has an image. */
 const ANSWER_MS = 1_000;
 
-/** Questions about images take turns with the other work on the volume that they name. This one has none. */
+/** A dummy volume name. Requests for images go through the volume tunnel, which serializes the work on each volume. */
 const NO_VOLUME = 'swarmkit-images';
 
 export interface ImageSupplyDeps {
@@ -32,7 +32,7 @@ export class ImageSupply {
 
   constructor(private readonly deps: ImageSupplyDeps) {}
 
-  /** An image keeps its last verdict while a manager that may have it does not answer. */
+  /** Reports the images that no manager has. While a manager does not answer, each image keeps its last result. */
   async examine(signal: AbortSignal): Promise<readonly Diagnosis[]> {
     const { store } = this.deps;
     const services = store.view((tx) => tx.find('service', by.all())).filter((one) => isSwarmImage(imageOf(one)));
@@ -45,14 +45,14 @@ export class ImageSupply {
     const managers = nodes.filter(
       ({ role, status }) => role === NodeRole.MANAGER && status?.state !== NodeStatus_State.DOWN,
     );
-    const answers = await Promise.all(managers.map(({ id }) => this.#strikeOff(unfound, id, signal)));
+    const answers = await Promise.all(managers.map(({ id }) => this.#removeFound(unfound, id, signal)));
     const isCertain = answers.length > 0 && answers.every(Boolean);
     this.#lacking = new Set([...unfound].filter((image) => isCertain || this.#lacking.has(image)));
     return [...this.#lacking].map((image) => diagnosis(image, users.get(image) ?? []));
   }
 
   /** Removes the images that the manager has from the set. Returns whether it has answered. */
-  async #strikeOff(images: Set<string>, nodeId: string, signal: AbortSignal): Promise<boolean> {
+  async #removeFound(images: Set<string>, nodeId: string, signal: AbortSignal): Promise<boolean> {
     const tunnels = this.deps.tunnels();
     if (tunnels === undefined) return false;
     try {
@@ -63,7 +63,7 @@ export class ImageSupply {
       return true;
     } catch (error) {
       signal.throwIfAborted();
-      // It is a stock engine, or runs processes, so it supplies nothing.
+      // This error counts as an answer: a stock engine, or a node without containers, can supply no image.
       return isSwarmError(error, Code.FAILED_PRECONDITION) && !isNodeFailure(error, 'unavailable');
     }
   }

@@ -52,7 +52,10 @@ export class Offer {
 
   /** The number of lowest layers that all receiving nodes have. */
   get layersPresent(): number {
-    return Math.min(this.message.layers.length, ...this.#present().map(([, { layersPresent }]) => layersPresent));
+    return Math.min(
+      this.message.layers.length,
+      ...this.#activeReceivers().map(([, { layersPresent }]) => layersPresent),
+    );
   }
 
   /** Records that a node has the image, or that its transfer failed. */
@@ -103,7 +106,7 @@ export class Offer {
 
   /** Passes a part to every node that is still receiving. Waits while one of them has too many unread parts. */
   async send(part: Uint8Array, stallMs: number, signal: AbortSignal): Promise<void> {
-    for (const [nodeId, receiver] of this.#present()) {
+    for (const [nodeId, receiver] of this.#activeReceivers()) {
       const untilMs = this.clock.monotonicMs() + stallMs;
       while (receiver.parts.length >= PARTS_WAITING_MAX && !this.#outcomes.has(nodeId)) {
         if (this.clock.monotonicMs() >= untilMs)
@@ -114,7 +117,7 @@ export class Offer {
       receiver.parts.push(part);
       receiver.changed.notify();
     }
-    if (this.#present().length === 0)
+    if (this.#activeReceivers().length === 0)
       throw new SwarmError(Code.ABORTED, `no node accepts the image: ${this.#errors()}`);
   }
 
@@ -124,7 +127,7 @@ export class Offer {
       receiver.isEnded = true;
       receiver.changed.notify();
     }
-    while (this.#present().length > 0 && this.clock.monotonicMs() < untilMs) {
+    while (this.#activeReceivers().length > 0 && this.clock.monotonicMs() < untilMs) {
       await this.#changed.waitUntil(this.clock, untilMs, signal);
     }
     return [...this.#receivers.keys()].map((nodeId) =>
@@ -135,7 +138,7 @@ export class Offer {
     );
   }
 
-  #present(): readonly [string, Receiver][] {
+  #activeReceivers(): readonly [string, Receiver][] {
     return [...this.#receivers].filter(([nodeId]) => !this.#outcomes.has(nodeId));
   }
 

@@ -71,7 +71,7 @@ export function entriesOf(archive: Bytes): AsyncIterable<Entry> {
   return entries as AsyncIterable<Entry>;
 }
 
-/** The library's streams work with those of Node.js, but have types of their own. */
+/** Pipes bytes into a stream of `tar-stream`, which works with Node's streams but has types of its own. */
 export function pour(from: Bytes, to: object): Promise<void> {
   return pipeline(from, to as NodeJS.WritableStream);
 }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 
 import { Code, SwarmError } from '../../../base/index.js';
 
-/** The answer to `GET /images/NAME/json`. */
+/** The response to `GET /images/NAME/json`. */
 export interface ImageInspect {
   readonly Id: string;
   readonly RepoTags?: readonly string[] | null;
@@ -45,8 +45,8 @@ export function imageArchitectures(image: ImageInspect): readonly string[] {
 }
 
 /**
- * Whether the engine has all layers of the image, for at least one platform. The containerd store also lists and
- * exports images that lack some, without a word. Other stores, and engines before 28, show no manifests.
+ * Whether the engine has all layers of the image, for at least one platform. The containerd store lists and exports
+ * incomplete images without an error. Other stores, and engines before 28, show no manifests.
  */
 export function isWholeImage(image: ImageInspect): boolean {
   return (image.Manifests ?? []).length === 0 || platformsOf(image).length > 0;

@@ -1,10 +1,10 @@
 import { isSwarmImage, parseImageReference, unlessWrong } from '../../../api/index.js';
 
-// A deployment tags the images that it copies to the nodes with a hash of their content. A user with the role deploy
-// adds the stack, as in `swarmkit.invalid/shop-web:4bbed0b8cc58-shop`, and can give no name without it. The images of a
-// preview have it too, so that nodes know which to remove with it.
+// A deployment tags the images that it copies to the nodes with a hash of their content. For a user with the role
+// deploy the tag must end with the stack, as in `swarmkit.invalid/shop-web:4bbed0b8cc58-shop`. So does that of a
+// preview's images, so that nodes know which to remove with it.
 
-/** As many as docker shows of an id. */
+/** The digits of the hash in a tag: as many as `docker` shows of an id. */
 export const TAG_DIGITS = 12;
 
 const CONTENT_TAG = new RegExp(`^[0-9a-f]{${TAG_DIGITS}}(?:-(.+))?$`);

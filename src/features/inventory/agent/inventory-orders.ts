@@ -5,7 +5,7 @@ import { create, Inventory, InventoryQuerySchema, type InventoryOrder } from '..
 import { errorText, reportBug, within, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
-/** Ends the calls to an engine that hangs. The leader has stopped waiting by then. */
+/** The timeout for an engine that hangs. The leader has stopped waiting by then. */
 const WORK_MS = 10_000;
 
 interface InventoryDeps {

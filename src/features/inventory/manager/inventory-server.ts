@@ -15,10 +15,10 @@ import { bindService, callingNode, type BoundService } from '../../../rpc/index.
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { by, type Store } from '../../../store/index.js';
 
-/** A user waits for the slowest node. */
+/** The timeout for a node's answer. It is short because a user waits for the slowest node. */
 const ANSWER_MS = 5_000;
 const REGISTRY_ANSWER_MS = 10_000;
-/** Period between looks for a node that has no session yet, as after an election. */
+/** How often to check for the session of a node that has none yet, as after an election. */
 const SESSION_POLL_MS = 100;
 
 interface InventoryDeps {

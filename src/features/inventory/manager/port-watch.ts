@@ -6,7 +6,10 @@ import type { InventoryServer } from './inventory-server.js';
 import { heldPortFindings, watchedPorts, type WatchedNode } from './port-findings.js';
 
 const PERIOD_MS = 10_000;
-/** How long a node's word holds that nothing is held. It reserves the free ports of the mesh, so that seldom changes. */
+/**
+ * How long a node's answer that all ports are free is reused. It reserves the free ports of the mesh, so that seldom
+ * changes.
+ */
 const FREE_MS = 5 * 60_000;
 
 interface PortWatchDeps {
@@ -17,7 +20,7 @@ interface PortWatchDeps {
 }
 
 interface Answer {
-  /** A new session may follow a reboot, after which another program may have been first. */
+  /** The session that gave the answer. A new one may follow a reboot, after which another program may hold the port. */
   readonly listener: Listener | undefined;
   readonly key: string;
   readonly untilMs: number;

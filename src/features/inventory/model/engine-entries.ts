@@ -39,7 +39,10 @@ export interface NetworkEntry extends Labelled {
   readonly Containers?: Named<{ readonly Name: string }>;
 }
 
-/** Images that Compose has built pass its project and service on to any container, but never the label `oneoff`. */
+/**
+ * The entry as a container of Compose, if it is one. The label `oneoff` decides, because images that Compose has built
+ * pass the project and service labels on to any container.
+ */
 export function composeContainerOf(entry: ContainerEntry): ComposeContainer | undefined {
   const project = composeLabel(entry, 'project');
   const oneOff = composeLabel(entry, 'oneoff');

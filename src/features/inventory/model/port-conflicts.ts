@@ -46,7 +46,7 @@ export async function checkPorts(
   return { conflicts: verdicts.flatMap((one) => one.conflicts), warnings: verdicts.flatMap((one) => one.warnings) };
 }
 
-/** The conflict of a stack's service, with the ways to go on. */
+/** The refusal for the conflict of a stack's service, with its remedies. */
 export function refusalText({ text, holders }: PortConflict): string {
   const isEverywhere = holders.some(({ port }) => isOnAllAddresses(port));
   return `${text}: stop the holder first, or publish another port${isEverywhere ? '' : ', or this one on another address'}`;

@@ -25,7 +25,7 @@ export interface PortUse {
   readonly service: string;
   readonly ports: readonly NodePort[];
   readonly nodes: readonly Node[];
-  /** Otherwise the scheduler chooses among the nodes. */
+  /** Whether the ports are needed on each of the nodes. Otherwise the scheduler chooses one. */
   readonly isOnEach: boolean;
 }
 
@@ -37,9 +37,9 @@ export interface PortSurroundings {
 
 /** The ports of these specs that the swarm does not publish yet. A service without replicas publishes none. */
 export function newPortUses(specs: readonly ServiceSpec[], swarm: PortSurroundings): readonly PortUse[] {
-  const present = swarm.services.filter(({ spec }) => hasReplicas(spec));
-  const inMesh = new Set(present.flatMap(({ spec }) => meshPorts(spec?.endpoint?.ports)).map(portText));
-  const byName = new Map(present.map((service) => [nameOf(service), service.spec]));
+  const existing = swarm.services.filter(({ spec }) => hasReplicas(spec));
+  const inMesh = new Set(existing.flatMap(({ spec }) => meshPorts(spec?.endpoint?.ports)).map(portText));
+  const byName = new Map(existing.map((service) => [nameOf(service), service.spec]));
   const keyOf = (port: NodePort): string => `${port.address} ${portText(port)}`;
   return specs.filter(hasReplicas).flatMap((spec) => {
     const service = nameOf({ spec });
@@ -95,7 +95,7 @@ function hasReplicas(spec: ServiceSpec | undefined): boolean {
   return spec?.mode.case !== 'replicated' || spec.mode.value.replicas > 0n;
 }
 
-/** None for wrong constraints, which the plan refuses. */
+/** The nodes on which the service could run. None if its constraints are invalid, which the plan refuses. */
 function candidatesFor({ task }: ServiceSpec, { nodes, records }: PortSurroundings): readonly Node[] {
   const constraints = unlessWrong(() => parseConstraints(task?.placement?.constraints ?? []));
   if (constraints === undefined) return [];

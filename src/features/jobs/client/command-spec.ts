@@ -28,9 +28,9 @@ import { POST_START_LABEL } from '../../hooks/model/index.js';
 import { ADDRESS_LABEL, CLIENT_IP_LABEL, IPV6_LABEL, PUBLISH_LABEL } from '../../ports/model/index.js';
 import { singleRun } from '../model/single-run.js';
 
-/** What the user wants to differ from the service. */
+/** The settings in which a one-off command differs from its service. */
 export interface CommandOverrides {
-  /** Empty: the service's own. */
+  /** If empty, the service's own arguments apply. */
   readonly args: readonly string[];
   readonly entrypoint: string | undefined;
   readonly env: readonly string[];
@@ -42,9 +42,9 @@ export interface CommandOverrides {
 }
 
 /**
- * The job that runs a command as the service's first replica would, and gets none of its traffic.
- * @param tasks those of the service, which tell where its files are.
- * @param suffix ends the job's name.
+ * The job that runs a command as the service's first replica would, but receives none of its traffic.
+ * @param tasks the service's tasks, which show where its files are.
+ * @param suffix the end of the job's name.
  */
 export function commandSpec(
   service: Service,
@@ -67,7 +67,7 @@ export function commandSpec(
       runtime: { case: 'container', value: containerFor(service, container, overrides) },
       networks: networks.map((network) => ({ ...network, aliases: [], addresses: [] })),
       placement: placementFor(service, container, tasks),
-      // What the service has reserved may be all that its node has.
+      // Reserve nothing: the service's own reservation may already fill its node.
       resources: resources && {
         ...resources,
         reservations: resources.reservations && { ...resources.reservations, nanoCpus: 0n, memoryBytes: 0n },
@@ -98,10 +98,10 @@ function containerFor({ id, spec }: Service, container: ContainerSpec, overrides
     user: overrides.user ?? container.user,
     dir: overrides.dir ?? container.dir,
     tty: overrides.tty,
-    // A node that waits for the client opens the input. On others nothing would ever end it.
+    // A node that waits for the client opens stdin itself. On other nodes nothing would ever close it.
     openStdin: false,
     healthcheck: create(HealthConfigSchema, { test: ['NONE'] }),
-    // Other tasks resolve a hostname, and proxies find their targets by labels.
+    // Both are dropped, or other tasks could resolve the hostname, and proxies could send traffic by the labels.
     hostname: '',
     labels: Object.fromEntries(Object.entries(container.labels).filter(([label]) => isForCommands(label))),
   };
@@ -114,7 +114,10 @@ function isForCommands(label: string): boolean {
   );
 }
 
-/** The leader places a task by the records of its volumes. Without them, the files are where the service last ran. */
+/**
+ * Where the command runs. The leader places a task by the records of its volumes. If there are none, the command goes
+ * to the node where the service last ran, which has its files.
+ */
 function placementFor({ spec }: Service, container: ContainerSpec, tasks: readonly Task[]): Placement {
   const placement = spec?.task?.placement ?? create(PlacementSchema);
   const hasFiles =

@@ -7,7 +7,7 @@ import { endOfRun, UNPLACED_MS } from '../model/single-run.js';
 const POLL_MS_MIN = 50;
 const POLL_MS_MAX = 500;
 
-/** For the creation and removal of the job, which an interrupt must not cut short. */
+/** Call options for creating and removing the job, which an interrupt must not cut short. */
 const UNINTERRUPTED = { signal: NEVER, timeoutMs: 30_000 };
 
 /** The job could not be removed. */
@@ -33,7 +33,7 @@ export async function withJob<T>(
   }
 }
 
-/** The job's task once it has ended, will never start, or is as `isFarEnough` wants it. */
+/** Waits until the job's task has ended, will never start, or satisfies `isFarEnough`. Returns the task. */
 export async function awaitTask(
   connection: Connection,
   serviceId: string,

@@ -66,17 +66,17 @@ function hasBegun(task: Task): boolean {
   return task.nodeId !== '' && taskState(task) >= TaskState.STARTING && taskState(task) !== TaskState.REJECTED;
 }
 
-/** A task that is starting and has an error has yet to pass the check of its volumes. */
+/** Waits until the task is starting without an error. With one, it has yet to pass the check of its volumes. */
 async function untilStarting(connection: Connection, jobId: string, { report }: CommandDeps): Promise<Task> {
   const startMs = connection.clock.monotonicMs();
-  let told = '';
+  let reported = '';
   return awaitTask(connection, jobId, async (task) => {
     if (hasBegun(task) && taskReason(task) === '') return true;
     const why =
       oneLine(taskReason(task)) || (task.nodeId === '' ? 'it has no node yet' : 'its node is pulling the image');
-    if (why !== told && connection.clock.monotonicMs() - startMs >= SLOW_START_MS) {
+    if (why !== reported && connection.clock.monotonicMs() - startMs >= SLOW_START_MS) {
       await report({ kind: 'waiting', reason: why });
-      told = why;
+      reported = why;
     }
     return false;
   });
@@ -87,7 +87,7 @@ async function runAttached(connection: Connection, { id, serviceId }: Task, deps
   const action = { case: 'attach', value: { takesInput: true } } as const;
   using life = new LinkedController(connection.signal);
   let isOpening = true;
-  // The node says only now whether the command would be a second server of a database. It would then never start.
+  // Only now does the node report whether the command would be a second server on a database. It then never starts.
   const watching = awaitTask(connection, serviceId, () => !isOpening).then(
     ({ status }) => isOpening && status?.serverWait && life.abort(canceled('the command')),
     () => undefined,
@@ -106,10 +106,10 @@ async function runAttached(connection: Connection, { id, serviceId }: Task, deps
   if (tunnel.ready.tty && size !== undefined) await tunnel.resize(size);
   const exitCode = await pipeStdio(deps.stdio, tunnel).catch(async (error: unknown) => {
     if (connection.signal.aborted) throw error;
-    // To remove the job now would stop a migration half-way.
+    // Wait for the end: removing the job now could stop a migration half-way.
     await deps.report({ kind: 'stream lost', error });
     const ended = await awaitTask(connection, serviceId);
-    if (!isComplete(ended)) await tellLastErrors(connection, id, deps);
+    if (!isComplete(ended)) await reportLastErrors(connection, id, deps);
     throw incomplete(ended);
   });
   if (exitCode === 0) return 0;
@@ -118,8 +118,15 @@ async function runAttached(connection: Connection, { id, serviceId }: Task, deps
   return exitCodeOf(ended, deps);
 }
 
-/** A command has no log, but its node keeps the end of its error output as long as the job exists. Older nodes do not. */
-async function tellLastErrors({ tunnels, signal }: Connection, taskId: string, { report }: CommandDeps): Promise<void> {
+/**
+ * Reports the end of a command's error output. A command has no log, but its node keeps that much while the job exists.
+ * Older nodes do not.
+ */
+async function reportLastErrors(
+  { tunnels, signal }: Connection,
+  taskId: string,
+  { report }: CommandDeps,
+): Promise<void> {
   const parts: Uint8Array[] = [];
   try {
     using tunnel = await openTask(tunnels, taskId, { case: 'attach', value: { logs: true, noStream: true } }, signal);
@@ -130,7 +137,7 @@ async function tellLastErrors({ tunnels, signal }: Connection, taskId: string, {
   if (parts.length > 0) await report({ kind: 'last errors', text: Buffer.concat(parts).toString() });
 }
 
-/** Whatever its exit code, a command whose dump is cut off has not succeeded. */
+/** The error for lost input or output. A command whose dump is cut off has failed, whatever its exit code. */
 function incomplete(task: Task): SwarmError {
   return new SwarmError(Code.ABORTED, `some input or output of the command was lost; ${whyNotComplete(task)}`);
 }
@@ -145,7 +152,7 @@ async function exitCodeOf(task: Task, { report }: CommandDeps): Promise<number> 
   return exitCode;
 }
 
-/** Follows the log until the task has ended, and then reads what was still on its way. Returns the ended task. */
+/** Follows the log until the task has ended, and then reads it again for the last lines. Returns the ended task. */
 async function copyLog(connection: Connection, task: Task, { stdio }: CommandDeps): Promise<Task> {
   const shown = new Map<LogStream, number>();
   const show = async (follow: boolean, signal: AbortSignal): Promise<void> => {
@@ -162,7 +169,7 @@ async function copyLog(connection: Connection, task: Task, { stdio }: CommandDep
     }
   };
   using life = new LinkedController(connection.signal);
-  // The second reading makes up for a failure of the first.
+  // A failure is ignored, because the log is read again below.
   const following = show(true, life.signal).catch(() => undefined);
   const ended = await awaitTask(connection, task.serviceId).finally(() => life.abort(canceled('the log')));
   await following;

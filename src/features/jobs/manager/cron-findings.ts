@@ -12,7 +12,7 @@ const UNPLACED_MS = 60_000;
 /** A run that takes up to this many times as long as a successful one is slow, not stuck. */
 const SLOW_FACTOR = 2;
 
-/** A job is reported when this many further times have begun while its runs do not end. */
+/** A job is reported once this many later runs have begun while a run does not end. */
 const UNFINISHED_TIMES = 3;
 
 type CronFinding = Omit<Finding, 'id' | 'subject' | 'serviceId'>;
@@ -41,7 +41,7 @@ export function cronFindings(tx: ReadTransaction, job: Service, nowMs: number): 
 function unplacedRun(job: string, runs: readonly ComparedRun[], nowMs: number): CronFinding | undefined {
   const lastEnded = runs.findLastIndex(({ state }) => state !== 'running');
   for (const [at, { name, unplaced, isOutdated }] of runs.entries()) {
-    // The later run tells how the corrected job does.
+    // The job was changed since, and a later run shows whether that helped.
     if (isOutdated && at < lastEnded) continue;
     const sinceMs = msFromTimestamp(unplaced?.meta?.createdAt);
     if (unplaced === undefined || nowMs - sinceMs < UNPLACED_MS) continue;
@@ -82,10 +82,10 @@ function skipping(job: string, times: SkippedTimes, runs: readonly CronRun[], no
   const overlapped = runs.filter((run) => startMs(run) <= lastMs && (run.endedMs ?? Infinity) > lastMs);
   const [cause] = reason === 'overlap' ? overlapped : [];
   const isBlocked = cause?.state === 'running';
-  // A run by hand makes up for the time, but does not free the schedule.
+  // A manual run makes up for a skipped time, unless a running run still blocks the schedule.
   if (runs.some((run) => startMs(run) > lastMs && (run.timeMs !== undefined || !isBlocked))) return undefined;
   return {
-    severity: cause !== undefined && isUsual(cause, runs, nowMs) ? 'note' : 'warning',
+    severity: cause !== undefined && hasUsualDuration(cause, runs, nowMs) ? 'note' : 'warning',
     code: 'cron-skipped',
     what: `cron job ${job} skipped ${count === 1 ? 'a run' : `${count} runs`}`,
     why: cause?.failure === undefined ? text : `${text}: ${taskReason(cause.failure)}`,
@@ -99,13 +99,11 @@ function skipping(job: string, times: SkippedTimes, runs: readonly CronRun[], no
 
 function overtakenRun(job: string, runs: readonly CronRun[], nowMs: number): CronFinding | undefined {
   const run = runs.find(({ state }) => state === 'running');
-  if (run === undefined || isUsual(run, runs, nowMs)) return undefined;
-  if (
-    runs.filter(
-      ({ createdMs, timeMs, state }) => createdMs > run.createdMs && (timeMs !== undefined || state !== 'running'),
-    ).length < UNFINISHED_TIMES
-  )
-    return undefined;
+  if (run === undefined || hasUsualDuration(run, runs, nowMs)) return undefined;
+  const laterRuns = runs.filter(
+    ({ createdMs, timeMs, state }) => createdMs > run.createdMs && (timeMs !== undefined || state !== 'running'),
+  );
+  if (laterRuns.length < UNFINISHED_TIMES) return undefined;
   return {
     severity: 'warning',
     code: 'cron-unfinished',
@@ -135,7 +133,8 @@ function replacedRuns(
   };
 }
 
-function isUsual(run: CronRun, runs: readonly CronRun[], nowMs: number): boolean {
+/** Whether a run has taken at most {@link SLOW_FACTOR} times as long as a successful one. */
+function hasUsualDuration(run: CronRun, runs: readonly CronRun[], nowMs: number): boolean {
   const lengthMs = ({ createdMs, endedMs = nowMs }: CronRun): number => endedMs - createdMs;
   return runs.some((other) => other.state === 'complete' && lengthMs(run) <= SLOW_FACTOR * lengthMs(other));
 }

@@ -7,7 +7,7 @@ import { cronProblem, cronSettings } from './cron-settings.js';
 import { comparedRun, scheduledSinceMs } from './cron-state.js';
 import { nextTime } from './schedule-times.js';
 
-/** What decides about the next runs of cron jobs. The lists may hold other services and their tasks, too. */
+/** The objects that determine the next runs of cron jobs. The lists may also hold other services and their tasks. */
 export interface CronSurroundings {
   readonly runs: readonly Service[];
   readonly tasks: readonly Task[];
@@ -16,7 +16,7 @@ export interface CronSurroundings {
 
 export type NextRun =
   | { readonly kind: 'off' | 'hold' | 'stopped' }
-  /** The run with this name has cost a time already, or was refused by every node. */
+  /** The named run has already caused a skipped time, or no node accepts it. */
   | { readonly kind: 'blocked'; readonly run: string }
   /** `after` names a run that has to end before that time. */
   | { readonly kind: 'due'; readonly timeMs: number; readonly after: string | undefined };

@@ -6,7 +6,7 @@ import type { CronHooks } from './cron-hooks.js';
 /** Kind of the resources that hold skipped times. Each has the id of its cron job. */
 export const CRON_RECORD_KIND = 'com.swarmkit.cron.record';
 
-/** Entries of a record. It is written at every scheduled time, so it has to stay small. */
+/** The most entries in a record. It is written at every scheduled time, so it has to stay small. */
 const ENTRIES_MAX = 50;
 
 export type SkipReason = 'overlap' | 'hold' | 'late' | 'too-many' | 'name-taken';
@@ -25,7 +25,7 @@ export interface CronRecord {
   readonly untilMs: number;
   /** Oldest first. */
   readonly skipped: readonly SkippedTimes[];
-  /** Runs in a row that `replace` has removed before their end. */
+  /** How many runs in a row the overlap policy `replace` has removed before they ended. */
   readonly replaced?: { readonly sinceMs: number; readonly count: number } | undefined;
 }
 
@@ -38,7 +38,7 @@ export function recordOf(tx: ReadTransaction, jobId: string): CronRecord | undef
   return recordFrom(tx.get('resource', jobId));
 }
 
-/** The record with the times that follow it. */
+/** Appends skipped times to a record. They are merged with the last entry if they follow it for the same reason. */
 export function withSkipped({ untilMs, skipped, replaced }: CronRecord, next: SkippedTimes): CronRecord {
   const last = skipped.at(-1);
   const entries =

@@ -21,7 +21,7 @@ import { cronRun } from './cron-state.js';
 /** Whether the request asks for a run now. @throws SwarmError if the service cannot have one. */
 function isRunWanted(requested: ServiceSpec | undefined, stored: ServiceSpec | undefined): boolean {
   const trigger = requested?.annotations?.labels[CRON_RUN_LABEL];
-  // A manager that does not know the label has stored it. It is then in every request and means nothing.
+  // A stock or older manager may have stored the label. It then comes back in every request, and asks for nothing.
   if (trigger === undefined || trigger === stored?.annotations?.labels[CRON_RUN_LABEL]) return false;
   if (trigger !== 'now') throw wrongLabel(CRON_RUN_LABEL, trigger, 'must be now');
   if (cronSettings(requested) !== undefined) return true;
@@ -61,13 +61,15 @@ export function startWanted(
   tx.create('service', run);
 }
 
-/** Gives a new cron job its record at once, because the leader may be gone before its first time. */
+/** Creates the record of a new cron job at once, so that a time is recorded as skipped even if no leader sees it. */
 export function beginRecord(tx: WriteTransaction, service: Service, random: Random, nowMs: number): void {
   if (!isCronJob(service) || recordOf(tx, service.id) !== undefined) return;
   writeRecord(tx, random, service.id, { untilMs: nowMs, skipped: [] });
 }
 
-/** Removes the runs of a cron job together with it. If only a run is removed, its time does not get another one. */
+/**
+ * Removes a cron job's runs and record. If the service is itself a run, makes sure that its time gets no second run.
+ */
 export function removeRuns(tx: WriteTransaction, service: Service, hooks: CronHooks): void {
   const name = nameOf(service);
   for (const run of runsOf(tx, name)) tx.remove('service', run.id);

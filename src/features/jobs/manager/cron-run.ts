@@ -116,7 +116,7 @@ function runSpec(
 export function withAttempts(task: TaskSpec): TaskSpec {
   const restart = task.restart ?? create(RestartPolicySchema, { condition: RestartPolicy_RestartCondition.ANY });
   if (restart.condition === RestartPolicy_RestartCondition.NONE || restart.maxAttempts !== 0n) return task;
-  // Attempts before a window would not count.
+  // Drop the window: attempts outside it would not count towards the limit.
   const { window: _, ...kept } = restart;
   return { ...task, restart: { ...kept, condition: RestartPolicy_RestartCondition.ON_FAILURE, maxAttempts: ATTEMPTS } };
 }

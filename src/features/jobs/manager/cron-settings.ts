@@ -31,7 +31,7 @@ export const NAME_LENGTH_MAX = 63 - SUFFIX_LENGTH;
 
 const TASKS_MAX = 1000;
 
-const COMPANIONS = [CRON_ZONE_LABEL, CRON_OVERLAP_LABEL, CRON_TASKS_LABEL];
+const LABELS_NEEDING_SCHEDULE = [CRON_ZONE_LABEL, CRON_OVERLAP_LABEL, CRON_TASKS_LABEL];
 
 /** The cron settings of a service; undefined if it is not a cron job. @throws SwarmError that names the label. */
 export function cronSettings(spec: ServiceSpec | undefined): CronSettings | undefined {
@@ -44,9 +44,9 @@ function readSettings(spec: ServiceSpec): CronSettings | undefined {
   const labels = spec.annotations?.labels ?? {};
   const expression = labels[CRON_LABEL];
   if (expression === undefined) {
-    const lonely = COMPANIONS.find((label) => labels[label] !== undefined);
-    if (lonely === undefined) return undefined;
-    throw wrongLabel(CRON_LABEL, '', `${lonely} needs it as its schedule`);
+    const withoutSchedule = LABELS_NEEDING_SCHEDULE.find((label) => labels[label] !== undefined);
+    if (withoutSchedule === undefined) return undefined;
+    throw wrongLabel(CRON_LABEL, '', `${withoutSchedule} needs it as its schedule`);
   }
   const schedule = scheduleOf(expression);
   const zone = zoneOf(labels[CRON_ZONE_LABEL] ?? 'UTC');
@@ -62,8 +62,8 @@ function readSettings(spec: ServiceSpec): CronSettings | undefined {
 }
 
 /**
- * Milliseconds of a text such as `1h30m` or `7d`; undefined for anything else. Earlier releases accept any value of the
- * label, so a wrong one only gives a warning, and a stored `500ms` must not begin to stop runs.
+ * Parses a deadline such as `1h30m` or `7d`; undefined for anything else. It does not throw, because earlier releases
+ * accept any value. A stored `500ms` must not begin to stop runs.
  */
 export function parseDeadline(text: string): number | undefined {
   const isWhole = /^(\d{1,6}d)?(\d{1,6}h)?(\d{1,6}m)?(\d{1,8}s)?$/.test(text);

@@ -33,16 +33,16 @@ export interface CronRun {
   readonly stopped: string | undefined;
   /** Whether a task runs, even one that was told to stop. */
   readonly isAlive: boolean;
-  /** Whether a task runs that is no retry of a failed one. */
+  /** Whether a task is running in a slot where none has failed. */
   readonly isWorking: boolean;
   /** The task that has waited longest for a node. */
   readonly unplaced: Task | undefined;
-  /** The task that failed last, of those that no retry has made up for. */
+  /** The task that failed last, in a slot where no retry has completed. */
   readonly failure: Task | undefined;
 }
 
 export interface ComparedRun extends CronRun {
-  /** Whether the job now asks for other tasks. Never true of a complete run. */
+  /** Whether the job's spec has changed since the run began. Never true of a complete run. */
   readonly isOutdated: boolean;
 }
 
@@ -58,14 +58,19 @@ export function cronRun(run: Service, tasks: readonly Task[]): CronRun {
   const isOver = hasEnded || stopped !== undefined;
   const ends = slots.flatMap((slot) => slot.find(isComplete) ?? slot).map(statusMs);
   const timeMs = Date.parse(labels[CRON_TIME_LABEL] ?? '');
+  let state: CronRun['state'] = 'running';
+  if (isOver) state = hasEnded && open.length === 0 ? 'complete' : 'failed';
+  let endedMs: number | undefined;
+  if (stopped !== undefined) endedMs = updatedMs(run);
+  else if (isOver) endedMs = Math.max(0, ...ends);
   const unplaced = isOver ? [] : own.filter((task) => isUnfinished(task) && taskState(task) < TaskState.ASSIGNED);
   return {
     id: run.id,
     name,
     timeMs: Number.isNaN(timeMs) ? undefined : timeMs,
     createdMs: createdMs(run),
-    state: !isOver ? 'running' : hasEnded && open.length === 0 ? 'complete' : 'failed',
-    endedMs: stopped !== undefined ? updatedMs(run) : isOver ? Math.max(0, ...ends) : undefined,
+    state,
+    endedMs,
     stopped,
     isAlive: own.some(isAlive),
     isWorking: open.some((slot) => slot.some((task) => isUnfinished(task) && isAlive(task)) && !slot.some(hasFailed)),
@@ -92,11 +97,11 @@ export function comparedRun(
   return { ...state, isOutdated };
 }
 
-/** Times of the job up to this one get no run. */
+/** When the job's schedule took effect. Times up to this one get no run. */
 export function scheduledSinceMs({ spec, meta }: Service): number {
   const since = Date.parse(spec?.annotations?.labels[CRON_SINCE_LABEL] ?? '');
   if (!Number.isNaN(since)) return since;
-  // A manager that does not know the label wrote the spec, perhaps just now.
+  // The label is missing if a stock or older manager wrote the spec, so the last update counts.
   const { seconds = 0n } = meta?.updatedAt ?? {};
   return Number(seconds) * 1000;
 }
@@ -107,7 +112,7 @@ function workOf(declared: TaskSpec | undefined, run: CronRun): ServiceSpec {
   return { ...create(ServiceSpecSchema), ...(task && { task }) };
 }
 
-/** Other credentials or retries would change nothing for a task that runs. */
+/** The spec without the registry login and the restart policy, which no longer matter to a running task. */
 function onceStarted(spec: TaskSpec): TaskSpec {
   const { restart: _, ...task } = spec;
   if (task.runtime.case !== 'container') return task;

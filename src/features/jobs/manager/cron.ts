@@ -108,7 +108,7 @@ class CronWork implements Reconciler {
           nextMs = Math.min(nextMs, plan?.nextMs ?? Infinity);
         });
       }
-      // Releasing the hold changes the cluster object, which is observed.
+      // No timer is needed: releasing the hold changes the cluster object, which wakes the reconciler.
       if (batch.update(heldSinceMs) !== undefined) return;
       for (const id of this.#runs) isolation.run(id, () => batch.update((tx) => removeLeftOver(tx, id, done)));
       for (const id of this.#records)
@@ -122,7 +122,7 @@ class CronWork implements Reconciler {
     return clock.monotonicMs() + Math.max(0, Math.min(POLL_MS, nextMs - clock.nowMs()));
   }
 
-  /** Does what is due for one cron job, except to stop runs: their specs may not fit into one transaction. */
+  /** Does what is due for one cron job. The caller stops runs, because their specs may not fit into one transaction. */
   #follow(tx: WriteTransaction, id: string, done: Done[]): CronPlan | undefined {
     const service = tx.get('service', id);
     const settings = service === undefined ? undefined : this.#settingsOf(service);
@@ -180,7 +180,7 @@ function heldSinceMs(tx: ReadTransaction): number | undefined {
   return since === undefined ? undefined : Date.parse(since) || 0;
 }
 
-/** The label keeps what was wrong, because a task that is shut down forgets why it had no node. */
+/** Marks a run as stopped, by a label with the reason. A task that is shut down loses its own error. */
 function markStopped(tx: WriteTransaction, { run, why }: RunToStop): Done {
   const task = run.unplaced ?? run.failure;
   const before = task === undefined ? '' : `; before that: ${taskReason(task)}`;

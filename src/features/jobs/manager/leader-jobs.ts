@@ -26,14 +26,14 @@ export interface LeaderJobDeps {
 }
 
 export interface LeaderJob {
-  /** How the name of its service begins. */
+  /** The prefix of its service's name. */
   readonly name: string;
   readonly task: TaskSpec;
-  /** Empty: as the task says. */
+  /** The node to run on. If empty, the task's own placement applies. */
   readonly nodeId: string;
 }
 
-/** Returns its id. */
+/** Creates a job that runs the task once. Returns its id. */
 export function createJob(
   tx: WriteTransaction,
   { name, task, nodeId }: LeaderJob,
@@ -68,11 +68,16 @@ export function endedTask(
   return endOfRun(tx.find('task', by.service(id)), nowMs - sinceMs);
 }
 
-/** Of those that run containers, the leader's own node, or else another manager, or else a worker. */
+/**
+ * The best node for a job of the leader. Nodes that run containers come first, and among those the leader, then other
+ * managers, then workers.
+ */
 export function jobNode(tx: ReadTransaction, leaderId: string): Node | undefined {
-  const rank = (node: Node): number =>
-    (hasAbility(node, CONTAINERS_ABILITY) ? 0 : 3) +
-    (node.id === leaderId ? 0 : node.role === NodeRole.MANAGER ? 1 : 2);
+  const rank = (node: Node): number => {
+    const penalty = hasAbility(node, CONTAINERS_ABILITY) ? 0 : 3;
+    if (node.id === leaderId) return penalty;
+    return penalty + (node.role === NodeRole.MANAGER ? 1 : 2);
+  };
   return tx
     .find('node', by.all())
     .filter(

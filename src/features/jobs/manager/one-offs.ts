@@ -24,7 +24,7 @@ import type { AutomationDeps } from '../../automation/manager/acts.js';
 /** How long an ended command stays, so that a user who has lost the connection can see how it has ended. */
 const ENDED_MS = 10 * 60_000;
 
-/** How long one may take to start. Its client may still wait for a large image. */
+/** How long a command may take to start. Its client may be waiting for a large image. */
 const UNSTARTED_MS = 60 * 60_000;
 
 const POLL_MS = 60_000;
@@ -64,7 +64,7 @@ export class LeftOneOffs implements Component {
   }
 }
 
-/** Its one-off commands go with a service. They would keep its networks and secrets from being removed. */
+/** Removes the one-off commands of a service. They would keep its networks and secrets from being removed. */
 export function removeOneOffs(tx: WriteTransaction, { spec }: Service): void {
   const name = spec?.annotations?.name ?? '';
   for (const job of tx.find('service', by.namePrefix(oneOffPrefix(name)))) {
@@ -72,14 +72,14 @@ export function removeOneOffs(tx: WriteTransaction, { spec }: Service): void {
   }
 }
 
-/** The jobs that read and restore backups name no service. Their nodes start them at once, and keep their logs. */
+/** Whether the service is a one-off job. Those that read and restore backups have the label with an empty value. */
 function isOneOff(service: Service): boolean {
   const { annotations } = service.spec ?? {};
   const hasNoService = annotations?.labels[ONE_OFF_OF_LABEL] === '' && stackOf(service.spec) === undefined;
   return (hasNoService || oneOffOf(annotations) !== undefined) && isJob(service);
 }
 
-/** A command that runs is never removed: it may be a migration. */
+/** When a job may be removed. A running command never is: it may be a migration. */
 function keptUntilMs(job: Service, tasks: readonly Task[]): number {
   if (tasks.some((task) => taskState(task) === TaskState.RUNNING)) return Infinity;
   const hasEnded = tasks.length > 0 && tasks.every((task) => isTerminal(taskState(task)));

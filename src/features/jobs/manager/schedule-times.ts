@@ -29,7 +29,7 @@ export function latestTime(schedule: Schedule, zone: TimeZone, atMs: number): nu
   return undefined;
 }
 
-/** The times between two moments, without these. Of a longer span, only those of the last year. */
+/** The scheduled times strictly between two moments, but at most a year back. */
 export function timesBetween(schedule: Schedule, zone: TimeZone, afterMs: number, beforeMs: number): readonly number[] {
   const fromMs = Math.max(afterMs, beforeMs - 367 * DAY_MS);
   const times: number[] = [];

@@ -51,7 +51,7 @@ export class TimeZone {
   }
 }
 
-/** Names of three letters that mean what they seem to. */
+/** Three-letter zone names that are unambiguous. */
 const PLAIN_NAMES = new Set(['UTC', 'UCT', 'GMT', 'CET', 'EET', 'MET', 'WET', 'HST', 'PRC', 'ROC', 'ROK']);
 
 /** What most people mean by an abbreviation. */

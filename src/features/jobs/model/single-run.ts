@@ -21,7 +21,7 @@ import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { ALERTS_LABEL } from '../../alerts/model/labels.js';
 import { filesText } from '../../data/model/index.js';
 
-/** A task that no node takes for this long will not get one by waiting. */
+/** How long a task may wait for a node before it counts as unschedulable. */
 export const UNPLACED_MS = 10_000;
 
 const LOG_TIMEOUT_MS = 30_000;
@@ -49,13 +49,13 @@ export function whyNotComplete(task: Task): string {
 /** A job that runs the task once. By its label, the leader removes it if the client is killed. */
 export function singleRun(name: string, task: TaskSpec, labels: Readonly<Record<string, string>> = {}): ServiceSpec {
   return create(ServiceSpecSchema, {
-    // The user sees a failure at once.
+    // No alerts: the user sees a failure at once.
     annotations: { name, labels: { [ONE_OFF_OF_LABEL]: '', ...labels, [ALERTS_LABEL]: 'off' } },
     mode: { case: 'replicatedJob', value: { maxConcurrent: 1n, totalCompletions: 1n } },
     task: {
       ...task,
       restart: create(RestartPolicySchema, { condition: RestartPolicy_RestartCondition.NONE }),
-      // The swarm's usual driver may be one that cannot be read.
+      // The swarm's default log driver may not support reading.
       logDriver: create(DriverSchema, { name: 'json-file' }),
     },
   });

@@ -76,7 +76,10 @@ export function labelMistakes(spec: ServiceSpec | undefined): readonly string[] 
   ].filter((warning) => warning !== undefined);
 }
 
-/** The warnings as one finding. Runs have none, because their job has it. The warnings about the order of updates name no wrong label. */
+/**
+ * The warnings as one finding. Runs of a cron job get none, because their job does. Warnings about the order of updates
+ * are left out, because no label is wrong.
+ */
 export function labelFindings(service: Service): readonly Finding[] {
   const { id, spec, meta } = service;
   if (spec === undefined || runOf(service) !== undefined) return [];

@@ -9,8 +9,8 @@ const SERVICE_PARSERS = [cronSettings, requestedStackSettings];
 const RULE_PARSERS = LABEL_RULES.map((rule) => (spec: ServiceSpec | undefined) => usesLabel(rule, spec));
 
 /**
- * Rejects a service with invalid labels. Labels that are stored like this already are accepted, because every later
- * command of a user would fail otherwise: a manager that does not know them let them in, and they have no effect.
+ * Rejects a service with invalid labels, unless they are already stored like this. A stock or older manager may have
+ * accepted them, and every later command of a user would fail otherwise.
  */
 export function checkService(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
   for (const parse of SERVICE_PARSERS) checkNew(parse, spec, stored);

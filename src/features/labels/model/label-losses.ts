@@ -22,7 +22,7 @@ export function olderManagers(nodes: readonly Node[]): readonly Node[] {
 
 /**
  * What would happen to the service while one of these nodes leads, and the names of those managers, sorted.
- * @param more losses that no label tells.
+ * @param more further losses, which no label causes.
  */
 export function lossesUnder(
   nodes: readonly Node[],

@@ -2,7 +2,7 @@ import { HIDDEN, maskedSettings, shortenReported } from '../../../api/index.js';
 import { errorText, within, type Clock } from '../../../base/index.js';
 import { registryServer, type CredentialHelpers, type Login, type RegistryCredentials } from '../model/index.js';
 
-/** Tasks may wait for the answer. */
+/** The timeout for a credential helper. Tasks may be waiting for its answer. */
 export const HELPER_TIMEOUT_MS = 10_000;
 
 /** Source: the protocol of Docker's credential helpers. */
@@ -49,7 +49,10 @@ export async function askHelper(
   }
 }
 
-/** Helpers print their errors where they print tokens. So only a sentence is quoted, and none of its long words. */
+/**
+ * The part of a helper's output that is safe to show. Helpers print errors and tokens to the same stream, so only a
+ * sentence is quoted, without its long words.
+ */
 function complaintIn(output: string): string {
   const [line = ''] = output.trim().split(/\p{Cc}/u);
   if (!line.includes(' ') || line.includes('{')) return '';

@@ -25,7 +25,7 @@ import {
 import { askHelper, HELPER_TIMEOUT_MS, type HelperAnswer, type HelperDeps } from './ask-helper.js';
 import { resumedUpdates } from './resumed-updates.js';
 
-/** Registries' tokens last an hour or more. */
+/** How often a token is renewed. Registries' tokens last an hour or more. */
 const RENEW_MS = 5 * 60_000;
 const RETRY_MS = 30_000;
 const WAIT_MS_MAX = 2 * HELPER_TIMEOUT_MS;

@@ -2,10 +2,13 @@ import type { SetLoginRequest } from '../../../api/index.js';
 import { invalid } from '../../../base/index.js';
 import { registryPrefix, type Login } from '../model/index.js';
 
-/** Each new task carries it. The longest in use, key files and tokens of clouds, have about 3,000. */
+/**
+ * The longest password, which each new task carries. Key files and tokens of cloud providers have about 3,000
+ * characters.
+ */
 const PASSWORD_LENGTH_MAX = 16 * 1024;
 
-/** Errors quote no value, because a password may be in the wrong field. */
+/** Validates a request. Errors quote no value, because a password may be in the wrong field. */
 export function requestedLogin({ prefix, username, password, helper }: SetLoginRequest): Login {
   const login = {
     prefix: registryPrefix(prefix),

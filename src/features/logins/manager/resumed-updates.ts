@@ -12,7 +12,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { loginForImage } from '../model/index.js';
 
-/** The services whose update paused for want of a login that has come since, with the update going on. */
+/** The services whose update paused because of a login that has been added since, with the update resumed. */
 export function resumedUpdates(tx: ReadTransaction, nowMs: number): readonly Service[] {
   if (isHeld(tx.find('cluster', by.all())[0])) return [];
   return tx.find('service', by.all()).flatMap((service) => {

@@ -23,10 +23,10 @@ import { loginAt, loginForImage, loginsOf, putLogin, registryPrefix, type Login 
 import { askHelper, HELPER_TIMEOUT_MS, type HelperDeps } from './ask-helper.js';
 import { helperName, requestedLogin } from './requested-login.js';
 
-/** A new leader runs all their helpers at once. */
+/** The most logins. A new leader runs all their helpers at once. */
 const LOGINS_MAX = 100;
 
-/** For the way to another manager and back. */
+/** The timeout for a call to another manager, without the time of its helper. */
 const ASK_TIMEOUT_MS = 5_000;
 
 interface ServicesDeps extends HelperDeps {

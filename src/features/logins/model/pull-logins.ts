@@ -26,10 +26,10 @@ export interface CredentialSource {
 const imagePrefixes = cached(({ image }: ContainerSpec) => prefixesOf(image));
 
 /**
- * Lends the swarm's registry logins to the tasks of one node.
+ * Adds the swarm's registry logins to the tasks of one node.
  *
- * Agents interrupt what they do with a task whenever it changes, and a stock agent then stops waiting for its health. So
- * a started task must never differ from the stored one, whatever the token or the leader. The copy with the login
+ * Agents interrupt their work on a task whenever it changes, and a stock agent then stops waiting for its health. So a
+ * started task must never differ from the stored one, whatever the token or the leader. The copy with the login
  * therefore has the desired state READY. Once the image is there, the stored task replaces the copy and starts.
  */
 export class PullLogins {
@@ -97,7 +97,7 @@ export class PullLogins {
   }
 }
 
-/** Stock and older nodes do not say so. */
+/** Whether the node is known to run tasks as processes. Stock and older nodes do not report it. */
 function runsProcesses(node: Node | undefined): boolean {
   return node !== undefined && hasAbility(node, SINCE_0_9) && !hasAbility(node, CONTAINERS_ABILITY);
 }

@@ -10,7 +10,7 @@ import { sshTargetOf, type SshTarget } from './ssh-target.js';
 import type { MachineEvent } from './steps.js';
 import type { SwarmView } from './swarm-view.js';
 
-/** More nodes would make the test slow, and tell little more. The doctor tests them all. */
+/** The most nodes that the port check includes. More would make it slow, and `cluster doctor` tests them all. */
 const PEERS_MAX = 32;
 const PEERS_BY_SSH_MAX = 5;
 
@@ -20,13 +20,13 @@ const NO_ESP =
 
 export interface AddRequest {
   readonly target: SshTarget;
-  /** Whether ssh may ask the user. */
+  /** Whether ssh may prompt the user, as for a password. */
   readonly mayAsk: boolean;
-  /** How the swarm is reached. With `init`, the context to create; its default is the machine's hostname. */
+  /** The docker context that reaches the swarm. With `init`, the one to create, by default named after the machine. */
   readonly context?: string | undefined;
   readonly socket: string;
   readonly init?: boolean;
-  /** With `init`: the swarm is not a new one, but comes from this backup. */
+  /** With `init`: the backup from which the swarm is restored, instead of creating a new one. */
   readonly restore?: RestoreSource | undefined;
   readonly manager?: boolean;
   readonly advertiseAddr?: string;
@@ -59,7 +59,7 @@ export type AddEvent =
   | { readonly kind: 'restored'; readonly restored: RestoredSwarm }
   | { readonly kind: 'reading backup' | 'interrupted' };
 
-/** Reports a step, and takes it. */
+/** Reports a step, and then runs it. */
 export type TakeStep = <T>(step: AddStep, work: () => Promise<T>) => Promise<T>;
 
 /** One run of `node add`. */
@@ -70,7 +70,7 @@ export interface AddContext {
   readonly request: AddRequest;
   readonly report: Report<AddEvent>;
   readonly packages: readonly PackageFile[];
-  /** Undefined if the machine is to begin one. */
+  /** The swarm to join. Undefined if the machine creates a new one. */
   readonly swarm: SwarmView | undefined;
 }
 
@@ -80,14 +80,14 @@ export interface Prepared {
   readonly address: string;
 }
 
-/** The checks of a machine that is no node yet. They stage the package, and change nothing else. */
+/** Checks a machine that is not a node yet. It stages the package, and changes nothing else. */
 export async function prepare(
   adding: AddContext,
   facts: Facts,
 ): Promise<{ readonly prepared?: Prepared; readonly problems: readonly string[] }> {
   const { machine, packages, swarm, report } = adding;
   const file = choosePackage(packages, facts);
-  // Without the program ip, which is named as missing, no address is known.
+  // Addresses cannot be listed without the program `ip`. Another check reports that it is missing.
   const choice = facts.missingPrograms.includes('ip') ? undefined : await addressOf(adding, facts);
   const address = choice !== undefined && 'address' in choice ? choice.address : undefined;
   const problems = [
@@ -126,7 +126,7 @@ async function checkPorts(adding: AddContext, address: string): Promise<readonly
   const { connection, workstation, machine, request, swarm, report } = adding;
   await report({ kind: 'testing ports', address });
   await using connections = new AsyncDisposableStack();
-  // A machine that comes back with its state may still be listed.
+  // A machine that returns with its old state may still be listed as a node. It is not its own peer.
   const others = swarm?.peers.filter(({ host }) => host !== address) ?? [];
   const peers: Peer[] = [];
   for (const [at, { ssh, ...peer }] of others.slice(0, PEERS_MAX).entries()) {

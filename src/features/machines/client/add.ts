@@ -35,7 +35,7 @@ interface AddDeps {
   readonly report: Report<AddEvent>;
 }
 
-/** Makes a machine a node. Each step is taken only if the machine or the swarm lacks its result. */
+/** Makes a machine a node. Steps that are already done are skipped, so a repeated command resumes. */
 export async function addMachine(
   connection: Connection,
   request: AddRequest,
@@ -110,7 +110,7 @@ async function provision(
     const restored = await restoreSwarm(adding, facts, prepared?.address, step);
     if (prepared !== undefined) await setUp(adding, facts, { ...prepared, restored }, step);
     if (restored !== undefined) await startRestored(adding, restored, step);
-    const nodeId = prepared === undefined ? nodeIdOf(facts) : await enter(adding, prepared, step);
+    const nodeId = prepared === undefined ? nodeIdOf(facts) : await enterSwarm(adding, prepared, step);
     if (swarm === undefined && host === undefined) {
       const url = sshUrl(machine.target);
       await step({ kind: 'creating context', context }, () =>
@@ -123,7 +123,10 @@ async function provision(
   }
 }
 
-/** A restore that was interrupted leaves these. Only the backup tells whether the state is of the same swarm. */
+/**
+ * Whether the machine looks as an interrupted restore leaves it. The restore then checks its state, because only the
+ * backup can tell whether that belongs to the same swarm.
+ */
 function isLeftToRestore({ request }: AddContext, facts: Facts): boolean {
   return request.restore !== undefined && (!isInSwarm(facts) || facts.docker?.state === 'locked');
 }
@@ -163,21 +166,22 @@ async function setUp(
   step: TakeStep,
 ): Promise<void> {
   const isSetUp = facts.docker?.swarmdVersion !== undefined;
-  // Only a start reads the restored state.
-  if (facts.installed?.build === build.build && isSetUp && facts.runsInstalled && restored === undefined) return;
+  const runsBuild = isSetUp && facts.installed?.build === build.build && facts.runsInstalled;
+  // After a restore swarmd must restart, because it reads its state only at startup.
+  if (runsBuild && restored === undefined) return;
   await step({ kind: 'starting', restartsDocker: !isSetUp }, async () => {
     const keepsFlags = facts.hasSocketUnit && facts.unitProgram !== undefined;
     for (const text of await machine.setUp(keepsFlags, restored?.flags)) await report({ kind: 'remark', text });
   });
 }
 
-/** Returns the id of the node. */
-async function enter(
+/** Creates or joins the swarm. Returns the id of the node. */
+async function enterSwarm(
   { machine, request, swarm }: AddContext,
   { address }: Prepared,
   step: TakeStep,
 ): Promise<string | undefined> {
-  // The setup brings back a node whose state was kept.
+  // If the machine has kept its state, the setup has already brought its node back.
   if (!isInSwarm(await machine.gatherFacts())) {
     const role = request.manager === true ? 'manager' : 'worker';
     await (swarm === undefined
@@ -187,7 +191,7 @@ async function enter(
   return nodeIdOf(await machine.gatherFacts());
 }
 
-/** What is left to do in the swarm. The label comes last, and so tells that all is done. */
+/** Waits for the node, and makes the remaining changes in the swarm. The label is set last, and marks completion. */
 async function configure(adding: AddContext, nodeId: string, step: TakeStep): Promise<void> {
   const { connection, machine, request, swarm } = adding;
   const { control, call } = connection;
@@ -206,15 +210,15 @@ async function configure(adding: AddContext, nodeId: string, step: TakeStep): Pr
   }
   if (label !== undefined) return;
   await step({ kind: 'labelling' }, () =>
-    onLatest(read, async ({ meta, spec: present }) => {
-      if (present === undefined || meta?.version === undefined) return;
-      const labelled = withLabels(present, { [SSH_LABEL]: machine.target.text });
+    onLatest(read, async ({ meta, spec: current }) => {
+      if (current === undefined || meta?.version === undefined) return;
+      const labelled = withLabels(current, { [SSH_LABEL]: machine.target.text });
       await control.updateNode({ nodeId, nodeVersion: meta.version, spec: labelled }, call);
     }),
   );
 }
 
-/** Only a new and empty swarm is changed: another may have been left in clear text on purpose. */
+/** Turns on encryption, but only in a new and empty swarm: another may have been left unencrypted on purpose. */
 async function encrypt(
   { connection, machine, request, report }: AddContext,
   isNew: boolean,

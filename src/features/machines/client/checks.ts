@@ -5,12 +5,12 @@ import { STATE_DIRECTORY } from './survey.js';
 /** The oldest engine that the tests use. */
 const ENGINE_MAJOR_MIN = 20;
 
-/** A machine tells its time in whole seconds. The doctor measures more exactly afterwards. */
+/** The tolerated clock difference. It is coarse because a machine reports its time in whole seconds. */
 const CLOCK_DIFFERENCE_MS_MAX = 5_000;
 
 const PACKAGES_OF: Readonly<Record<string, string>> = { ip: 'iproute2', nft: 'nftables', nsenter: 'util-linux' };
 
-/** What keeps a machine from running swarmd. Each problem has its remedy. */
+/** The problems that prevent a machine from running swarmd, each with its remedy. */
 export function machineProblems(facts: Facts): readonly string[] {
   const tools = facts.missingPrograms.filter((name) => name !== 'docker').map((name) => PACKAGES_OF[name] ?? name);
   const command = `${facts.hasDpkg ? 'apt-get' : 'dnf'} install ${tools.join(' ')}`;
@@ -30,7 +30,8 @@ function dockerProblems({ missingPrograms, docker, hasSocketUnit, savedNodeId }:
     return isOld ? [`Docker ${docker.version} is too old: upgrade it to 20.10 or later`] : [];
   }
   if (!hasSocketUnit) return ['Docker is not running: start it with "systemctl enable --now docker"'];
-  // A setup was cut off, and the next one completes it. A node must not be restarted without a check of the quorum.
+  // The socket unit exists but nothing answers. Without a saved node, a setup was interrupted, and the next one
+  // completes it. With one, it is a problem: a node must not be restarted without a check of the quorum.
   return savedNodeId === undefined ? [] : ['its swarmd does not answer: see "journalctl --unit swarmd --unit docker"'];
 }
 
@@ -38,12 +39,15 @@ export function isInSwarm({ docker }: Facts): boolean {
   return (docker?.state ?? 'inactive') !== 'inactive';
 }
 
-/** A node that is starting does not tell its id yet. */
+/** The id of the machine's node. While the node is starting, only its saved certificate has it. */
 export function nodeIdOf({ docker, savedNodeId }: Facts): string | undefined {
   return docker?.nodeId || savedNodeId;
 }
 
-/** @param nodeIds those of the swarm that it is to join; undefined if it is to begin one. */
+/**
+ * The problems that come from the machine's membership in a swarm.
+ * @param nodeIds the nodes of the swarm that it is to join; undefined if it is to create one.
+ */
 export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefined): readonly string[] {
   const { docker, savedNodeId, hasSocketUnit } = facts;
   if (docker === undefined || !isInSwarm(facts)) {
@@ -54,7 +58,8 @@ export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefin
   }
   if (docker.state === 'locked') return ['it is a locked manager: run "docker swarm unlock" there'];
   const isOurs = docker.swarmdVersion !== undefined;
-  if (nodeIds === undefined ? isOurs && docker.isManager : nodeIds.includes(nodeIdOf(facts) ?? '')) return [];
+  const isInWantedSwarm = nodeIds === undefined ? isOurs && docker.isManager : nodeIds.includes(nodeIdOf(facts) ?? '');
+  if (isInWantedSwarm) return [];
   const leave =
     docker.isManager || facts.isSavedManager
       ? 'first make sure that another manager or a backup has the state of that swarm, because "docker swarm leave --force" erases it there, and ends its tasks'
@@ -64,7 +69,7 @@ export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefin
   return [`${isOurs ? 'it' : 'its Docker Engine'} is in ${which}: to take it out of that swarm, ${leave}`];
 }
 
-/** @param reference the times of another clock before and after the machine told its own. */
+/** @param reference the readings of another clock just before and after the machine's clock was read. */
 export function clockProblems(
   { nowMs }: Facts,
   reference: { readonly name: string; readonly fromMs: number; readonly toMs: number },
@@ -78,7 +83,10 @@ export function clockProblems(
 
 export type AddressChoice = { readonly address: string } | { readonly problem: string };
 
-/** @param given an address, which may be one that is forwarded to the machine, or the name of a device. */
+/**
+ * Chooses the address that the machine advertises.
+ * @param given the value of `--advertise-addr`: a device, or an address, which may be forwarded to the machine.
+ */
 export function chooseAddress({ addresses }: Facts, given: string | undefined): AddressChoice {
   if (given !== undefined && parseIp(given) !== undefined) return { address: given };
   const possible = addresses.filter(({ device }) => device === (given ?? device));

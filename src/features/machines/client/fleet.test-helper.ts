@@ -119,8 +119,8 @@ export class Fleet {
   #examination() {
     const nowMs = this.world.clock.nowMs();
     const [now, later] = [timestampFromMs(nowMs), timestampFromMs(nowMs + 1e12)];
-    const standing = { nodeId: 'm1', role: 'leader', raftId: 1n, leaderId: 1n, diskFreeBytes: 20n << 30n };
-    return { ...standing, now, certificateBegins: now, certificateExpires: later, rootExpires: later };
+    const managerStatus = { nodeId: 'm1', role: 'leader', raftId: 1n, leaderId: 1n, diskFreeBytes: 20n << 30n };
+    return { ...managerStatus, now, certificateBegins: now, certificateExpires: later, rootExpires: later };
   }
 }
 
@@ -260,12 +260,12 @@ export class FakeMachine implements Machine {
     await world.put('cluster', create(ClusterSchema, { id: 'cluster', spec, rootCa: { joinTokens: TOKENS } }));
     const ingress = { annotations: { name: 'ingress' }, ingress: true, driverConfig: { name: 'overlay' } };
     await world.put('network', create(NetworkSchema, { id: 'ingress', spec: ingress }));
-    await this.#enter('manager');
+    await this.#enterSwarm('manager');
   }
 
   async join(_address: string, _managers: readonly string[], token: string): Promise<void> {
     this.token = token;
-    await this.#enter(token === TOKENS.manager ? 'manager' : 'worker');
+    await this.#enterSwarm(token === TOKENS.manager ? 'manager' : 'worker');
     this.#changed('join');
   }
 
@@ -278,7 +278,7 @@ export class FakeMachine implements Machine {
     this.fleet.sending.clear();
   }
 
-  async #enter(role: 'manager' | 'worker'): Promise<void> {
+  async #enterSwarm(role: 'manager' | 'worker'): Promise<void> {
     const { name, address, fleet } = this;
     this.role = role;
     const raftId = BigInt(fleet.world.members.length + 1);

@@ -13,8 +13,8 @@ export type LogLimit =
   | { readonly kind: 'impossible'; readonly advice: string };
 
 /**
- * The limit is a setting of each engine. A default of the swarm would also replace the driver of engines that have
- * chosen another.
+ * Decides whether to limit the size of container logs in the engine's `daemon.json`. A default in the swarm would also
+ * replace the driver of engines that have chosen another.
  */
 export function logLimit({ docker, engineConfig, engineCommand }: Facts): LogLimit {
   type Config = { readonly 'log-driver'?: string; readonly 'log-opts'?: Readonly<Record<string, string>> };
@@ -27,7 +27,7 @@ export function logLimit({ docker, engineConfig, engineCommand }: Facts): LogLim
   if (config === undefined || /--(log-opt|config-file)/.test(engineCommand)) {
     return { kind: 'impossible', advice: 'check that the log option max-size is among the settings of dockerd' };
   }
-  // Only the first setup restarts the engine.
+  // The setting needs a restart of the engine, and only the first setup does that.
   if (docker?.swarmdVersion !== undefined) {
     return { kind: 'impossible', advice: `set max-size under "log-opts" in ${ENGINE_CONFIG}, and restart Docker` };
   }

@@ -2,25 +2,30 @@ import type { Report } from '../../connection.js';
 import type { ProbePlan, ProbeResult } from './port-probe.js';
 import type { SshTarget } from './ssh-target.js';
 
-/** A server, reached as root. Each change is complete or can be made again. `ssh-machine.ts` has the real one. */
+/** A server, accessed as root. Every change is atomic or safe to repeat. `ssh-machine.ts` implements it. */
 export interface Machine extends AsyncDisposable {
   readonly target: SshTarget;
   /** Whether the user of the login may use Docker without sudo, as a docker context does. */
   readonly mayUseDocker: boolean;
-  /** Waits for the changes of an interrupted command, which continue without it. */
+  /** Inspects the machine. It first waits for the changes of an interrupted command, which keep running without it. */
   gatherFacts(): Promise<Facts>;
-  /** The address from which the machine reaches this one. Undefined without a route. */
+  /** The source address of the machine's packets to the destination. Undefined if it has no route. */
   sourceAddress(destination: string): Promise<string | undefined>;
   canEncrypt(): Promise<boolean>;
   /** Unpacks the package in a temporary folder. */
   stage(file: PackageFile): Promise<Build>;
   /** Removes that folder, also after an interrupt. Never throws. */
   unstage(): Promise<void>;
-  /** Why the staged `swarmd setup` would refuse this machine, or, if it has the tools for them, why it can have no networks. */
+  /**
+   * Why the staged `swarmd setup` would refuse this machine. With `hasTools`, also why it cannot run overlay networks.
+   */
   setupObstacle(hasTools: boolean): Promise<string | undefined>;
   /** Why a docker context could not log in. */
   contextObstacle(): Promise<string | undefined>;
-  /** With `meanwhile`, it sends until that has ended, and hears by counting packets at ports that are in use. */
+  /**
+   * Sends and receives probes. With `meanwhile`, it sends until that has ended, and detects probes at ports that are in
+   * use by counting packets.
+   */
   probe(plan: ProbePlan, meanwhile?: () => Promise<void>): Promise<ProbeResult>;
   /** Installs the staged package. Restarts nothing. It waits while another program installs packages. */
   install(file: PackageFile, report: Report<Remark>): Promise<void>;
@@ -57,10 +62,10 @@ export interface RestoreSource {
 
 /** What `swarmd restore --json` prints. */
 export interface RestoredSwarm {
-  /** The machine had a manager of that swarm, whose state stays. */
+  /** Whether the machine already had a manager of that swarm. Its state is then kept. */
   readonly isKept: boolean;
   readonly createdMs: number;
-  /** For swarmd, so that it serves what the old managers did. */
+  /** The flags with which swarmd listens as the former managers did. */
   readonly flags: readonly string[];
   /** Empty unless the swarm locks its managers. */
   readonly unlockKey: string;
@@ -70,7 +75,7 @@ export interface RestoredSwarm {
   readonly missingImages: readonly string[];
 }
 
-/** A line that `swarmd setup` has printed there, or a reason to wait. */
+/** A line to show the user: output of `swarmd setup` on the machine, or the reason for a wait. */
 export interface Remark {
   readonly kind: 'remark';
   readonly text: string;
@@ -93,14 +98,15 @@ export interface Build {
   readonly architecture: string;
 }
 
+/** What `node add` and `node upgrade` find out about a machine before they decide anything. */
 export interface Facts {
   readonly hostname: string;
-  /** As `uname -m` says it. */
+  /** The output of `uname -m`. */
   readonly processor: string;
   readonly nowMs: number;
   readonly hasSystemd: boolean;
   readonly hasDpkg: boolean;
-  /** Of docker and the programs that networks need. */
+  /** Those that are not installed, among `docker` and the programs that overlay networks need. */
   readonly missingPrograms: readonly string[];
   /** Global addresses, without those of Docker's and the swarm's devices. */
   readonly addresses: readonly { readonly device: string; readonly address: string }[];
@@ -118,9 +124,9 @@ export interface Facts {
   readonly hasSocketUnit: boolean;
   /** Whether the running swarmd was started from the files that are installed now. */
   readonly runsInstalled: boolean;
-  /** The node whose state lies on the disk. */
+  /** The id of the node whose state is on the disk. */
   readonly savedNodeId: string | undefined;
-  /** What its certificate says, also while it does not answer. */
+  /** Whether the saved certificate is a manager's. This is known even while the node does not answer. */
   readonly isSavedManager: boolean;
   readonly hasStaged: boolean;
 }

@@ -2,7 +2,7 @@ import type { Facts, PackageFile } from './machine.js';
 
 const ARCHITECTURES: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', arm64: 'arm64' };
 
-/** What a file's name says; undefined if it is no package. */
+/** The kind and architecture of a package, from its file name. Undefined if it is not a package. */
 export function packageKind(name: string): Pick<PackageFile, 'kind' | 'architecture'> | undefined {
   const [, architecture, ending] = /(?:_([a-z\d]+))?\.(deb|tar\.gz)$/.exec(name) ?? [];
   if (ending === undefined) return undefined;
@@ -14,7 +14,7 @@ export function architectureOf({ processor }: Pick<Facts, 'processor'>): string 
   return Object.hasOwn(ARCHITECTURES, processor) ? ARCHITECTURES[processor] : undefined;
 }
 
-/** The package for a machine, or why there is none. A machine keeps the kind that it has, if that is among them. */
+/** The package for a machine, or why there is none. The kind that is already installed is preferred. */
 export function choosePackage(files: readonly PackageFile[], facts: Facts): PackageFile | string {
   const architecture = architectureOf(facts);
   if (architecture === undefined)

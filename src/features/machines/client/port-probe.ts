@@ -5,11 +5,11 @@ export interface Port {
 
 /** What one machine does in a test of the ports. */
 export interface ProbePlan {
-  /** The content of its probes: letters and digits. */
+  /** The sender's name, which its probes carry: letters and digits. */
   readonly name: string;
   readonly listen: readonly Port[];
   readonly send: readonly (Port & { readonly host: string })[];
-  /** It ends early when it has heard so many different probes, and all its connections are made. */
+  /** The test ends early once this many different probes have arrived, and all its connections are made. */
   readonly expected: number;
   readonly waitMs: number;
 }
@@ -27,12 +27,12 @@ export function portText({ protocol, port }: Port): string {
   return `${port}/${protocol}`;
 }
 
-/** Follows eight zero bytes, with which neither gossip nor a tunnel takes a probe for its own. */
+/** Marks a probe. Eight zero bytes come before it, so that neither gossip nor VXLAN accepts the packet. */
 const MARK = 'swarmctl';
 
 /**
- * A program for `node -e`, with a plan as its argument. Its last line is a result. With a second argument it prints
- * "ready", and ends with its input.
+ * A program for `node -e` that takes a {@link ProbePlan} as its argument, and prints a {@link ProbeResult} as its last
+ * line. With a second argument it prints "ready", and runs until its input ends.
  */
 export const PROBE_PROGRAM = `
 const [net, dgram] = [require('node:net'), require('node:dgram')];
@@ -78,8 +78,8 @@ if (isLasting) {
 `;
 
 /**
- * Rules for nft that count probes at UDP ports that the swarm holds. They come after those of every firewall, and
- * decide nothing.
+ * Rules for nft that count probes at UDP ports that the swarm already uses. They run after those of every firewall, and
+ * drop nothing.
  */
 export function countingRules(table: string, ports: readonly Port[]): string {
   const mark = `0x${Buffer.from(MARK).toString('hex')}`;

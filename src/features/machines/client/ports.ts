@@ -4,9 +4,9 @@ import { portText, type Port, type ProbePlan, type ProbeResult } from './port-pr
 const MANAGER_PORT: Port = { protocol: 'tcp', port: 2377 };
 const GOSSIP_PORT = 7946;
 
-/** A probe that has not arrived by then counts as lost. It was sent five times a second. */
+/** How long to wait for a probe before it counts as lost. Probes are sent five times a second. */
 const WAIT_MS = 8_000;
-/** A node stops sending by then, even if nobody tells it to. */
+/** How long a peer sends probes at most, in case it is never told to stop. */
 const PEER_WAIT_MS = 120_000;
 
 /** A node of the swarm that is up. */
@@ -15,7 +15,7 @@ export interface Peer {
   readonly host: string;
   readonly managerPort: number | undefined;
   readonly hasNetworks: boolean;
-  /** Present if ssh reaches it. Only then can it send probes, and tell of those by UDP. */
+  /** Set if ssh reaches the node. Only then can it send probes, and report the UDP probes that it has received. */
   readonly machine?: Machine | undefined;
 }
 
@@ -25,7 +25,7 @@ export interface JoiningNode {
   readonly dataPort: number;
 }
 
-/** Tests the ports between a machine with a staged package and the nodes. Returns what is in the way. */
+/** Tests the ports between a machine with a staged package and the nodes. Returns the problems. */
 export async function portProblems(
   machine: Machine,
   own: JoiningNode,
@@ -39,10 +39,10 @@ export async function portProblems(
     else results.set(peer, await peer.machine.probe(peerPlan(own, peer, at), () => probeFrom(at + 1)));
   };
   await probeFrom(0);
-  return judge(own, peers, results);
+  return problemsIn(own, peers, results);
 }
 
-function inward({ isManager, dataPort }: JoiningNode): readonly Port[] {
+function inboundPorts({ isManager, dataPort }: JoiningNode): readonly Port[] {
   return [...(isManager ? [MANAGER_PORT] : []), { protocol: 'tcp', port: GOSSIP_PORT }, ...udpPorts(dataPort)];
 }
 
@@ -50,7 +50,7 @@ function udpPorts(dataPort: number): readonly Port[] {
   return [GOSSIP_PORT, dataPort].map((port) => ({ protocol: 'udp', port }));
 }
 
-function outward({ managerPort, hasNetworks, machine }: Peer, { dataPort }: JoiningNode): readonly Port[] {
+function outboundPorts({ managerPort, hasNetworks, machine }: Peer, { dataPort }: JoiningNode): readonly Port[] {
   const tcp = [...(managerPort === undefined ? [] : [managerPort]), ...(hasNetworks ? [GOSSIP_PORT] : [])];
   const udp = hasNetworks && machine !== undefined ? udpPorts(dataPort) : [];
   return [...tcp.map((port): Port => ({ protocol: 'tcp', port })), ...udp];
@@ -59,9 +59,9 @@ function outward({ managerPort, hasNetworks, machine }: Peer, { dataPort }: Join
 function ownPlan(own: JoiningNode, peers: readonly Peer[]): ProbePlan {
   return {
     name: 'new',
-    listen: inward(own),
-    send: peers.flatMap((peer) => outward(peer, own).map((port) => ({ ...port, host: peer.host }))),
-    expected: inward(own).length * peers.filter(({ machine }) => machine !== undefined).length,
+    listen: inboundPorts(own),
+    send: peers.flatMap((peer) => outboundPorts(peer, own).map((port) => ({ ...port, host: peer.host }))),
+    expected: inboundPorts(own).length * peers.filter(({ machine }) => machine !== undefined).length,
     waitMs: WAIT_MS,
   };
 }
@@ -69,14 +69,14 @@ function ownPlan(own: JoiningNode, peers: readonly Peer[]): ProbePlan {
 function peerPlan(own: JoiningNode, peer: Peer, at: number): ProbePlan {
   return {
     name: `peer${at}`,
-    listen: outward(peer, own).filter(({ protocol }) => protocol === 'udp'),
-    send: inward(own).map((port) => ({ ...port, host: own.address })),
+    listen: outboundPorts(peer, own).filter(({ protocol }) => protocol === 'udp'),
+    send: inboundPorts(own).map((port) => ({ ...port, host: own.address })),
     expected: 0,
     waitMs: PEER_WAIT_MS,
   };
 }
 
-function judge(
+function problemsIn(
   own: JoiningNode,
   peers: readonly Peer[],
   results: ReadonlyMap<unknown, ProbeResult>,
@@ -85,11 +85,11 @@ function judge(
   const closedIn = (peer: Peer, at: number): readonly string[] =>
     peer.machine === undefined
       ? []
-      : inward(own)
+      : inboundPorts(own)
           .map(portText)
           .filter((port) => !busy.includes(port) && !heard.includes(`peer${at} ${port}`));
   const closedOut = (peer: Peer): readonly string[] =>
-    outward(peer, own)
+    outboundPorts(peer, own)
       .map(portText)
       .filter((port) => !reached.includes(`${peer.host} ${port}`) && results.get(peer)?.heard.includes(port) !== true);
   const grouped = (closed: typeof closedIn): readonly (readonly [ports: string, names: string])[] =>

@@ -16,7 +16,7 @@ export async function restoreSwarm(
 ): Promise<RestoredSwarm | undefined> {
   const source = request.restore;
   if (source === undefined) return undefined;
-  // A machine without a chosen address is a node already, and keeps its state.
+  // No address was chosen if the machine is a node already. It then keeps its state, so any address will do.
   const advertised = address ?? facts.addresses[0]?.address ?? '127.0.0.1';
   const restored = await step({ kind: 'restoring' }, () => machine.restore(source, advertised, 'installed'));
   await report({ kind: 'restored', restored });
@@ -38,7 +38,10 @@ export async function startRestored(
     throw refusal(`${machine.target.text}: ${obstacle}: see "journalctl --unit swarmd" there`);
 }
 
-/** A restore has made workers of them, but their machines cannot return as such. One may have the new manager's name. */
+/**
+ * Removes the managers from before a restore. The restore has demoted them, but their machines cannot rejoin as
+ * workers, and one may have the new manager's name.
+ */
 export async function removeFormerManagers(
   { connection }: AddContext,
   restored: RestoredSwarm,

@@ -1,7 +1,7 @@
 import { parseIp } from '../../../base/index.js';
 import { ArgumentError } from '../../connection.js';
 
-/** No part begins with a dash, or has a character that means something to a shell or to ssh's configuration. */
+/** Matches a target. No part may begin with a dash, or contain a character that is special to a shell or to ssh. */
 const TARGET =
   /^(?:ssh:\/\/)?(?:(?<user>\w[\w.-]*)@)?(?:(?<name>\w[\w.-]*)|\[(?<address>[\da-f:.]+)\])(?::(?<port>\d{1,5}))?$/i;
 

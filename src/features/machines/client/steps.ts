@@ -10,14 +10,14 @@ export type MachineEvent =
   | { readonly kind: 'copying'; readonly file: PackageFile }
   | Remark;
 
-/** All that is in the way, found before the first change. Each problem begins with its machine. */
+/** All problems that were found before the first change. Each begins with the name of its machine. */
 export class ChecksFailed extends SwarmError {
   constructor(readonly problems: readonly string[]) {
     super(Code.FAILED_PRECONDITION, `${problems.join('; ')}. Nothing was changed`);
   }
 }
 
-/** Asks until nothing is in the way. Returns the last obstacle if the time is up. */
+/** Polls until there is no obstacle. Returns the last obstacle after the timeout. */
 export async function waitUntilClear(
   { clock, signal }: Connection,
   timeoutMs: number,

@@ -7,7 +7,9 @@ import type { Build, DockerFacts, Facts, MemberSummary, NodeSummary } from './ma
 import { API_SOCKET, UNIT_FILES } from './setup/units.js';
 
 export const INSTALLED = '/opt/swarmkit-ts';
-/** Only root may write there, and unlike /tmp it must allow programs. */
+/**
+ * Where a package is unpacked before it is installed. Only root may write there, and unlike /tmp it is never `noexec`.
+ */
 export const STAGED = '/opt/.swarmkit-ts-upload';
 export const ENGINE_CONFIG = '/etc/docker/daemon.json';
 export const STATE_DIRECTORY = '/var/lib/swarmd';
@@ -16,7 +18,10 @@ export const STATE_DIRECTORY = '/var/lib/swarmd';
 export const NO_NETWORKS = '# warning: this machine can have no overlay networks: ';
 
 export const DOCKER_WITHOUT_TIMEOUT = `docker --host unix://${API_SOCKET}`;
-/** While swarmd is down, systemd holds its socket and nobody answers. Without a leader, an answer takes 20 s. */
+/**
+ * The `docker` command with a timeout, because it hangs while swarmd is down and systemd holds its socket. Without a
+ * leader, an answer takes 20 s.
+ */
 export const DOCKER = `timeout 30 ${DOCKER_WITHOUT_TIMEOUT}`;
 
 /** Prints one line for each fact: its name, and its text in base64. It changes nothing. */
@@ -68,7 +73,7 @@ export function parseSurvey(output: string): Facts {
     isInDpkg,
     unitProgram: /^ExecStart=(\S+)/m.exec(text('unit'))?.[1],
     hasSocketUnit: lines('paths').includes(UNIT_FILES.socket),
-    // Each installation replaces the file of Node.js, and the kernel then marks the old one.
+    // Each installation replaces the Node.js binary, and the kernel then shows the running one as deleted.
     runsInstalled: text('running').startsWith(`${INSTALLED}/`) && !text('running').endsWith(' (deleted)'),
     ...savedNode(text('certificate')),
     hasStaged: lines('paths').includes(STAGED),
@@ -85,12 +90,12 @@ interface InspectedNode {
 /** Reads the output of `docker node inspect`. */
 export function parseNodes(output: string): readonly NodeSummary[] | undefined {
   const nodes = jsonOf(output) as readonly InspectedNode[] | undefined;
-  return nodes?.map(({ ID, Description, Status, ManagerStatus: standing }) => ({
+  return nodes?.map(({ ID, Description, Status, ManagerStatus: managerStatus }) => ({
     id: ID,
     name: Description?.Hostname ?? ID,
     isReady: Status?.State === 'ready',
-    manager: standing
-      ? { isReachable: standing.Reachability === 'reachable', isLeader: standing.Leader === true }
+    manager: managerStatus
+      ? { isReachable: managerStatus.Reachability === 'reachable', isLeader: managerStatus.Leader === true }
       : undefined,
   }));
 }

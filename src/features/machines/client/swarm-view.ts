@@ -26,7 +26,7 @@ import type { Peer } from './ports.js';
 /** The swarm that a machine is to join. */
 export interface SwarmView {
   readonly nodeIds: readonly string[];
-  /** Those with `ssh` come first. */
+  /** The nodes that are up. Those with an ssh address come first. */
   readonly peers: readonly (Peer & { readonly ssh: string | undefined })[];
   readonly managers: readonly string[];
   readonly tokens: { readonly worker: string; readonly manager: string };
@@ -36,7 +36,7 @@ export interface SwarmView {
   readonly clockAheadMs: number;
 }
 
-/** @param contextHost points to the manager that answers. */
+/** @param contextHost the host of the docker context, which is the manager that answers. */
 export async function viewSwarm(connection: Connection, contextHost: string | undefined): Promise<SwarmView> {
   const { control, operator, call, clock } = connection;
   const { nodes } = await control.listNodes({}, call);
@@ -62,7 +62,7 @@ export async function viewSwarm(connection: Connection, contextHost: string | un
   };
 }
 
-/** Whether every node must be able to encrypt. All are in `ingress`. */
+/** Whether every node must be able to encrypt. An encrypted `ingress` counts, because all nodes are in it. */
 export async function isEncrypted({ control, call }: Connection): Promise<boolean> {
   if (encryptsByDefault((await control.listClusters({}, call)).clusters[0])) return true;
   return (await control.listNetworks({}, call)).networks.filter(isIngressNetwork).some(isEncryptedNetwork);

@@ -3,7 +3,7 @@ import { isInSwarm, nodeIdOf } from './checks.js';
 import type { Build, Facts, MemberSummary, NodeSummary } from './machine.js';
 import { INSTALLED } from './survey.js';
 
-/** What an upgrade makes of a machine. */
+/** Whether the machine runs swarmd or stock Docker, or why it cannot be upgraded. */
 export function kindOf(facts: Facts): 'ours' | 'stock' | { readonly problem: string } {
   if (facts.unitProgram !== undefined) {
     if (facts.hasSocketUnit) return 'ours';
@@ -12,13 +12,14 @@ export function kindOf(facts: Facts): 'ours' | 'stock' | { readonly problem: str
   return isInSwarm(facts) ? 'stock' : { problem: 'systemd runs no swarmd there: "swarmctl node add" sets it up' };
 }
 
+/** Whether the build is installed on the machine, and is the one that runs. */
 export function runs(facts: Facts, { build }: Build): boolean {
   return facts.installed?.build === build && facts.runsInstalled;
 }
 
 /**
- * The machine's release, if the build is of an older one. What runs counts before what is installed, because only that
- * has written the machine's state.
+ * The machine's release, if it is newer than the build. The running version counts before the installed one, because
+ * only that has written the machine's state.
  */
 export function newerRelease({ docker, installed }: Facts, { version }: Build): string | undefined {
   const own = releaseIn(docker?.swarmdVersion ?? installed?.version);
@@ -33,17 +34,21 @@ function releaseIn(version = ''): string | undefined {
 }
 
 /**
- * Machines with a lower rank come first: managers that are down, because the others cannot be spared before, then
- * followers, the leader, and workers. So the leadership moves only once.
+ * The position of a machine in the upgrade, lowest first: unreachable managers, followers, the leader, workers. The
+ * quorum needs the unreachable ones back before others restart, and the leadership moves only once.
  */
 export function rankOf(facts: Facts, nodes: readonly NodeSummary[] | undefined): number {
   if (nodes === undefined) return facts.isSavedManager ? Number(isActiveManager(facts)) : 3;
   const manager = nodes.find(({ id }) => id === nodeIdOf(facts))?.manager;
   if (manager === undefined) return 3;
-  return manager.isReachable ? (manager.isLeader ? 2 : 1) : 0;
+  if (!manager.isReachable) return 0;
+  return manager.isLeader ? 2 : 1;
 }
 
-/** Why the swarm cannot do without this machine for a moment. One or two managers never can: see {@link managersIfPaused}. */
+/**
+ * Why a restart of this machine would lose the quorum. With one or two managers it always does, and the user is asked
+ * instead: see {@link managersIfPaused}.
+ */
 export function quorumObstacle(facts: Facts, nodes: readonly NodeSummary[] | undefined): string | undefined {
   if (nodes === undefined) {
     return isActiveManager(facts) ? 'no leader answers, so the quorum is not known' : undefined;
@@ -51,8 +56,10 @@ export function quorumObstacle(facts: Facts, nodes: readonly NodeSummary[] | und
   const id = nodeIdOf(facts);
   const managers = nodes.filter(({ manager }) => manager !== undefined);
   const away = managers.filter(({ manager }) => manager?.isReachable !== true);
-  if (away.length === 0 || !managers.some((one) => one.id === id && !away.includes(one))) return undefined;
-  if (managers.length - away.length - 1 > managers.length / 2) return undefined;
+  const isReachableManager = managers.some((one) => one.id === id && !away.includes(one));
+  if (away.length === 0 || !isReachableManager) return undefined;
+  const remaining = managers.length - away.length - 1;
+  if (remaining > managers.length / 2) return undefined;
   return `the swarm would lose its quorum, because it does not reach ${away.map(({ name }) => name).join(', ')}`;
 }
 
@@ -74,8 +81,8 @@ export function managersIfPaused(facts: Facts, nodes: readonly NodeSummary[] | u
   return managers.length;
 }
 
-/** Why the machine does not count as back with the build. */
-export function absenceOf(facts: Facts, build: Build, nodes: readonly NodeSummary[] | undefined): string | undefined {
+/** Why the machine is not back in service with the new build yet. Undefined once it is. */
+export function whyNotBack(facts: Facts, build: Build, nodes: readonly NodeSummary[] | undefined): string | undefined {
   if (!runs(facts, build) || facts.docker?.swarmdVersion === undefined) return 'the new swarmd does not answer';
   if (!isInSwarm(facts) && facts.savedNodeId === undefined) return undefined;
   if (facts.docker.state === 'locked') return 'it is locked, and needs "docker swarm unlock"';
@@ -92,8 +99,8 @@ function isActiveManager({ isSavedManager, docker }: Facts): boolean {
   return isSavedManager && docker?.state === 'active';
 }
 
-/** Takes the facts from before the upgrade. */
-export function wayBack(host: string, { unitProgram = INSTALLED }: Facts): string {
+/** The command that rolls the machine back to its earlier version, given its facts from before the upgrade. */
+export function rollbackCommand(host: string, { unitProgram = INSTALLED }: Facts): string {
   return unitProgram.startsWith(INSTALLED)
     ? commandLine(argv`swarmctl node upgrade ${host} --package EARLIER_PACKAGE`)
     : `${commandLine(argv`sudo ${unitProgram} setup --upgrade`)}, on that machine`;

@@ -178,8 +178,9 @@ describe('node upgrade with an older package', () => {
   it('lets a script take the printed way back', async () => {
     fleet.versions.set('broken', '0.11.0');
     machine('m3').failsWith = 'broken';
-    const wayBack = /to go back:\s+swarmctl (.*)/.exec(await run('node upgrade m3 --package broken', 1))?.[1] ?? '';
-    expect(await run(wayBack.replace('EARLIER_PACKAGE', 'later'))).toMatch(/m3 has 0.11.0.*back with 0.10.0/s);
+    const rollbackCommand =
+      /to go back:\s+swarmctl (.*)/.exec(await run('node upgrade m3 --package broken', 1))?.[1] ?? '';
+    expect(await run(rollbackCommand.replace('EARLIER_PACKAGE', 'later'))).toMatch(/m3 has 0.11.0.*back with 0.10.0/s);
   });
 
   it('does not ask for another build of the same release', async () => {

@@ -7,7 +7,7 @@ import type { SshTarget } from './ssh-target.js';
 import { ChecksFailed, waitUntilClear, type MachineEvent } from './steps.js';
 import { listMembers, summaryOf } from './swarm-view.js';
 import {
-  absenceOf,
+  whyNotBack,
   kindOf,
   managersIfPaused,
   memberObstacle,
@@ -15,21 +15,21 @@ import {
   quorumObstacle,
   rankOf,
   runs,
-  wayBack,
+  rollbackCommand,
 } from './upgrade-rules.js';
 
-/** Several elections fit into each. */
+/** Both timeouts are long enough for several elections. */
 const QUORUM_TIMEOUT_MS = 30_000;
 const RETURN_TIMEOUT_MS = 120_000;
-/** For a member of a replicated group to get healthy, as after the upgrade of its machine. */
+/** How long to wait for a member of a replicated group to become healthy, as after the upgrade of its machine. */
 const MEMBERS_TIMEOUT_MS = 120_000;
 
 export interface UpgradeRequest {
   readonly targets: readonly SshTarget[];
   readonly package: string | undefined;
-  /** Whether ssh may ask the user. */
+  /** Whether ssh may prompt the user, as for a password. */
   readonly mayAsk: boolean;
-  /** Whether the connection goes to these machines' swarm. It is asked only if no manager is among them. */
+  /** Whether the connection goes to these machines' swarm. It is used only if no manager is among them. */
   readonly isConnected: boolean;
 }
 
@@ -40,7 +40,7 @@ export type UpgradeEvent =
   | { readonly kind: 'done'; readonly build: Build; readonly isChanged: boolean };
 
 export type UpgradeQuestion =
-  /** `newer` has the machines with their releases. */
+  /** `newer` names the machines that have a newer release, with that release. */
   | { readonly kind: 'downgrade'; readonly file: PackageFile; readonly build: Build; readonly newer: readonly string[] }
   | { readonly kind: 'pause'; readonly managers: number };
 
@@ -65,19 +65,19 @@ export class UpgradeStopped extends SwarmError {
   readonly host: string;
   readonly untouched: readonly string[];
   /** A command that brings the earlier version back. */
-  readonly wayBack: string;
+  readonly rollbackCommand: string;
 
   constructor(cause: unknown, { machine, facts }: Candidate, later: readonly Candidate[]) {
     super(Code.ABORTED, errorText(cause), { cause });
     this.host = machine.target.text;
     this.untouched = later.map((one) => one.machine.target.text);
-    this.wayBack = wayBack(this.host, facts);
+    this.rollbackCommand = rollbackCommand(this.host, facts);
   }
 }
 
 interface SurveyedMachine {
   readonly machine: Machine;
-  /** From before the first change. */
+  /** The facts from before the first change. */
   readonly facts: Facts;
 }
 
@@ -105,7 +105,7 @@ export async function upgradeMachines(
 
 class Upgrade {
   readonly #builds = new Map<PackageFile, Build>();
-  /** The machines that can tell about the swarm. */
+  /** The machines that are managers, and so can be asked about the swarm. */
   readonly #managers: Set<Machine>;
   #isPauseAccepted = false;
   #upgraded = 0;
@@ -137,7 +137,8 @@ class Upgrade {
   /** Checks all machines, and puts them in order. */
   async #plan(packages: readonly PackageFile[]): Promise<readonly Candidate[]> {
     const nodes = await this.#nodes();
-    const [problems, queue]: [string[], Candidate[]] = [[], []];
+    const problems: string[] = [];
+    const queue: Candidate[] = [];
     for (const { machine, facts } of this.machines) {
       const kind = kindOf(facts);
       const file = choosePackage(packages, facts);
@@ -149,7 +150,7 @@ class Upgrade {
       else if (id !== undefined && nodes?.some((node) => node.id === id) === false) {
         refuse('it is not a node of the same swarm: upgrade it with a command of its own');
       } else {
-        // A swarmd that does not answer is a reason for an upgrade, or for the way back.
+        // The checks are skipped if swarmd does not answer: an upgrade or a rollback may be what repairs it.
         if (facts.docker !== undefined) machineProblems(facts).forEach(refuse);
         queue.push({ machine, facts, file });
       }
@@ -194,7 +195,7 @@ class Upgrade {
     if (newer.length > 0) await this.deps.confirm({ kind: 'downgrade', file, build, newer });
   }
 
-  /** Returns the key that the machine needs if it comes back locked. */
+  /** Installs the build and restarts swarmd. Returns the key that the machine needs if it comes back locked. */
   async #restart({ machine, file }: Candidate, facts: Facts, build: Build): Promise<string> {
     if (facts.installed?.build !== build.build) {
       await this.#report(machine, { kind: 'installing', build, over: facts.docker?.swarmdVersion });
@@ -229,7 +230,7 @@ class Upgrade {
     const obstacle = await waitUntilClear(this.connection, MEMBERS_TIMEOUT_MS, async () => {
       const members = await this.#members();
       if (members !== undefined) return memberObstacle(facts, members);
-      // Without a leader, the quorum decides.
+      // Without a leader nobody can list the members. The check of the quorum covers that case.
       return (await this.#nodes()) === undefined ? undefined : 'the members of replicated groups cannot be listed';
     });
     if (obstacle === undefined) return;
@@ -257,10 +258,10 @@ class Upgrade {
         await machine.unlock(key);
         facts = await machine.gatherFacts();
       }
-      if (facts.docker?.isManager !== true) return absenceOf(facts, build, await this.#nodes());
+      if (facts.docker?.isManager !== true) return whyNotBack(facts, build, await this.#nodes());
       this.#managers.add(machine);
-      // Its own answer shows that it follows a leader.
-      return absenceOf(facts, build, await machine.nodes());
+      // Ask this manager itself: an answer proves that it follows a leader.
+      return whyNotBack(facts, build, await machine.nodes());
     });
     if (absence !== undefined) throw new NotBack(`${machine.target.text} has not come back: ${absence}`);
   }

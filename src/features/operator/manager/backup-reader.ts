@@ -15,7 +15,7 @@ import {
 } from './backup-format.js';
 import { PieceCollector, type BackupContents } from './backup-pieces.js';
 
-/** Has no effect here: the mode matters only for new files. */
+/** Required by `open`, but unused: the mode matters only for new files. */
 const FILE_MODE = 0o600;
 
 export interface BackupReaderDeps {

@@ -18,7 +18,7 @@ import { encodePieces } from './backup-pieces.js';
 /** Timeout for asking the leader for its committed index. */
 const ASK_TIMEOUT_MS = 2_000;
 
-/** Timeout for this member to apply that index, or for a quorum to confirm that this member leads. */
+/** Timeout for this member to apply the leader's committed index, or for a quorum to confirm that this member leads. */
 const CATCH_UP_TIMEOUT_MS = 10_000;
 
 export interface BackupSourceDeps {

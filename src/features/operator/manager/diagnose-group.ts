@@ -52,7 +52,7 @@ export function diagnoseGroup(response: ExamineResponse): readonly Diagnosis[] {
   const reports = reportsOf(response);
   return [
     ...quorum(self, reports),
-    ...number(reports),
+    ...managerCount(reports),
     ...reports.flatMap(
       (report) => diagnoseCause(report, response) ?? (report.answers ? [] : unreachable(report, reports, self)),
     ),
@@ -61,7 +61,7 @@ export function diagnoseGroup(response: ExamineResponse): readonly Diagnosis[] {
     ...leaderless(response, reports),
     ...disagreement(response, reports),
     ...lag(response, reports),
-    ...mixture(response, reports),
+    ...mixedVersions(response, reports),
   ];
 }
 
@@ -135,7 +135,7 @@ function quorumLost(headcount: string, missing: number, reports: readonly Manage
   };
 }
 
-function number(reports: readonly ManagerReport[]): readonly Diagnosis[] {
+function managerCount(reports: readonly ManagerReport[]): readonly Diagnosis[] {
   const total = reports.length;
   if (total > MANAGERS_MAX) {
     return [
@@ -191,7 +191,7 @@ function unreachable(
   };
 }
 
-/** Reported once for all managers. Those whose keys differ have findings of their own. */
+/** One note for all managers if autolock is on. Managers whose keys differ get findings of their own. */
 function locked({ autolock }: Examination): readonly Diagnosis[] {
   if (!autolock) return [];
   return [
@@ -206,7 +206,7 @@ function locked({ autolock }: Examination): readonly Diagnosis[] {
   ];
 }
 
-/** Managers with different histories ignore each other, which is no fault of the network. */
+/** Whether a manager's log has diverged. Such managers ignore each other, which must not be blamed on the network. */
 function hasDiverged({ replicationFault }: Examination['seen'][number]): boolean {
   return replicationFault === 'diverged';
 }
@@ -256,7 +256,7 @@ function disagreement(response: ExamineResponse, reports: readonly ManagerReport
   const leaders = new Set(views.map(({ examination }) => examination.leaderId));
   if (leaders.size < 2) return [];
   const newest = views.reduce((a, b) => (b.examination.term > a.examination.term ? b : a));
-  const said = views.map(
+  const statements = views.map(
     ({ name, examination }) => `${name} follows ${examination.leaderId.toString(16)} in term ${examination.term}`,
   );
   return [
@@ -264,7 +264,7 @@ function disagreement(response: ExamineResponse, reports: readonly ManagerReport
       severity: 'warning',
       code: 'different-leaders',
       subject: '',
-      what: `managers do not agree on the leader: ${said.join('; ')}`,
+      what: `managers do not agree on the leader: ${statements.join('; ')}`,
       why: `term ${newest.examination.term} is the newest; managers behind it have not heard of its election`,
       ...remedy(
         'ask again in ten seconds:',
@@ -295,7 +295,7 @@ function lag(response: ExamineResponse, reports: readonly ManagerReport[]): read
     );
 }
 
-function mixture(response: ExamineResponse, reports: readonly ManagerReport[]): readonly Diagnosis[] {
+function mixedVersions(response: ExamineResponse, reports: readonly ManagerReport[]): readonly Diagnosis[] {
   const stock = reports.filter(({ program }) => program === 'stock');
   const versions = new Set(examined(response, reports).map(({ examination }) => examination.version));
   const findings: Diagnosis[] = [];

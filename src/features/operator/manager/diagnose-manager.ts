@@ -45,23 +45,24 @@ export interface ManagerContext {
 type Draft = Omit<Diagnosis, 'subject'>;
 
 /** Finds what is wrong with one manager's certificates, clock, disk and keys. */
-export function diagnoseManager(said: Examination, context: ManagerContext): readonly Diagnosis[] {
+export function diagnoseManager(examination: Examination, context: ManagerContext): readonly Diagnosis[] {
   const drafts = [
-    ...certificate(said, context),
-    ...root(said, context),
+    ...certificate(examination, context),
+    ...root(examination, context),
     ...clock(context),
-    ...disk(said, context),
-    ...loop(said, context),
-    ...lock(said, context),
+    ...disk(examination, context),
+    ...loop(examination, context),
+    ...lock(examination, context),
   ];
   return drafts.map((draft) => ({ ...draft, subject: context.name }));
 }
 
-function certificate(said: Examination, { nowMs, name }: ManagerContext): readonly Draft[] {
-  const expiresMs = msFromTimestamp(said.certificateExpires);
-  const beginsMs = msFromTimestamp(said.certificateBegins);
+function certificate(examination: Examination, { nowMs, name }: ManagerContext): readonly Draft[] {
+  const expiresMs = msFromTimestamp(examination.certificateExpires);
+  const beginsMs = msFromTimestamp(examination.certificateBegins);
   const leftMs = expiresMs - nowMs;
-  if (said.certificateExpires === undefined || leftMs > (expiresMs - beginsMs) * CERTIFICATE_SHARE_MIN) return [];
+  if (examination.certificateExpires === undefined || leftMs > (expiresMs - beginsMs) * CERTIFICATE_SHARE_MIN)
+    return [];
   const isOver = leftMs <= 0;
   return [
     {
@@ -86,9 +87,9 @@ function certificate(said: Examination, { nowMs, name }: ManagerContext): readon
   ];
 }
 
-function root(said: Examination, { nowMs, name }: ManagerContext): readonly Draft[] {
-  const expiresMs = msFromTimestamp(said.rootExpires);
-  if (said.rootExpires === undefined || expiresMs - nowMs > ROOT_WARNING_MS) return [];
+function root(examination: Examination, { nowMs, name }: ManagerContext): readonly Draft[] {
+  const expiresMs = msFromTimestamp(examination.rootExpires);
+  if (examination.rootExpires === undefined || expiresMs - nowMs > ROOT_WARNING_MS) return [];
   const isOver = expiresMs <= nowMs;
   return [
     {
@@ -116,11 +117,11 @@ function clock({ clockDifference, name }: ManagerContext): readonly Draft[] {
   ];
 }
 
-function disk(said: Examination, { name }: ManagerContext): readonly Draft[] {
-  const medianMs = msFromDuration(said.diskSyncMedian) ?? 0;
-  const maxMs = msFromDuration(said.diskSyncMax) ?? 0;
+function disk(examination: Examination, { name }: ManagerContext): readonly Draft[] {
+  const medianMs = msFromDuration(examination.diskSyncMedian) ?? 0;
+  const maxMs = msFromDuration(examination.diskSyncMax) ?? 0;
   const drafts: Draft[] = [];
-  if (said.diskSyncs > 0n && (medianMs > SYNC_MEDIAN_MS_MAX || maxMs > SYNC_MAX_MS_MAX)) {
+  if (examination.diskSyncs > 0n && (medianMs > SYNC_MEDIAN_MS_MAX || maxMs > SYNC_MAX_MS_MAX)) {
     drafts.push({
       severity: 'warning',
       code: 'slow-disk',
@@ -129,11 +130,11 @@ function disk(said: Examination, { name }: ManagerContext): readonly Draft[] {
       ...remedy('give the state directory a disk of its own', 'watch it with', argv`iostat -x 1`),
     });
   }
-  if (said.diskFreeBytes < FREE_BYTES_WARNING) {
+  if (examination.diskFreeBytes < FREE_BYTES_WARNING) {
     drafts.push({
-      severity: said.diskFreeBytes < FREE_BYTES_CRITICAL ? 'critical' : 'warning',
+      severity: examination.diskFreeBytes < FREE_BYTES_CRITICAL ? 'critical' : 'warning',
       code: 'disk-full',
-      what: `manager ${name} has ${said.diskFreeBytes / 2n ** 20n} MiB of disk left`,
+      what: `manager ${name} has ${examination.diskFreeBytes / 2n ** 20n} MiB of disk left`,
       why: 'a manager that cannot write stops',
       ...remedy('free up disk space where its state directory is:', argv`docker system prune`, 'or a larger disk'),
     });
@@ -141,8 +142,8 @@ function disk(said: Examination, { name }: ManagerContext): readonly Draft[] {
   return drafts;
 }
 
-function loop(said: Examination, { name }: ManagerContext): readonly Draft[] {
-  const maxMs = msFromDuration(said.loopDelayMax) ?? 0;
+function loop(examination: Examination, { name }: ManagerContext): readonly Draft[] {
+  const maxMs = msFromDuration(examination.loopDelayMax) ?? 0;
   if (maxMs <= LOOP_DELAY_MS_MAX) return [];
   return [
     {
@@ -155,14 +156,14 @@ function loop(said: Examination, { name }: ManagerContext): readonly Draft[] {
   ];
 }
 
-function lock(said: Examination, { name }: ManagerContext): readonly Draft[] {
-  if (said.autolock === said.lockedAtRest) return [];
+function lock(examination: Examination, { name }: ManagerContext): readonly Draft[] {
+  if (examination.autolock === examination.lockedAtRest) return [];
   return [
     {
       severity: 'warning',
       code: 'lock-differs',
-      what: `the swarm wants its managers ${said.autolock ? 'locked' : 'unlocked'}, and the keys of ${name} are ${said.lockedAtRest ? 'locked' : 'not'}`,
-      why: said.autolock
+      what: `the swarm wants its managers ${examination.autolock ? 'locked' : 'unlocked'}, and the keys of ${name} are ${examination.lockedAtRest ? 'locked' : 'not'}`,
+      why: examination.autolock
         ? 'anyone who can read its disk can read every secret'
         : 'its next start asks for a key that may be lost',
       ...remedy('it follows within seconds; if it does not, look for "re-encrypted" in its log'),

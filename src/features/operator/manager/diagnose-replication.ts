@@ -13,8 +13,8 @@ export function diagnoseReplication(report: ManagerReport, { self, members }: Ex
 }
 
 /**
- * An older leader reports no fault. A healthy follower can also seem ahead, if it was asked a moment later. But that
- * one has acknowledged entries.
+ * Whether a follower's log is ahead of the leader's, for older leaders that report no fault. A healthy follower can
+ * seem ahead if it was asked a moment later, but it would have acknowledged entries.
  */
 function isAhead(follower: Examination, leader: Examination): boolean {
   const seen = leader.seen.find(({ raftId }) => raftId === follower.raftId);

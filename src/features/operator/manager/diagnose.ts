@@ -13,8 +13,9 @@ export function diagnose(response: ExamineResponse, nowMs: number): readonly Dia
   const { self, members } = response;
   if (self === undefined) return [];
   const reports = reportsOf(response);
+  const examinations = [self, ...members.map(({ examination }) => examination)];
   // If two managers claim to lead, the newer term counts.
-  const [leader] = [self, ...members.map(({ examination }) => examination)]
+  const [leader] = examinations
     .flatMap((examination) => (examination?.role === 'leader' ? [examination] : []))
     .sort((a, b) => Number(b.term - a.term));
   const findings = [

@@ -3,7 +3,7 @@ import type { Finding } from '../../../api/index.js';
 /** What an examination shows. The list of findings adds the id and, if it is missing, the start time. */
 export interface Diagnosis extends Omit<Finding, 'id' | 'sinceMs'> {
   readonly sinceMs?: number;
-  /** Tells it from others with the same code and subject. */
+  /** Distinguishes it from others with the same code and subject. */
   readonly detail?: string;
 }
 

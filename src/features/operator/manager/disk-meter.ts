@@ -3,7 +3,7 @@ import type { Clock, Disk, DiskFile } from '../../../base/index.js';
 /** Only this many of the newest measurements count. */
 const SAMPLES_MAX = 512;
 
-/** A single slow sync counts for this long. An idle swarm would take days to push it out. */
+/** How long a slow sync counts as the worst. In an idle swarm, newer samples would take days to replace it. */
 const WORST_MS = 5 * 60_000;
 
 /** Durations of recent syncs. */

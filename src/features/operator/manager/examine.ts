@@ -80,7 +80,7 @@ export function examination(observed: Observed): Examination {
     addr: self?.addr ?? '',
     version: observed.version,
     now: timestampFromMs(observed.nowMs),
-    ...standing(status, observed.memberNodes),
+    ...raftState(status, observed.memberNodes),
     ...(observed.lostAddress && { lostAddress: observed.lostAddress }),
     certificateBegins: timestampFromMs(security.certificateBeginsMs),
     certificateExpires: timestampFromMs(security.certificateExpiresMs),
@@ -101,7 +101,7 @@ export function examination(observed: Observed): Examination {
   });
 }
 
-function standing(
+function raftState(
   status: GroupStatus,
   nodes: Observed['memberNodes'],
 ): MessageInitShape<typeof ExaminationSchema> & object {

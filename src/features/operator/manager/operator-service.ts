@@ -11,7 +11,7 @@ import {
   type NodeCopy,
   type ProblemReport,
 } from '../../../api/index.js';
-import { invalid, refusal } from '../../../base/index.js';
+import { DAY_MS, invalid, refusal } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { ReplicatedStore } from '../../../store/index.js';
 import { askMember, type AskDeps } from './ask-members.js';
@@ -51,7 +51,7 @@ export type DashboardLink = (
 ) => string;
 
 /** Maximum duration of a dashboard session: a year. */
-const SESSION_MS_MAX = 366 * 24 * 3_600_000;
+const SESSION_MS_MAX = 366 * DAY_MS;
 
 /**
  * The Operator service. Every manager answers for itself, with or without a leader, so its calls must not be forwarded

@@ -40,7 +40,7 @@ async function followProbeOrder(
   ).catch((error: unknown) => log.debug({ error: errorText(error) }, 'cannot report on probes'));
 }
 
-/** An order with the probes of its earlier parts. */
+/** A request with the probes of its earlier parts added. */
 export function joinedOrder(last: ProbeOrder | undefined, part: ProbeOrder): ProbeOrder {
   return last?.id === part.id ? { ...part, probes: [...last.probes, ...part.probes] } : part;
 }

@@ -21,20 +21,22 @@ import { lossFindings, pathFindings } from './path-rules.js';
 import { PathSurvey, type AskNode } from './path-survey.js';
 import { isWayFinding, wayCoverage, wayFindings, type WayAnswer } from './way-rules.js';
 
-/** Nodes in one check. In a larger swarm, a check without a fault passes the turn to the next ones. */
+/** The most nodes in one check. In a larger swarm, the next check covers other nodes if this one finds no fault. */
 const NODES_MAX = 250;
 const NAMES_MAX = 20;
 /** A node that needs longer for an answer is left out. */
 const ANSWER_TIMEOUT_MS = 4_000;
 /**
- * These keep each message near 1,000 bytes or below. A larger one could hang on the very link that is looked for, and
- * the node's session with it.
+ * These keep each message below about 1,000 bytes. A larger one could get stuck on the faulty link that the check looks
+ * for, and block the node's session.
  */
 const PROBES_AT_ONCE = 10;
 const ID_LETTERS = 6;
 /** The pause between checks while there is a finding. */
 const REPEAT_MS = 30_000;
-/** The pause between tests of all nodes' ways. Each starts about a dozen programs on a node. */
+/**
+ * How often the inbound and outbound paths of all nodes are tested. Each test starts about a dozen programs on a node.
+ */
 const WAYS_PERIOD_MS = 15 * 60_000;
 const OLDER = 'an older swarmd; upgrade it';
 const NO_ANSWER = 'no answer in time';
@@ -45,8 +47,8 @@ interface PathChecksDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
 }
 
 /**
- * Checks the paths between nodes and the ways through them on request, and again until they are fixed. The ways are
- * also checked from time to time. Only the leader runs it.
+ * Checks the paths between nodes, and each node's inbound and outbound path, which the protocol calls its ways. It does
+ * so on request, and again until faults are fixed. The ways are also checked periodically. Only the leader runs it.
  */
 export class PathChecks implements Component {
   findings: readonly Finding[] = [];
@@ -79,7 +81,8 @@ export class PathChecks implements Component {
   follow({ self, members }: ExamineResponse): void {
     const leader = members.find(({ raftId }) => raftId === self?.leaderId);
     if (leader?.error !== '' || this.#isRunning) return;
-    [this.findings, this.#faults] = [leader.examination?.pathFindings.map(findingFrom) ?? [], []];
+    this.findings = leader.examination?.pathFindings.map(findingFrom) ?? [];
+    this.#faults = [];
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -90,7 +93,8 @@ export class PathChecks implements Component {
       for (let waysAtMs = clock.monotonicMs() + WAYS_PERIOD_MS; ; ) {
         const repeatAtMs = this.findings.some(isRepeated) ? clock.monotonicMs() + REPEAT_MS : Infinity;
         await this.#asked.waitUntil(clock, Math.min(repeatAtMs, waysAtMs), signal);
-        [callers, this.#next] = [this.#next, undefined];
+        callers = this.#next;
+        this.#next = undefined;
         const isWanted = callers !== undefined || this.findings.some((one) => isRepeated(one) && !isWayFinding(one));
         const paths = isWanted ? await this.#check(signal) : undefined;
         const takesAll = callers !== undefined || clock.monotonicMs() >= waysAtMs;
@@ -103,7 +107,8 @@ export class PathChecks implements Component {
       if (!signal.aborted) throw error;
     } finally {
       for (const waiting of [callers, this.#next]) waiting?.resolve(undefined);
-      [this.#isRunning, this.#next] = [false, undefined];
+      this.#isRunning = false;
+      this.#next = undefined;
     }
   }
 
@@ -119,7 +124,8 @@ export class PathChecks implements Component {
       .map((node) => ({ id: node.id, name: nodeName(node), obstacle: this.#obstacleOf(node) }))
       .sort((a, b) => Number(a.id <= this.#lastId) - Number(b.id <= this.#lastId) || (a.id < b.id ? -1 : 1));
     if (nodes.length === 1) {
-      [this.findings, this.#faults] = [this.findings.filter(isWayFinding), []];
+      this.findings = this.findings.filter(isWayFinding);
+      this.#faults = [];
       return { nodes: 1 };
     }
     const able = nodes.filter(({ obstacle }) => obstacle === undefined);
@@ -128,7 +134,8 @@ export class PathChecks implements Component {
     const { faults, losses, checked, unchecked } = await survey.run(able, this.#faults);
     const diagnoses = store.view((tx) => pathFindings(faults, tx.find('network', by.all()), tx.find('node', by.all())));
     const found = identified([...diagnoses, ...lossFindings(losses)], clock.nowMs());
-    [this.findings, this.#faults] = [listed([...found, ...this.findings.filter(isWayFinding)], this.findings), faults];
+    this.findings = listed([...found, ...this.findings.filter(isWayFinding)], this.findings);
+    this.#faults = faults;
     if (later.size > 0 && diagnoses.length === 0) this.#lastId = able.at(-1)?.id ?? '';
     const gaps = nodes.map((node) => ({
       name: node.name,
@@ -173,7 +180,7 @@ export class PathChecks implements Component {
     const { agents } = this.deps;
     if (status?.state === NodeStatus_State.DOWN) return 'down';
     if (agents.listener(id, 'takesProbes') !== undefined) return undefined;
-    // Its fault stays while it connects again.
+    // A node with a known fault stays in the check while it reconnects, so that the fault is kept.
     if (this.#faults.some(({ from, to }) => from.id === id || to.id === id)) return undefined;
     if (status?.state !== NodeStatus_State.READY) return 'not ready';
     if (agents.listener(id, 'reportsUsage') !== undefined) return OLDER;
@@ -195,7 +202,7 @@ export class PathChecks implements Component {
   }
 }
 
-/** Whether it is checked again until it ends. A firewall that is bypassed may stay so forever. */
+/** Whether a finding is checked again until it is gone. A bypassed firewall is not, because it may stay so forever. */
 function isRepeated({ code }: Finding): boolean {
   return code !== 'firewall-bypassed' && code !== 'ipv6-unfiltered';
 }

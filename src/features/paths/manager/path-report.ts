@@ -4,7 +4,7 @@ import type { RpcClient } from '../../../rpc/index.js';
 import { findingFrom } from '../../findings/manager/index.js';
 import { named } from '../../operator/manager/index.js';
 
-/** Enough for a check that is in progress and for the next, if both lose packets. */
+/** Enough for the check in progress and for the next one, even if both lose packets. */
 const CHECK_TIMEOUT_MS = 30_000;
 
 const WAYS = 'Inbound and outbound paths of nodes';

@@ -6,7 +6,7 @@ import { hostOf, isLarge, isUsableHost, pathKey, type End, type Fault } from './
 import type { Loss } from './path-survey.js';
 import { isWayFinding } from './way-rules.js';
 
-/** If more nodes than this have closed paths of their own, the cause is a common one. */
+/** If more nodes than this have closed paths, they are reported together, as having one cause. */
 const BLAMED_MAX = 5;
 const NAMES_MAX = 3;
 const NETWORKS_MAX = 20;
@@ -16,7 +16,7 @@ const LOST_MIN = 3;
 
 const FIREWALLS = 'in the firewalls on the nodes and between them';
 
-/** Whether a check of the paths decides on it. */
+/** Whether the finding comes from a check of the paths. */
 export function isPathFinding({ code }: Pick<Diagnosis, 'code'>): boolean {
   return code === 'path-closed' || code === 'path-mtu' || code === 'path-lossy' || isWayFinding({ code });
 }

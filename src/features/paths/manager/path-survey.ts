@@ -49,8 +49,8 @@ export interface Surveyed {
 }
 
 /**
- * One check of the paths between nodes. A packet is lost only if its receiver was ready, its sender has sent it, and
- * the receiver says afterwards that it has not come. So a node that is slow, or starts over, causes no fault.
+ * One check of the paths between nodes. A packet counts as lost only if its receiver was ready, its sender has sent it,
+ * and the receiver then reports that it has not arrived. So a slow or restarting node causes no fault.
  */
 export class PathSurvey {
   /** Why nodes have dropped out, by id. */
@@ -65,7 +65,7 @@ export class PathSurvey {
     private readonly ask: AskNode,
   ) {}
 
-  /** An earlier fault between these nodes stays if nothing is learned about it. */
+  /** Probes the paths between the nodes. An earlier fault is kept if this check learns nothing about it. */
   async run(nodes: readonly Named[], earlier: readonly Fault[]): Promise<Surveyed> {
     const ends = (await Promise.all(nodes.map((node) => this.#describe(node)))).flat();
     const trials = planTrials(ends, earlier);
@@ -170,7 +170,7 @@ export class PathSurvey {
     return { id: this.#idOf(trial), way, host: hostOf(other, trial), networkId, address, bytes };
   }
 
-  /** The same in each round, so that a late packet counts in the next. */
+  /** The id of a trial's probe. It is the same in each round, so that a late packet counts in the next. */
   #idOf(trial: Trial): string {
     const id = this.#ids.get(trial) ?? `${this.id}${this.#ids.size.toString(36)}`;
     this.#ids.set(trial, id);

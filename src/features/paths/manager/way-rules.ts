@@ -3,15 +3,15 @@ import { argv, remedy } from '../../../base/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
 import { IPV6_LABEL } from '../../ports/model/index.js';
 
-/** Of each code. That is enough to act on. */
+/** The most findings of each code: enough to act on. */
 const FINDINGS_MAX = 50;
 const LETTERS_MAX = 400;
 
-/** What a node has said about the ways into and out of its networks. */
+/** A node's report on its inbound and outbound path. */
 export interface WayAnswer {
   readonly id: string;
   readonly name: string;
-  /** Why it has said nothing. */
+  /** Why there is no report. */
   readonly obstacle: string | undefined;
   readonly answer:
     | (Pick<ReportProbesRequest, 'ways' | 'bypassesFirewall'> & { readonly leavesIpv6Open?: boolean })

@@ -58,7 +58,7 @@ function purposeOf(network: Network, address: string): string | undefined {
   return Object.values(config.reserved).includes(address) ? 'an auxiliary address' : undefined;
 }
 
-/** The tasks of a removed service do not count: they are about to stop. */
+/** The service or node that has the address. The tasks of a removed service do not count: they are about to stop. */
 function holderOf(
   tx: ReadTransaction,
   { id }: Network,

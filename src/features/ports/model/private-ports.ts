@@ -38,7 +38,7 @@ export function parsePrivatePorts(value: string): Parsed {
   return ports.size === 0 ? { problem: 'must name at least one port' } : { ports: [...ports.values()] };
 }
 
-/** None if the label is wrong, which only a manager that does not know it lets pass. */
+/** The private ports of a spec. None if the label is invalid, which only a stock or older manager accepts. */
 export function privatePortsOf(spec: TaskSpec | undefined): readonly PrivatePort[] {
   const value = containerLabelsOf(spec)[PUBLISH_LABEL];
   if (value === undefined) return NONE;
@@ -51,7 +51,7 @@ export function holdsPrivatePort(spec: TaskSpec | undefined): boolean {
   return privatePortsOf(spec).some(({ publishedPort }) => publishedPort !== 0);
 }
 
-/** The status of a task has no field for a port's address, so a private port has it as its name. */
+/** The address of a private port in a task's status. There is no field for it, so it is stored as the port's name. */
 export function privateAddressOf({ name }: PortConfig): string | undefined {
   return parseIp(name) === undefined ? undefined : name;
 }

@@ -8,7 +8,7 @@ import { PREVIEW_KIND, previews } from '../model/records.js';
 const POLL_MS = 250;
 const REMOVAL_MS_MAX = 120_000;
 
-/** By stack. */
+/** All previews, by the name of their stack. */
 export async function readPreviews({ control, call }: ControlAccess): Promise<ReadonlyMap<string, Preview>> {
   const reply = await control.listResources({ filters: { kind: PREVIEW_KIND } }, call).catch(unlessUnknown);
   const all = (reply?.resources ?? []).flatMap((resource) => previews.recordIn(resource) ?? []);

@@ -4,12 +4,12 @@ import type { Clock } from '../../../base/index.js';
 /** How often the time that is left is stored. A change of leader loses at most this much of the count. */
 const STORE_PERIOD_MS = 5 * 60_000;
 
-/** With so little left, the wall clock decides alone. Thus a change of leader does not delay the end. */
+/** With this little time left, the wall clock alone decides, so that a change of leader does not delay the expiry. */
 const TOLERANCE_MS = 2 * STORE_PERIOD_MS;
 
 /**
- * Counts the lifetimes of previews down on the leader's monotonic clock, so that no wall clock can end one early: not one
- * that jumps, and not the wrong one of the next leader.
+ * Counts the lifetimes of previews down on the leader's monotonic clock. So a wall clock that jumps, or that is wrong
+ * on the next leader, cannot end one early.
  */
 export class Countdown {
   /** By stack. A renewal changes `expiresMs`. */

@@ -9,10 +9,10 @@ import { removePreview, type RemovalDeps } from './removal.js';
 
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 300_000, perLaneMax: 4 };
 
-/** The first attempts may fail only because a node is still deleting containers. */
+/** Failures that are not reported yet. The first attempts may fail only because a node is still deleting containers. */
 const QUIET_FAILURES = 3;
 
-/** The wall clock may be set meanwhile. */
+/** The longest sleep between checks, because somebody may set the wall clock meanwhile. */
 const SLEEP_MS_MAX = 60_000;
 
 /** Removes the previews that have expired, or whose services somebody has removed. */
@@ -20,7 +20,7 @@ export class PreviewExpiry implements Component {
   constructor(private readonly deps: RemovalDeps) {}
 
   async run(signal: AbortSignal): Promise<void> {
-    /** By stack, for the removals that have begun. */
+    /** The number of failed attempts of each removal in progress, by stack. */
     const failures = new Map<string, number>();
     const removals = new RetryByKey(RETRIES, {
       ...this.deps,
@@ -50,7 +50,7 @@ export class PreviewExpiry implements Component {
     });
   }
 
-  /** From the transaction that marks a preview, nothing can renew or change it. */
+  /** Marks the previews that are due for removal. From that transaction on, nothing can renew or change them. */
   async #endDue(
     countdown: Countdown,
     isolation: Isolation,
@@ -96,7 +96,10 @@ export class PreviewExpiry implements Component {
   }
 }
 
-/** A deployment that is being written may not have created its first service yet. */
+/**
+ * Whether a preview has expired or has no services. Never while a deployment is being written, which may not have
+ * created its first service yet.
+ */
 function isDue(tx: ReadTransaction, stack: string, isTimeUp: boolean): boolean {
   if (deploymentsOf(tx, stack).at(-1)?.state === Deployment_State.WRITING) return false;
   return servicesOfStack(tx, stack).length === 0 || (isTimeUp && !isHeld(tx.find('cluster', by.all())[0]));

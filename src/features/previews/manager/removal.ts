@@ -24,7 +24,7 @@ import { prefixOf, previewNamed, previews } from '../model/records.js';
 
 export type RemovalDeps = DataDeps & StackRemovalDeps;
 
-/** Removes all that it can reach, and throws unless that was all. The record goes last. */
+/** Removes everything of a preview that it can reach, and throws if anything is left. The record goes last. */
 export async function removePreview(stack: string, deps: RemovalDeps, signal: AbortSignal): Promise<void> {
   await new PreviewRemoval(stack, deps, signal).run();
 }
@@ -46,7 +46,7 @@ class PreviewRemoval {
     await this.#removal.removeServices();
     await this.#forgetRecords();
     await this.#removal.removeOtherObjects();
-    // Other nodes get no tasks of previews.
+    // Older nodes never get tasks of previews.
     const nodes = this.#removal.list((tx) => tx.find('node', by.all())).filter((node) => hasAbility(node, SINCE_0_13));
     problems.push(...nodes.filter(isDown).map((node) => `node ${nodeName(node)} is down`));
     await this.#removeVolumes(nodes);
@@ -60,7 +60,9 @@ class PreviewRemoval {
     });
   }
 
-  /** A preview of which only nodes hold anything may be deployed again at any moment. Then nothing more is removed. */
+  /**
+   * Whether the removal is still wanted. A preview with leftovers only on nodes may be deployed again at any moment.
+   */
   #isRemoving(tx: ReadTransaction): boolean {
     return previewNamed(tx, this.stack)?.isRemoving === true;
   }
@@ -69,7 +71,7 @@ class PreviewRemoval {
     await this.deps.store.update((tx) => this.#isRemoving(tx) && write(tx));
   }
 
-  /** Nodes keep the images that a revision names. */
+  /** Removes the stack's records. Nodes would keep the images that a revision names. */
   async #forgetRecords(): Promise<void> {
     const { stack } = this;
     const records = this.#removal.list((tx) => [
@@ -85,7 +87,9 @@ class PreviewRemoval {
     });
   }
 
-  /** Only the volumes that the preview's tasks have created. Those of a node that does not answer are not known. */
+  /**
+   * Removes only the volumes that the preview's tasks have created. Those on a node that does not answer are unknown.
+   */
   async #removeVolumes(nodes: readonly Node[]): Promise<void> {
     const { stack, deps, signal } = this;
     const { byName, failures } = await askNodes(
@@ -101,7 +105,8 @@ class PreviewRemoval {
       ...records.keys(),
       ...[...byName.keys()].filter((name) => prefixOf(name) === stack),
     ])) {
-      const [record, instances = []] = [records.get(volume), byName.get(volume)];
+      const record = records.get(volume);
+      const instances = byName.get(volume) ?? [];
       const isMarked = instances.every(
         ({ name, labels }) =>
           (PREVIEW_LABEL in labels && labels[NAMESPACE_LABEL] === stack) || (name !== volume && record !== undefined),

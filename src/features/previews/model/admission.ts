@@ -26,7 +26,7 @@ import { hostsOf, isProxyNetwork, storedSettings } from '../../proxy/model/index
 import { isLeftOutLabel, previewHost } from './limits.js';
 import { isPreview, prefixOf, previewNamed } from './records.js';
 
-/** Projects drop all capabilities, and add some of these back. Source: Docker Engine. */
+/** Docker's default capabilities. Projects often drop all, and add some of these back. Source: Docker Engine. */
 const DEFAULT_CAPABILITY =
   /^(CAP_)?(AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|KILL|MKNOD|NET_BIND_SERVICE|NET_RAW|SETFCAP|SETGID|SETPCAP|SETUID|SYS_CHROOT)$/i;
 
@@ -36,7 +36,9 @@ interface Use {
   readonly stack: string | undefined;
 }
 
-/** Marks the containers of a preview, and the volumes that they create. An engine labels no volume that exists. */
+/**
+ * Labels the containers of a preview, and the volumes that they create. An engine does not label an existing volume.
+ */
 export function withPreviewMarks(tx: ReadTransaction, spec: ServiceSpec): ServiceSpec {
   const preview = previewOf(tx, spec);
   const container = containerOfSpec(spec.task);
@@ -51,7 +53,9 @@ export function withPreviewMarks(tx: ReadTransaction, spec: ServiceSpec): Servic
   return { ...spec, task: withContainer(spec.task, { labels: { ...container.labels, ...mark }, mounts }) };
 }
 
-/** A preview uses nothing outside itself, and nothing outside depends on it. */
+/**
+ * Refuses a preview's service that uses anything outside the preview, and any other service that depends on a preview.
+ */
 export function checkPreviews(tx: ReadTransaction, spec: ServiceSpec): void {
   const preview = previewOf(tx, spec);
   if (preview === undefined) {

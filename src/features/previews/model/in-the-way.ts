@@ -7,7 +7,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { isDiskFull } from '../../disks/model/index.js';
 import { isPreview } from './records.js';
 
-interface Rivals {
+interface CompetingTasks {
   readonly tasks: readonly Task[];
   /** Precedes the names of their previews. Absent if the task's error has these already. */
   readonly words?: string;
@@ -15,12 +15,12 @@ interface Rivals {
 
 /** The previews that use what a task of an ordinary stack lacks. Undefined if there are none. */
 export function previewsInTheWay(tx: ReadTransaction, task: Task): (Remedy & { readonly why?: string }) | undefined {
-  const rivals = isPreviewTask(task.spec) ? undefined : rivalsOf(tx, task);
-  const names = previewsAmong(rivals?.tasks ?? []).filter((name) => isPreview(tx, name));
+  const competing = isPreviewTask(task.spec) ? undefined : competingTasks(tx, task);
+  const names = previewsAmong(competing?.tasks ?? []).filter((name) => isPreview(tx, name));
   const [first] = names;
   if (first === undefined) return undefined;
   return {
-    ...(rivals?.words !== undefined && { why: `${rivals.words} ${previewWords(names)}` }),
+    ...(competing?.words !== undefined && { why: `${competing.words} ${previewWords(names)}` }),
     ...remedy(
       names.length === 1 ? 'remove the preview:' : 'remove previews, such as:',
       argv`swarmctl stack rm ${first}`,
@@ -28,7 +28,7 @@ export function previewsInTheWay(tx: ReadTransaction, task: Task): (Remedy & { r
   };
 }
 
-function rivalsOf(tx: ReadTransaction, task: Task): Rivals | undefined {
+function competingTasks(tx: ReadTransaction, task: Task): CompetingTasks | undefined {
   const error = task.status?.err ?? '';
   const tasksOn = (nodeId: string): readonly Task[] => tx.find('task', by.node(nodeId));
   if (taskState(task) === TaskState.FAILED) {

@@ -8,7 +8,7 @@ export function isLeftOutLabel(label: string): boolean {
   return LEFT_OUT_LABEL.test(label);
 }
 
-/** A host name that production cannot want: one that has the preview's name in it. */
+/** The host name of a preview's site. It contains the preview's name, so it cannot collide with production. */
 export function previewHost(name: string, stack: string): string {
   const hasIt = new RegExp(`(^|[.-])${stack}[.-]`, 'i').test(name);
   return hasIt ? name : name.replace(/^(\*\.)?/, `$1${stack}.`);

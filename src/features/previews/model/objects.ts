@@ -11,7 +11,7 @@ export function volumeRecordsOf(tx: ReadTransaction, stack: string): readonly Da
   );
 }
 
-/** The last trace that is looked for, so a stack with this one has no other. */
+/** The result of {@link traceOf} for a stack that has only stored variables, which are looked for last. */
 export const STORED_VARIABLES = 'stored variables';
 
 /** Something that a new preview of this name would take over, such as `the volume shop_pg`. */

@@ -20,7 +20,10 @@ export function isPreview(tx: ReadTransaction, stack: string | undefined): boole
   return previewNamed(tx, stack) !== undefined;
 }
 
-/** The name of a preview has no underscore, so the names of its objects tell whose they are. */
+/**
+ * The part of a name before its first underscore. A preview's name has none, so this is the preview that owns an
+ * object.
+ */
 export function prefixOf(name: string): string | undefined {
   return name.includes('_') ? cutAt(name, '_')[0] : undefined;
 }

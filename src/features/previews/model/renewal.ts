@@ -1,13 +1,13 @@
 import { create, PreviewSchema } from '../../../api/index.js';
-import { invalid, refusal, type Random } from '../../../base/index.js';
+import { DAY_MS, invalid, refusal, type Random } from '../../../base/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
 import { STORED_VARIABLES, traceOf } from './objects.js';
 import { isPreview, previewNamed, previews } from './records.js';
 
 const LIFETIME_MS_MIN = 60_000;
-const LIFETIME_MS_MAX = 90 * 86_400_000;
+const LIFETIME_MS_MAX = 90 * DAY_MS;
 
-/** It becomes a part of host names, and leaves space for the names of services. */
+/** A preview's name becomes part of host names, and must leave room for the names of services. */
 const NAME = /^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$/;
 
 export function checkPreviewFlag(stack: string, lifetimeMs: number): void {
@@ -23,7 +23,7 @@ export function mayBePreview(tx: ReadTransaction, stack: string): boolean {
 }
 
 /**
- * Creates or renews the preview of a deployment. No stack changes between being a preview and an ordinary one.
+ * Creates or renews the preview of a deployment. It refuses to turn an ordinary stack into a preview, or the reverse.
  * @param lifetimeMs 0 for an ordinary deployment.
  */
 export function renewPreview(

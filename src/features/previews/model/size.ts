@@ -6,7 +6,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { hasHostLabel, storedSettings } from '../../proxy/model/index.js';
 import { isPreview, prefixOf } from './records.js';
 
-/** Of one preview. Each container costs its node processes and memory that no limit of the container covers. */
+/** The most tasks of one preview. Each container costs its node processes and memory that its limits do not cover. */
 const TASKS_MAX = 100;
 
 /** The prefix length of the smallest network that the proxy can be given. */

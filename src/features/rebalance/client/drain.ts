@@ -21,7 +21,7 @@ export type DrainState =
   | { readonly kind: 'drained' }
   | { readonly kind: 'stopping'; readonly tasks: number }
   | {
-      /** `cancelled`: somebody has taken the drain back. */
+      /** `cancelled`: somebody has cancelled the drain. */
       readonly kind: 'replacing' | 'cancelled';
       readonly tasks: number;
       readonly beingReplaced: number;
@@ -87,7 +87,7 @@ async function waitingServices(
   });
 }
 
-/** What tells the health of all replicated groups. */
+/** Reads the objects from which the health of all replicated groups is computed. */
 async function listMembers({ control, call }: Connection): Promise<SwarmObjects> {
   const { services } = await control.listServices({ filters: { labels: { [MEMBER_OF_LABEL]: '' } } }, call);
   const { tasks } = await control.listTasks({ filters: { serviceIds: services.map(({ id }) => id) } }, call);
@@ -108,7 +108,7 @@ async function newestReplacements(
   if (serviceIds.length === 0) return [];
   const { tasks } = await control.listTasks({ filters: { serviceIds } }, call);
   const newest = new Map<string, Task>();
-  // Times would mislead after a change of the managers' clocks.
+  // Order by version: times would mislead after a change of the managers' clocks.
   const versionOf = ({ meta }: Task): number => Number(meta?.version?.index ?? 0n);
   for (const task of tasks.toSorted((left, right) => versionOf(left) - versionOf(right))) {
     newest.set(movedFrom(task) ?? '', task);

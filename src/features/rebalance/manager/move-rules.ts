@@ -149,7 +149,7 @@ export function moveStep({ replacement, old, isOldLost, isWanted, canSpareOne, i
   return canSpareOne ? 'relieve' : 'wait';
 }
 
-// Moving a task to spread it makes no sense when no node has capacity. A drain waits for capacity.
+// Whether no node accepts the new task of a rebalance, which is then pointless. A drain waits for capacity instead.
 function isUnfit(replacement: Task): boolean {
   const refused = taskState(replacement) === TaskState.PENDING && (replacement.status?.err ?? '') !== '';
   return refused && reasonOf(replacement) === 'rebalance';

@@ -37,7 +37,7 @@ import {
 /** Pause before a task is moved again after its move has failed or was given up. */
 const BACK_OFF_MS = 60_000;
 
-/** How often a drain looks whether the other members of a replicated group are healthy again. */
+/** How often a drain checks whether the other members of a replicated group are healthy again. */
 const MEMBERS_POLL_MS = 1_000;
 
 export interface MoveOptions {
@@ -247,7 +247,7 @@ export class Moves {
   }
 }
 
-/** Whether the task waits for another service, or for an older task of its slot. Its copy would not. */
+/** Whether the task waits for another service, or for an older task of its slot. A replacement would skip that wait. */
 function waitsForOthers(tx: ReadTransaction, task: Task): boolean {
   if (taskWait(task) !== undefined || isStandingBy(task)) return true;
   if (task.desiredState >= TaskState.RUNNING) return false;

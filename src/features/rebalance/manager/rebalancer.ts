@@ -162,10 +162,10 @@ export class Rebalancer implements Component {
         for (const { task, service } of apart)
           isolation.run(task.id, () => batch.update((tx) => this.#gather(tx, task.id, service.id, now)));
         for (const [serviceId, desired] of this.#requests) {
-          const goesOn = isolation.run(serviceId, () =>
+          const hasMore = isolation.run(serviceId, () =>
             batch.update((tx) => this.#spread(tx, serviceId, desired, now)),
           );
-          if (goesOn === false) this.#requests.delete(serviceId);
+          if (hasMore === false) this.#requests.delete(serviceId);
           if (pace.isDue()) await pace.rest();
         }
       });

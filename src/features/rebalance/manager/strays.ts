@@ -7,13 +7,13 @@ import { Groups, storedFacts, type Group } from '../../groups/model/group.js';
 /** Finds the tasks that run on another node than their group, as after a new constraint for one of its members. */
 export class Strays {
   readonly #groups: Groups;
-  /** Names of the services whose groups may be apart. */
-  readonly #suspects = new Set<string>();
+  /** The names of the services whose groups may be split across nodes. */
+  readonly #unchecked = new Set<string>();
 
   constructor(tx: ReadTransaction) {
     const members = tx.find('service', by.all()).filter((service) => groupKeyOf(service) !== undefined);
     this.#groups = new Groups(members);
-    for (const member of members) this.#suspects.add(nameOf(member));
+    for (const member of members) this.#unchecked.add(nameOf(member));
   }
 
   /** A group changes its node when a member changes, or when one of its tasks gets another node. */
@@ -25,15 +25,15 @@ export class Strays {
 
   observe(event: ObjectEvent): void {
     if (!this.concerns(event)) return;
-    if (event.table === 'task') this.#suspects.add(serviceNameOf(event.object));
+    if (event.table === 'task') this.#unchecked.add(serviceNameOf(event.object));
     if (event.table !== 'service') return;
     this.#groups.update(event.object, event.kind === 'remove');
-    this.#suspects.add(nameOf(event.object));
+    this.#unchecked.add(nameOf(event.object));
   }
 
-  /** A group stays suspect until it is together. */
+  /** The tasks that are not on their group's node. Their groups are checked again at the next call. */
   find(tx: ReadTransaction): readonly { readonly task: Task; readonly service: Service }[] {
-    const groups = new Set<Group>([...this.#suspects].flatMap((name) => this.#groups.of(name) ?? []));
+    const groups = new Set<Group>([...this.#unchecked].flatMap((name) => this.#groups.of(name) ?? []));
     const facts = storedFacts(tx);
     const strays = [...groups].flatMap((group) => {
       const home = group.home(facts);
@@ -42,8 +42,8 @@ export class Strays {
         [...facts.tasksOf(service)].filter(isStray).map((task) => ({ task, service })),
       );
     });
-    this.#suspects.clear();
-    for (const { service } of strays) this.#suspects.add(nameOf(service));
+    this.#unchecked.clear();
+    for (const { service } of strays) this.#unchecked.add(nameOf(service));
     return strays;
   }
 }

@@ -36,7 +36,7 @@ export function drainedNode(spec: NodeSpec): NodeSpec {
   return drainLabelled(spec, NodeSpec_Availability.DRAIN, undefined);
 }
 
-/** Has the tasks of a node replaced before they stop. Needs a leader of ours. */
+/** Drains a node by replacing its tasks before they stop. A stock leader does not support this. */
 export function safelyDrainedNode(spec: NodeSpec): NodeSpec {
   return drainLabelled(spec, NodeSpec_Availability.PAUSE, 'true');
 }

@@ -2,13 +2,13 @@ import { isPaused, withLabels, type Service, type ServiceSpec } from '../../../a
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { FALLBACK_LABEL } from '../model/labels.js';
-import { referencesOf, withPresentData, withPresentNames, withReferences, type TableReference } from './references.js';
+import { referencesOf, withCurrentData, withPresentNames, withReferences, type TableReference } from './references.js';
 import { recoveryMs, taskDigest } from '../../stacks/model/index.js';
 import { versionOf, type Payload } from './payload-versions.js';
 
 /** Why a service names old data, such as `db.v1`, although its user asked for `db`. */
 interface Fallback {
-  /** The data with which its update failed. Any others are due. */
+  /** The id of the data with which its update failed. Any other new data are rolled out. */
   readonly triedId: string;
   /** Whether that update changed nothing but data. */
   readonly wasAlone: boolean;
@@ -26,35 +26,38 @@ function withFallbacks(spec: ServiceSpec, fallbacks: ReadonlyMap<string, Fallbac
   return value === spec.annotations?.labels[FALLBACK_LABEL] ? spec : withLabels(spec, { [FALLBACK_LABEL]: value });
 }
 
-/** A user who goes back by hand has chosen the old data. */
+/** Removes the record of failed data. A user who rolls back by hand has chosen the old data. */
 export function withoutFallbacks(spec: ServiceSpec): ServiceSpec {
   return withFallbacks(spec, new Map());
 }
 
-interface Blame {
-  /** Ids of data that the failed update did not bring. They are due again at once. */
-  readonly innocent: readonly string[];
+interface FailureScope {
+  /** The ids of data that the failed update did not introduce. They are rolled out again at once. */
+  readonly unrelatedIds: readonly string[];
   /** False if the service only goes back because another one of its stack has failed. */
   readonly isCause: boolean;
 }
 
-/** The spec to which a service returns if `tried` fails. It keeps its old data, until others than the tried ones come. */
+/**
+ * The spec to which a service returns if `tried` fails. It keeps its old data until a version after the tried one
+ * exists.
+ */
 export function asFallback(
   tx: ReadTransaction,
   earlier: ServiceSpec,
   tried: ServiceSpec | undefined,
-  { innocent, isCause }: Blame = { innocent: [], isCause: true },
+  { unrelatedIds, isCause }: FailureScope = { unrelatedIds: [], isCause: true },
 ): ServiceSpec {
   const fallbacks = new Map<string, Fallback>();
   for (const reference of referencesOf(earlier)) {
-    const present = presentData(tx, reference);
-    if (present === undefined || present.id === reference.id) continue;
+    const current = currentData(tx, reference);
+    if (current === undefined || current.id === reference.id) continue;
     const other = counterpart(tx, reference, tried);
     const { id, name } = other ?? reference;
     const known = fallbacksOf(other === undefined ? earlier : tried).get(id);
-    if (name === present.name) {
+    if (name === current.name) {
       const wasAlone = isCause && taskDigest(withDataOf(tx, earlier, tried).task) === taskDigest(tried?.task);
-      fallbacks.set(reference.id, { triedId: innocent.includes(id) ? reference.id : id, wasAlone });
+      fallbacks.set(reference.id, { triedId: unrelatedIds.includes(id) ? reference.id : id, wasAlone });
     } else if (known !== undefined) fallbacks.set(reference.id, known);
   }
   return withFallbacks(withPresentNames(tx, earlier), fallbacks);
@@ -66,13 +69,13 @@ export function withDueData(
   spec: ServiceSpec,
   retries: (fallback: Fallback) => boolean = () => false,
 ): ServiceSpec {
-  if (spec.annotations?.labels[FALLBACK_LABEL] === undefined) return withPresentData(tx, spec);
+  if (spec.annotations?.labels[FALLBACK_LABEL] === undefined) return withCurrentData(tx, spec);
   const fallbacks = fallbacksOf(spec);
-  const due = withReferences(withPresentData(tx, spec), (table, reference) => {
+  const due = withReferences(withCurrentData(tx, spec), (table, reference) => {
     const fallback = fallbacks.get(reference.id);
-    const present = presentData(tx, { ...reference, table });
-    if (fallback === undefined || present === undefined) return reference;
-    return present.id !== fallback.triedId || retries(fallback) ? present : reference;
+    const current = currentData(tx, { ...reference, table });
+    if (fallback === undefined || current === undefined) return reference;
+    return current.id !== fallback.triedId || retries(fallback) ? current : reference;
   });
   return due === spec ? spec : withFallbacksInUse(due);
 }
@@ -107,16 +110,16 @@ function counterpart(
   spec: ServiceSpec | undefined,
 ): TableReference | undefined {
   const others = referencesOf(spec);
-  const presentId = presentData(tx, reference)?.id ?? reference.id;
+  const currentId = currentData(tx, reference)?.id ?? reference.id;
   return (
-    others.find(({ id }) => id === reference.id) ?? others.find((other) => presentData(tx, other)?.id === presentId)
+    others.find(({ id }) => id === reference.id) ?? others.find((other) => currentData(tx, other)?.id === currentId)
   );
 }
 
 /** The newest version of the data. */
-export function presentData(tx: ReadTransaction, { table, id }: TableReference): TableReference | undefined {
+export function currentData(tx: ReadTransaction, { table, id }: TableReference): TableReference | undefined {
   const payload: Payload | undefined = tx.get(table, id);
   const name = payload && versionOf(payload);
-  const present = name === undefined ? payload : tx.find(table, by.name(name))[0];
-  return present && { table, id: present.id, name: present.spec?.annotations?.name ?? '' };
+  const current = name === undefined ? payload : tx.find(table, by.name(name))[0];
+  return current && { table, id: current.id, name: current.spec?.annotations?.name ?? '' };
 }

@@ -26,7 +26,7 @@ import {
   type PayloadTable,
 } from './payload-versions.js';
 
-/** New data are late after this time, which leaves space for a deployment and an ordinary update before them. */
+/** New data count as late after this time, which allows for a deployment and an ordinary update before them. */
 const LATE_MS = 300_000;
 
 const KNOWN_LABELS = [VERSIONS_LABEL, TRACKED_LABEL, ...MANAGERS_LABELS];

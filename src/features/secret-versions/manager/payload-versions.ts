@@ -80,7 +80,10 @@ export function preparedPayload<T extends PayloadSpec>(spec: T, old: Payload | u
   return { ...spec, annotations: { ...(spec.annotations ?? create(AnnotationsSchema)), labels } };
 }
 
-/** What has no effect in a request. Answers about secrets and configs have no space for a warning. */
+/**
+ * The part of a request that has no effect. It is stored in a label, because these responses have no field for a
+ * warning.
+ */
 function ignoredIn(spec: PayloadSpec, old: Payload | undefined): string | undefined {
   const given = labelsOf(spec);
   const before = labelsOf(old?.spec);
@@ -88,7 +91,8 @@ function ignoredIn(spec: PayloadSpec, old: Payload | undefined): string | undefi
     const isMistyped = given[VERSION_LABEL] !== undefined && given[VERSION_LABEL] !== before[VERSION_LABEL];
     return isMistyped ? VERSION_LABEL : undefined;
   }
-  // On the wire, an empty file looks like a change of labels. But it changes none, and repeats none that it has read.
+  // On the wire, an empty file looks like an update of labels only. It is recognised by changing no label, and by
+  // lacking the managers' labels, which a client that had read the object would repeat.
   const asksNothing = Object.keys({ ...given, ...before }).every(
     (label) => given[label] === (MANAGERS_LABELS.includes(label) ? undefined : before[label]),
   );
@@ -118,7 +122,7 @@ export function storeNewVersion(
   const isSame = spec.data.length === 0 || (spec.data.length === data.length && timingSafeEqual(spec.data, data));
   if (isSame || spec.annotations?.name !== name || versionOf(old) !== undefined) return undefined;
   if (versionsKept(spec) === undefined) {
-    // Those who use none of our labels get stock's refusal, word for word.
+    // Objects without any of our labels get stock Docker's refusal, word for word.
     if (!hasOwnLabels(spec.annotations) && !hasOwnLabels(old.spec?.annotations)) return undefined;
     throw invalid(unversionedText(table, name));
   }
@@ -174,9 +178,9 @@ function renamedPayload(old: Payload, changes: Pick<Annotations, 'name' | 'label
 }
 
 /** The version number of the current data. A manager that does not know the label may have dropped it. */
-function numberOf(tx: ReadTransaction, table: PayloadTable, present: Payload): number {
-  const known = Number(labelsOf(present.spec)[VERSION_LABEL] ?? 0);
-  const earlier = oldVersions(tx, table, present.spec?.annotations?.name ?? '');
+function numberOf(tx: ReadTransaction, table: PayloadTable, current: Payload): number {
+  const known = Number(labelsOf(current.spec)[VERSION_LABEL] ?? 0);
+  const earlier = oldVersions(tx, table, current.spec?.annotations?.name ?? '');
   return Math.max(known || 1, ...earlier.map((old) => Number(labelsOf(old.spec)[VERSION_LABEL] ?? 0) + 1));
 }
 

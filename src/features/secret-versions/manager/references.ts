@@ -22,11 +22,11 @@ type Resolve = (table: PayloadTable, reference: Reference) => Reference;
  * The spec with current data: a reference to `db` that has the id of old data gets the id of the current `db`. A
  * reference to `db.v1` stays as it is.
  */
-export function withPresentData(tx: ReadTransaction, spec: ServiceSpec): ServiceSpec {
+export function withCurrentData(tx: ReadTransaction, spec: ServiceSpec): ServiceSpec {
   return withReferences(spec, (table, reference) => {
     if (!isOutdated(tx, table, reference)) return reference;
-    const [present] = tx.find(table, by.name(reference.name));
-    return present === undefined ? reference : { ...reference, id: present.id };
+    const [current] = tx.find(table, by.name(reference.name));
+    return current === undefined ? reference : { ...reference, id: current.id };
   });
 }
 
@@ -43,8 +43,8 @@ export function isOutdated(tx: ReadTransaction, table: PayloadTable, { id, name 
   const found: Payload | undefined = tx.get(table, id);
   if (found !== undefined) return versionOf(found) === name;
   // The old data may have been removed before a user sends the spec.
-  const [present] = tx.find(table, by.name(name)) as readonly Payload[];
-  return present !== undefined && isVersioned(present);
+  const [current] = tx.find(table, by.name(name)) as readonly Payload[];
+  return current !== undefined && isVersioned(current);
 }
 
 function isVersioned({ spec }: Payload): boolean {

@@ -17,9 +17,11 @@ import { referencedIds } from './references.js';
 import { asFallback, withDueData } from './payload-fallback.js';
 import { oldVersions, versionOf, versionsKept, type Payload, type PayloadTable } from './payload-versions.js';
 
-/** In a stack that is never left unchanged, spare data go this long after they were replaced. */
+/** In a stack that keeps changing, unneeded old data are removed this long after they were replaced. */
 const SPARE_MS_MAX = 60_000;
-/** `docker stack rm` lists the secrets, removes the services, and fails if a secret has gone before its turn. */
+/**
+ * How long cleaning up pauses after a removal. `docker stack rm` lists the secrets first, and fails if one disappears.
+ */
 const REMOVAL_MS = 10_000;
 
 /** Updates services to the new data of secrets and configs, and removes old data that is no longer needed. */
@@ -158,13 +160,18 @@ function nameOfOld(tx: ReadTransaction, table: PayloadTable, id: string): string
   return payload && versionOf(payload);
 }
 
-/** Whether an update must end first. One that brings the replaced data need not: with wrong data it may never end. */
+/**
+ * Whether the running update must end first. One that introduces the replaced data need not: with wrong data it may
+ * never end.
+ */
 function isBusy(service: Service, due: ServiceSpec): boolean {
   const lasting = new Set([...referencedIds(service.previousSpec ?? service.spec), ...referencedIds(due)]);
   return isUpdating(service) && referencedIds(service.spec).every((id) => lasting.has(id));
 }
 
-/** After an unfinished update, the way back still leads to the spec before that. */
+/**
+ * The service with new data. After an unfinished update, a rollback still leads to the spec from before that update.
+ */
 function renewed(tx: ReadTransaction, service: Service, spec: ServiceSpec): Service {
   const { UPDATING, PAUSED } = UpdateStatus_UpdateState;
   const { updateStatus, previousSpec } = service;
@@ -176,7 +183,7 @@ function renewed(tx: ReadTransaction, service: Service, spec: ServiceSpec): Serv
   return keepingWayBack(service, changed, () => tx.find('task', by.service(service.id)));
 }
 
-/** A leader of 0.9.0 goes by the first words. */
+/** The reason for an automatic update. Its first words must not change: a leader of 0.9.0 matches them. */
 function reasonOf(service: Service, spec: ServiceSpec): string {
   const before = new Set(referencedIds(service.spec));
   if (spec.task?.runtime.case !== 'container') return '';
@@ -199,10 +206,10 @@ function spareVersions(tx: ReadTransaction, table: PayloadTable, name: string): 
 
 /** How many old versions to keep besides the current one. */
 function keptBeside(tx: ReadTransaction, table: PayloadTable, name: string): number {
-  const [present] = tx.find(table, by.name(name)) as readonly Payload[];
-  if (present === undefined) return 0;
+  const [current] = tx.find(table, by.name(name)) as readonly Payload[];
+  if (current === undefined) return 0;
   try {
-    return (versionsKept(present.spec) ?? Infinity) - 1;
+    return (versionsKept(current.spec) ?? Infinity) - 1;
   } catch (error) {
     // A manager that does not know the label accepted an invalid one.
     if (isSwarmError(error)) return Infinity;

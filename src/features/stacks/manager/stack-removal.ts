@@ -4,7 +4,10 @@ import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { by, type ReadTransaction, type Store } from '../../../store/index.js';
 import { isTaskOfStack, objectsOfStack, STACK_TABLES, type StackTable } from '../model/index.js';
 
-/** The period adds to the outage of a failed takeover. After the timeout, the caller reports the wait and repeats it. */
+/**
+ * The wait for tasks to stop. Its period adds to the outage of a failed takeover. After the timeout, the caller reports
+ * the wait and repeats it.
+ */
 const TASKS_WAIT = { periodMs: 100, timeoutMs: 60_000 };
 
 export interface StackRemovalOptions {
@@ -20,7 +23,7 @@ export interface StackRemovalOptions {
 export interface StackRemovalDeps {
   readonly store: Store;
   readonly clock: Clock;
-  /** To this manager's own services, whose checks thus apply. */
+  /** Opens a channel to this manager's own services, so that their checks apply. */
   readonly connect: () => RpcChannel;
 }
 
@@ -51,7 +54,10 @@ export class StackRemoval {
     throw refusal(`tasks of ${this.options.stack} have not stopped yet`);
   }
 
-  /** What a service outside the stack uses stays, and is one of the problems. */
+  /**
+   * Removes the secrets, configs and networks. One that a service outside the stack uses stays, and is listed in
+   * `problems`.
+   */
   async removeOtherObjects(): Promise<void> {
     for (const table of STACK_TABLES) if (table !== 'service') await this.#removeAll(table);
   }

@@ -25,7 +25,7 @@ export const { resourceOf: deploymentResource, recordIn: deploymentIn } = record
   ({ stack, number }) => ({ name: deploymentResourceName(stack, number), labels: { [NAMESPACE_LABEL]: stack } }),
 );
 
-/** With an empty number, the prefix that all records of the stack have. */
+/** The name of a deployment's resource. With an empty number, the prefix that all records of the stack have. */
 export function deploymentResourceName(stack: string, number: number | ''): string {
   return `${DEPLOYMENT_KIND}/${withCaseKept(stack)}/${number}`;
 }
@@ -39,12 +39,15 @@ export function isFinished({ state }: Deployment): boolean {
   return state !== Deployment_State.RUNNING && state !== Deployment_State.WRITING;
 }
 
-/** Whether it came in one piece, so that nobody has to guess where it ends. */
+/** Whether the deployment was submitted in one request, so that its end need not be guessed from a pause. */
 export function cameWhole({ origin }: Deployment): boolean {
   return origin !== Deployment_Origin.UPDATES && origin !== Deployment_Origin.NEW_DATA;
 }
 
-/** Whether the next deployment of the stack has to wait. One that only waits for a correction is not in its way. */
+/**
+ * Whether the next deployment of the stack has to wait for this one. One that is stalled until a correction does not
+ * block.
+ */
 export function isInTheWay(deployment: Deployment): boolean {
   if (deployment.state === Deployment_State.WRITING) return true;
   const has = (wanted: DeployedService_State): boolean => deployment.services.some(({ state }) => state === wanted);

@@ -15,17 +15,18 @@ import { deploymentsOf } from './deployments.js';
  * done when nothing has changed for a while. The more harm a wrong guess does, the longer that is.
  */
 export const QUIET_MS = {
-  /** Before a service that waits for others may start. */
+  /** The pause before a service that waits for others may start. */
   startOrder: 5_000,
-  /** Before the changes count as one deployment, which gets a revision or is rolled back. */
+  /** The pause before the changes count as one deployment, which gets a revision or is rolled back. */
   deployment: 15_000,
-  /** Before changed secrets and configs go to the services that the deployment has left out. */
+  /** The pause before changed secrets and configs go to the services that the deployment has left out. */
   newData: 30_000,
 } as const;
 
 /**
- * Tells when all changes of a deployment are there, so that nothing happens automatically in the middle of one. The
- * record says so if it came whole. For single changes this guesses, and a new leader treats all as just changed.
+ * Tells when a deployment is complete, so that nothing happens automatically in the middle of one. One that was
+ * submitted in one request has a record that says so. For single changes it waits for a pause, which a new leader
+ * counts from its start.
  */
 export class Quiet {
   readonly #changedMs = new Map<string, number>();
@@ -43,7 +44,7 @@ export class Quiet {
     if (monotonicMs >= this.#forgetAtMs) this.#forgetSettled(monotonicMs);
   }
 
-  /** Not with each change: a loop over a `Map` also passes the places of all that was deleted lately. */
+  /** Runs only now and then, because iterating over a `Map` also costs time for recently deleted entries. */
   #forgetSettled(monotonicMs: number): void {
     for (const [key, changedMs] of this.#changedMs) {
       if (changedMs + this.settleMs <= monotonicMs) this.#changedMs.delete(key);
@@ -61,7 +62,10 @@ export class Quiet {
     return (this.#changedMs.get(stackKey(stack)) ?? this.startMs) + this.settleMs;
   }
 
-  /** When the deployment that brought the service's spec will be complete: 0 if it came whole, infinity while it is written. */
+  /**
+   * When the deployment that brought the service's spec is complete: 0 if it came in one request, and infinity while it
+   * is being written.
+   */
   untilDeployedMs(tx: ReadTransaction, { id, spec, specVersion }: Service): number {
     const stack = stackOf(spec);
     const newest = stack === undefined ? undefined : deploymentsOf(tx, stack).at(-1);

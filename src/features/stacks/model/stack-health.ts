@@ -32,7 +32,7 @@ const { steadyMs, earlyMs, earlyAgainMs } = THRESHOLDS.revision;
 /** A service has recovered when the next task has run this many times as long as the failed one. */
 const RECOVERY_FACTOR = 2;
 
-/** The start of the service's last update, if that has failed. It tells one failure from the next. */
+/** The start of the service's last update, if that has failed. It distinguishes one failure from the next. */
 export function failedUpdateMs(service: Service): number | undefined {
   const hasFailed = service.updateStatus?.state === UpdateStatus_UpdateState.PAUSED || hasRolledItselfBack(service);
   return hasFailed ? msFromTimestamp(service.updateStatus?.startedAt) : undefined;
@@ -51,10 +51,10 @@ export function runningMs(tx: ReadTransaction, service: Service, nowMs: number):
   if (mode?.case === 'replicated' && filled.size < Number(mode.value.replicas)) return -1;
   // A lost node is not the fault of a version that has run.
   const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
-  const excused = replicasWithoutNode(service, all, () => tx.find('node', by.all()))
+  const waitingForLostNode = replicasWithoutNode(service, all, () => tx.find('node', by.all()))
     .filter((replica) => tasks.some(isRunning) || hasRunBefore(service, replica, nowMs))
     .flatMap(({ live }) => live);
-  if (tasks.some((task) => !isRunning(task) && !excused.includes(task))) return -1;
+  if (tasks.some((task) => !isRunning(task) && !waitingForLostNode.includes(task))) return -1;
   return tasks.filter(isRunning).reduce((least, task) => Math.min(least, lifeMs(task, nowMs)), Infinity);
 }
 
@@ -93,12 +93,14 @@ function hasFailedByItself(task: Task, next: Task | undefined): boolean {
   return next === undefined || createdMs(next) >= statusMs(task);
 }
 
-/** A task that has ended no longer tells when it began to run, so its creation counts. */
+/** How long a task has run. An ended task no longer shows when it started, so its creation counts. */
 function lifeMs(task: Task, nowMs: number): number {
   return taskState(task) > TaskState.RUNNING ? Math.abs(endedMs(task) - createdMs(task)) : uptimeMs(task, nowMs);
 }
 
-/** A report may wait long for a leader, so the node's own time counts if it is plausible. */
+/**
+ * When a task ended. The node's own time counts if it is plausible, because its report may have waited for a leader.
+ */
 function endedMs(task: Task): number {
   const ownMs = msFromTimestamp(task.status?.timestamp);
   return ownMs >= createdMs(task) ? Math.min(ownMs, statusMs(task)) : statusMs(task);

@@ -16,7 +16,7 @@ export interface StackSettings {
   readonly goesBack: boolean;
 }
 
-/** Of a stack that swarmctl has deployed, and whose services ask for nothing else. */
+/** The settings of a stack that swarmctl has deployed, if its services ask for no others. */
 export const DEPLOYED_SETTINGS: StackSettings = { kept: REVISIONS_DEFAULT, goesBack: false };
 
 /** What one service requests for its stack. @throws SwarmError that names the label. */

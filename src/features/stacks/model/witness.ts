@@ -2,8 +2,8 @@ import { isComplete, hasFailed, type DeployedService, type Task } from '../../..
 
 /**
  * The task whose error and log show how a service of a deployment has failed. A crash loop soon deletes the one that
- * the record names. Then a later end of the deployed version in the same replica takes its place.
- * @param tasks those of the service.
+ * the record names. The latest ended task of the same version and replica is then used.
+ * @param tasks the service's tasks.
  */
 export function witnessOf(
   { endedTaskIds, endedSlot, specVersion }: DeployedService,

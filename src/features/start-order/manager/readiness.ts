@@ -32,15 +32,19 @@ import { awaitsHealth, updateWait, waitOf, type Obstacle, type Wait } from '../.
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isPatient, isSameImage, upstreamOf, waitFor, type Upstream } from '../model/index.js';
 
+/** A service that waits for its dependencies, with what is needed to check them. */
 export interface Waiter {
   readonly tx: ReadTransaction;
   readonly check: DirtyCheck;
   readonly service: Service;
-  /** A run with one of these images belongs to an earlier deployment. */
+  /** The images that the service is moving away from. A job's run with one of them belongs to an earlier deployment. */
   readonly leftImages: readonly string[];
 }
 
-/** What the service has to wait for: the root of a failure, else the nearest that is not ready. */
+/**
+ * What the service has to wait for: the most distant dependency that has failed or is blocked, or else the nearest that
+ * is not ready.
+ */
 export function nextWait(waiter: Waiter): Wait | undefined {
   const upstreams = upstreamOf(waiter.service, (name) => waiter.tx.find('service', by.name(name))[0]);
   const waits = upstreams.flatMap((upstream) => {
@@ -91,12 +95,15 @@ function lacksOnlyNodes(service: Service, tasks: readonly Task[], waiter: Waiter
   return memberOf(service) === undefined ? up > 0 : hasMajority(membersWith(service, swarm));
 }
 
-/** Whether all replicas have started, and only their health is open. An update without a health check is waited out. */
+/**
+ * Whether all replicas have started, and only await their health checks. Without a health check, an update must end
+ * first.
+ */
 function hasStarted(service: Service, tasks: readonly Task[], { tx, check }: Waiter): boolean {
   const spec = service.spec?.task;
   if (!isPatient(spec) || isPerNode(service) || updateWait(service) !== undefined) return false;
-  const present = tasks.filter((task) => !check.isDirty(service, task, tx.get('node', task.nodeId)));
-  const started = present.filter((task) => awaitsHealth(task) || (isUp(task) && hasHealthCheck(spec)));
+  const current = tasks.filter((task) => !check.isDirty(service, task, tx.get('node', task.nodeId)));
+  const started = current.filter((task) => awaitsHealth(task) || (isUp(task) && hasHealthCheck(spec)));
   return new Set(started.map(({ slot }) => slot)).size >= replicas(service);
 }
 
@@ -114,7 +121,7 @@ function jobObstacle(job: Service, tasks: readonly Task[], waiter: Waiter): Obst
 }
 
 function serviceObstacle(service: Service, tasks: readonly Task[], waiter: Waiter): Obstacle | undefined {
-  // What it waits for is judged directly, and may be fixed already.
+  // The dependency is itself waiting. What it waits for is checked separately, and may be fixed already.
   if (updateWait(service) !== undefined) return 'busy';
   if (isPaused(service) || hasRolledItselfBack(service)) return 'updateFailed';
   const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
@@ -133,23 +140,26 @@ type SlotState = 'busy' | 'up' | 'complete' | 'givenUp';
 /** Undefined for a node on which a global service has nothing to do. */
 function slotState(service: Service, slot: Slot, waiter: Waiter): SlotState | undefined {
   const { tx, check } = waiter;
-  const isPresent = (task: Task): boolean => !check.isDirty(service, task, tx.get('node', task.nodeId));
+  const isCurrent = (task: Task): boolean => !check.isDirty(service, task, tx.get('node', task.nodeId));
   if (slot.some(isRunnable)) {
-    return slot.some((task) => isUp(task) && !isInvalidNode(tx.get('node', task.nodeId)) && isPresent(task))
+    return slot.some((task) => isUp(task) && !isInvalidNode(tx.get('node', task.nodeId)) && isCurrent(task))
       ? 'up'
       : 'busy';
   }
   const last = lastTask(slot, service);
-  if (staysComplete(service, last) && isPresent(last)) return 'complete';
+  if (staysComplete(service, last) && isCurrent(last)) return 'complete';
   if (isPerNode(service)) {
     const isPausedThere = tx.get('node', last.nodeId)?.spec?.availability === NodeSpec_Availability.PAUSE;
     if (isPausedThere || !isWantedOn(last.nodeId, service, waiter)) return undefined;
   }
-  if (last.wasHalted === true || !isPresent(last) || !hasGivenUp(service, last)) return 'busy';
+  if (last.wasHalted === true || !isCurrent(last) || !hasGivenUp(service, last)) return 'busy';
   return isComplete(last) ? 'complete' : 'givenUp';
 }
 
-/** For the last task of a slot. A restart is written with the end of a task, but not if a global service lost the node. */
+/**
+ * Whether the last task of a slot will not be restarted. A restart is normally stored together with the task's end, but
+ * not if a global service has lost the node.
+ */
 function hasGivenUp(service: Service, last: Task): boolean {
   const { condition, maxAttempts } = effectiveRestart(last.spec?.restart);
   if (condition === RestartPolicy_RestartCondition.NONE) return true;

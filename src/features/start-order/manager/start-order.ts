@@ -32,7 +32,10 @@ import { asWaiting, modelTask, withoutWait, withoutWaitLabel, withWait } from '.
 /** Polling interval for a waiting service. Following events would cost a check for each task of a large job. */
 const POLL_MS = 1_000;
 
-/** The same at the start of a whole deployment, whose client waits. It grows with the wait. */
+/**
+ * The first polling interval for a deployment that was submitted in one piece, whose client waits. It grows with the
+ * wait.
+ */
 const FIRST_POLL_MS = 100;
 const POLL_MS_PER_MS = 0.05;
 
@@ -42,7 +45,7 @@ const EVENT_PAUSE_RATIO = 0.2;
 const RETRY_MS_MAX = 60_000;
 const AFTER_ERROR: Wait = { ...DEPLOYMENT_WAIT, obstacle: 'busy', text: 'waits after an internal error' };
 
-/** A service whose present spec may not run yet. */
+/** A service whose current spec may not run yet. */
 interface Gate {
   readonly spec: ServiceSpec | undefined;
   readonly sinceMs: number;
@@ -54,7 +57,10 @@ interface Gate {
 
 export const startGate = (deps: StartGateDeps): StartGate => new StartOrder(deps);
 
-/** Keeps new code from starting until what its service names is ready. A new leader only waits for quiet again. */
+/**
+ * Keeps a service's new spec from starting until its dependencies are ready. A new leader needs no state for that, and
+ * only waits again until changes have settled.
+ */
 class StartOrder implements StartGate {
   readonly #gates = new Map<string, Gate>();
   readonly #due = new Set<string>();
@@ -149,7 +155,7 @@ class StartOrder implements StartGate {
       this.#due.delete(id);
       try {
         const service = batch.update((tx) => this.#reconcile(tx, id, now));
-        if (service !== undefined) await this.#tellTasks(batch, service, pace);
+        if (service !== undefined) await this.#updateTasks(batch, service, pace);
       } catch (error) {
         this.#fail(id, error);
       }
@@ -163,7 +169,7 @@ class StartOrder implements StartGate {
     return [...this.#gates.values()].reduce((ms, { reconcileAtMs }) => Math.min(ms, reconcileAtMs), Infinity);
   }
 
-  /** Returns the service as it was judged, if it is one of ours. */
+  /** Updates what a service waits for. Returns the service, unless it is gone or belongs to another orchestrator. */
   #reconcile(tx: WriteTransaction, id: string, now: Instant): Service | undefined {
     const service = tx.get('service', id);
     if (afterNames(service?.spec).length === 0) forgetImages(tx, id);
@@ -183,7 +189,7 @@ class StartOrder implements StartGate {
     const quietAtMs = this.#quiet.untilDeployedMs(tx, service);
     const tasks = tx.find('task', by.service(id));
     const found = nextWait({ tx, check: this.deps.check, service, leftImages: leftImages(tx, service, tasks) });
-    // In the middle of a deployment, success and failure may be those of the last one.
+    // In the middle of a deployment, a dependency's success or failure may still be that of the previous one.
     const isCertain = found !== undefined && (found.state === 'waiting' || isSameWait(found, waitOf(service, tasks)));
     const wait = isCertain || monotonicMs >= quietAtMs ? found : DEPLOYMENT_WAIT;
     if (wait === undefined) return this.#clear(tx, service);
@@ -193,11 +199,11 @@ class StartOrder implements StartGate {
     this.#gates.set(id, { spec, sinceMs, reconcileAtMs: monotonicMs + pauseMs, earliestMs, wait });
     noteImage(tx, this.deps.random, service);
     if (this.#models.get(spec) === undefined && updateWait(service) === undefined) return;
-    const told = withWait(service, wait, nowMs);
-    if (told !== service) tx.update('service', told);
+    const updated = withWait(service, wait, nowMs);
+    if (updated !== service) tx.update('service', updated);
   }
 
-  /** After an unexpected error, only this service waits. */
+  /** Handles an unexpected error: this service waits and is retried, and the others are not affected. */
   #fail(id: string, error: unknown): void {
     containBug(this.deps.supervisor, 'start-order', error);
     const known = this.#gates.get(id);
@@ -210,31 +216,31 @@ class StartOrder implements StartGate {
   #clear(tx: WriteTransaction, service: Service): void {
     this.#gates.delete(service.id);
     if (service.spec !== undefined) this.#cleared.add(service.spec);
-    const told = withoutWait(service);
-    if (told !== service) tx.update('service', told);
+    const updated = withoutWait(service);
+    if (updated !== service) tx.update('service', updated);
     this.deps.reconcile(service.id);
   }
 
-  async #tellTasks(batch: Batch, service: Service, pace: Pace): Promise<void> {
+  async #updateTasks(batch: Batch, service: Service, pace: Pace): Promise<void> {
     for (const { id } of batch.update((tx) => tx.find('task', by.service(service.id))).filter(hasWaitLabel)) {
       batch.update((tx) => {
         const task = tx.get('task', id);
-        if (task !== undefined && isRunnable(task)) this.#tellTask(tx, service, task);
+        if (task !== undefined && isRunnable(task)) this.#updateTask(tx, service, task);
       });
       if (pace.isDue()) await pace.rest();
     }
   }
 
-  #tellTask(tx: WriteTransaction, service: Service, task: Task): void {
-    const said = taskWait(task);
+  #updateTask(tx: WriteTransaction, service: Service, task: Task): void {
+    const storedWait = taskWait(task);
     const wait = this.#gates.get(service.id)?.wait;
-    if (said !== undefined && isSuperseded(service, task)) {
+    if (storedWait !== undefined && isSuperseded(service, task)) {
       tx.update('task', { ...task, desiredState: TaskState.REMOVE });
       this.deps.reconcile(service.id);
-    } else if (said === undefined || wait === undefined) {
+    } else if (storedWait === undefined || wait === undefined) {
       const desiredState = this.deps.delays.has(task.id) ? task.desiredState : startedState(task);
       tx.update('task', { ...withoutWaitLabel(task), desiredState });
-    } else if (!isSameWait(said, wait)) tx.update('task', asWaiting(task, wait));
+    } else if (!isSameWait(storedWait, wait)) tx.update('task', asWaiting(task, wait));
   }
 }
 

@@ -14,11 +14,14 @@ import { IN_PROGRESS, rolledBack, startedStatus } from '../../../manager/orchest
 import { WAITS_LABEL } from '../../../specs/labels.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import { isSameWait, updateWait, waitedWords, waitNote, withMessage, type Wait } from '../../../specs/waits.js';
-import { incumbents } from '../model/index.js';
+import { currentTasks } from '../model/index.js';
 
 const { UPDATING, PAUSED } = UpdateStatus_UpdateState;
 
-/** The service whose update waits, or has failed by its failure action. The same object if it says so already. */
+/**
+ * The service with a status that says that its update waits, or with its failure action applied if the dependency has
+ * failed. The same object if nothing changes.
+ */
 export function withWait(service: Service, wait: Wait, nowMs: number): Service {
   const status = service.updateStatus ?? startedStatus(nowMs);
   const goesBack = effectiveUpdate(service.spec?.update).failureAction === UpdateConfig_FailureAction.ROLLBACK;
@@ -41,7 +44,7 @@ export function modelTask(service: Service, tasks: readonly Task[]): Task | unde
   if (isJob(service)) return undefined;
   const isOld = (task: Task): boolean => !sameProgram(service.spec?.task, task.spec);
   // A version that was stopped before the update must not come back during a migration.
-  const candidates = incumbents(tasks).filter((task) => task.wasHalted !== true || updateWait(service) !== undefined);
+  const candidates = currentTasks(tasks).filter((task) => task.wasHalted !== true || updateWait(service) !== undefined);
   return candidates.find((task) => isUp(task) && isOld(task)) ?? candidates.find(isOld);
 }
 

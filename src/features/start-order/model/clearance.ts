@@ -5,10 +5,10 @@ import { updateWait } from '../../../specs/waits.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { afterNames } from './after.js';
 
-/** Part of the reason that every rollback of a stack gives. A leader of 0.9.0 goes by these words. */
+/** Part of the reason that every rollback of a stack gives. It must not change: a leader of 0.9.0 matches it. */
 export const STACK_ROLLBACK_REASON = 'back to revision';
 
-/** Whether tasks of the service's current spec may start without a wait: it has none, or has been through it. */
+/** Whether tasks of the service's current spec may start: it has no dependencies, or has already waited for them. */
 export function isCleared(service: Service, tasksOf: () => readonly Task[]): boolean {
   if (afterNames(service.spec).length === 0) return true;
   if (service.updateStatus !== undefined) return updateWait(service) === undefined;
@@ -16,18 +16,20 @@ export function isCleared(service: Service, tasksOf: () => readonly Task[]): boo
   const tasks = tasksOf();
   if (tasks.some((task) => wasCleared(task) && isOfPresentVersion(service, task))) return true;
   if (isJob(service)) return false;
-  const specs = new Set(incumbents(tasks).map(({ spec }) => spec));
+  const specs = new Set(currentTasks(tasks).map(({ spec }) => spec));
   return [...specs].some((spec) => sameProgram(service.spec?.task, spec));
 }
 
 /** The tasks that show what a service runs now: those that should run, else the last one that did. */
-export function incumbents(tasks: readonly Task[]): readonly Task[] {
+export function currentTasks(tasks: readonly Task[]): readonly Task[] {
   const cleared = tasks.filter((task) => wasCleared(task) && task.standby === undefined);
   const wanted = cleared.filter(({ desiredState }) => desiredState <= TaskState.COMPLETE);
   return wanted.length > 0 ? wanted : cleared.sort((a, b) => createdMs(a) - createdMs(b)).slice(-1);
 }
 
-/** Rollbacks never wait, so a spec that still waits must never become the previous one. */
+/**
+ * Keeps the earlier previous spec if the old spec still waits. A rollback never waits, so it must not lead to that one.
+ */
 export function keepingWayBack(old: Service, next: Service, tasksOf: () => readonly Task[]): Service {
   if (isCleared(old, tasksOf)) return next;
   return { ...next, previousSpec: old.previousSpec, previousSpecVersion: old.previousSpecVersion };
@@ -39,7 +41,9 @@ function wasCleared({ annotations, desiredState }: Task): boolean {
   return desiredState < TaskState.REMOVE && annotations?.labels[WAITS_LABEL] === undefined;
 }
 
-/** A rollback of the stack, or new data for the previous spec with no change by a user in between. */
+/**
+ * Whether the last change is a rollback of the stack, or only gives new secrets or configs to a user's unchanged spec.
+ */
 function bringsNoNewCode(service: Service): boolean {
   const change = automaticChange(service);
   if (change === undefined) return false;

@@ -13,7 +13,10 @@ import { FIRST_START_LABEL } from './labels.js';
 /** The value of {@link FIRST_START_LABEL} for tasks that are probed often, and not stopped, until they are healthy. */
 export const PATIENT = 'patient';
 
-/** `strict` is the swarm's usual way, which a Compose project has to ask for. */
+/**
+ * Validates the label, and returns whether it has an effect. `strict` is the swarm's default, which a Compose project
+ * has to ask for.
+ */
 export function checkFirstStartLabel(value: string): boolean {
   if (value === PATIENT || value === 'strict') return value === PATIENT;
   throw wrongLabel(FIRST_START_LABEL, value, 'must be patient or strict', PATIENT);

@@ -3,7 +3,7 @@ import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 import { afterNames } from './after.js';
 import { namesMeant, unknownNameWarnings } from './upstream.js';
 
-/** Warnings for names in the start order that mean no service. The change is made already, so this never fails. */
+/** Warnings for names in the start order that match no service. It never fails, because the change is already made. */
 export async function orderWarnings(
   control: RpcClient<typeof Control>,
   spec: ServiceSpec | undefined,

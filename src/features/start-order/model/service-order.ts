@@ -6,7 +6,7 @@ import { afterNames } from './after.js';
 import { AFTER_LABEL } from './labels.js';
 import { upstreamOf, type Upstream } from './upstream.js';
 
-/** Refuses a start order that could never be kept. One that a stock manager has let in stays accepted. */
+/** Refuses a start order that could never be met. One that a stock manager has already accepted is let through. */
 export function checkOrder(tx: ReadTransaction, service: Service, old?: Service): void {
   const problem = problemOf(tx, service);
   if (problem === undefined || (old !== undefined && problem === problemOf(tx, old))) return;

@@ -12,7 +12,7 @@ export interface Upstream {
   readonly service: Service | undefined;
   /** The one whose label names it; undefined if the waiting service does. */
   readonly via: Upstream | undefined;
-  /** All that name it need it only to have started, and not to be healthy. */
+  /** Whether every service that names it needs it only to have started, and not to be healthy. */
   readonly isStartEnough: boolean;
 }
 
@@ -22,7 +22,9 @@ export function namesMeant(spec: ServiceSpec | undefined, name: string): readonl
   return stack === undefined ? [name] : [`${stack}_${name}`, name];
 }
 
-/** All that the service starts after, also through others, nearest first. In a cycle it includes the service itself. */
+/**
+ * All direct and indirect dependencies of the service, the nearest first. In a cycle they include the service itself.
+ */
 export function upstreamOf(own: Service, stored: ServiceFinder): readonly Upstream[] {
   const ownName = own.spec?.annotations?.name.toLowerCase();
   const find: ServiceFinder = (name) => (name.toLowerCase() === ownName ? own : stored(name));

@@ -54,7 +54,7 @@ function phaseAfter(tx: ReadTransaction, verb: Verb, service: Service): StopPhas
   if (verb === 'stop') return isHalted(service) ? StopPhase.STOPPED : StopPhase.STOP_QUEUED;
   if (verb === 'restart') return isHalted(service) ? StopPhase.START_QUEUED : StopPhase.RESTART_QUEUED;
   if (hasStopPhase(service)) return resumed(service).stopPhase;
-  // Compose also starts containers that have failed.
+  // As `docker compose start` does, also start a service whose tasks have failed.
   const tasks = tx.find('task', by.service(service.id));
   return !tasks.some(isRunnable) && tasksToHalt(service, tasks).length > 0 ? StopPhase.START_QUEUED : undefined;
 }
@@ -66,7 +66,7 @@ function checkManagers(tx: ReadTransaction, verb: Exclude<Verb, 'start'>): void 
   throw refusal(`${olderManagersWords(older)}, which ignores a ${verb} when it leads: upgrade, or use ${otherwise}`);
 }
 
-/** New tasks get the service's spec, even where tasks of the previous one have outlived a failed update. */
+/** Warns if a restart would replace working tasks of the previous spec by those of a failed update. */
 function failedUpdateRisk(tx: ReadTransaction, service: Service, stack: string): string | undefined {
   if (!isPaused(service) || updateWait(service) !== undefined) return undefined;
   const running = tx.find('task', by.service(service.id)).filter(isUp);

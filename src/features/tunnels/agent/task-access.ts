@@ -26,10 +26,9 @@ export function taskAccess(
     const state = taskState(task);
     // A task that waits for its health check runs already.
     const isRunning = state === TaskState.STARTING || state === TaskState.RUNNING;
-    if (
-      !isRunning &&
-      (action.case === 'exec' || action.case === 'connect' || (action.case === 'attach' && !action.value.noStream))
-    ) {
+    const needsRunningTask =
+      action.case === 'exec' || action.case === 'connect' || (action.case === 'attach' && !action.value.noStream);
+    if (needsRunningTask && !isRunning) {
       const text = `task ${taskName(task)} does not run, it is ${taskStateName(state).toLowerCase()}`;
       throw refusal(`${text}: see swarmctl task why ${taskId}`);
     }

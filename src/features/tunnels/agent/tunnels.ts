@@ -6,6 +6,7 @@ import {
   Code,
   errorText,
   Handoff,
+  HOUR_MS,
   LinkedController,
   orAborted,
   reportBug,
@@ -22,18 +23,18 @@ import {
   type TunnelPart,
 } from '../../../rpc/index.js';
 
-/** How long open tunnels may hold a new session back. A forgotten shell must not hide a full disk for long. */
+/** How long open tunnels may delay a new session. A forgotten shell must not keep a full disk unreported for long. */
 const TIMEOUT_MS = 5 * 60_000;
 
 /** The same for tunnels to a volume. Its tasks are stopped while it moves, and a second copy would double that time. */
-const VOLUME_TIMEOUT_MS = 6 * 3_600_000;
+const VOLUME_TIMEOUT_MS = 6 * HOUR_MS;
 
 /** A move or a copy opens several tunnels in a row, so the last one counts for this long after its end. */
 const GAP_MS = 10_000;
 
 /**
- * Serves one kind of tunnel. It yields `ready` first: only then does input come. What it throws, the caller gets. The
- * signal aborts when the tunnel ends.
+ * Serves one kind of tunnel. It must yield `ready` before any input arrives. Its errors reach the caller. The signal
+ * aborts when the tunnel ends.
  */
 export type TunnelHandler<Start> = (
   start: Start,
@@ -115,7 +116,7 @@ export class AgentTunnels implements RequestTaker {
     output: TunnelOutbox,
     signal: AbortSignal,
   ): Promise<void> {
-    // Engines send archives in small pieces, and nobody waits for a single one.
+    // Batch the output: engines send archives in small pieces, and their latency does not matter.
     if (kind.case !== 'task' || kind.value.action.case === 'readArchive') output.gather();
     let outcome = {};
     try {

@@ -8,7 +8,7 @@ import { reportingBytes, type TransferEvent } from '../../transfer.js';
 /** The bit of directories in a mode. Source: Go's `fs.FileMode`, which the Engine API uses. */
 const DIRECTORY_MODE = 2 ** 31;
 
-/** A path that must be a folder, and one that means the content of a folder. */
+/** The first matches a path that must be a folder, and the second one that means a folder's content. */
 const AS_FOLDER = /\/\.?$/;
 const AS_CONTENT = /(^|\/)\.\.?\/*$|^\/+$/;
 
@@ -70,7 +70,7 @@ export async function copyFromTask(job: Copy, source: string, target: string): P
   const hasTop = !AS_FOLDER.test(path) && !AS_CONTENT.test(path);
   using tunnel = await open(job, { case: 'readArchive', value: hasTop ? path : `${resolve('/', path)}/.` });
   const kind = files.kindOf(target);
-  // An earlier copy from the task may have made it.
+  // An earlier copy from the task may have created the link, so it is not followed.
   if (kind === 'link') throw refusal(`${target} is a link: remove it, or name what it points to`);
   const there = { path: files.realPath(target), isFolder: kind && kind === 'folder' };
   const root = rootOf({ source, target }, statIn(tunnel).mode >= DIRECTORY_MODE, there);
@@ -107,7 +107,7 @@ interface ResolvedPath {
   readonly isFolder: boolean | undefined;
 }
 
-/** The path that the copy gets. Only the user's words decide it, never a name from the task. */
+/** The path of the copy. It depends only on the user's arguments, never on a name from the task. */
 function rootOf(
   { source, target }: Record<'source' | 'target', string>,
   isFolder: boolean,

@@ -9,7 +9,7 @@ const CTRL_C = 3;
 export interface ExecRequest {
   readonly command: string[];
   readonly env: string[];
-  /** Empty: the task's. So it is with `dir`. */
+  /** If empty, the task's user applies. Likewise for `dir`. */
   readonly user: string;
   readonly dir: string;
   readonly tty: boolean;
@@ -66,7 +66,7 @@ async function copyOutput(stdio: Stdio, tunnel: Tunnel): Promise<number | undefi
   return exitCode;
 }
 
-/** The process executor reports the task's id in place of a container's. */
+/** Whether a task runs as a process. That executor reports the task's id in place of a container's. */
 export function isProcess({ id, status }: Task): boolean {
   return status?.runtimeStatus.case === 'container' && status.runtimeStatus.value.containerId === id;
 }

@@ -39,7 +39,7 @@ import { destinationOf, lossOf, withoutAgent, type Destination } from './destina
 /** Time for an agent to join. */
 const JOIN_MS = 10_000;
 
-/** Each tunnel may fill some megabytes of buffers on its way. */
+/** The most tunnels to one node. Each may fill some megabytes of buffers. */
 const TUNNELS_PER_NODE_MAX = 32;
 
 /** A client's pool of forwarded connections must leave room for commands, images and volumes. */

@@ -5,9 +5,9 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { CONTAINER_NAME_LABEL } from './labels.js';
 
 /**
- * Whether a service had this `container_name` under Compose, which every release has turned into a network alias. Each
- * service of a stack also has its short name as an alias. That one does not count, or `docker inspect redis` would no
- * longer show the image. A preview leaves the name to production.
+ * Whether a service had this `container_name` under Compose, which every release has turned into a network alias. The
+ * alias with a service's short name does not count, or `docker inspect redis` would no longer show the image. A preview
+ * never has the name, which stays with production.
  */
 export function hasContainerName(service: Annotations | undefined, task: TaskSpec | undefined, name: string): boolean {
   if (isPreviewTask(task)) return false;

@@ -24,7 +24,7 @@ export interface AskDeps {
 
 interface Question<T> {
   readonly timeoutMs: number;
-  /** What follows if a manager does not answer. */
+  /** The consequence of a missing answer, in words for the warning. */
   readonly ifSilent: string;
   readonly ask: (channel: RpcChannel, call: CallOptions, manager: { name: string; addr: string }) => Promise<T>;
 }

@@ -32,20 +32,22 @@ import { granted } from '../model/index.js';
 import { hasHost, hasPorts } from './grant.js';
 import { labelProblem } from './label-rules.js';
 import { isOwnNetwork } from './network-names.js';
-import { isOwn, isOwnName, otherStacks, type Asker } from './ownership.js';
+import { isOwn, isOwnName, otherStacks, type Requester } from './ownership.js';
 import { FOR_ADMINS, notGranted } from './refusal.js';
 
-export interface Scope extends Asker {
-  /** Of the object whose spec is judged; for a cron run, of its job. */
+/** What the check of a single field knows about the request. */
+export interface Scope extends Requester {
+  /** The name of the object whose spec is checked. For a run of a cron job, that of the job. */
   readonly name: string;
   readonly stack: string;
-  /** Of the object as it is stored. */
+  /** The annotations of the stored object, if it exists. */
   readonly stored: Annotations | undefined;
 }
 
-export type Objection = string | undefined;
+/** Why a value is not allowed. Undefined if it is. */
+export type Problem = string | undefined;
 
-/** Where a port without a number ends up. Sources: SwarmKit's allocator; Linux's default. */
+/** The ranges from which a port without a number is chosen. Sources: SwarmKit's allocator; Linux's default. */
 const ANY_MESH_PORT = '30000-32767';
 const ANY_HOST_PORT = '32768-60999';
 
@@ -58,7 +60,7 @@ interface Drivers {
   readonly options: readonly string[];
 }
 
-/** With other drivers the engine, as root, opens the sockets and files that the options name. */
+/** The log drivers and options that are allowed. With others the engine, as root, opens whatever the options name. */
 export const LOG_DRIVERS: Drivers = {
   names: ['', 'json-file', 'local', 'journald', 'none'],
   options: [
@@ -74,7 +76,7 @@ export const LOG_DRIVERS: Drivers = {
     'env-regex',
   ],
 };
-/** The options of `local` can mount any path of the host. */
+/** The volume drivers that are allowed. No option is, because those of `local` can mount any path of the host. */
 export const VOLUME_DRIVERS: Drivers = { names: ['', 'local'], options: [] };
 export const NETWORK_DRIVERS: Drivers = {
   names: [OVERLAY_DRIVER],
@@ -82,14 +84,14 @@ export const NETWORK_DRIVERS: Drivers = {
 };
 export const ADDRESS_DRIVERS: Drivers = { names: ['', 'default'], options: [] };
 
-export function driverProblem(driver: Driver | undefined, { names, options }: Drivers): Objection {
+export function driverProblem(driver: Driver | undefined, { names, options }: Drivers): Problem {
   if (!names.includes(driver?.name ?? ''))
     return `a driver other than ${names.filter(Boolean).join(', ')} is ${FOR_ADMINS}`;
   const option = Object.keys(driver?.options ?? {}).find((key) => !options.includes(key));
   return option === undefined ? undefined : `the option ${option} is ${FOR_ADMINS}`;
 }
 
-export function mountTypeProblem({ type, source, readonly }: Mount): Objection {
+export function mountTypeProblem({ type, source, readonly }: Mount): Problem {
   if (type === Mount_Type.BIND && isTimeZoneFile(source))
     return readonly
       ? undefined
@@ -98,7 +100,7 @@ export function mountTypeProblem({ type, source, readonly }: Mount): Objection {
   return isAllowed ? undefined : 'a bind mount is only for the role admin; use a volume or a config';
 }
 
-export function mountSourceProblem({ type, source }: Mount, scope: Scope): Objection {
+export function mountSourceProblem({ type, source }: Mount, scope: Scope): Problem {
   if (source === '' || granted(scope.user, 'volumes').includes(source)) return undefined;
   if (type === Mount_Type.CLUSTER) return notGranted(scope.user, 'volumes', source);
   if (type !== Mount_Type.VOLUME) return undefined;
@@ -113,14 +115,14 @@ export function mountSourceProblem({ type, source }: Mount, scope: Scope): Objec
 export function portProblem(
   { publishedPort, publishMode }: Pick<PortConfig, 'publishedPort' | 'publishMode'>,
   { user }: Scope,
-): Objection {
+): Problem {
   const any = publishMode === PortConfig_PublishMode.HOST ? ANY_HOST_PORT : ANY_MESH_PORT;
   const range = publishedPort === 0 ? any : `${publishedPort}`;
   if (hasPorts(user, range)) return undefined;
   return `${publishedPort === 0 ? 'without a number it may become any, and ' : ''}${notGranted(user, 'ports', range)}`;
 }
 
-export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): Objection {
+export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): Problem {
   if (allowsPrivilegedHooks(labels)) return `${POST_START_LABEL}: a privileged hook is ${FOR_ADMINS}`;
   const sharing = ownerProblem(labels[NETWORK_MODE_LABEL], scope);
   if (sharing !== undefined) return `${NETWORK_MODE_LABEL}: ${sharing}`;
@@ -135,16 +137,16 @@ export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): 
   return problem === undefined ? labelProblem(labels) : `${PUBLISH_LABEL}: ${problem}`;
 }
 
-export function hostProblem(spec: ServiceSpec, scope: Scope): Objection {
+export function hostProblem(spec: ServiceSpec, scope: Scope): Problem {
   const hosts = hostsOf(spec);
   const foreign = hosts.find(({ name }) => !hasHost(scope.user, name));
   if (foreign !== undefined) return `${labelOf(foreign)}: ${notGranted(scope.user, 'hosts', foreign.name)}`;
-  // The leader will put it into the proxy's network.
+  // The leader adds a service with a host name to the proxy's network, which is shared.
   return hosts.length > 0 && spec.task !== undefined ? sharedHostnameProblem(spec.task, scope) : undefined;
 }
 
 /** A sidecar is in all networks of its owner, so the user must be allowed to join each of them. */
-function ownerProblem(value: string | undefined, scope: Scope): Objection {
+function ownerProblem(value: string | undefined, scope: Scope): Problem {
   const mode = value === undefined ? undefined : unlessWrong(() => parseNetworkMode(value));
   if (mode?.kind !== 'sidecar') return undefined;
   const { spec } = scope.facts.named('service', mode.owner) ?? {};
@@ -155,8 +157,8 @@ function ownerProblem(value: string | undefined, scope: Scope): Objection {
     .find(Boolean);
 }
 
-export function networkProblem({ target }: NetworkAttachmentConfig, { user, facts }: Scope): Objection {
-  // The leader keeps only services with a host name in that network.
+export function networkProblem({ target }: NetworkAttachmentConfig, { user, facts }: Scope): Problem {
+  // This is safe: the leader removes services without a host name from the proxy's network.
   if (granted(user, 'hosts').length > 0 && isProxyNetwork(facts.proxy(), target)) return undefined;
   const network = facts.get('network', target);
   if (network?.spec?.annotations === undefined) return `network ${target} does not exist`;
@@ -166,8 +168,11 @@ export function networkProblem({ target }: NetworkAttachmentConfig, { user, fact
   return isAllowed ? undefined : notGranted(user, 'networks', annotations.name);
 }
 
-/** An alias takes the connections for that name. `docker stack deploy` always adds the service's short name. */
-export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope: Scope): Objection {
+/**
+ * Checks the aliases on a shared network, where an alias could capture another service's connections. The short name
+ * needs a rule of its own, because `docker stack deploy` always adds it.
+ */
+export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope: Scope): Problem {
   if (!isShared(target, scope)) return undefined;
   const short = scope.name.slice(scope.stack.length + 1);
   if (aliases.includes(short) && isNameOfOthers(short, scope)) {
@@ -182,12 +187,14 @@ export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope
   return `on a shared network, the alias ${alias} must begin with ${scope.stack}_ and be no other service's name`;
 }
 
-export function containerProblem(task: TaskSpec, scope: Scope): Objection {
+export function containerProblem(task: TaskSpec, scope: Scope): Problem {
   return hostnameProblem(task, scope) ?? fixedAddressProblem(task, scope);
 }
 
-/** Others may still send to an address that one of their tasks has had. */
-function fixedAddressProblem(task: TaskSpec, scope: Scope): Objection {
+/**
+ * Allows fixed addresses only in the user's own networks. Elsewhere, one could receive traffic meant for a former task.
+ */
+function fixedAddressProblem(task: TaskSpec, scope: Scope): Problem {
   const own = task.networks.flatMap(({ target }) =>
     isShared(target, scope) ? [] : scope.facts.get('network', target),
   );
@@ -198,12 +205,12 @@ function fixedAddressProblem(task: TaskSpec, scope: Scope): Objection {
   );
 }
 
-/** Engines also resolve the hostnames of containers. */
-function hostnameProblem(task: TaskSpec, scope: Scope): Objection {
+/** Checks the hostname on shared networks, because engines resolve it like an alias. */
+function hostnameProblem(task: TaskSpec, scope: Scope): Problem {
   return task.networks.some(({ target }) => isShared(target, scope)) ? sharedHostnameProblem(task, scope) : undefined;
 }
 
-function sharedHostnameProblem({ runtime }: TaskSpec, scope: Scope): Objection {
+function sharedHostnameProblem({ runtime }: TaskSpec, scope: Scope): Problem {
   const hostname = runtime.case === 'container' ? runtime.value.hostname : '';
   if (hostname === '') return undefined;
   const parts = partsAroundTemplates(hostname, scope);
@@ -215,12 +222,15 @@ function sharedHostnameProblem({ runtime }: TaskSpec, scope: Scope): Objection {
     : undefined;
 }
 
-/** The text between the templates whose results the user cannot choose. */
+/** Splits the text at the templates whose results the user cannot choose, after filling in the service's name. */
 function partsAroundTemplates(text: string, { name }: Scope): readonly string[] {
   return text.replace(NAME_TEMPLATE, () => name).split(PLAIN_TEMPLATE);
 }
 
-/** Of those templates, only the slot yields what people write into names: a number. */
+/**
+ * Whether the templates could expand to the name of somebody else's service. Only numbers are considered, because the
+ * slot is the only such template whose result is likely in a name.
+ */
 function couldBeNameOfOthers(parts: readonly string[], { user, facts }: Scope): boolean {
   if (parts.length === 1) return false;
   const withoutDigits = (text = ''): string => text.toLowerCase().replaceAll(/\d+/g, '0');
@@ -240,13 +250,11 @@ function isNameOfOthers(name: string, scope: Scope): boolean {
   return otherStacks(scope).some((stack) => name.toLowerCase().startsWith(`${stack.toLowerCase()}_`));
 }
 
-/** Both count: if the id is of old data, or unknown, the leader goes by the name. */
-export function payloadProblem(
-  table: 'secret' | 'config',
-  id: string,
-  name: string,
-  { user, facts }: Scope,
-): Objection {
+/**
+ * Checks a reference to a secret or config by both id and name. The leader goes by the name if the id is unknown, or
+ * belongs to an older version.
+ */
+export function payloadProblem(table: 'secret' | 'config', id: string, name: string, { user, facts }: Scope): Problem {
   const meant = [facts.get(table, id), facts.named(table, name)].flatMap((each) => each?.spec?.annotations ?? []);
   if (meant.length === 0) return `${table} ${name} does not exist`;
   const foreign = meant

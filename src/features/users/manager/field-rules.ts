@@ -16,17 +16,17 @@ import {
   payloadProblem,
   portProblem,
   VOLUME_DRIVERS,
-  type Objection,
+  type Problem,
   type Scope,
 } from './field-checks.js';
 import { imageProblem } from './image-rule.js';
 import { labelProblem } from './label-rules.js';
 import { FOR_ADMINS } from './refusal.js';
 
-/** `admin`: the field must be unset. Otherwise the fields of a message in it have their own rules. */
-type Rule<M = Message> = 'free' | 'admin' | ((message: M, scope: Scope) => Objection);
+/** With `admin`, the field must be unset. Under any other rule, the fields of a nested message have their own rules. */
+type Rule<M = Message> = 'free' | 'admin' | ((message: M, scope: Scope) => Problem);
 
-/** The others, such as `rtprio`, would put a task above the node's own programs. */
+/** The ulimits that are allowed. Others, such as `rtprio`, could give a task priority over the node's own programs. */
 const ULIMITS = ['core', 'memlock', 'nofile', 'nproc', 'stack'];
 
 function rules<D extends DescMessage>(
@@ -162,7 +162,7 @@ export const FIELD_RULES = new Map([
   rules(api.IPAMConfigSchema, ['family', 'subnet', 'range', 'gateway', 'reserved']),
 ]);
 
-/** Each problem begins with the path of its field. */
+/** Checks a message against {@link FIELD_RULES}, recursively. Each problem begins with the path of its field. */
 export function fieldProblems(schema: DescMessage, message: Message, scope: Scope, path = ''): readonly string[] {
   const ofType = FIELD_RULES.get(schema.typeName);
   const problems = (message.$unknown?.length ?? 0) > 0 ? [`${path}(a field of a newer release): ${FOR_ADMINS}`] : [];
@@ -197,6 +197,6 @@ function isSet(value: unknown): boolean {
   return typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value);
 }
 
-function unless(isAllowed: boolean, what: string): Objection {
+function unless(isAllowed: boolean, what: string): Problem {
   return isAllowed ? undefined : `${what} is ${FOR_ADMINS}`;
 }

@@ -28,7 +28,7 @@ const PORT_MAX = 65_535;
 /** The lowest memory limit of a container. Source: Docker Engine. */
 const MEMORY_BYTES_MIN = 6n << 20n;
 
-/** Each request of the user searches these lists. */
+/** The most items in a list of a grant. Every request of the user searches these lists. */
 const LIST_LENGTH_MAX = 256;
 
 export function checkUserName(name: string): void {
@@ -37,20 +37,23 @@ export function checkUserName(name: string): void {
   throw invalid(`name ${JSON.stringify(name)}: must be up to 64 letters, digits and . _ @ -, such as ci`);
 }
 
-/** @throws SwarmError InvalidArgument that names the flag. */
+/**
+ * Returns the user with the change applied.
+ * @throws SwarmError InvalidArgument that names the flag.
+ */
 export function changedUser(old: User, change: Pick<UpdateUserRequest, 'role' | 'add' | 'remove'>): User {
   const role = change.role || old.role;
   if (!USER_ROLES.includes(role as UserRole)) throw invalid(`--role: must be one of ${USER_ROLES.join(', ')}`);
   const grant = create(UserGrantSchema);
   for (const list of GRANT_LISTS) {
     const flag = `--${GRANT_FLAGS[list]}`;
-    const present = granted(old, list);
-    const [added = [], removed = []] = [change.add, change.remove].map((each) =>
-      each?.[list].map((text) => itemOf(list, text)),
-    );
-    const absent = removed.find((item) => !present.includes(item));
-    if (absent !== undefined) throw invalid(`${flag}-rm ${absent}: ${old.name} has ${present.join(', ') || 'none'}`);
-    if (role === 'deploy') grant[list] = [...new Set([...present.filter((item) => !removed.includes(item)), ...added])];
+    const existing = granted(old, list);
+    const added = change.add?.[list].map((text) => itemOf(list, text)) ?? [];
+    const removed = change.remove?.[list].map((text) => itemOf(list, text)) ?? [];
+    const absent = removed.find((item) => !existing.includes(item));
+    if (absent !== undefined) throw invalid(`${flag}-rm ${absent}: ${old.name} has ${existing.join(', ') || 'none'}`);
+    if (role === 'deploy')
+      grant[list] = [...new Set([...existing.filter((item) => !removed.includes(item)), ...added])];
     else if (added.length > 0)
       throw invalid(`${flag}: only for --role deploy; the role ${role} covers the whole swarm`);
     if (grant[list].length > LIST_LENGTH_MAX) throw invalid(`${flag}: at most ${LIST_LENGTH_MAX} are allowed`);
@@ -88,7 +91,7 @@ function checkConstraint(constraint: string): void {
   } catch (error) {
     throw invalid(`${where}: ${errorText(error)}: write one such as node.labels.previews==true, or none`);
   }
-  // The leader would take it for its own, and remove it.
+  // The leader would mistake this constraint for one that it has added to pin a task, and remove it.
   if (withoutPins([constraint]).length === 0) throw invalid(`${where}: write node.id in lowercase`);
 }
 
@@ -132,8 +135,11 @@ export function hasHost(user: User, name: string): boolean {
   return granted(user, 'hosts').some((one) => one === name || (one.startsWith('*.') && name.endsWith(one.slice(1))));
 }
 
-/** Volumes have only their name to tell their stack, and `shop_eu_data` could be of `shop` or of `shop_eu`. */
-export function checkApart(stacks: readonly string[], others: readonly string[]): void {
+/**
+ * Refuses stacks whose volumes could be confused. A volume's stack follows from its name alone, and `shop_eu_data`
+ * could belong to `shop` or to `shop_eu`.
+ */
+export function checkDistinctPrefixes(stacks: readonly string[], others: readonly string[]): void {
   for (const stack of stacks) {
     const other = others.find((each) => each.startsWith(`${stack}_`) || stack.startsWith(`${each}_`));
     if (other === undefined) continue;

@@ -29,7 +29,7 @@ test('a follower asks the leader only for the objects on which a refusal depends
     { control: control as never, store },
   );
   const call = { signal: NEVER };
-  const foreign = guard.allow((asker) => judgeNew(asker, 'service', inStack('blog').spec), call);
+  const foreign = guard.allow((requester) => judgeNew(requester, 'service', inStack('blog').spec), call);
   await expect(foreign).rejects.toThrow('stack blog is not granted');
   expect(asked).toBe(0);
   await guard.allowService('shop', call);
@@ -54,7 +54,7 @@ test('a follower asks the leader for one config, not for all', async () => {
     { user, signal: NEVER, commands: new StartedCommands() },
     { control: { listConfigs } as never, store: new MemoryStore({}, { clock: new SimClock() }) },
   );
-  const allow = (id: string) => guard.allow((asker) => judgeStored(asker, 'config', id), { signal: NEVER });
+  const allow = (id: string) => guard.allow((requester) => judgeStored(requester, 'config', id), { signal: NEVER });
   await allow('shop');
   await expect(allow('blog')).rejects.toThrow('stack blog is not granted');
   await expect(allow('gone')).rejects.toThrow('config gone not found');

@@ -4,7 +4,7 @@ import type { Objects, Store } from '../../../store/index.js';
 import { REVISION_KIND } from '../../stacks/model/index.js';
 import { granted, hasRole } from '../model/index.js';
 import { judgeStored, judgeTask } from './judge.js';
-import { factsIn, isOwn, ownerOf, type Asker, type Facts, type JudgedTable, type NamedTable } from './ownership.js';
+import { factsIn, isOwn, ownerOf, type Requester, type Facts, type JudgedTable, type NamedTable } from './ownership.js';
 import type { Pass } from './passes.js';
 import { mayDeploy } from './preview-grants.js';
 import { needsRole, notGranted, refusal } from './refusal.js';
@@ -14,7 +14,7 @@ interface Swarm {
   readonly store: Pick<Store, 'view'>;
 }
 
-/** Decides for one user with the role view or deploy. */
+/** Authorizes the calls of one user with the role view or deploy. */
 export class Guard {
   constructor(
     readonly pass: Pass,
@@ -26,22 +26,22 @@ export class Guard {
   }
 
   /**
-   * A follower may not yet have what the client has just created. So a refusal counts only with the leader's objects,
-   * of those tables that it depends on.
+   * Throws unless the check passes. This manager may not yet have what the client has just created. So after a refusal
+   * it fetches the tables that the check has read from the leader, and checks again.
    */
-  async allow(judge: (asker: Asker) => void, call: CallOptions): Promise<void> {
+  async allow(judge: (requester: Requester) => void, call: CallOptions): Promise<void> {
     const { user, signal } = this.pass;
     const { control, store } = this.swarm;
     if (!hasRole(user, 'deploy')) throw needsRole(user, 'changing or entering anything', 'deploy');
     const fetched = new Map<string, readonly Objects[JudgedTable][]>();
     for (;;) {
-      const doubts = new Map<string, Fetch>();
+      const unconfirmed = new Map<string, Fetch>();
       try {
-        store.view((tx) => judge({ user, facts: withFetched(factsIn(tx), fetched, doubts) }));
+        store.view((tx) => judge({ user, facts: withFetched(factsIn(tx), fetched, unconfirmed) }));
         break;
       } catch (error) {
-        if (doubts.size === 0) throw error;
-        await Promise.all([...doubts].map(async ([key, fetch]) => fetched.set(key, await fetch(control, call))));
+        if (unconfirmed.size === 0) throw error;
+        await Promise.all([...unconfirmed].map(async ([key, fetch]) => fetched.set(key, await fetch(control, call))));
       }
     }
     signal.throwIfAborted();
@@ -56,11 +56,11 @@ export class Guard {
   }
 
   allowService(id: string, call: CallOptions): Promise<void> {
-    return this.allow((asker) => judgeStored(asker, 'service', id), call);
+    return this.allow((requester) => judgeStored(requester, 'service', id), call);
   }
 
   allowTask(id: string, call: CallOptions): Promise<void> {
-    return this.allow((asker) => judgeTask(asker, id), call);
+    return this.allow((requester) => judgeTask(requester, id), call);
   }
 
   owns(annotations: Annotations | undefined): boolean {
@@ -99,12 +99,19 @@ function leadersConfig(key: string): Fetch | undefined {
   return key === '' ? undefined : async (control, call) => (await control.listConfigs({ filters }, call)).configs;
 }
 
-/** The leader's objects where they were fetched, and else the local ones. Notes in `doubts` how to fetch those. */
-function withFetched(local: Facts, fetched: ReadonlyMap<string, readonly object[]>, doubts: Map<string, Fetch>): Facts {
+/**
+ * Facts from the leader's objects where those were fetched, and otherwise from the local ones. Each local table that is
+ * read is recorded in `unconfirmed`, with the way to fetch it.
+ */
+function withFetched(
+  local: Facts,
+  fetched: ReadonlyMap<string, readonly object[]>,
+  unconfirmed: Map<string, Fetch>,
+): Facts {
   const listOf = <T extends JudgedTable>(table: T, idOrName = ''): readonly Objects[T][] | undefined => {
-    const [key, fetch] =
-      table === 'config' ? [`config ${idOrName}`, leadersConfig(idOrName)] : [table, LEADERS_LISTS[table]];
-    if (fetch !== undefined && !fetched.has(key)) doubts.set(key, fetch);
+    const key = table === 'config' ? `config ${idOrName}` : table;
+    const fetch = table === 'config' ? leadersConfig(idOrName) : LEADERS_LISTS[table];
+    if (fetch !== undefined && !fetched.has(key)) unconfirmed.set(key, fetch);
     return fetched.get(key) as readonly Objects[T][] | undefined;
   };
   return {

@@ -37,7 +37,7 @@ import type { Guard } from './guard.js';
 import { hiddenCluster, hiddenNode, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
 import { withStoredLogin } from './hidden-logins.js';
 import { judgeNew, judgePayloadUpdate, judgeServiceUpdate, judgeStored } from './judge.js';
-import type { Asker } from './ownership.js';
+import type { Requester } from './ownership.js';
 import { needsRole } from './refusal.js';
 import { shownResource } from './shown-resources.js';
 import { markedAs } from './users-one-offs.js';
@@ -46,23 +46,24 @@ type ControlClient = RpcClient<typeof Control>;
 type Methods = (typeof Control)['method'];
 type Call = (request: MessageInitShape<DescMethod['input']>, options: CallOptions) => Promise<unknown>;
 
-const CHANGES: { readonly [M in keyof Methods]?: (asker: Asker, request: MessageShape<Methods[M]['input']>) => void } =
-  {
-    createService: (asker, { spec }) => judgeNew(asker, 'service', spec),
-    updateService: judgeServiceUpdate,
-    removeService: (asker, { serviceId }) => judgeStored(asker, 'service', serviceId),
-    createNetwork: (asker, { spec }) => judgeNew(asker, 'network', spec),
-    removeNetwork: (asker, { networkId }) => judgeStored(asker, 'network', networkId),
-    createSecret: (asker, { spec }) => judgeNew(asker, 'secret', spec),
-    updateSecret: (asker, { secretId, spec }) => judgePayloadUpdate(asker, 'secret', secretId, spec),
-    removeSecret: (asker, { secretId }) => judgeStored(asker, 'secret', secretId),
-    createConfig: (asker, { spec }) => judgeNew(asker, 'config', spec),
-    updateConfig: (asker, { configId, spec }) => judgePayloadUpdate(asker, 'config', configId, spec),
-    removeConfig: (asker, { configId }) => judgeStored(asker, 'config', configId),
-  };
+const CHANGES: {
+  readonly [M in keyof Methods]?: (requester: Requester, request: MessageShape<Methods[M]['input']>) => void;
+} = {
+  createService: (requester, { spec }) => judgeNew(requester, 'service', spec),
+  updateService: judgeServiceUpdate,
+  removeService: (requester, { serviceId }) => judgeStored(requester, 'service', serviceId),
+  createNetwork: (requester, { spec }) => judgeNew(requester, 'network', spec),
+  removeNetwork: (requester, { networkId }) => judgeStored(requester, 'network', networkId),
+  createSecret: (requester, { spec }) => judgeNew(requester, 'secret', spec),
+  updateSecret: (requester, { secretId, spec }) => judgePayloadUpdate(requester, 'secret', secretId, spec),
+  removeSecret: (requester, { secretId }) => judgeStored(requester, 'secret', secretId),
+  createConfig: (requester, { spec }) => judgeNew(requester, 'config', spec),
+  updateConfig: (requester, { configId, spec }) => judgePayloadUpdate(requester, 'config', configId, spec),
+  removeConfig: (requester, { configId }) => judgeStored(requester, 'config', configId),
+};
 
 /**
- * The Control service for a user. Changes are judged here, after names are resolved and specs converted, so the
+ * The Control service for a user. Changes are authorized here, after names are resolved and specs converted, so the
  * spelling of a request does not matter. Calls that are not listed are refused.
  */
 export function guardedControl(guard: Guard): ControlClient {
@@ -71,9 +72,9 @@ export function guardedControl(guard: Guard): ControlClient {
     async (given, options) => {
       const request = create<DescMethod['input']>(Control.method[name as keyof Methods].input, given);
       let allowed = request;
-      await guard.allow((asker) => {
-        judge(asker, request as never);
-        allowed = signed(asker, request);
+      await guard.allow((requester) => {
+        judge(requester, request as never);
+        allowed = signed(requester, request);
       }, options);
       return (guard.swarm.control[name as keyof Methods] as Call)(markedAs(guard.user, allowed), options);
     },
@@ -81,8 +82,8 @@ export function guardedControl(guard: Guard): ControlClient {
   return { ...refusingClient(Control, guard), ...reads(guard), ...Object.fromEntries(changes) };
 }
 
-/** Names the user in a request that writes a backup job. */
-function signed<T extends Message>({ user, facts }: Asker, request: T): T {
+/** Records the user as the author in a request that writes a backup job. */
+function signed<T extends Message>({ user, facts }: Requester, request: T): T {
   const isUpdate = isMessage(request, UpdateServiceRequestSchema);
   const spec = isUpdate || isMessage(request, CreateServiceRequestSchema) ? request.spec : undefined;
   const old = isUpdate ? facts.get('service', request.serviceId) : undefined;
@@ -160,7 +161,7 @@ export function guardedExplain(explain: RpcClient<typeof Explain>, guard: Guard)
       };
     },
     compareSecret: async (request, options) => {
-      await guard.allow((asker) => judgeStored(asker, 'secret', request.secretId ?? ''), options);
+      await guard.allow((requester) => judgeStored(requester, 'secret', request.secretId ?? ''), options);
       return explain.compareSecret(request, options);
     },
     planService: async (request, options) => explain.planService(await allowedChange(request, guard, options), options),
@@ -168,7 +169,9 @@ export function guardedExplain(explain: RpcClient<typeof Explain>, guard: Guard)
   };
 }
 
-/** A change that the user may not make gets no verdict. The change itself is then refused, and logged once. */
+/**
+ * Returns an empty result for a change that the user may not make. The change itself is then refused, and logged once.
+ */
 export function guardedChecks(explain: ServiceChecks, guard: Guard): ServiceChecks {
   return {
     checkService: async (request, options) => {
@@ -192,7 +195,7 @@ async function allowedChange(
   const { PREVIOUS, NONE } = UpdateServiceRequest_Rollback;
   const update = create(UpdateServiceRequestSchema, { serviceId, spec, rollback: rollback ? PREVIOUS : NONE });
   await guard.allow(
-    (asker) => (serviceId === '' ? judgeNew(asker, 'service', spec) : judgeServiceUpdate(asker, update)),
+    (requester) => (serviceId === '' ? judgeNew(requester, 'service', spec) : judgeServiceUpdate(requester, update)),
     options,
   );
   const old = guard.swarm.store.view((tx) => tx.get('service', serviceId));
@@ -200,8 +203,9 @@ async function allowedChange(
 }
 
 /**
- * Log drivers put variables into the attributes of each line. A job that reads the swarm's repository prints the
- * snapshots of all stacks, and is removed while its lines may still be on their way.
+ * Filters logs for a user. The attributes of other stacks' lines are dropped, because log drivers put variables there.
+ * Jobs that read the swarm's repository are hidden, because they print the snapshots of all stacks. Unknown services
+ * are hidden too, because such a job may be removed while its lines are in transit.
  */
 export function guardedLogs(logs: RpcClient<typeof Logs>, guard: Guard): RpcClient<typeof Logs> {
   const isOpen = (id: string): boolean => {
@@ -260,7 +264,7 @@ export function guardedRemovalCheck(guard: Guard): Partial<RpcClient<typeof User
       for (const table of ['service', 'secret', 'config', 'network'] as const) {
         for (const id of ids[table]) {
           await guard
-            .allow((asker) => judgeStored(asker, table, id), options)
+            .allow((requester) => judgeStored(requester, table, id), options)
             .catch((error: unknown) => {
               if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
             });

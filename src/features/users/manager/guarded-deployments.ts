@@ -10,10 +10,10 @@ import { needsRole, previewNotGranted } from './refusal.js';
 
 type Client = RpcClient<typeof Deployments>;
 
-/** Is told why the plan for a stack has refused a step. A client then sends no deployment that could be logged. */
+/** Called when the plan for a stack refuses a step, for the audit log. The client then sends no deployment to log. */
 export type PlanRefused = (stack: string, reason: string) => void;
 
-/** Passes on the calls of a user with the role deploy for its own stacks. The leader judges each change. */
+/** Forwards the calls of a user with the role deploy for its own stacks. The leader authorizes each change. */
 export function guardedDeployments(client: Client, guard: Guard, planRefused: PlanRefused): Client {
   const guarded =
     (call: Client['stopStack']): Client['stopStack'] =>
@@ -48,7 +48,7 @@ export function guardedDeployments(client: Client, guard: Guard, planRefused: Pl
 }
 
 /** Puts an admin's name into the requests for deployments. Other services stay as they are. */
-export function inNameOf(user: string, bound: BoundService): BoundService {
+export function withUserName(user: string, bound: BoundService): BoundService {
   if (bound.service !== Deployments) return bound;
   const named = (request: unknown): object => ({ ...(request as object), user });
   return mapHandlers(
@@ -67,7 +67,7 @@ interface Part {
   readonly declared?: MessageInitShape<typeof DeclaredStackSchema> | undefined;
 }
 
-/** Each part has up to 4 MiB, and waits in memory until all are checked. */
+/** The most parts of a request. Each has up to 4 MiB, and is held in memory until all are checked. */
 const PARTS_MAX = 64;
 
 /** Reads the whole request, so that the leader gets nothing of one that is refused. */

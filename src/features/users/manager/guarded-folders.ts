@@ -5,7 +5,7 @@ import { allowDeploying } from './guarded-deployments.js';
 
 type Client = RpcClient<typeof Folders>;
 
-/** Whoever may deploy a stack sees the names of its files. Reading or changing one takes the right to its service. */
+/** Whoever may deploy a stack may list its files. Reading or changing one needs access to its service. */
 export function guardedFolders(client: Client, guard: Guard): Client {
   return {
     async *listSentFiles(request, options) {

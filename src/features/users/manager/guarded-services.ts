@@ -31,7 +31,7 @@ import {
 import { actionOf } from '../../audit/manager/index.js';
 import type { Guard } from './guard.js';
 import { guardedControl, guardedExplain, guardedLogs, guardedRemovalCheck, guardedTunnels } from './guarded-clients.js';
-import { guardedDeployments, inNameOf, type PlanRefused } from './guarded-deployments.js';
+import { guardedDeployments, withUserName, type PlanRefused } from './guarded-deployments.js';
 import { guardedFolders } from './guarded-folders.js';
 import { guardedImages } from './guarded-images.js';
 import { guardedInventory } from './guarded-inventory.js';
@@ -57,7 +57,7 @@ export function guardedServices(
   const allowed = new Map([
     entry(Control, () => withHiddenLogins(guardedControl(guard), guard)),
     entry(Logs, (all) => guardedLogs(all, guard)),
-    // Searches leave out all that `guardedLogs` hides from anybody.
+    // Searches already omit everything that `guardedLogs` would hide from any user.
     entry(StoredLogs, ({ searchLogs }) => ({ searchLogs })),
     entry(Tunnels, (all) => guardedTunnels(all, guard)),
     entry(Explain, (all) => guardedExplain(all, guard)),
@@ -92,9 +92,12 @@ export function guardedServices(
   );
 }
 
-/** An admin may call everything. What goes on after the call is noted as that admin's. */
+/**
+ * A service for an admin, who may call everything. Deployments and commands that outlive the call are recorded under
+ * the admin's name.
+ */
 export function adminService(pass: Pass, bound: BoundService): BoundService {
-  if (bound.service !== Control && bound.service !== Tunnels) return inNameOf(pass.user.name, bound);
+  if (bound.service !== Control && bound.service !== Tunnels) return withUserName(pass.user.name, bound);
   return mapHandlers(bound, (handler, method) => (input, context) => {
     if (method.parent === Control) return handler(markedAs(pass.user, input as Message), context);
     type Stream = AsyncIterable<TunnelMessage>;

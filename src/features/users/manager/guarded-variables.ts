@@ -7,8 +7,8 @@ import { needsRole, refusal } from './refusal.js';
 
 type Client = RpcClient<typeof Variables>;
 
-/** These would steer Compose, or the programs that it starts, on the machine of whoever deploys next. */
-const STEERING =
+/** Variables that control Compose, or the programs that it starts, on the machine of whoever deploys next. */
+const TOOL_SETTINGS =
   /^(COMPOSE_(?!PROFILES$|PROJECT_NAME$)|DOCKER_(HOST|CONTEXT|CONFIG|CERT|TLS|CLI)|BUILDX_|BUILDKIT_|(DY)?LD_|GIT_(SSH|CONFIG|EXEC|ASKPASS|PROXY)|SSH_ASKPASS|BASH_ENV)\w*$/;
 
 export function guardedVariables(client: Client, guard: Guard): Client {
@@ -20,8 +20,8 @@ export function guardedVariables(client: Client, guard: Guard): Client {
     updateVariables: async (request, options) => {
       allowDeploying(guard, request.stack, 'changing the variables of');
       if (!guard.ownsStack(request.stack)) throw refusal(guard.user, `deploy the preview ${request.stack} first`);
-      const steering = request.set?.find(({ file, name = '' }) => file === DOT_ENV && STEERING.test(name));
-      if (steering !== undefined) throw needsRole(guard.user, `storing ${steering.name}`, 'admin');
+      const toolSetting = request.set?.find(({ file, name = '' }) => file === DOT_ENV && TOOL_SETTINGS.test(name));
+      if (toolSetting !== undefined) throw needsRole(guard.user, `storing ${toolSetting.name}`, 'admin');
       return client.updateVariables(request, options);
     },
   };

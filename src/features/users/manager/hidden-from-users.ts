@@ -13,7 +13,7 @@ import {
 import { wantedRoot } from '../../../ca/index.js';
 import type { Objects, Store } from '../../../store/index.js';
 
-/** Proxies read their settings from the labels of services, also under names such as `basicauth.users`. */
+/** Masks labels too: proxies read their settings from the labels of services, such as `basicauth.users`. */
 const RULES: MaskRules = {
   'docker.swarmkit.v1.Annotations': (annotations: Annotations) => ({
     ...annotations,
@@ -21,10 +21,12 @@ const RULES: MaskRules = {
   }),
 };
 
-/** By the stored object: masking takes longer than the rest of a list, and most objects have not changed. */
+/**
+ * Caches the masked form of each stored object. Masking is the slowest part of a list, and most objects do not change.
+ */
 const MASKED = new WeakMap<object, object>();
 
-/** The certificates of a node are public. */
+/** A node as users see it. Its certificates stay, because they are public. */
 export function hiddenNode(node: Node): Node {
   const { spec, description } = node;
   return {
@@ -56,7 +58,7 @@ export function hiddenCluster(cluster: Cluster): Cluster {
   return { ...masked(cluster), rootCa: rootCa && create(RootCASchema, { caCert: rootCa.caCert, rootRotation }) };
 }
 
-/** Lists add what a task waits for to its stored error. */
+/** A task's error. It can differ from the stored one at the same version, because lists add what the task waits for. */
 function errorOf(object: Service | Task): string | undefined {
   return 'status' in object ? object.status?.err : undefined;
 }

@@ -26,8 +26,8 @@ interface Reply {
 }
 
 /**
- * A service of the user may hold the registry login of the admin who deployed it, which the Engine API never shows. So
- * replies hide it, and a spec that comes back gets it again.
+ * Hides registry logins in replies, and puts them back into specs that the user sends. A user's service may hold the
+ * login of the admin who deployed it, which the Engine API never shows either.
  */
 export function withHiddenLogins(control: ControlClient, guard: Guard): ControlClient {
   const calls = Object.entries({
@@ -47,7 +47,9 @@ export function withHiddenLogins(control: ControlClient, guard: Guard): ControlC
   ) as unknown as ControlClient;
 }
 
-/** Takes the login from the user's service with this id or name, or else from one with the same image. */
+/**
+ * Replaces a hidden login by the stored one: that of the user's service with this id or name, or else with this image.
+ */
 export function withStoredLogin(guard: Guard, spec: ServiceSpec, serviceId = ''): ServiceSpec {
   const container = containerOfSpec(spec.task);
   if (container?.pullOptions?.registryAuth !== HIDDEN) return spec;

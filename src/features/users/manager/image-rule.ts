@@ -10,28 +10,33 @@ import {
 import { REVISION_KIND, servicesIn, sortedRevisions } from '../../stacks/model/index.js';
 import { isDeploymentImage, stackOfImage } from '../../images/model/stack-image.js';
 import { granted } from '../model/index.js';
-import type { Objection } from './field-checks.js';
-import { isOwn, type Asker } from './ownership.js';
+import type { Problem } from './field-checks.js';
+import { isOwn, type Requester } from './ownership.js';
 
-/** Engines find an image by the start of its id, so trying a few would reach every image of a node. */
+/** Matches a shortened image id. Engines accept any prefix, so a few guesses would reach every image of a node. */
 const START_OF_ID = /^sha256:[0-9a-f]{1,63}$/;
 
-/** Keeps the role deploy from the images that were built for other stacks. */
-export function imageProblem({ image }: ContainerSpec, asker: Asker): Objection {
-  if (granted(asker.user, 'stacks').includes(stackOfImage(image) ?? '')) return undefined;
+/** Prevents the role deploy from using images that were built for other stacks. */
+export function imageProblem({ image }: ContainerSpec, requester: Requester): Problem {
+  if (granted(requester.user, 'stacks').includes(stackOfImage(image) ?? '')) return undefined;
   const reference = unlessWrong(() => parseImageReference(image));
   const path = reference?.domain === 'docker.io' ? reference.path.replace(/^library\//, '') : undefined;
   if (START_OF_ID.test(`${path}:${reference?.tag}`)) {
-    return hasHad(asker, image) ? undefined : 'a shortened id is only for the role admin; name the image';
+    return hasHad(requester, image) ? undefined : 'a shortened id is only for the role admin; name the image';
   }
-  const isBuilt = isSwarmImage(image) ? isDeploymentImage(image) || image.includes('@') : isUsualName(path, asker);
-  return !isBuilt || hasHad(asker, image)
+  const isBuilt = isSwarmImage(image)
+    ? isDeploymentImage(image) || image.includes('@')
+    : isComposeNameOfOthers(path, requester);
+  return !isBuilt || hasHad(requester, image)
     ? undefined
     : `${image} was built for another stack; build your own, or take one from a registry`;
 }
 
-/** The manager on which an admin has built an image also has it under Compose's name, such as `blog-web`. */
-function isUsualName(path: string | undefined, { user, facts }: Asker): boolean {
+/**
+ * Whether this is Compose's name, such as `blog-web`, for an image of somebody else's stack. The manager on which an
+ * admin has built the image has it under that name too.
+ */
+function isComposeNameOfOthers(path: string | undefined, { user, facts }: Requester): boolean {
   if (path?.includes('-') !== true) return false;
   return facts
     .all('service')
@@ -44,7 +49,7 @@ function isUsualName(path: string | undefined, { user, facts }: Asker): boolean 
 }
 
 /** Whether a stack of the user has or had the image, as after a deployment by an admin. */
-function hasHad({ user, facts }: Asker, image: string): boolean {
+function hasHad({ user, facts }: Requester, image: string): boolean {
   const own = facts.all('service').filter(({ spec }) => isOwn(user, spec?.annotations));
   if (own.some(({ spec, previousSpec }) => [spec, previousSpec].some((one) => imageOfSpec(one?.task) === image))) {
     return true;

@@ -31,7 +31,7 @@ import {
   objectName,
   readLog,
   SOCKET_USER,
-  type DeedObserver,
+  type AuditObserver,
 } from '../../audit/manager/index.js';
 import { USER_KIND } from '../model/user-records.js';
 import { askManagers, type AskDeps } from './ask-managers.js';
@@ -43,15 +43,15 @@ import { addUser, noSuchUser, renewUser, updateUser, type ChangeDeps } from './u
 import { userFindings } from './user-findings.js';
 
 /** How long a change of a user waits for a manager that may be down. */
-const SPREAD_TIMEOUT_MS = 5_000;
+const PROPAGATE_TIMEOUT_MS = 5_000;
 
 /** A manager may have to search all of its files. */
 const READ_TIMEOUT_MS = 20_000;
 
-/** Users whose commands wait to be killed. */
+/** The most revoked users whose commands are waiting to be killed. */
 const REVOKED_MAX = 1_024;
 
-export interface ManagerUsersDeps extends AskDeps, ChangeDeps, DeedObserver {
+export interface ManagerUsersDeps extends AskDeps, ChangeDeps, AuditObserver {
   readonly stateDir: string;
   readonly disk: Disk;
   readonly log: Logger;
@@ -69,7 +69,7 @@ export interface ControlClient {
 
 interface ControlOffer {
   readonly services: readonly BoundService[];
-  /** As whom the calls act. */
+  /** The identity under which the calls run. */
   readonly peer: PeerIdentity;
   /** Aborts when the connection has to end. */
   readonly signal: AbortSignal;
@@ -77,7 +77,9 @@ interface ControlOffer {
 
 type Change = Pick<CheckUserRequest, 'version' | 'removedId'>;
 
-/** What each manager has for users: their admission, the audit log, and the services behind `swarmctl user`. */
+/**
+ * The part of a manager that serves users: their authentication, the audit log, and the services of `swarmctl user`.
+ */
 export class ManagerUsers implements Component {
   readonly passes: Passes;
   readonly audit: AuditLog;
@@ -91,7 +93,7 @@ export class ManagerUsers implements Component {
     this.audit = new AuditLog(deps.stateDir, { ...deps, isOn: () => deps.store.view(userCa) !== undefined });
   }
 
-  /** Undefined before the first user. */
+  /** The CA of the users' certificates. Undefined until the first user is added. */
   ca(): CertifiedKey | undefined {
     return this.#deps.store.view(userCa);
   }
@@ -130,13 +132,13 @@ export class ManagerUsers implements Component {
 
   services(): readonly BoundService[] {
     const deps = this.#deps;
-    const spread = (change: UserChange, signal: AbortSignal): Promise<UserChange> =>
-      this.#spread(change, { version: deps.store.version, removedId: '' }, signal);
+    const propagate = (change: UserChange, signal: AbortSignal): Promise<UserChange> =>
+      this.#propagate(change, { version: deps.store.version, removedId: '' }, signal);
     return [
       bindService(Users, {
-        addUser: async (request, { signal }) => spread(await addUser(request, deps), signal),
-        updateUser: async (request, { signal }) => spread(await updateUser(request, deps), signal),
-        renewUser: async (request, { signal }) => spread(await renewUser(request, deps), signal),
+        addUser: async (request, { signal }) => propagate(await addUser(request, deps), signal),
+        updateUser: async (request, { signal }) => propagate(await updateUser(request, deps), signal),
+        renewUser: async (request, { signal }) => propagate(await renewUser(request, deps), signal),
       }),
       bindService(UserAccess, {
         listUsers: async (_request, { signal }) => {
@@ -175,7 +177,7 @@ export class ManagerUsers implements Component {
     });
   }
 
-  /** Reaches a leader of any program. */
+  /** A client of the Control service, which works with stock and older leaders too. */
   #control(): RpcClient<typeof Control> {
     return createClient(Control, this.#deps.connect());
   }
@@ -186,14 +188,14 @@ export class ManagerUsers implements Component {
     if (record === undefined) throw noSuchUser(name);
     await control.removeResource({ resourceId: record.id }, { signal });
     const change = { version: record.meta?.version?.index ?? 0n, removedId: record.id };
-    return this.#spread(create(UserChangeSchema), change, signal);
+    return this.#propagate(create(UserChangeSchema), change, signal);
   }
 
-  async #spread(done: UserChange, change: Change, signal: AbortSignal): Promise<UserChange> {
+  async #propagate(done: UserChange, change: Change, signal: AbortSignal): Promise<UserChange> {
     const { answers, warnings } = await askManagers(
       this.#deps,
       {
-        timeoutMs: SPREAD_TIMEOUT_MS,
+        timeoutMs: PROPAGATE_TIMEOUT_MS,
         ifSilent: 'it may apply the previous permissions for a minute',
         ask: async (channel, call, { addr }) => {
           const { address } = await createClient(UserAccess, channel).checkUser(change, call);

@@ -9,7 +9,7 @@ import {
 import { ID_LENGTH } from '../../../base/index.js';
 import { PROXY_NAME } from '../../proxy/model/index.js';
 import { granted } from '../model/index.js';
-import { isOwn, otherStacks, ownerOf, type Asker } from './ownership.js';
+import { isOwn, otherStacks, ownerOf, type Requester } from './ownership.js';
 
 // A network may have a name without the prefix of its stack, as `name:` in a Compose file gives it.
 
@@ -18,11 +18,14 @@ const RESERVED = new RegExp(
   `^(host|bridge|none|default|ingress|docker_gwbridge|swarmkit[-_].*|${PROXY_NAME}(-\\d+)?|(overlay|swarm)[-_][a-z\\d]{${ID_LENGTH}})$`,
 );
 
-/** Commands take a name before the beginning of an id. Shorter names would begin an id by chance. */
+/**
+ * Names of this length or more must not be the prefix of a network's id, because commands prefer a name to such a
+ * prefix. Shorter names would match by chance.
+ */
 const SHORT_ID_LENGTH_MIN = 6;
 
 /** A network without the prefix is the user's only while no service of somebody else is in it. */
-export function isOwnNetwork({ user, facts }: Asker, network: Network | undefined): boolean {
+export function isOwnNetwork({ user, facts }: Requester, network: Network | undefined): boolean {
   if (network === undefined) return false;
   if (isOwn(user, network.spec?.annotations)) return true;
   if (!granted(user, 'stacks').includes(stackOf(network.spec) ?? '')) return false;
@@ -34,25 +37,25 @@ export function isOwnNetwork({ user, facts }: Asker, network: Network | undefine
 }
 
 /** Why a network of the user's stack may not have this name, which lacks the stack's prefix. */
-export function networkNameProblem(asker: Asker, stack: string, name: string): string | undefined {
-  const present = asker.facts.named('network', name);
-  if (present === undefined) {
-    const claim = claimOn(asker, stack, name.toLowerCase());
+export function networkNameProblem(requester: Requester, stack: string, name: string): string | undefined {
+  const existing = requester.facts.named('network', name);
+  if (existing === undefined) {
+    const claim = nameConflict(requester, stack, name.toLowerCase());
     return claim && `${claim}; choose another, such as one that begins with ${stack}_`;
   }
-  if (isOwnNetwork(asker, present)) return undefined;
-  return `${nameOf(present)} exists, and is not only for the user's stacks; choose another name, or declare it as external and let an admin grant it`;
+  if (isOwnNetwork(requester, existing)) return undefined;
+  return `${nameOf(existing)} exists, and is not only for the user's stacks; choose another name, or declare it as external and let an admin grant it`;
 }
 
-function claimOn(asker: Asker, stack: string, name: string): string | undefined {
-  const { facts } = asker;
+function nameConflict(requester: Requester, stack: string, name: string): string | undefined {
+  const { facts } = requester;
   if (RESERVED.test(name)) return 'that name is reserved';
   if (name.length >= SHORT_ID_LENGTH_MIN && facts.all('network').some(({ id }) => id.startsWith(name)))
     return 'the id of another network begins with that name';
   const others = facts.users().filter((user) => !granted(user, 'stacks').includes(stack));
   if (others.some((user) => granted(user, 'networks').some((one) => one.toLowerCase() === name)))
     return 'that name is granted to another user';
-  const stacks = [...otherStacks(asker), ...facts.users().flatMap((user) => granted(user, 'stacks'))];
+  const stacks = [...otherStacks(requester), ...facts.users().flatMap((user) => granted(user, 'stacks'))];
   const hasPrefix = stacks.some((other) => other !== stack && name.startsWith(`${other.toLowerCase()}_`));
   return hasPrefix || name.endsWith('_default') ? 'that name belongs to another stack' : undefined;
 }

@@ -29,7 +29,7 @@ export interface Facts {
   named<T extends NamedTable>(table: T, name: string): Objects[T] | undefined;
   /** The stack that a recorded volume belongs to. */
   stackOfVolume(volume: string): string | undefined;
-  /** What an admin has had the stack take over from Compose. */
+  /** The Compose project that an admin has let the stack take over. */
   adopted(stack: string): AdoptedProject | undefined;
   proxy(): ProxySettings | undefined;
   users(): readonly User[];
@@ -37,7 +37,8 @@ export interface Facts {
   enteredBy(job: ServiceSpec): Service | undefined;
 }
 
-export interface Asker {
+/** The user who makes a request, with the objects against which it is checked. */
+export interface Requester {
   readonly user: User;
   readonly facts: Facts;
 }
@@ -55,12 +56,16 @@ export function factsIn(tx: ReadTransaction): Facts {
   };
 }
 
+/** Whether an object has the label of one of the user's stacks, and that stack's prefix in its name. */
 export function isOwn(user: User, annotations: Annotations | undefined): boolean {
   const stack = stackOf({ annotations }) ?? '';
   return granted(user, 'stacks').includes(stack) && annotations?.name.startsWith(`${stack}_`) === true;
 }
 
-/** A run of a cron job and a one-off command have no stack label, and belong where their service does. */
+/**
+ * The annotations that decide who owns an object. A cron run or a one-off command has no stack label, and takes those
+ * of its service.
+ */
 export function ownerOf(facts: Facts, annotations: Annotations | undefined): Annotations | undefined {
   const service = oneOffOf(annotations);
   if (service !== undefined) return facts.named('service', service)?.spec?.annotations;
@@ -80,17 +85,21 @@ export function whyNotOwn(user: User, annotations: Annotations | undefined): str
   return `it is in no stack: it needs the label com.docker.stack.namespace=${example} and a name that begins with ${example}_, as docker stack deploy gives them`;
 }
 
-export function otherStacks({ user, facts }: Asker): readonly string[] {
+/** The stacks that have services, and are not granted to the user. */
+export function otherStacks({ user, facts }: Requester): readonly string[] {
   const stacks = new Set(facts.all('service').flatMap(({ spec }) => stackOf(spec) ?? []));
   return [...stacks].filter((stack) => !granted(user, 'stacks').includes(stack));
 }
 
-/** Whether a name is in the user's stacks, and not also in one such as `shop_eu`. `isOpen`: any text may follow. */
-export function isOwnName(asker: Asker, name: string, isOpen = false): boolean {
-  const stack = granted(asker.user, 'stacks').find((each) => name.startsWith(`${each}_`));
+/**
+ * Whether a name belongs to one of the user's stacks, and not also to a longer-named one such as `shop_eu`.
+ * @param isOpen whether the name is only a prefix, which any text may follow.
+ */
+export function isOwnName(requester: Requester, name: string, isOpen = false): boolean {
+  const stack = granted(requester.user, 'stacks').find((each) => name.startsWith(`${each}_`));
   if (stack === undefined) return false;
   if (!isOpen && !name.includes('_', stack.length + 1)) return true;
-  return !otherStacks(asker).some(
+  return !otherStacks(requester).some(
     (other) => other.length > stack.length && (name.startsWith(`${other}_`) || (isOpen && other.startsWith(name))),
   );
 }

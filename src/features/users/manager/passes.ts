@@ -8,14 +8,14 @@ import { userNamed } from './records.js';
 import { refusal } from './refusal.js';
 import { StartedCommands } from './started-commands.js';
 
-/** A manager that is cut off does not learn that a user was removed. */
+/** How long a manager without a leader still serves users. It would not learn that one was removed. */
 const LEADERLESS_MS_MAX = 60_000;
 
 const REVIEW_MS = 1_000;
 
-/** A user who was let in. */
+/** The access of an authenticated user, which all of that user's connections to this manager share. */
 export interface Pass {
-  /** Follows a widened grant. */
+  /** The current record. It is replaced when the user gains rights. */
   readonly user: User;
   /** Aborts with the reason when the user loses any right. Connections and logins end with it. */
   readonly signal: AbortSignal;
@@ -26,11 +26,11 @@ interface Deps {
   readonly store: Pick<Store, 'view'>;
   readonly group: Pick<RaftGroup, 'status' | 'subscribe'>;
   readonly clock: Clock;
-  /** Called when a pass ends because of its user, and not because of this manager. */
+  /** Called when a pass ends because the user has changed or expired, and not because of this manager's state. */
   readonly onRevoked: (pass: Pass) => void;
 }
 
-/** Lets users in by this manager's copy of the store. */
+/** Authenticates users against this manager's copy of the store, and ends their passes when they lose rights. */
 export class Passes implements Disposable {
   readonly #deps: Deps;
   readonly #open = new Map<string, Pass & { user: User; readonly life: AbortController }>();
@@ -67,7 +67,7 @@ export class Passes implements Disposable {
     return pass;
   }
 
-  /** Ends the passes that no longer hold. */
+  /** Ends the passes that are no longer valid. */
   review(): void {
     for (const name of this.#open.keys()) this.#reviewed(name);
     this.#timer?.cancel();
@@ -81,7 +81,7 @@ export class Passes implements Disposable {
   }
 
   #reviewed(name: string): User | SwarmError {
-    const user = this.#standing(name);
+    const user = this.#validUser(name);
     const pass = this.#open.get(name);
     if (pass === undefined || pass.user === user) return user;
     if (user instanceof SwarmError) this.#end(name, user);
@@ -90,7 +90,7 @@ export class Passes implements Disposable {
     return user;
   }
 
-  #standing(name: string): User | SwarmError {
+  #validUser(name: string): User | SwarmError {
     if (this.#leaderlessMs() >= LEADERLESS_MS_MAX) {
       const text =
         'this manager has had no leader for a minute, and cannot check users: use another manager, or its socket';

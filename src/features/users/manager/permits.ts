@@ -8,7 +8,10 @@ import { factsIn, type NamedTable } from './ownership.js';
 import { actingUser, judgePreview, mayDeploy } from './preview-grants.js';
 import { needsRole, notGranted, refusal } from './refusal.js';
 
-/** Judges the changes of a user's deployment within its transaction. Undefined for the sockets and for admins. */
+/**
+ * The checks for a user's deployment, to run within its transaction. Undefined for admins and for clients of the
+ * sockets.
+ */
 export function permitsOf(tx: ReadTransaction, name: string, stack: string) {
   if (name === '') return undefined;
   const user = actingUser(tx, name);
@@ -16,17 +19,17 @@ export function permitsOf(tx: ReadTransaction, name: string, stack: string) {
   if (hasRole(user, 'admin')) return undefined;
   if (!hasRole(user, 'deploy')) throw needsRole(user, 'a deployment', 'deploy');
   if (!mayDeploy(tx, user, stack)) throw refusal(user, notGranted(user, 'stacks', stack));
-  const asker = { user, facts: factsIn(tx) };
+  const requester = { user, facts: factsIn(tx) };
   return {
     change<T extends NamedTable>(table: T, old: Objects[T] | undefined, spec: Objects[T]['spec']): void {
-      if (old === undefined || table === 'network') return judgeNew(asker, table, spec);
-      if (table === 'secret' || table === 'config') return judgePayloadUpdate(asker, table, old.id, spec);
+      if (old === undefined || table === 'network') return judgeNew(requester, table, spec);
+      if (table === 'secret' || table === 'config') return judgePayloadUpdate(requester, table, old.id, spec);
       const request = create(UpdateServiceRequestSchema, { serviceId: old.id });
-      judgeServiceUpdate(asker, { ...request, spec: spec as Service['spec'] });
+      judgeServiceUpdate(requester, { ...request, spec: spec as Service['spec'] });
     },
     deployment: (isPreview: boolean): void => judgePreview(tx, user, stack, isPreview),
     signed: (spec: ServiceSpec, old: Service | undefined): ServiceSpec => writtenBy(name, spec, old?.spec),
-    removal: (serviceId: string): void => void judgeStored(asker, 'service', serviceId),
-    rollback: (revision: number): void => judgeRollbackTo(asker, stack, String(revision)),
+    removal: (serviceId: string): void => void judgeStored(requester, 'service', serviceId),
+    rollback: (revision: number): void => judgeRollbackTo(requester, stack, String(revision)),
   };
 }

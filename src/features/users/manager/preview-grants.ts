@@ -5,7 +5,7 @@ import { granted, hasPreviewGrant, type ActingUser } from '../model/index.js';
 import { userNamed } from './records.js';
 import { previewNotGranted, refusal } from './refusal.js';
 
-/** Of one user at a time. */
+/** The most previews that one user may have at a time. */
 const PREVIEWS_MAX = 10;
 
 /** The user with its previews. A grant of previews gives no right to an ordinary stack, whatever its name. */
@@ -15,7 +15,7 @@ export function actingUser(tx: ReadTransaction, name: string): ActingUser | unde
   return { ...user, previews: previews.all(tx).flatMap(({ stack }) => (hasPreviewGrant(user, stack) ? stack : [])) };
 }
 
-/** Before its first deployment, a preview has only a name that nothing else uses. */
+/** Whether the stack is granted, or is an unused name that the user may deploy as a new preview. */
 export function mayDeploy(tx: ReadTransaction, user: ActingUser, stack: string): boolean {
   return granted(user, 'stacks').includes(stack) || (hasPreviewGrant(user, stack) && mayBePreview(tx, stack));
 }

@@ -11,7 +11,7 @@ const CA = secretKind('com.swarmkit.users/ca', (secret): CertifiedKey => {
 
 export const { nameFor: recordName, get: userNamed, put: putUser } = USERS;
 
-/** The CA comes with the first user, and stays. */
+/** The CA of the users' certificates. It is created with the first user, and never removed. */
 export const userCa = CA.get;
 
 export function usersOf(tx: ReadTransaction): readonly User[] {
@@ -22,9 +22,9 @@ export function usersIn(resources: readonly Resource[]): User[] {
   return resources.flatMap((resource) => USERS.recordIn(resource) ?? []).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Returns the CA that counts: another call may have been faster. */
+/** Stores the CA unless a concurrent call has stored one. Returns the stored CA. */
 export function ensureUserCa(tx: WriteTransaction, random: Random, fresh: CertifiedKey): CertifiedKey {
-  const present = userCa(tx);
-  if (present === undefined) CA.put(tx, random, '', fresh.cert + fresh.key);
-  return present ?? fresh;
+  const existing = userCa(tx);
+  if (existing === undefined) CA.put(tx, random, '', fresh.cert + fresh.key);
+  return existing ?? fresh;
 }

@@ -14,7 +14,10 @@ export function needsRole(user: User, what: string, role: UserRole): SwarmError 
   return refusal(user, `${what} needs the role ${role}; ${remedyBeyondPreviews(user, flags)}`);
 }
 
-/** An admin will paste the command, so it quotes nothing but a plain name. */
+/**
+ * Says that an item is not granted, with the command that grants it. An admin will paste that, so only a plain name is
+ * put into it.
+ */
 export function notGranted(user: User, list: GrantList, item: string): string {
   const flag = GRANT_FLAGS[list];
   const flags = `--${flag}-add ${OBJECT_NAME.test(item) ? item : 'NAME'}`;

@@ -42,7 +42,7 @@ interface Quoted {
   readonly tasksOf: (serviceId: string) => readonly Task[];
 }
 
-/** Reasons quote the errors of tasks, and those may quote their specs. */
+/** A deployment with its reasons masked. They quote the errors of tasks, which may quote their specs. */
 export function hiddenDeployment(swarm: Quoted, deployment: Deployment): Deployment {
   const masks = new Map(deployment.services.map((one) => [one, maskOf(swarm, one)]));
   return {
@@ -53,8 +53,8 @@ export function hiddenDeployment(swarm: Quoted, deployment: Deployment): Deploym
 }
 
 /**
- * Once the task that a reason may quote is gone, nobody knows what to hide. Then the reason that the leader masked at
- * the time stands in for it. If there is none, all of it is hidden.
+ * Returns the function that masks a service's reason. If the quoted task is gone, its secret values are unknown. The
+ * text that the leader masked at the time is then used, and without one the whole reason is hidden.
  */
 function maskOf(swarm: Quoted, member: DeployedService): (text: string) => string {
   const { serviceId, reason, maskedReason, endedTaskIds } = member;

@@ -4,10 +4,12 @@ import type { TunnelMessage, TunnelMessageSchema } from '../../../api/index.js';
 import { errorText, relay, within, type Clock, type Logger } from '../../../base/index.js';
 import { openTask, tunnelEnd, type TunnelOpener } from '../../../rpc/index.js';
 
-/** Commands that are remembered for one user. Nobody learns the end of a detached one, so the oldest are forgotten. */
+/**
+ * The most commands that are remembered for one user. A detached one never reports its end, so the oldest are dropped.
+ */
 const COMMANDS_MAX = 1_024;
 
-/** A node has ten seconds to join a tunnel. */
+/** The timeout for killing a command. It exceeds the ten seconds that a node has to join a tunnel. */
 const KILL_TIMEOUT_MS = 15_000;
 
 type Sent = MessageInitShape<typeof TunnelMessageSchema>;

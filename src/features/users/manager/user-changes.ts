@@ -20,7 +20,7 @@ import { previewWords } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction, type Store } from '../../../store/index.js';
 import { granted, hasPreviewGrant } from '../model/index.js';
 import { withGrantedLimits } from '../model/preview-limits.js';
-import { changedUser, checkApart, checkUserName } from './grant.js';
+import { changedUser, checkDistinctPrefixes, checkUserName } from './grant.js';
 import { ensureUserCa, putUser, userCa, userNamed, usersOf } from './records.js';
 
 export interface ChangeDeps {
@@ -53,7 +53,10 @@ export function noSuchUser(name: string): SwarmError {
   return new SwarmError(Code.NOT_FOUND, `user ${name} not found; see swarmctl user ls`);
 }
 
-/** Decides twice: a refused request must leave no CA behind, and the store may change during the signing. */
+/**
+ * Signs a certificate, and stores the user. `decide` runs before and after the signing: a refused request must not
+ * create the CA, and the store may change meanwhile.
+ */
 async function storeCertified(csr: string, deps: ChangeDeps, decide: Decide): Promise<UserChange> {
   const { store, crypto, random, clock } = deps;
   const { name } = store.view(decide);
@@ -86,7 +89,7 @@ function checked(tx: ReadTransaction, old: User, change: Parameters<typeof chang
   const user = changedUser(old, change);
   const others = usersOf(tx).filter(({ name }) => name !== old.name);
   const added = granted(user, 'stacks').filter((stack) => !granted(old, 'stacks').includes(stack));
-  checkApart(added, [
+  checkDistinctPrefixes(added, [
     ...[user, ...others].flatMap((each) => granted(each, 'stacks')),
     ...tx.find('service', by.all()).flatMap(({ spec }) => stackOf(spec) ?? []),
   ]);

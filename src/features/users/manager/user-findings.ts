@@ -1,14 +1,16 @@
 import { minuteText, msFromTimestamp, type ExamineResponse, type Finding } from '../../../api/index.js';
-import { argv, remedy } from '../../../base/index.js';
+import { argv, DAY_MS, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { named, type Diagnosis } from '../../operator/manager/index.js';
 import { usersOf } from './records.js';
 
 const NAMED_MAX = 5;
 
-const NOTICE_MS = 30 * 24 * 3_600_000;
+const NOTICE_MS = 30 * DAY_MS;
 
-/** Nothing renews these certificates by itself, and a proxy or a pipeline stops with them. */
+/**
+ * Warns of user certificates that expire. They are not renewed automatically, and a proxy or a pipeline may need them.
+ */
 export function userFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   return usersOf(tx).flatMap(({ name, expires }): Finding[] => {
     const endMs = msFromTimestamp(expires);
@@ -28,7 +30,7 @@ export function userFindings(tx: ReadTransaction, nowMs: number): readonly Findi
   });
 }
 
-/** Only if every manager has said what it serves. */
+/** Warns if there are users but no manager listens for them. It stays silent unless every manager has answered. */
 export function unservedUsers(tx: ReadTransaction, { self, members }: ExamineResponse): readonly Diagnosis[] {
   const managers = [self, ...members.map(({ examination }) => examination)];
   const names = managers.every((one) => one?.listeners?.users === '') ? usersOf(tx).map(({ name }) => name) : [];

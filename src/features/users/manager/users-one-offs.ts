@@ -56,7 +56,7 @@ export class UsersOneOffs implements Component {
         store.update((tx) => {
           const job = tx.get('service', id);
           if (job === undefined) return void ids.delete(id);
-          if (mayGoOn(tx, job)) return undefined;
+          if (mayContinue(tx, job)) return undefined;
           tx.remove('service', id);
           return { 'service.name': nameOf(job), user: markIn(job) };
         }),
@@ -67,8 +67,8 @@ export class UsersOneOffs implements Component {
   }
 }
 
-/** A certificate that merely expires stops nothing: the command may be a migration. */
-function mayGoOn(tx: ReadTransaction, job: Service): boolean {
+/** Whether a one-off command may keep running. An expired certificate does not stop it: it may be a migration. */
+function mayContinue(tx: ReadTransaction, job: Service): boolean {
   const mark = markIn(job);
   if (mark === undefined) return true;
   const user = actingUser(tx, cutAt(mark, ' ')[0]);

@@ -24,7 +24,7 @@ export function withGrantedLimits(tx: ReadTransaction, spec: ServiceSpec): Servi
   return task === spec.task ? spec : { ...spec, task };
 }
 
-/** The rollback of a stack restores specs as they were, and they may be older than the limits. */
+/** Throws if a spec lacks the granted limits. A rollback restores specs unchanged, and they may predate the limits. */
 export function checkGrantedLimits(tx: ReadTransaction, spec: ServiceSpec): void {
   if (withGrantedLimits(tx, spec) === spec) return;
   throw refusal("it lacks the memory limit or the constraint of the preview's grant: deploy that version again");
@@ -34,7 +34,7 @@ function withLimitsOf(task: TaskSpec, { grant }: User): TaskSpec {
   return withConstraint(withMemoryLimit(task, grant?.previewMemoryBytes ?? 0n), grant?.previewConstraint ?? '');
 }
 
-/** A lower limit stays. Swap is bounded too, or a leak would continue there. */
+/** Lowers the memory limit to `bytesMax`. Swap is limited too, or a leak would continue there. */
 function withMemoryLimit(task: TaskSpec, bytesMax: bigint): TaskSpec {
   if (bytesMax === 0n) return task;
   const resources = task.resources ?? create(ResourceRequirementsSchema);

@@ -26,7 +26,7 @@ export function hasRole({ role }: User, needed: UserRole): boolean {
   return USER_ROLES.indexOf(role as UserRole) >= USER_ROLES.indexOf(needed);
 }
 
-/** The previews that exist under a user's grant count as its stacks. They are not stored with the user. */
+/** A user with the existing previews that its grant covers. They count as its stacks, and are not stored with it. */
 export type ActingUser = User & { readonly previews?: readonly string[] };
 
 export function granted({ grant, previews }: ActingUser, list: GrantList): readonly string[] {
@@ -34,7 +34,7 @@ export function granted({ grant, previews }: ActingUser, list: GrantList): reado
   return list === 'stacks' && previews !== undefined ? [...stored, ...previews] : stored;
 }
 
-/** The star of a grant stands for at least one character. */
+/** Whether a pattern of the user's previews matches the stack. The star stands for at least one character. */
 export function hasPreviewGrant(user: User, stack: string): boolean {
   return granted(user, 'previews').some((one) => stack.length >= one.length && stack.startsWith(one.slice(0, -1)));
 }

@@ -5,7 +5,10 @@ import { unlessUnknown } from '../../leader-abilities.js';
 
 export type KnownVariables = Pick<ReadVariablesResponse, 'variables' | 'files'>;
 
-/** Undefined if a manager does not tell. An older one refuses its users the calls that it does not know. */
+/**
+ * The stored variables of a stack. Undefined if the manager does not support them; an older one answers users with a
+ * refusal.
+ */
 export function askForVariables(connection: Connection, stack: string): Promise<KnownVariables | undefined> {
   const ask = () => connection.variables.readVariables({ stack }, connection.call);
   return withRetries(connection, ask).catch((error: unknown) =>

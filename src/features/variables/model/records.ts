@@ -39,7 +39,10 @@ export function putVariables(tx: WriteTransaction, random: Random, stack: string
   putSources(tx, random, stack, { files, uses: variables.length + files.length > 0 ? uses : undefined });
 }
 
-/** Leaves out of the files the names that are stored, for which no deployment needs a file. */
+/**
+ * Records which files a stack's variables come from. Stored names are left out, because no deployment needs a file for
+ * them.
+ */
 export function putSources(
   tx: WriteTransaction,
   random: Random,

@@ -3,7 +3,7 @@ import { argv, commandLine, listOf } from '../../../base/index.js';
 import { useOf } from './uses.js';
 import { DOT_ENV, keyOf } from './variables.js';
 
-/** Shorter values are part of others by chance. */
+/** The shortest value that is looked for in other variables. Shorter ones occur there by chance. */
 const QUOTED_LENGTH_MIN = 6;
 
 type Known = Pick<ReadVariablesResponse, 'variables' | 'files' | 'uses'>;
@@ -60,7 +60,10 @@ function otherFilesWith({ file, name }: StackVariable, { variables, files, uses 
   return [...new Set(having.map((one) => one.file))].filter((other) => other !== file);
 }
 
-/** An import resolves `URL=db://${PASSWORD}` once, so the stored URL does not follow a new password. */
+/**
+ * Warns of variables that contain the old value. An import resolves `URL=db://${PASSWORD}` once, so the stored URL does
+ * not follow a new password.
+ */
 function outdatedCopies(variable: StackVariable, given: readonly StackVariable[], known: Known): readonly string[] {
   const old = known.variables.find((one) => keyOf(one) === keyOf(variable))?.value ?? '';
   if (old.length < QUOTED_LENGTH_MIN || old === variable.value) return [];

@@ -30,9 +30,9 @@ export function useOf(uses: readonly VariableUse[], { file, name }: Pick<StackVa
 }
 
 /**
- * Identifies a value together with its places in the environments of the services that read it. A deployment records
- * this for the project, and {@link stateOf} computes it for the specs. So a rollback shows, and so does a deployment
- * that has left out a service.
+ * A digest of a value and of where it occurs in the environments of the services that read it. A deployment records
+ * this for the project, and {@link stateOf} computes it for the current specs. They differ after a rollback, or after a
+ * deployment that has left out a service.
  */
 export function fingerprintOf(
   variable: StackVariable,
@@ -78,7 +78,10 @@ const environmentOf = cached(({ spec }: Service): Environment => {
   return new Map(entries.map(([name, value = '']) => [name, withPlainBraces(value)]));
 });
 
-/** A short value occurs in many variables by chance, so the one of its own name counts alone if it can. */
+/**
+ * Where a value occurs in an environment. If the variable of its own name has it, only that counts, because a short
+ * value occurs in others by chance.
+ */
 function placesIn(environment: Environment, { name, value }: StackVariable): readonly string[] {
   if (environment.get(name) === value) return [name];
   const holders = value === '' ? [] : [...environment].filter(([, text]) => text.includes(value));

@@ -4,7 +4,7 @@ import { compareTexts, decodeText, encodingOf, invalid } from '../../../base/ind
 /** The file whose variables serve interpolation. */
 export const DOT_ENV = '.env';
 
-/** Of a stack's variables together. A takeover writes them in one transaction with its own record. */
+/** The size limit for all variables of a stack. A takeover writes them in one transaction with its own record. */
 export const VARIABLES_BYTES_MAX = 256 * 1024;
 
 const TOO_LARGE = `the variables of a stack may have ${VARIABLES_BYTES_MAX / 1024} KiB: put large values into secrets`;
@@ -12,7 +12,7 @@ const TOO_LARGE = `the variables of a stack may have ${VARIABLES_BYTES_MAX / 102
 /** The names that Compose takes in an env file. */
 const NAME = /^[\p{L}\p{N}_.[\]-]+$/u;
 
-/** It takes in a quoted value, so that no line of one counts as a name. */
+/** Matches one assignment, with all lines of a quoted value, so that none of those is mistaken for a name. */
 const ASSIGNMENT =
   /^[ \t\ufeff]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*("(?:\\[^]|[^"\\])*"|'(?:\\[^]|[^'\\])*'|.*)/gm;
 
@@ -28,7 +28,7 @@ export function keyOf({ file, name }: Key): string {
   return `${file}\0${name}`;
 }
 
-/** Of two with the same file and name, the later one counts. */
+/** Merges lists of variables. Of two with the same file and name, the later one wins. */
 export function merged(...lists: readonly (readonly StackVariable[])[]): StackVariable[] {
   const byKey = new Map(lists.flat().map((one) => [keyOf(one), one]));
   return [...byKey.values()].sort((a, b) => compareTexts(keyOf(a), keyOf(b)));
@@ -40,7 +40,7 @@ export function differing(given: readonly StackVariable[], stored: readonly Stac
   return given.filter((one) => (values.get(keyOf(one)) ?? one.value) !== one.value);
 }
 
-/** A wrong name may be a misplaced value, so the error does not quote it. */
+/** Validates variables. An invalid name may be a misplaced value, so the error does not quote it. */
 export function checkVariables(variables: readonly StackVariable[]): void {
   let bytes = 0;
   for (const { file, name, value } of variables) {

@@ -1,15 +1,20 @@
 import { errorText, LinkedController, NEVER, sleep, within } from '../../../../base/index.js';
-import { bringBack } from './containers.js';
+import { restoreContainers } from './containers.js';
 import { refused, type Host } from './host.js';
 import { dependentSteps, fileSteps, isCleanUp, stepsTo, stepText, STOP_ENGINE, type Step } from './plan.js';
 import { surveyFiles, unitsOf, type Survey } from './survey.js';
 import { propertiesOf, warnOfLateStops } from './systemd.js';
 import { API_SOCKET, ENGINE_SOCKET, type Units } from './units.js';
 
-/** systemd sets no limit for the start of Docker, which takes minutes with many containers. */
+/**
+ * The timeout of a step. It is long because Docker takes minutes to start with many containers, and systemd sets no
+ * limit for that.
+ */
 const COMMAND_TIMEOUT_MS = 600_000;
 
-/** swarmd answers once its node is ready, or has stopped waiting for the other managers. */
+/**
+ * How long to wait for an API. swarmd answers once its node is ready, or has stopped waiting for the other managers.
+ */
 const ANSWER_TIMEOUT_MS = 90_000;
 
 /** How long a swarmd without a socket must run to count as started. A port in use ends it within a second. */
@@ -23,7 +28,7 @@ export interface Change {
   readonly program: string;
 }
 
-/** Sets the machine up. If that fails or the signal aborts, it brings back the units that were there, and throws. */
+/** Sets the machine up. If that fails or the signal aborts, it restores the previous units, and throws. */
 export async function setUp(change: Change, host: Host, signal: AbortSignal): Promise<void> {
   const begun: Step[] = [];
   try {
@@ -37,7 +42,7 @@ export async function setUp(change: Change, host: Host, signal: AbortSignal): Pr
   } catch (error) {
     const reason = errorText(signal.aborted ? signal.reason : error);
     host.report({ kind: 'taking back', error: reason });
-    const outcome = await takeBack(change, begun, host).then(
+    const outcome = await rollBack(change, begun, host).then(
       () => 'The setup was rolled back',
       (failure: unknown) =>
         `The rollback failed too: ${errorText(failure)}. Fix that, and run the setup again or with --undo`,
@@ -60,12 +65,12 @@ export async function undo(change: Change, host: Host): Promise<void> {
   }
 }
 
-async function takeBack({ from, to, program }: Change, begun: readonly Step[], host: Host): Promise<void> {
+async function rollBack({ from, to, program }: Change, begun: readonly Step[], host: Host): Promise<void> {
   if (begun.every(({ kind }) => kind !== 'run')) {
     for (const step of fileSteps(from.units, unitsOf(host)).toReversed()) await perform(step, host, NEVER);
     return;
   }
-  // Without the drop-in, a socket unit is what a killed setup has left.
+  // A socket unit without the drop-in was left by a killed setup, and is not worth restoring.
   const earlier = from.units.socket !== undefined && from.units.engineSocket === undefined ? {} : from.units;
   // Networks can only have been made if swarmd was started, which the last step does.
   const hasStarted = to.engineSocket !== undefined && begun.length === stepsTo(to, from, program).length;
@@ -111,9 +116,11 @@ async function resume(
   const hasRestarted = steps.includes(STOP_ENGINE);
   if (!hasRestarted && to.socket === undefined) return;
   for (const step of dependentSteps('start', from)) await perform(step, host, NEVER);
-  await bringBack(from.containers, { startsStopped: hasRestarted, restartsCutOff: cutOff === 'restart' }, host).catch(
-    (error: unknown) => host.report({ kind: 'containers unchecked', error }),
-  );
+  await restoreContainers(
+    from.containers,
+    { startsStopped: hasRestarted, restartsCutOff: cutOff === 'restart' },
+    host,
+  ).catch((error: unknown) => host.report({ kind: 'containers unchecked', error }));
 }
 
 async function checkRuns(units: Units, host: Host, signal: AbortSignal): Promise<void> {
@@ -129,7 +136,7 @@ async function checkRuns(units: Units, host: Host, signal: AbortSignal): Promise
   }
 }
 
-/** systemd accepts connections even if nobody takes them, so only an answer counts. */
+/** Waits until both APIs answer. Connecting proves nothing, because systemd accepts connections on their behalf. */
 async function checkAnswers(host: Host, signal: AbortSignal): Promise<void> {
   for (const [unit, socket] of Object.entries({ docker: ENGINE_SOCKET, swarmd: API_SOCKET })) {
     await within(host.clock, ANSWER_TIMEOUT_MS, signal, (inner) =>

@@ -10,7 +10,7 @@ export interface RunningContainer {
   readonly name: string;
   /** The service, if the container is a task. */
   readonly service: string | undefined;
-  /** Whether it holds a Docker socket that was replaced. A mount holds the file, not its name. */
+  /** Whether it has mounted a Docker socket that was replaced since. A bind mount keeps the old file. */
   readonly isCutOff: boolean;
 }
 
@@ -22,7 +22,7 @@ interface Listed {
   readonly Mounts: readonly { readonly Source?: string }[] | null;
 }
 
-/** Oldest first. */
+/** Lists the running containers, the oldest first. */
 export async function runningContainers(socket: string, host: Host): Promise<readonly RunningContainer[]> {
   const get = <T>(path: string): Promise<T> =>
     within(host.clock, CALL_TIMEOUT_MS, NEVER, (signal) => host.ask<T>(socket, { method: 'GET', path }, signal));
@@ -42,8 +42,8 @@ export async function runningContainers(socket: string, host: Host): Promise<rea
   );
 }
 
-/** Brings back containers that ran before, and names all that are left without the Docker socket. */
-export async function bringBack(
+/** Starts the containers that ran before, and reports those that have lost the Docker socket. */
+export async function restoreContainers(
   before: readonly RunningContainer[],
   { startsStopped, restartsCutOff }: { readonly startsStopped: boolean; readonly restartsCutOff: boolean },
   host: Host,

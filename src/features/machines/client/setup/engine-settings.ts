@@ -10,7 +10,7 @@ const MOVE = `so that the engine can move from ${API_SOCKET} to ${ENGINE_SOCKET}
 
 type Read = (path: string) => string | undefined;
 
-/** How systemd starts the engine the next time. */
+/** The command with which systemd will next start the engine. */
 export interface EngineStart {
   readonly program: string;
   readonly configFile: string;
@@ -39,7 +39,7 @@ export function engineStart(service: Properties, read: Read): EngineStart {
   };
 }
 
-/** Why the engine would not answer at its new socket, or would take the swarm's. Undefined if nothing is in the way. */
+/** Why the engine would not answer at its new socket, or would take the swarm's. Undefined if there is no problem. */
 export function engineObstacle(service: Properties, read: Read): string | undefined {
   if (service('LoadState')[0] === 'masked') return 'docker.service is masked: run "systemctl unmask docker.service"';
   if (service('ExecStart').length === 0) {
@@ -59,7 +59,10 @@ export function engineObstacle(service: Properties, read: Read): string | undefi
   }
 }
 
-/** Tells of a default MTU for overlay networks. It does not reach ours, and the engine's API does not show it. */
+/**
+ * Warns if the engine has a default MTU for overlay networks. swarmd cannot apply it: the engine's API does not show
+ * it.
+ */
 export function mtuWarning({ configFile, networkOptions }: EngineStart, read: Read): string | undefined {
   type Config = { readonly 'default-network-opts'?: { readonly overlay?: Readonly<Record<string, string>> } } | null;
   const configured = (JSON.parse(read(configFile)?.trim() || '{}') as Config)?.['default-network-opts'];
@@ -105,7 +108,7 @@ function hostsObstacle({ hosts, sources, configFile }: EngineStart, configured: 
   const [all, where, wanted] =
     configured.length > 0 ? [configured, setting, 'fd://'] : [hosts, commandLine, '-H fd://'];
   const hasInherited = all.some((host) => host.startsWith('fd://'));
-  // Without a path, the engine takes the usual one.
+  // `unix://` without a path means the default socket.
   const taken = all.find((host) => isOurSocket(host.replace(/^unix:\/\//, '') || API_SOCKET));
   if (taken !== undefined) {
     return `${where} names ${taken}: ${hasInherited ? 'remove that' : 'write fd:// in its place'}, ${MOVE}`;

@@ -3,7 +3,7 @@ import type { Step } from './plan.js';
 
 export type SetupEvent =
   | { readonly kind: 'step'; readonly step: Step }
-  /** `step failed`: one that may fail. */
+  /** `step failed` is reported only for a step with `mayFail`. */
   | { readonly kind: 'step failed' | 'taking back' | 'containers unchecked'; readonly error: unknown }
   | { readonly kind: 'container'; readonly verb: 'start' | 'restart'; readonly name: string }
   | { readonly kind: 'container failed'; readonly name: string; readonly error: unknown }

@@ -4,7 +4,7 @@ import { serviceFlags, type SetupOptions } from './plan.js';
 import { parseProperties, wordsOf } from './systemd.js';
 import { commandLine, serviceUnit, UNIT_FILES } from './units.js';
 
-/** What the last setup was given, by any release. */
+/** The options of the last setup, read from the unit that it wrote. Works for the units of every release. */
 export function lastOptions(host: Pick<Host, 'read'>): SetupOptions {
   const unit = host.read(UNIT_FILES.service);
   if (unit === undefined) throw refused('--upgrade: this machine is not set up yet: leave that flag out');

@@ -5,7 +5,7 @@ const NPM_PROGRAM = /^(.*\/node_modules\/swarmkit-ts)\/bin\/swarmd$/;
 const UNINSTALL = 'remove it with "npm uninstall --global swarmkit-ts"';
 
 export interface Copies {
-  /** The swarmd that has set the machine up now, and the one that had before. */
+  /** The swarmd that has just set the machine up, and the one of the previous setup. */
   readonly program: string;
   readonly earlier: string | undefined;
   /** The variable PATH. */
@@ -14,7 +14,7 @@ export interface Copies {
 
 /**
  * What the user should know about other installations of swarmd.
- * @param resolve follows all links of a path; undefined if it leads nowhere.
+ * @param resolve follows all links of a path; undefined if the target does not exist.
  */
 export function otherCopy(
   { program, earlier, path }: Copies,

@@ -33,8 +33,8 @@ describe('the units of a node', () => {
   });
 
   it('open the swarm’s socket while the engine is stopped', () => {
-    const present = { units: {}, isMoved: false, hasApiSocket: true, dependents: [] };
-    const steps = stepsTo(wantedUnits(SETTINGS), present, SETTINGS.program);
+    const current = { units: {}, isMoved: false, hasApiSocket: true, dependents: [] };
+    const steps = stepsTo(wantedUnits(SETTINGS), current, SETTINGS.program);
     expect(steps.filter(({ kind }) => kind === 'run').map(shellText)).toEqual([
       'systemctl daemon-reload',
       'systemctl stop swarmd.socket swarmd.service',

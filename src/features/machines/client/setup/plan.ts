@@ -11,7 +11,7 @@ import {
   type Units,
 } from './units.js';
 
-/** `swarmd remove-networks` waits for an engine that may never answer. */
+/** The timeout for `swarmd remove-networks`, which waits for an engine that may never answer. */
 const REMOVAL_TIMEOUT_MS = 120_000;
 
 /** The socket comes first, or a request would start the service again. */
@@ -41,15 +41,15 @@ export interface NodeSettings {
   readonly access: SocketAccess;
 }
 
-/** What the user gives. */
+/** The settings that the user chooses. */
 export type SetupOptions = Pick<NodeSettings, 'executor' | 'flags'>;
 
-/** How the machine is now. */
+/** The current state of the machine. */
 export interface HostState {
   readonly units: Units;
   /** Whether the engine answers at its new socket. */
   readonly isMoved: boolean;
-  /** Whether the usual path is a socket, and not missing or a directory. */
+  /** Whether Docker's default socket path holds a socket. It may also be missing, or a directory. */
   readonly hasApiSocket: boolean;
   /** Active units that need Docker. */
   readonly dependents: readonly string[];
@@ -72,71 +72,74 @@ export function wantedUnits(wanted: NodeSettings): Units {
   return { ...common, tasks: tasksUnit([wanted.program, 'stop-tasks', ...stateFlags(wanted.flags)]) };
 }
 
-/** The words that name the state directory, in any of their spellings. */
+/** The arguments that set the state directory, in any of their spellings. */
 function stateFlags(flags: readonly string[]): readonly string[] {
   const takesValue = (word = ''): boolean => word === '-d' || word === '--state-dir';
   return flags.filter((word, at) => /^(-d|--state-dir(=|$))/.test(word) || takesValue(flags[at - 1]));
 }
 
 /**
- * The steps after which exactly these units run; without units, they undo a setup. The node's state stays, and the
+ * The steps after which exactly these units run. Without units, they undo a setup. The node's state stays, and the
  * engine restarts only if its socket moves.
  *
- * The drop-in decides who has the usual socket. It is written last and removed first, so Docker answers after a reboot
- * at any step.
+ * The drop-in decides who owns the default socket. It is written last and removed first, so Docker answers after a
+ * reboot at any step.
  */
-export function stepsTo(units: Units, present: HostState, program: string): readonly Step[] {
-  const files = fileSteps(units, present.units);
+export function stepsTo(units: Units, current: HostState, program: string): readonly Step[] {
+  const files = fileSteps(units, current.units);
   const start =
     units.service === undefined ? [] : ['enable', 'restart'].map((verb) => systemctl(verb, 'swarmd.service'));
-  if (units.engineSocket !== undefined) return [...files, RELOAD, ...takeSocket(present), ...start];
+  if (units.engineSocket !== undefined) return [...files, RELOAD, ...takeSocket(current), ...start];
   if (files.length + start.length === 0) return [];
-  const hasSocket = (present.units.socket ?? present.units.engineSocket) !== undefined;
+  const hasSocket = (current.units.socket ?? current.units.engineSocket) !== undefined;
   return [
-    ...(hasSocket ? dependentSteps('stop', present) : []),
-    ...retire(units, present, program),
+    ...(hasSocket ? dependentSteps('stop', current) : []),
+    ...retire(units, current, program),
     ...(hasSocket ? returnSocket() : []),
-    ...fileSteps(units, { ...present.units, engineSocket: undefined }),
+    ...fileSteps(units, { ...current.units, engineSocket: undefined }),
     RELOAD,
     ...start,
   ];
 }
 
 /** Writes and removes the files that differ. */
-export function fileSteps(units: Units, present: Units): readonly Step[] {
+export function fileSteps(units: Units, current: Units): readonly Step[] {
   return (['needrestart', 'tasks', 'socket', 'service', 'engineSocket'] as const).flatMap((name): readonly Step[] => {
     const path = UNIT_FILES[name];
     const text = units[name];
-    if (text === present[name]) return [];
+    if (text === current[name]) return [];
     return [text === undefined ? { kind: 'remove', path } : { kind: 'write', path, text }];
   });
 }
 
-/** Steps to leave out after a failure: a socket may still be in use, and the units tell the next run what is left. */
+/**
+ * Whether a step is skipped after a failure. A socket may still be in use, and the next run needs the unit files to see
+ * what is left to do.
+ */
 export function isCleanUp(step: Step): boolean {
   return step.kind === 'run'
     ? step.command[0] === 'rm'
     : step.kind === 'remove' && step.path !== UNIT_FILES.engineSocket;
 }
 
-/** These units may call docker to stop and to start, so it must answer meanwhile. */
+/** Starts or stops the units that depend on Docker. They may call `docker` for that, so it must be answering. */
 export function dependentSteps(verb: 'start' | 'stop', { dependents }: HostState): readonly Step[] {
   return dependents.length === 0 ? [] : [attempt('systemctl', verb, ...dependents)];
 }
 
-/** The swarm's socket opens before the engine starts the containers that mount it. */
-function takeSocket(present: HostState): readonly Step[] {
+/** Gives the default socket to swarmd. It opens before the engine starts the containers that mount it. */
+function takeSocket(current: HostState): readonly Step[] {
   const close = systemctl('stop', 'swarmd.socket', 'swarmd.service');
   const open = systemctl('enable', '--now', 'swarmd.socket');
-  if (!present.isMoved) return [...dependentSteps('stop', present), close, ...stopEngine(), open, START_ENGINE];
-  return present.hasApiSocket ? [open] : [close, clear(API_SOCKET), open];
+  if (!current.isMoved) return [...dependentSteps('stop', current), close, ...stopEngine(), open, START_ENGINE];
+  return current.hasApiSocket ? [open] : [close, clear(API_SOCKET), open];
 }
 
 function returnSocket(): readonly Step[] {
   return [...stopEngine(), { kind: 'remove', path: UNIT_FILES.engineSocket }, RELOAD, START_ENGINE];
 }
 
-/** Docker's unit allows three starts a minute. reset-failed begins that count again. */
+/** Stops the engine. `reset-failed` comes first, because Docker's unit allows only three starts a minute. */
 function stopEngine(): readonly Step[] {
   const reset = attempt('systemctl', 'reset-failed', 'docker.socket', 'docker.service');
   return [reset, STOP_ENGINE, clear(API_SOCKET, ENGINE_SOCKET)];
@@ -148,16 +151,16 @@ function clear(...paths: readonly string[]): Step {
 }
 
 /** Stops and disables the units that are no longer wanted, with their networks and processes. */
-function retire(units: Units, present: HostState, program: string): readonly Step[] {
+function retire(units: Units, current: HostState, program: string): readonly Step[] {
   const names = (['socket', 'service'] as const)
-    .filter((name) => units[name] === undefined && present.units[name] !== undefined)
+    .filter((name) => units[name] === undefined && current.units[name] !== undefined)
     .map((name) => `swarmd.${name}`);
   if (names.length === 0) return [];
   const networks = attempt(program, 'remove-networks', '--engine-addr', `unix://${ENGINE_SOCKET}`);
   return [
     systemctl('stop', ...names),
-    ...(present.isMoved ? [{ ...networks, timeoutMs: REMOVAL_TIMEOUT_MS }] : []),
-    ...(units.tasks === undefined && present.units.tasks !== undefined
+    ...(current.isMoved ? [{ ...networks, timeoutMs: REMOVAL_TIMEOUT_MS }] : []),
+    ...(units.tasks === undefined && current.units.tasks !== undefined
       ? [attempt('systemctl', 'stop', 'swarmd-tasks.service')]
       : []),
     // A stop leaves the tasks running. systemd finds them only until the service is disabled.

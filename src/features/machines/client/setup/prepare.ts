@@ -5,8 +5,8 @@ import { dependentSteps, stepsTo, STOP_ENGINE, wantedUnits, type SetupOptions, t
 import { checkEngine, survey, surveyFiles } from './survey.js';
 import { API_SOCKET, type SocketAccess, type Units } from './units.js';
 
-/** As in Docker's packages. */
-const USUAL_ACCESS: SocketAccess = { user: 'root', group: 'docker', mode: '0660' };
+/** The owner and mode of the socket in Docker's packages. */
+const DEFAULT_ACCESS: SocketAccess = { user: 'root', group: 'docker', mode: '0660' };
 
 /**
  * Looks at the machine, and returns the change to make.
@@ -24,10 +24,10 @@ export async function dryRun(options: SetupOptions | undefined, program: string,
   const units = await unitsFor(options, program, host);
   const files = surveyFiles(host);
   const asked = host.hasSystemd ? await survey(units.socket !== undefined, host) : files;
-  // Others than root may have no right to ask the engine.
-  const present = host.isRoot ? asked : { ...asked, isMoved: files.isMoved };
-  const steps = stepsTo(units, present, program);
-  return [...steps, ...(steps.includes(STOP_ENGINE) ? dependentSteps('start', present) : [])];
+  // A user other than root may not be allowed to ask the engine, so the files decide.
+  const current = host.isRoot ? asked : { ...asked, isMoved: files.isMoved };
+  const steps = stepsTo(units, current, program);
+  return [...steps, ...(steps.includes(STOP_ENGINE) ? dependentSteps('start', current) : [])];
 }
 
 async function unitsFor(options: SetupOptions | undefined, program: string, host: Host): Promise<Units> {
@@ -36,8 +36,8 @@ async function unitsFor(options: SetupOptions | undefined, program: string, host
   if (isDocker && /(^| )--engine-api[= ](?!fd:)/.test(options.flags.join(' '))) {
     throw refused(`with another --engine-api, nobody would answer at ${API_SOCKET}: leave that flag out`);
   }
-  const access = isDocker && host.hasSystemd ? await checkEngine(host) : USUAL_ACCESS;
-  return wantedUnits({ ...options, program: lastingPath(program), access });
+  const access = isDocker && host.hasSystemd ? await checkEngine(host) : DEFAULT_ACCESS;
+  return wantedUnits({ ...options, program: permanentPath(program), access });
 }
 
 export function checkMachine(host: Host): void {
@@ -51,7 +51,7 @@ export function checkMachine(host: Host): void {
 }
 
 /** Refuses a program in npx's cache, because npx may delete it at any time. */
-function lastingPath(program: string): string {
+function permanentPath(program: string): string {
   if (!program.includes('/_npx/')) return program;
   throw refused('npx installs only temporarily: run "npm install --global" with the same package first');
 }

@@ -8,7 +8,7 @@ import type { HostState } from './plan.js';
 import { dependentsOfDocker, propertiesOf } from './systemd.js';
 import { API_SOCKET, ENGINE_SOCKET, UNIT_FILES, type SocketAccess, type Units } from './units.js';
 
-/** An engine that is silent for so long counts as absent. The first request may have to start it. */
+/** How long to wait for the engine before it counts as absent. The first request may have to start it. */
 const ENGINE_TIMEOUT_MS = 30_000;
 
 /** A machine before it is changed. */
@@ -20,7 +20,7 @@ export function unitsOf(host: Pick<Host, 'read'>): Units {
   return Object.fromEntries(Object.entries(UNIT_FILES).map(([name, path]) => [name, host.read(path)]));
 }
 
-/** What the files alone say. */
+/** Inspects the unit files and the socket path, without asking the engine. */
 export function surveyFiles(host: Host): Survey {
   const units = unitsOf(host);
   const hasApiSocket = host.kindOf(API_SOCKET) === 'socket';
@@ -28,7 +28,7 @@ export function surveyFiles(host: Host): Survey {
 }
 
 /**
- * Also asks the engine, because a setup that was killed has left files that do not hold yet.
+ * Inspects the files and asks the engine, because a killed setup leaves files that are not in effect yet.
  * @throws SwarmError if the engine is to run tasks, and is in a swarm.
  */
 export async function survey(isDocker: boolean, host: Host): Promise<Survey> {
@@ -79,6 +79,9 @@ export async function checkEngine(host: Host): Promise<SocketAccess> {
       throw refused(`the engine would not start again (${errorText(error)}): correct ${configFile}`);
     });
   }
-  const [user = '', group = '', mode = '0660'] = ['User', 'Group', 'Mode'].map((name) => socket(`Socket${name}`)[0]);
-  return { user, group, mode };
+  return {
+    user: socket('SocketUser')[0] ?? '',
+    group: socket('SocketGroup')[0] ?? '',
+    mode: socket('SocketMode')[0] ?? '0660',
+  };
 }

@@ -38,7 +38,10 @@ export async function dependentsOfDocker(host: Host): Promise<readonly string[]>
   return active;
 }
 
-/** At a shutdown, swarmd stops before Docker, and only waits for units that are ordered after it. */
+/**
+ * Warns of units that call `docker` to stop, but are not ordered after swarmd. At a shutdown, swarmd may be gone by
+ * then.
+ */
 export async function warnOfLateStops(units: readonly string[], host: Host): Promise<void> {
   for (const unit of units) {
     const properties = await propertiesOf(unit, host);

@@ -1,7 +1,7 @@
 import { unescape } from 'node:querystring';
 
 import { CONTROL_PATH } from '../../api/index.js';
-import { objectName, TOKENS_READ, type Deed } from '../../features/audit/manager/index.js';
+import { objectName, TOKENS_READ, type AuditEvent } from '../../features/audit/manager/index.js';
 import type { Store } from '../../store/index.js';
 import { isPassOn, readJsonBody, type HttpAnswer, type IncomingRequest } from '../http/index.js';
 
@@ -11,7 +11,7 @@ const TELLING_READS = /^\/(containers\/.+\/(archive|export|attach\/ws)|swarm\/un
 /** Later steps of an exec or attach, whose first step is logged. */
 const STEPS = /^\/(containers\/.+\/(resize|wait)|exec\/[^/]+\/(start|resize))$/;
 
-/** Requests that clients repeat for one deed, with the action. A build with BuildKit takes several connections. */
+/** Requests that clients repeat for one action, with its name. A build with BuildKit takes several connections. */
 const RECURRING = new Map([
   ['GET /swarm', TOKENS_READ],
   ['POST /build', 'image build'],
@@ -43,11 +43,11 @@ export function plainPath({ path }: IncomingRequest): string {
 }
 
 /** `POST /services/ID/update` is the action `service update`. Of a body, only the name is taken. */
-export async function deedOf(
+export async function auditEventOf(
   request: IncomingRequest,
   user: string,
   store: Pick<Store, 'view'> | undefined,
-): Promise<Deed> {
+): Promise<AuditEvent> {
   const { method, query, peer } = request;
   const path = plainPath(request);
   const address = peer?.address ?? '';

@@ -8,10 +8,10 @@ import { noticesOf } from './message.js';
 import { post, type PostDeps } from './post.js';
 import { targetNamed, type StoredTarget } from './records.js';
 
-/** ntfy allows one request in five seconds. */
+/** The back-off after a failed delivery. ntfy allows one request in five seconds. */
 const RETRY: BackOffPolicy = { factorMs: 5_000, maxMs: 60_000 };
 
-export interface CourierDeps extends PostDeps {
+export interface NotifierDeps extends PostDeps {
   readonly store: Store;
   readonly log: FeatureLog;
 }
@@ -22,26 +22,27 @@ export interface Tries {
 }
 
 /** Keeps one ledger up to date, and delivers what is pending in it. */
-export class Courier {
+export class Notifier {
   readonly #keeper: LedgerKeeper;
   readonly #tries: Tries;
-  readonly #deps: CourierDeps;
+  readonly #deps: NotifierDeps;
   #seen: Times = new Map();
   #missed: Times = new Map();
   #isBusy = false;
   readonly #past: AlertEntry[] = [];
-  /** Holds for one version of the target: a corrected one is tried at once. */
+  /** The back-off state. It applies to one version of the target, so a corrected one is tried at once. */
   #retry: { readonly version: bigint; readonly failures: number; readonly atMs: number } | undefined;
 
-  constructor(keeper: LedgerKeeper, tries: Tries, deps: CourierDeps) {
+  constructor(keeper: LedgerKeeper, tries: Tries, deps: NotifierDeps) {
     this.#keeper = keeper;
     this.#tries = tries;
     this.#deps = deps;
   }
 
   /**
-   * Managers that do not send count how long problems last, so that changing leaders cannot put a message off. They do
-   * not count absence: a new leader must first hear from the nodes.
+   * Updates the ledger from the findings, and delivers what is pending. Managers that do not send still track how long
+   * problems last, so that changes of leader cannot delay a message. They do not track how long problems are absent,
+   * because a new leader must first hear from the nodes.
    */
   async reconcile(
     target: StoredTarget,
@@ -50,7 +51,7 @@ export class Courier {
     signal: AbortSignal,
   ): Promise<void> {
     this.#seen = timesOf(snapshot.wanted, this.#seen, snapshot.at);
-    this.#missed = new Map([...this.#missed].filter(([id]) => isSender && !snapshot.present.has(id)));
+    this.#missed = new Map([...this.#missed].filter(([id]) => isSender && !snapshot.currentIds.has(id)));
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
