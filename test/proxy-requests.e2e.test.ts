@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { DAY_MS, MINUTE_MS } from '../src/base/index.js';
 
 import {
   containerOfSpec,
@@ -18,7 +19,6 @@ import {
   type RequestCounts,
 } from '../src/api/index.js';
 import { TrafficMeter } from '../src/features/proxy/agent/traffic-meter.js';
-import { DAY_MS, MINUTE_MS } from '../src/features/proxy/manager/certificate-rules.js';
 import { CertificateWorld, NODES } from '../src/features/proxy/manager/certificate-world.test-helper.js';
 import { PROBE_PREFIX } from '../src/features/proxy/manager/host-probe.js';
 import { proxyServiceSpec } from '../src/features/proxy/manager/proxy-service.js';

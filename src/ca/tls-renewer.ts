@@ -1,11 +1,12 @@
 import { IssuanceStatus_State, NodeRole, type Node } from '../api/index.js';
 import {
+  backOffMs,
   canceled,
+  MINUTE_MS,
   randomInt,
   sleep,
   toSwarmError,
   WakeUp,
-  backOffMs,
   type Clock,
   type Component,
   type Logger,
@@ -37,8 +38,6 @@ export interface TlsRenewerDeps {
   /** Called after every renewal, successful or not. The first to see a change of role. */
   readonly onUpdate: (update: CertificateUpdate) => void;
 }
-
-const MINUTE_MS = 60_000;
 
 /** A certificate is renewed at a random time between these shares of its validity. Source: SwarmKit. */
 const WINDOW_BEGIN = 0.5;

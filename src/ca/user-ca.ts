@@ -1,3 +1,4 @@
+import { DAY_MS } from '../base/index.js';
 import type { Random } from '../base/index.js';
 import type { WebCrypto } from './crypto.js';
 import { parseCsr } from './csr.js';
@@ -7,7 +8,6 @@ import { serialNumber } from './signing.js';
 import { alternativeNames } from './web-certificate.js';
 import { x509 } from './x509.js';
 
-const DAY_MS = 24 * 3_600_000;
 const YEAR_MS = 365 * DAY_MS;
 const CA_VALIDITY_MS = 30 * YEAR_MS;
 

@@ -1,11 +1,11 @@
 import { isIP } from 'node:net';
+import { DAY_MS } from '../base/index.js';
 
 import type { Random } from '../base/index.js';
 import { sha256Hex, type WebCrypto } from './crypto.js';
 import { generateKey, keyPem, signingAlgorithm } from './keys.js';
 import { x509 } from './x509.js';
 
-const DAY_MS = 24 * 3_600_000;
 const VALIDITY_MS = 730 * DAY_MS;
 
 /** A self-signed certificate for browsers. Users compare its fingerprint. */

@@ -1,5 +1,6 @@
 import { msFromTimestamp, type ChartPoint } from '../api/index.js';
-import { MINUTE_MS, RANGES, startOf } from '../features/history/model/ranges.js';
+import { MINUTE_MS } from '../base/index.js';
+import { RANGES, startOf } from '../features/history/model/ranges.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
 import { meanMs, requestsIn } from '../features/proxy/model/request-counts.js';
 import { historyList, rangeIn, subjectIn, type HistoryContext } from './history.js';

@@ -1,10 +1,10 @@
 import { msFromDuration } from '../api/index.js';
-import { Code, invalid, isSwarmError, orAborted, SwarmError } from '../base/index.js';
+import { Code, invalid, isSwarmError, MINUTE_MS, orAborted, SwarmError } from '../base/index.js';
 import { CALL_TIMEOUT_MS } from './manager.js';
 import { METER_NAME, meterService } from './model/meter.js';
 import type { NodeRow } from './model/rows.js';
 import { duration, inOrder, names } from './model/text.js';
-import { addMinutes, byMinute, MINUTE_MS, MINUTES, type UsageHour, type UsedAt } from './model/usage-hour.js';
+import { addMinutes, byMinute, MINUTES, type UsageHour, type UsedAt } from './model/usage-hour.js';
 import type { UsageQuery } from './model/usage.js';
 import { MeterLogs, usedIn } from './usage-meter-hour.js';
 import type { UsageDeps } from './usage-meter.js';

@@ -1,5 +1,5 @@
 import { msFromTimestamp, timestampFromMs, type LogMessage } from '../api/index.js';
-import { errorText, NEVER } from '../base/index.js';
+import { errorText, MINUTE_MS, NEVER } from '../base/index.js';
 import { CALL_TIMEOUT_MS } from './manager.js';
 import {
   containerReading,
@@ -10,7 +10,7 @@ import {
   type MeterLine,
 } from './model/meter.js';
 import type { NodeRow } from './model/rows.js';
-import { MINUTE_MS, MINUTES, total, type UsedAt } from './model/usage-hour.js';
+import { MINUTES, total, type UsedAt } from './model/usage-hour.js';
 import type { Reading } from './model/usage.js';
 import type { UsageDeps } from './usage-meter.js';
 

@@ -1,9 +1,8 @@
-import { sleep } from '../../base/index.js';
+import { SECOND_MS, sleep } from '../../base/index.js';
 import type { Clock } from '../../base/index.js';
 
 /** Bytes per second that one reader gets of one task's output. Source: Docker Engine. */
 const BYTES_PER_SECOND_MAX = 10_000_000;
-const SECOND_MS = 1000;
 
 /** Limits a log reader to a fixed rate, second by second. */
 export class LogThrottle {

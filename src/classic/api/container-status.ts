@@ -1,6 +1,6 @@
+import { SECOND_MS } from '../../base/index.js';
 import type { ContainerDetails } from '../model/index.js';
 
-const SECOND_MS = 1_000;
 /** Source: Docker's units, which count a month as 30 days. */
 const HOURS_PER_DAY = 24;
 const DAYS_PER_WEEK = 7;

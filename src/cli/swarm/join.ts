@@ -1,4 +1,4 @@
-import { Code, errorText, isSwarmError, randomInt, sleep, type Logger } from '../../base/index.js';
+import { Code, errorText, isSwarmError, randomInt, SECOND_MS, sleep, type Logger } from '../../base/index.js';
 import { readAddress } from '../../classic/discovery/index.js';
 import { discoveryText, openNamedDiscovery, withoutToken } from './discovery.js';
 import { durationMs, FatalError } from './flags.js';
@@ -15,8 +15,6 @@ export interface JoinFlags {
 
 /** Maximum delay before a failed registration is retried. */
 const RETRY_MS = 10_000;
-
-const SECOND_MS = 1000;
 
 /** Registers an engine periodically, until the signal aborts. */
 export async function joinCluster(

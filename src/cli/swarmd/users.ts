@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 
-import { isUnspecifiedHost, splitHostPort } from '../../base/index.js';
+import { DAY_MS, isUnspecifiedHost, splitHostPort } from '../../base/index.js';
 import { certifyListener } from '../../ca/index.js';
 import { UserApi } from '../../engine-api/index.js';
 import type { Node, NodeDeps } from '../../node/index.js';
@@ -12,8 +12,6 @@ export interface UserFlags {
   readonly usersName?: readonly string[];
   readonly hostname?: string;
 }
-
-const DAY_MS = 24 * 3_600_000;
 
 /** One is kept for each address of this machine that clients have dialled today. */
 const CERTIFICATES_MAX = 32;

@@ -1,9 +1,7 @@
 import { msFromTimestamp } from '../../api/index.js';
-import { counted } from '../../base/index.js';
+import { counted, SECOND_MS } from '../../base/index.js';
 
 type Timestamp = NonNullable<Parameters<typeof msFromTimestamp>[0]>;
-
-const SECOND_MS = 1_000;
 
 /** Units of time, largest first, in seconds. */
 const AGES: readonly (readonly [unit: string, seconds: number])[] = [

@@ -1,9 +1,5 @@
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/duration.js';
 import { shellWord } from '../../base/shell.js';
-
-const SECOND_MS = 1_000;
-const MINUTE_MS = 60 * SECOND_MS;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 
 /** Times closer than this are shown as "now", because clocks and messages are not exact. */
 const NOW_MS = 2 * SECOND_MS;

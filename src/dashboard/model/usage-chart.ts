@@ -1,6 +1,6 @@
+import { MINUTE_MS } from '../../base/duration.js';
 import type { Amounts, ChartData } from './history.js';
 import { bytes, count, dateText, number } from './text.js';
-import { MINUTE_MS } from './usage-hour.js';
 
 const DAY_MINUTES = 24 * 60;
 

@@ -1,4 +1,5 @@
-export const MINUTE_MS = 60_000;
+import { MINUTE_MS } from '../../base/duration.js';
+
 export const MINUTES = 60;
 
 export interface Used {

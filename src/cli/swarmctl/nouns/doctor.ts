@@ -9,7 +9,19 @@ import {
   type ExamineResponse,
   type Finding,
 } from '../../../api/index.js';
-import { argv, captionOf, commandLine, counted, humanSize, oneLine, refusal, remedy } from '../../../base/index.js';
+import {
+  argv,
+  captionOf,
+  commandLine,
+  counted,
+  DAY_MS,
+  HOUR_MS,
+  humanSize,
+  MINUTE_MS,
+  oneLine,
+  refusal,
+  remedy,
+} from '../../../base/index.js';
 import { durationWords, momentWords } from '../../../features/explain/manager/index.js';
 import { dismiss, identified, listedWith, readFindings } from '../../../features/findings/manager/index.js';
 import { DEFAULT_SOCKET } from '../../../features/manager-address.js';
@@ -23,10 +35,6 @@ import type { Session } from '../session.js';
 
 /** Exit code if no manager answers. */
 const CANNOT_ASK = EXIT.usage;
-
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 
 /** Characters of a node id that the table shows. */
 const NAME_CHARACTERS = 8;

@@ -1,9 +1,9 @@
 import { Option } from 'commander';
 
 import { STOCK_OR_OLDER, type TimelineEntry } from '../../../api/index.js';
-import { argv, commandLine, refusal } from '../../../base/index.js';
+import { argv, commandLine, DAY_MS, refusal } from '../../../base/index.js';
 import { durationWords } from '../../../features/explain/manager/words.js';
-import { DAY_MS, logPeriodOf } from '../../../features/history/model/ranges.js';
+import { logPeriodOf } from '../../../features/history/model/ranges.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
 import type { Noun } from '../program.js';
 import { renderJson } from '../render/json.js';

@@ -8,7 +8,7 @@ import {
   type Finding,
   type Service,
 } from '../../../api/index.js';
-import { argv, remedy, type Remedy } from '../../../base/index.js';
+import { argv, HOUR_MS, remedy, type Remedy } from '../../../base/index.js';
 import { runsOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
@@ -35,7 +35,7 @@ import {
 const LATE_MS = 5 * 60_000;
 
 /** A run that works is slow, not stuck, for this long, or for this many times as long as the last good one took. */
-const SLOW = { ms: 3_600_000, factor: 2 };
+const SLOW = { ms: HOUR_MS, factor: 2 };
 
 /** The volumes of a service with a volume for each slot are reported up to this slot. */
 const SLOTS_MAX = 20n;

@@ -10,7 +10,7 @@ import {
   type RestoreRequest,
   type VolumeReport,
 } from '../../../api/index.js';
-import { argv, commandLine, refusal, sleep, within, type Component } from '../../../base/index.js';
+import { argv, commandLine, HOUR_MS, refusal, sleep, within, type Component } from '../../../base/index.js';
 import { runReconciler, type ReadTransaction, type Reconciler, type WriteTransaction } from '../../../store/index.js';
 import { isNodeLost, nodeName } from '../../data/manager/index.js';
 import { scratchName, tasksOfVolume } from '../../data/model/index.js';
@@ -45,7 +45,7 @@ import {
 const POLL_MS = { idle: 30_000, testing: 1_000 };
 
 /** A test may take as long as a backup. Its `preparation` includes the pull of an image, or a check of every file. */
-const TIMEOUT_MS = { test: 12 * 3_600_000, preparation: 15 * 60_000, report: 15_000, cleanUp: 60_000 };
+const TIMEOUT_MS = { test: 12 * HOUR_MS, preparation: 15 * 60_000, report: 15_000, cleanUp: 60_000 };
 
 /** No test starts for this long after a user has begun a restore or a move, which is only stored after its checks. */
 const PAUSE_MS = 10 * 60_000;

@@ -1,5 +1,5 @@
 import type { DataRecord } from '../../../api/index.js';
-import { backOffMs, reportBug, within, type Component, type Isolation } from '../../../base/index.js';
+import { backOffMs, DAY_MS, reportBug, within, type Component, type Isolation } from '../../../base/index.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import { isNodeLost } from '../../data/manager/index.js';
 import { DATA_KIND, dataRecord, dataRecords, isMoving, putDataRecord } from '../../data/model/index.js';
@@ -7,7 +7,7 @@ import { backedUpBy } from '../model/index.js';
 import type { RestoreDeps } from './restore-jobs.js';
 
 /** The growing delay between the searches of a volume. Most applications create their database at their start. */
-const PERIOD = { factorMs: 5 * 60_000, maxMs: 24 * 3_600_000 };
+const PERIOD = { factorMs: 5 * 60_000, maxMs: DAY_MS };
 
 const ANSWER_MS = 60_000;
 

@@ -1,6 +1,6 @@
 // `data export`: streams a dump, a file or a folder from a snapshot to the client, through an idle task with restic.
 import { taskState, TaskState, type ExportDumpRequest, type Task } from '../../../api/index.js';
-import { Handoff, newId, oneLine, refusal } from '../../../base/index.js';
+import { Handoff, HOUR_MS, newId, oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { jobNode } from '../../jobs/manager/leader-jobs.js';
@@ -13,7 +13,7 @@ import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { sourceOf } from './restore-sources.js';
 
 /** The life of an export's task: as long as a backup may take. It then ends, also if its leader was lost. */
-const EXPORT_MS = 12 * 3_600_000;
+const EXPORT_MS = 12 * HOUR_MS;
 
 /** Yields the chosen snapshot, and then its dump or what it has at the path, no faster than the caller reads. */
 export async function* exportDump(

@@ -13,7 +13,9 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import {
+  DAY_MS,
   errorText,
+  HOUR_MS,
   OneAtATime,
   oneLine,
   within,
@@ -41,9 +43,6 @@ import { isPrunedByLeader } from '../model/pruning.js';
 import { resticTask, type ResticAction } from '../model/restic-task.js';
 import { attemptsOf, lastAttemptMs, putAttempts, removeAttempts, STATE_SUBJECT, withAttempt } from './attempts.js';
 import { withLeaderJob } from './leader-job.js';
-
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 
 /** The time between checks. Each reads another share of the data, so every byte is read four times a year. */
 const PERIOD_MS = 7 * DAY_MS;

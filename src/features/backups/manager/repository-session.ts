@@ -1,7 +1,7 @@
 // A session is an idle task with the repository's keys, in which the leader runs scripts/swarm.sh by exec. So no log
 // holds what the commands print.
 import { taskState, TaskState, type TaskSpec } from '../../../api/index.js';
-import { oneLine, refusal } from '../../../base/index.js';
+import { HOUR_MS, oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { jobNode, type LeaderJobDeps } from '../../jobs/manager/leader-jobs.js';
@@ -12,7 +12,7 @@ import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
 import { withLeaderJob } from './leader-job.js';
 
 /** The life of a session's task. It then ends by itself, also under a leader that does not know it. */
-export const SESSION_MS = 3 * 3_600_000;
+export const SESSION_MS = 3 * HOUR_MS;
 
 /** How much of the end of a command's error output is kept. */
 export const ERROR_CHARACTERS_MAX = 4_096;

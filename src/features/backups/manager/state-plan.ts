@@ -9,7 +9,7 @@ import {
   type Service,
   type SwarmRepository,
 } from '../../../api/index.js';
-import { backOffMs } from '../../../base/index.js';
+import { backOffMs, HOUR_MS } from '../../../base/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
 import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -22,7 +22,7 @@ import { lastAttemptMs } from './attempts.js';
 /** Changes within this time after a backup share the next one. */
 const CHANGE_PAUSE_MS = 60_000;
 
-const RETRY = { factorMs: 60_000, maxMs: 3_600_000 };
+const RETRY = { factorMs: 60_000, maxMs: HOUR_MS };
 
 /** The kinds of records whose changes call for a backup. Others change all the time, or follow from services. */
 const SETTINGS_KINDS = /^com\.swarmkit\.(user|proxy|backup\.repository)$/;

@@ -9,7 +9,7 @@ import {
   type Service,
   type VolumeReport,
 } from '../../../api/index.js';
-import { compareTexts, humanSize } from '../../../base/index.js';
+import { compareTexts, HOUR_MS, humanSize } from '../../../base/index.js';
 import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
 import { runsOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -23,7 +23,6 @@ import { backedUpBy, backupsBy, jobOfVolume, lastFailure, settingsOf, TESTS_OFF,
 import { taskPrunes } from '../model/pruning.js';
 import { isUnderWay, restores } from './restore-records.js';
 
-const HOUR_MS = 3_600_000;
 const PERIOD_MS = 7 * 24 * HOUR_MS;
 
 /** The first test waits until the job and the leader are this old. Until then, people are still setting up or upgrading. */

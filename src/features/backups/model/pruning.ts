@@ -1,5 +1,6 @@
 // Who runs `restic prune`, which frees the space of expired snapshots: the leader once a day, or a run of the job.
 import { containerOfSpec, type Service, type TaskSpec } from '../../../api/index.js';
+import { DAY_MS } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { resticActionOf } from './background-jobs.js';
 import { backupsBy } from './backup-records.js';
@@ -8,8 +9,6 @@ import { hasOwnRepository, ownRepository } from './swarm-repository.js';
 
 /** Tells a run not to prune. Only the leader sets it, so a stored job that an earlier leader runs still prunes. */
 export const NO_PRUNE_VARIABLE = 'BACKUP_NO_PRUNE';
-
-const DAY_MS = 86_400_000;
 
 /**
  * Whether the leader prunes the job's repository. It does if the job's secrets alone say which repository that is. With

@@ -1,9 +1,8 @@
 import type { StoredContainer, StoredImage } from '../../../agent/exec/index.js';
 import { hasEnded, isSwarmImage, statusMs, taskName, type Task } from '../../../api/index.js';
+import { HOUR_MS } from '../../../base/index.js';
 import { stackOfImage } from '../../images/model/stack-image.js';
 import type { ImageRecord } from './ledger.js';
-
-const HOUR_MS = 3_600_000;
 
 /** What is known about a node at one moment. */
 export interface Survey {

@@ -6,8 +6,8 @@ import {
   type ChartPoint,
   type ReadChartRequest,
 } from '../../../api/index.js';
-import { invalid, type Pace } from '../../../base/index.js';
-import { DAY_MS, HOUR_MS, KEPT_MS, MINUTE_MS, RANGE_NAMES, RANGES, startOf } from '../model/ranges.js';
+import { DAY_MS, HOUR_MS, invalid, MINUTE_MS, type Pace } from '../../../base/index.js';
+import { KEPT_MS, RANGE_NAMES, RANGES, startOf } from '../model/ranges.js';
 import { decodeValues, keyPrefix, newerRecord, recordKey, type HistoryFile } from './history-file.js';
 
 /** The number of stacks, services and nodes that get charts. Each takes about 500 KB. */

@@ -1,10 +1,19 @@
 import { History, type Finding, type ReadTimelineRequest } from '../../../api/index.js';
-import { errorText, isSwarmError, Pace, runTogether, sleep, SteadyClock, type Component } from '../../../base/index.js';
+import {
+  errorText,
+  isSwarmError,
+  MINUTE_MS,
+  Pace,
+  runTogether,
+  sleep,
+  SteadyClock,
+  type Component,
+} from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { Store } from '../../../store/index.js';
 import { actsForLeader, type PastProblem } from '../../alerts/manager/index.js';
 import { objectName, type AuditEvent } from '../../audit/manager/index.js';
-import { KEPT_MS, MINUTE_MS } from '../model/ranges.js';
+import { KEPT_MS } from '../model/ranges.js';
 import { addSample, expireSamples, readChart } from './charts.js';
 import { commandEvent } from './command-events.js';
 import { Copier, type CopierDeps } from './copier.js';

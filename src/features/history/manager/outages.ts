@@ -1,11 +1,11 @@
 // Notices outages of the swarm and reboots of nodes, afterwards, from what was written to the file before.
 
-import { instantOf, type Clock, type Instant } from '../../../base/index.js';
+import { DAY_MS, instantOf, type Clock, type Instant } from '../../../base/index.js';
 import type { GroupStatus } from '../../../consensus/group/index.js';
 import type { PastProblem } from '../../alerts/manager/index.js';
 import { durationWords } from '../../explain/manager/index.js';
 import type { Boot } from '../../usage/manager/index.js';
-import { DAY_MS, KEPT_MS } from '../model/ranges.js';
+import { KEPT_MS } from '../model/ranges.js';
 import { keyPrefix, newerRecord, PAGE_SIZE, type HistoryFile } from './history-file.js';
 import type { TimelineEvent } from './timeline.js';
 

@@ -1,6 +1,5 @@
 import type { ReadTimelineRequest, TimelineEntry } from '../../../api/index.js';
-import { compareTexts, invalid, LONG_STEP, type Pace } from '../../../base/index.js';
-import { HOUR_MS, MINUTE_MS } from '../model/ranges.js';
+import { compareTexts, HOUR_MS, invalid, LONG_STEP, MINUTE_MS, type Pace } from '../../../base/index.js';
 import { REMOVALS, SERVICE_REMOVAL } from './command-events.js';
 import { STACK_REMOVAL } from './store-events.js';
 import type { Timeline } from './timeline.js';

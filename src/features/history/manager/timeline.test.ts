@@ -4,11 +4,10 @@ import { tmpdir } from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
 
 import { create, logReport, ReadChartRequestSchema, ReadTimelineRequestSchema } from '../../../api/index.js';
-import { NEVER, Pace } from '../../../base/index.js';
+import { DAY_MS, HOUR_MS, MINUTE_MS, NEVER, Pace } from '../../../base/index.js';
 import { SqliteHistoryFile } from '../../../platform/history-file.js';
 import { SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../model/ranges.js';
 import { addSample, expireSamples, readChart } from './charts.js';
 import { commandEvent } from './command-events.js';
 import { PAGE_SIZE } from './history-file.js';

@@ -6,8 +6,8 @@ import {
   type HistoryRecord,
   type TimelineEntry,
 } from '../../../api/index.js';
-import { LONG_STEP, oneLine, type Clock, type Pace } from '../../../base/index.js';
-import { DAY_MS, KEPT_MS, MINUTE_MS } from '../model/ranges.js';
+import { DAY_MS, LONG_STEP, MINUTE_MS, oneLine, type Clock, type Pace } from '../../../base/index.js';
+import { KEPT_MS } from '../model/ranges.js';
 import { decodeValues, keyPrefix, newerRecord, PAGE_SIZE, recordKey, type HistoryFile } from './history-file.js';
 
 const SERIES = 'timeline';

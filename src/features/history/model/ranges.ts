@@ -1,6 +1,4 @@
-export const MINUTE_MS = 60_000;
-export const HOUR_MS = 60 * MINUTE_MS;
-export const DAY_MS = 24 * HOUR_MS;
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../base/duration.js';
 
 /** How long entries and the hourly points of charts are kept. */
 export const KEPT_MS = 35 * DAY_MS;

@@ -1,9 +1,6 @@
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../base/index.js';
 import { isOnDay, type Schedule } from './schedule.js';
 import type { TimeZone } from './time-zone.js';
-
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 
 /** 29 February may be eight years away: 2096 and 2104 have one, 2100 has none. */
 const SEARCHED_DAYS = 8 * 366 + 1;

@@ -1,5 +1,4 @@
-const MINUTE_MS = 60_000;
-const DAY_MS = 86_400_000;
+import { DAY_MS, MINUTE_MS } from '../../../base/index.js';
 
 /** The local time in a time zone. */
 export class TimeZone {

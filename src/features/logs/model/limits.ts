@@ -1,10 +1,9 @@
 import { withLabels, wrongLabel, type ClusterSpec } from '../../../api/index.js';
-import { readDurationMs } from '../../../base/index.js';
+import { DAY_MS, readDurationMs } from '../../../base/index.js';
 import { KEEP_LOGS_LABEL, KEEP_LOGS_SIZE_LABEL } from './labels.js';
 import { DEFAULT_LIMITS, type Limits } from './log-store.js';
 
 const KEEP_MS_MIN = 60_000;
-const DAY_MS = 86_400_000;
 
 /** The advice after a wrong value of `--keep-logs`. */
 export const KEEP_LOGS_ALLOWED = 'write a duration of at least 1m, such as 12h or 14d';

@@ -5,11 +5,8 @@ import {
   type Examination,
   type MemberExamination,
 } from '../../../api/index.js';
-import { argv, remedy } from '../../../base/index.js';
+import { argv, DAY_MS, remedy, SECOND_MS } from '../../../base/index.js';
 import type { Diagnosis } from './diagnosis.js';
-
-const SECOND_MS = 1_000;
-const DAY_MS = 86_400_000;
 
 /** Above this difference between clocks, the times of tasks and logs are misleading. */
 const CLOCK_DIFFERENCE_MS_MAX = 500;

@@ -8,16 +8,14 @@ import {
   type ProxySettings,
   type SiteCertificate,
 } from '../../../api/index.js';
-import { argv, commandLine, listOf, remedy } from '../../../base/index.js';
+import { argv, commandLine, DAY_MS, listOf, MINUTE_MS, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { ACCOUNTS, DNS_RECORDS, HOST_RECORDS, orderCommand } from '../model/certificates.js';
 import { enabledProxy, HTTPS_LABEL, wildcardOf } from '../model/index.js';
 import {
-  DAY_MS,
   failureOf,
   isFromFormerCa,
   lastTenthMs,
-  MINUTE_MS,
   PREVIEW_CERTIFICATES_MAX,
   pointsElsewhere,
   previewsWaitUntilMs,

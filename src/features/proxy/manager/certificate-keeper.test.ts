@@ -1,11 +1,10 @@
 import { describe, expect, it } from 'vitest';
 
 import { TaskState } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, DAY_MS, HOUR_MS, MINUTE_MS, SwarmError } from '../../../base/index.js';
 import { problem, SimAcmeCa } from '../../../sim/acme-ca.test-helper.js';
 import { HOST_RECORDS } from '../model/certificates.js';
 import { certificateFindings } from './certificate-findings.js';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from './certificate-rules.js';
 import { CertificateWorld, NODES, SHOP, STRANGER, withShop } from './certificate-world.test-helper.js';
 
 /** The days on which the CA has issued, counted from the first. */

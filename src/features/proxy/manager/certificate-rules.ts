@@ -14,14 +14,10 @@ import {
   type ProxySettings,
   type SiteCertificate,
 } from '../../../api/index.js';
-import { cached } from '../../../base/index.js';
+import { cached, DAY_MS, HOUR_MS, MINUTE_MS } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { AcmeError } from './acme-client.js';
 import type { ProbeResult } from './host-probe.js';
-
-export const MINUTE_MS = 60_000;
-export const HOUR_MS = 60 * MINUTE_MS;
-export const DAY_MS = 24 * HOUR_MS;
 
 /**
  * A rate limit of `burst` uses at once, and then one for each period. Its state is one stored time, `refilledMs`, at

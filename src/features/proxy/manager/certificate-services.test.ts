@@ -1,11 +1,11 @@
 import { generateKeyPairSync } from 'node:crypto';
 
 import { describe, expect, it } from 'vitest';
+import { DAY_MS, MINUTE_MS } from '../../../base/index.js';
 
 import { signCertificate } from '../../../sim/acme-ca.test-helper.js';
 import { HTTPS_LABEL } from '../model/index.js';
 import { hostProblem } from './certificate-findings.js';
-import { DAY_MS, MINUTE_MS } from './certificate-rules.js';
 import { CertificateWorld, SHOP, withShop } from './certificate-world.test-helper.js';
 import { routedHostsOf } from './served-certificates.js';
 

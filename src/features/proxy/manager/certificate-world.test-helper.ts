@@ -9,7 +9,7 @@ import {
   type Finding,
   type ProxySettings,
 } from '../../../api/index.js';
-import { SILENT_LOGGER } from '../../../base/index.js';
+import { HOUR_MS, MINUTE_MS, SILENT_LOGGER } from '../../../base/index.js';
 import { TestWorld } from '../../../cli/swarmctl/world.test-helper.js';
 import { SimAcmeCa } from '../../../sim/acme-ca.test-helper.js';
 import { SIM_CRYPTO } from '../../../sim/crypto.js';
@@ -20,7 +20,6 @@ import { ACCOUNTS } from '../model/certificates.js';
 import { HOST_LABEL, putSettings } from '../model/index.js';
 import { certificateFindings } from './certificate-findings.js';
 import { CertificateKeeper } from './certificate-keeper.js';
-import { HOUR_MS, MINUTE_MS } from './certificate-rules.js';
 import { certificateService } from './certificate-services.js';
 import { servedCertificates, routedHostsOf } from './served-certificates.js';
 

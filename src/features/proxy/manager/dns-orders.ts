@@ -13,7 +13,7 @@ import {
   type ProxySettings,
   type Task,
 } from '../../../api/index.js';
-import { newId, orAborted, reportBug, sleep, type Component, type FeatureLog } from '../../../base/index.js';
+import { MINUTE_MS, newId, orAborted, reportBug, sleep, type Component, type FeatureLog } from '../../../base/index.js';
 import { createCsrFor, generateKey, keyPem, parsePrivateKey, pemText, type WebCrypto } from '../../../ca/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
@@ -31,7 +31,7 @@ import { ACCOUNTS, DNS_RECORDS, LEGO_SCRIPT_PREFIX, LEGO_SCRIPTS } from '../mode
 import { enabledProxy, PROXY_KIND } from '../model/index.js';
 import { AcmeError } from './acme-client.js';
 import { issuedFor } from './certificate-files.js';
-import { afterFailure, afterIssue, afterOrder, MINUTE_MS, orderAtMs } from './certificate-rules.js';
+import { afterFailure, afterIssue, afterOrder, orderAtMs } from './certificate-rules.js';
 import { legoFailure, legoScript, legoTask } from './lego.js';
 
 const JOB_NAME = 'swarmkit-lego';

@@ -1,9 +1,9 @@
 import { assert, expect, it } from 'vitest';
 
 import { create, NodeRole, NodeSchema, OrderedCertificateSchema } from '../../../api/index.js';
+import { DAY_MS, MINUTE_MS } from '../../../base/index.js';
 import { SeededRandom } from '../../../sim/index.js';
 import { DNS_RECORDS } from '../model/certificates.js';
-import { DAY_MS, MINUTE_MS } from './certificate-rules.js';
 import { CertificateWorld, SHOP, withShop } from './certificate-world.test-helper.js';
 import { providerVariables } from './dns-settings.js';
 

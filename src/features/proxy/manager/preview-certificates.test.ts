@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { DAY_MS, MINUTE_MS } from '../../../base/index.js';
 
 import { ACCOUNTS, HOST_RECORDS } from '../model/certificates.js';
 import { hostProblem } from './certificate-findings.js';
-import { DAY_MS, MINUTE_MS } from './certificate-rules.js';
 import { NODES, SHOP, STRANGER, withShop, type CertificateWorld } from './certificate-world.test-helper.js';
 import { routedHostsOf } from './served-certificates.js';
 

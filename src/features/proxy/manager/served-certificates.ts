@@ -1,10 +1,11 @@
 // Which certificate each routed name gets, and how the swarm obtains it.
 import type { HostRecord, Service, SiteCertificate } from '../../../api/index.js';
+import { DAY_MS } from '../../../base/index.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { bestFor, dnsRecordsFor, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.js';
 import { coversName, enabledProxy, routesOf, wildcardOf, type Route } from '../model/index.js';
-import { DAY_MS, isStaging, lastTenthMs } from './certificate-rules.js';
+import { isStaging, lastTenthMs } from './certificate-rules.js';
 
 /** How long before it expires a user's certificate needs a replacement. */
 export const OWN_NOTICE_MS = 30 * DAY_MS;

@@ -9,9 +9,10 @@ import {
   type ServiceSpec,
   type SiteStates,
 } from '../../../api/index.js';
+import { MINUTE_MS } from '../../../base/index.js';
 import { checkTimeoutMsOf, START_TIMEOUT_MS } from '../model/labels.js';
 import { isServerError, MAINTENANCE_STATUS, NO_ANSWER } from '../model/url-checks.js';
-import { MINUTE_MS, WINDOW_MS } from './traffic.js';
+import { WINDOW_MS } from './traffic.js';
 
 /** The statuses of a program that is still starting, from Traefik or from the program itself. */
 const STARTING_STATUSES = [502, 503, 504, NO_ANSWER, MAINTENANCE_STATUS];

@@ -14,7 +14,7 @@ import {
   type TrafficReport,
   type UrlCheck,
 } from '../../../api/index.js';
-import { runTogether, WakeUp, type Component } from '../../../base/index.js';
+import { MINUTE_MS, runTogether, WakeUp, type Component } from '../../../base/index.js';
 import type { Reading } from '../../../manager/metrics/index.js';
 import { uptimeMs } from '../../../specs/replicas.js';
 import { runReconciler, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
@@ -27,7 +27,7 @@ import { outagesOf, type DownSite, type OutageDeps } from './outages.js';
 import { isStaying, runningTasks } from './routed-tasks.js';
 import { classifyFailures, failingAmong, outageStatus } from './site-rules.js';
 import { watchedSites, type WatchedSite } from './watched-site.js';
-import { HISTORY_MINUTES, MINUTE_MS, minuteOf, Traffic, WINDOW_MS } from './traffic.js';
+import { HISTORY_MINUTES, minuteOf, Traffic, WINDOW_MS } from './traffic.js';
 import { UrlChecker, type CheckerDeps } from './url-checker.js';
 import { UrlWaits } from './url-waits.js';
 

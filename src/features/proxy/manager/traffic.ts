@@ -1,9 +1,9 @@
 import { nameOf, type RequestCounts } from '../../../api/index.js';
+import { MINUTE_MS } from '../../../base/index.js';
 import type { Reading } from '../../../manager/metrics/index.js';
 import { DURATION_BOUNDS, noRequests, sumOf } from '../model/request-counts.js';
 import type { WatchedSite } from './watched-site.js';
 
-export const MINUTE_MS = 60_000;
 export const HISTORY_MINUTES = 60;
 
 /** The period whose requests decide whether a site is down. It holds two reports of each node. */

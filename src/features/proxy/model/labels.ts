@@ -7,7 +7,7 @@ import {
   wrongLabel,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { cachedIfFrozen, readDurationMs } from '../../../base/index.js';
+import { cachedIfFrozen, HOUR_MS, readDurationMs } from '../../../base/index.js';
 import { networkModeOf } from '../../../specs/groups.js';
 
 export const HOST_LABEL = 'com.swarmkit.host';
@@ -27,7 +27,7 @@ const PORT_MAX = 65_535;
 const NAME_LENGTH_MAX = 253;
 const NAME_PART = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-const CHECK_TIMEOUT_MS = { min: 5_000, max: 3_600_000 };
+const CHECK_TIMEOUT_MS = { min: 5_000, max: HOUR_MS };
 
 /** How long an application may take to start, unless the label check-timeout says otherwise. */
 export const START_TIMEOUT_MS = 180_000;

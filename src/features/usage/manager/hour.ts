@@ -1,5 +1,4 @@
-export const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
+import { HOUR_MS, MINUTE_MS } from '../../../base/index.js';
 
 /** What a node, or all tasks of a service, used on average; see `UsageAverage`. */
 export interface Average {

@@ -1,7 +1,15 @@
 import { durationFromMs, Usage } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, reportBug, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
+import {
+  Code,
+  errorText,
+  isSwarmError,
+  MINUTE_MS,
+  reportBug,
+  sleep,
+  type Clock,
+  type FeatureLog,
+} from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
-import { MINUTE_MS } from './hour.js';
 import type { UsageHistory } from './usage-history.js';
 
 /** Time until the first step, by which agents have reported, and after a step that brought no minute. */

@@ -1,6 +1,7 @@
 import type { ReportUsageRequest } from '../../../api/index.js';
+import { MINUTE_MS } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { MINUTE_MS, type Average } from './hour.js';
+import type { Average } from './hour.js';
 
 const NANO = 1e9;
 

@@ -1,4 +1,4 @@
-import { MINUTE_MS } from './hour.js';
+import { MINUTE_MS } from '../../../base/index.js';
 
 const FAST_PERIOD_MS = 5_000;
 const FAST_REPORTS_PER_SECOND = 200;

@@ -8,9 +8,9 @@ import {
   type ReportUsageRequest,
   type UsageMinute,
 } from '../../../api/index.js';
-import type { Clock } from '../../../base/index.js';
+import { MINUTE_MS, type Clock } from '../../../base/index.js';
 import type { Store } from '../../../store/index.js';
-import { Hour, Minute, MINUTE_MS, type Average } from './hour.js';
+import { Hour, Minute, type Average } from './hour.js';
 import { averagesOf, OpenMinute } from './open-minute.js';
 
 /** How long a report of a disk holds: two of the longest periods. */
