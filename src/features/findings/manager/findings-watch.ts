@@ -4,9 +4,8 @@ import {
   isBug,
   isSwarmError,
   Pace,
-  reportBug,
+  runPeriodically,
   runTogether,
-  sleep,
   type Component,
   type FeatureLog,
 } from '../../../base/index.js';
@@ -155,17 +154,13 @@ export class FindingsWatch implements Component {
     return this.#scan(fresh ? 0 : EXAMINED_MS, signal);
   }
 
-  async #keepScanning(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#deps;
-    while (!signal.aborted) {
-      try {
-        await sleep(clock, PERIOD_MS, signal);
-        await this.#scan(EXAMINED_IDLE_MS, signal);
-      } catch (error) {
-        reportBug(log, error);
-        if (!signal.aborted) log.warn({ error: errorText(error) }, 'cannot update the findings, will retry');
-      }
-    }
+  #keepScanning(signal: AbortSignal): Promise<never> {
+    const work = () => this.#scan(EXAMINED_IDLE_MS, signal);
+    return runPeriodically(
+      { periodMs: PERIOD_MS, failure: 'cannot update the findings, will retry', work },
+      this.#deps,
+      signal,
+    );
   }
 
   async #scan(ageMsMax: number, signal: AbortSignal): Promise<readonly Finding[]> {

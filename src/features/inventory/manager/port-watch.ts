@@ -1,5 +1,5 @@
 import { create, InventoryQuerySchema, type Finding, type PortHolder } from '../../../api/index.js';
-import { sleep, type Clock, type Component } from '../../../base/index.js';
+import { delayOnGrid, sleep, type Clock, type Component } from '../../../base/index.js';
 import type { AgentRequests, Listener } from '../../../manager/agent-requests/index.js';
 import type { Store } from '../../../store/index.js';
 import type { InventoryServer } from './inventory-server.js';
@@ -37,7 +37,7 @@ export class PortWatch implements Component {
     const { store, clock } = this.deps;
     try {
       for (let answers = new Map<string, Answer>(); ; ) {
-        await sleep(clock, PERIOD_MS, signal);
+        await sleep(clock, delayOnGrid(clock, PERIOD_MS), signal);
         const watched = store.view(watchedPorts);
         const asked = watched.map(
           async (one) => [one.node.id, await this.#renew(one, answers.get(one.node.id), signal)] as const,
