@@ -20,7 +20,7 @@ import {
   type Stack,
 } from '../features/deployments/manager/index.js';
 import { readPreviews } from '../features/previews/client/previews.js';
-import { deployedBy, stackSettings, witnessOf, type StackRevision } from '../features/stacks/model/index.js';
+import { deployedBy, stackSettings, failedTaskOf, type StackRevision } from '../features/stacks/model/index.js';
 import { upstreamOf } from '../features/start-order/model/index.js';
 import { hiddenDeployment } from '../features/users/manager/index.js';
 import { changesLine, serviceWords, type ServiceWords } from './change-words.js';
@@ -147,7 +147,7 @@ async function maskedRows({ control, call }: ControlAccess, stack: Stack): Promi
   };
   const ranks = startRanks(stack.services);
   const withWitness = (member: DeployedService): DeployedService => {
-    const witness = witnessOf(member, quoted.tasksOf(member.serviceId));
+    const witness = failedTaskOf(member, quoted.tasksOf(member.serviceId));
     return { ...member, endedTaskIds: witness === undefined ? [] : [witness.id] };
   };
   return deployments

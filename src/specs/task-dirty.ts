@@ -51,7 +51,7 @@ export class DirtyCheck {
   isDirty(service: Service, task: Task, node: Node | undefined): boolean {
     // Going back to the task's own spec also brings back constraints that its node may have stopped meeting.
     if (task.adoptedPlacement && isRunnable(task) && node && !this.placementFits(service.spec?.task, node)) return true;
-    if (isOfPresentVersion(service, task)) return false;
+    if (isOfCurrentVersion(service, task)) return false;
     const difference = this.#difference(service.spec?.task, task.spec);
     const specMatches =
       (imagePulled(task) ? difference.equalButPullOptions : difference.equal) ||
@@ -162,7 +162,7 @@ function withPullOptionsOf(actual: TaskSpec, wanted: TaskSpec): TaskSpec {
 }
 
 /** Whether the task was created for the service's current spec. */
-export function isOfPresentVersion(service: Service, task: Task): boolean {
+export function isOfCurrentVersion(service: Service, task: Task): boolean {
   return (
     service.specVersion !== undefined &&
     task.specVersion !== undefined &&

@@ -92,14 +92,14 @@ export function taskWait(task: Task): Wait | undefined {
 }
 
 /** The wait that has paused the update or rolled it back. */
-export function waitInVain({ updateStatus }: Service): Wait | undefined {
+export function failedWaitOf({ updateStatus }: Service): Wait | undefined {
   const wait = updateStatus && waitIn(updateStatus);
   return wait?.state === 'failed' ? wait : undefined;
 }
 
 /** Why the update paused or rolled back, if the cause is what it waited for. */
 export function failedWait(service: Service): string | undefined {
-  const wait = waitInVain(service);
+  const wait = failedWaitOf(service);
   return wait && (updateWait(service) === undefined ? waitedWords(wait) : `it ${wait.text}`);
 }
 

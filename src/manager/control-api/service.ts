@@ -15,7 +15,7 @@ import {
 } from '../../api/index.js';
 import { newId, refusal } from '../../base/index.js';
 import { PLAN_LABEL } from '../../features/labels/model/labels.js';
-import { keepingWayBack } from '../../features/start-order/model/index.js';
+import { keepingRollbackTarget } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { admitServiceSpec } from './admission.js';
@@ -113,7 +113,7 @@ export function draftService(
   const changed = rollback
     ? rolledBack(before, version, nowMs, (previous) => restored(tx, control, previous, before))
     : updated(before, spec, version, nowMs);
-  const safe = keepingWayBack(before, changed, () => tx.find('task', by.service(serviceId)));
+  const safe = keepingRollbackTarget(before, changed, () => tx.find('task', by.service(serviceId)));
   return { ...draft, after: withMemory(tx, control, safe) };
 }
 

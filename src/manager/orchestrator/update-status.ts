@@ -6,7 +6,7 @@ import {
   type Service,
   type UpdateStatus,
 } from '../../api/index.js';
-import { waitedWords, waitInVain, withMessage, type Wait } from '../../specs/waits.js';
+import { waitedWords, failedWaitOf, withMessage, type Wait } from '../../specs/waits.js';
 
 /** How an update ended, or why it stopped. */
 export type UpdateVerdict =
@@ -38,7 +38,7 @@ export function withVerdict(service: Service, verdict: UpdateVerdict, nowMs: num
     case 'completed':
       return {
         ...service,
-        updateStatus: { ...completed(status, rollingBack, waitInVain(service)), completedAt: timestampFromMs(nowMs) },
+        updateStatus: { ...completed(status, rollingBack, failedWaitOf(service)), completedAt: timestampFromMs(nowMs) },
       };
     case 'paused':
       return { ...service, updateStatus: paused(status, 'update', verdict.failedTaskId) };

@@ -16,7 +16,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Instant, Pace, Random, Supervisor } from '../../base/index.js';
-import { isOfPresentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
+import { isOfCurrentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
 import type { StoppingTask } from './delayed-starts.js';
@@ -410,7 +410,7 @@ function isRelievedBy(kept: Task, runnable: readonly Task[]): boolean {
 function isMadeByUpdate(service: Service, task: Task): boolean {
   const { updateStatus } = service;
   if (updateStatus?.startedAt === undefined || !isUpdating(service) || !isRunnable(task)) return false;
-  if (updateStatus.state === UpdateStatus_UpdateState.UPDATING && isOfPresentVersion(service, task)) return true;
+  if (updateStatus.state === UpdateStatus_UpdateState.UPDATING && isOfCurrentVersion(service, task)) return true;
   return (createdAtMs(task) ?? 0) >= msFromTimestamp(updateStatus.startedAt);
 }
 

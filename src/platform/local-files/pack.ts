@@ -6,7 +6,7 @@ import { pack, type Pack } from 'tar-stream';
 
 import { Code, errorText, SwarmError } from '../../base/index.js';
 import type { Report } from '../../features/connection.js';
-import { pour } from '../../features/images/model/archive.js';
+import { pipeInto } from '../../features/images/model/archive.js';
 import type { CopyEvent } from '../../features/tunnels/client/copy.js';
 
 const READ_BYTES = 256 * 1024;
@@ -46,5 +46,5 @@ export async function* packFiles(
 function addFile(archive: Pack, path: string, header: { readonly name: string; readonly size: number }): Promise<void> {
   const { size } = header;
   const content = size === 0 ? Readable.from([]) : createReadStream(path, { end: size - 1, highWaterMark: READ_BYTES });
-  return pour(content, archive.entry(header));
+  return pipeInto(content, archive.entry(header));
 }

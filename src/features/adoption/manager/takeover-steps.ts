@@ -18,7 +18,7 @@ import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { endOfLog } from '../../logs/model/end-of-log.js';
 import { StackRemoval } from '../../stacks/manager/stack-removal.js';
-import { witnessOf } from '../../stacks/model/index.js';
+import { failedTaskOf } from '../../stacks/model/index.js';
 import { putVariables, storedVariables } from '../../variables/model/records.js';
 import { merged } from '../../variables/model/variables.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
@@ -97,7 +97,7 @@ export class TakeoverSteps {
       .flatMap((state) => services.filter((one) => one.state === state))
       .flatMap((one) => {
         const tasks = this.deps.store.view((tx) => tx.find('task', by.service(one.serviceId)));
-        const task = witnessOf(one, tasks) ?? tasks.find(isOnNode);
+        const task = failedTaskOf(one, tasks) ?? tasks.find(isOnNode);
         return task === undefined ? [] : { service: one.name, task };
       });
     return Promise.all(culprits.slice(0, LOGS_MAX).map(({ service, task }) => this.#logOf(service, task)));

@@ -17,7 +17,7 @@ import {
   deploymentResourceName,
   deploymentsIn,
   isFinished,
-  witnessOf,
+  failedTaskOf,
 } from '../../stacks/model/index.js';
 import { HiddenValues } from './hidden-values.js';
 import { readRecord, readDeployments, type ReadDeployment } from './records.js';
@@ -119,7 +119,7 @@ export async function examineFailure(
     if (failed.state !== DeployedService_State.FAILED || (failed.endedTaskIds.length === 0 && !failsRequests)) continue;
     const request = { filters: { serviceIds: [failed.serviceId] } };
     const { tasks } = await withRetries(connection, () => connection.control.listTasks(request, connection.call));
-    const culprit = failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : witnessOf(failed, tasks);
+    const culprit = failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : failedTaskOf(failed, tasks);
     // Restarts delete the failed task, so its slot is the better reference. After a rollback, though, the slot runs
     // another version.
     const isUndone =

@@ -1,7 +1,7 @@
 import { nameOf, stackOf, type PlannedSlot, type Service, type ServiceSpec } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND } from '../../data/model/index.js';
-import { withPresentNames } from '../../secret-versions/manager/index.js';
+import { withCurrentNames } from '../../secret-versions/manager/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 import { findRevision, requestedRollback } from './history/stack-requests.js';
 import { rollbackChanges } from './history/stack-rollback.js';
@@ -53,5 +53,5 @@ function restoredByLabel(tx: ReadTransaction, { requested, before }: ServiceRequ
   return [
     ...changed.map(({ earlier, now }) => ({ ...now, spec: earlier.spec })),
     ...created.map((service) => ({ ...service, id: nameOf(service) })),
-  ].map((service) => ({ ...service, spec: service.spec && withPresentNames(tx, service.spec) }));
+  ].map((service) => ({ ...service, spec: service.spec && withCurrentNames(tx, service.spec) }));
 }

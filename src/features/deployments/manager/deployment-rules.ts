@@ -17,17 +17,17 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
-import { waitInVain } from '../../../specs/waits.js';
+import { failedWaitOf } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { digestOf } from './history/stack-deployments.js';
 import {
   allDeployments,
-  cameWhole,
+  isSingleRequest,
   deployedBy,
   revisionsOf,
   wayBackCommand,
-  witnessOf,
+  failedTaskOf,
 } from '../../stacks/model/index.js';
 import { wasRequested } from './way-back.js';
 
@@ -62,7 +62,7 @@ export function deploymentFindings(
   shortages: FindingsContext['shortages'],
 ): readonly Finding[] {
   const context = { tx, shortages, findings: new Map(found.map((finding) => [finding.id, finding])) };
-  return [...Map.groupBy(allDeployments(tx).filter(cameWhole), ({ stack }) => stack).values()].flatMap((all) => {
+  return [...Map.groupBy(allDeployments(tx).filter(isSingleRequest), ({ stack }) => stack).values()].flatMap((all) => {
     const failed = all.findLast((one) => wasRequested(one) && one.state === Deployment_State.FAILED);
     const newest = all.at(-1);
     if (failed === undefined || newest === undefined) return [];
@@ -128,7 +128,7 @@ function onlyWaits(tx: ReadTransaction, finding: Finding, causes: readonly Cause
   if (causes.some(({ own }) => own === finding)) return false;
   if (!causes.some(({ entry }) => follows.includes(serviceFindingId(entry.name)))) return false;
   const service = tx.get('service', serviceId);
-  if (code === 'update-rolled-back') return service !== undefined && waitInVain(service) !== undefined;
+  if (code === 'update-rolled-back') return service !== undefined && failedWaitOf(service) !== undefined;
   return code === 'order-failed' || code === 'order-waits';
 }
 
@@ -152,7 +152,7 @@ function describeFailure(
   const { stack } = deployment;
   const { first, others, held, stuck } = details;
   const { entry, service, own } = first;
-  const task = tx.get('task', own?.taskId ?? '') ?? witnessOf(entry, tx.find('task', by.service(entry.serviceId)));
+  const task = tx.get('task', own?.taskId ?? '') ?? failedTaskOf(entry, tx.find('task', by.service(entry.serviceId)));
   const down = [...shortages].flatMap(([id, { downSinceMs }]) => {
     const short = downSinceMs === undefined ? undefined : tx.get('service', id);
     return short !== undefined && stackOf(short.spec) === stack ? [nameOf(short)] : [];

@@ -29,7 +29,7 @@ import { isStuck, memberInTheWay, memberWords } from '../../../specs/member-heal
 import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
 import { isStopped } from '../../../specs/stops.js';
-import { DirtyCheck, isOfPresentVersion } from '../../../specs/task-dirty.js';
+import { DirtyCheck, isOfCurrentVersion } from '../../../specs/task-dirty.js';
 import { hasClosedPort, isOverdue, PORT_CORRECTION_MS, waitOf } from '../../../specs/waits.js';
 import { digestOf } from './history/stack-deployments.js';
 
@@ -169,7 +169,7 @@ function classifyTasks(
   const deployed = all.filter((task) => check.isDirty(service, task, nodes.get(task.nodeId)) !== hasDeployedSpec);
   const isWritten = hasDeployedSpec && change !== DeployedService_Change.UNCHANGED;
   const isNew = (task: Task): boolean =>
-    createdMs(task) >= startedMs || (isWritten && isOfPresentVersion(service, task));
+    createdMs(task) >= startedMs || (isWritten && isOfCurrentVersion(service, task));
   const graceMs = goesBack && change === DeployedService_Change.UPDATED ? 0 : THRESHOLDS.deployment.overdueMs;
   return {
     all,

@@ -29,7 +29,7 @@ import {
 import { markRevision } from './history/stack-revision.js';
 import {
   allDeployments,
-  cameWhole,
+  isSingleRequest,
   deploymentIn,
   deploymentsOf,
   isFinished,
@@ -157,7 +157,7 @@ export class DeploymentWatch implements Reconciler {
     if (stored?.state !== Deployment_State.RUNNING) return undefined;
     const judged = judgeUrls(tx, judgeIn(tx, stored, this.deps.clock.nowMs()), this.deps.checkUrls);
     if (!equals(DeploymentSchema, stored, judged)) putDeployment(tx, this.deps.random, judged);
-    if (judged.state === Deployment_State.SUCCEEDED && cameWhole(judged)) {
+    if (judged.state === Deployment_State.SUCCEEDED && isSingleRequest(judged)) {
       const revision = revisionsOf(tx, judged.stack).find(({ number }) => number === judged.revision);
       if (revision?.hasRun === false && doOthersRun(tx, judged, this.deps.clock.nowMs()))
         markRevision(tx, revision, 'ran');

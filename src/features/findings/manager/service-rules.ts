@@ -42,7 +42,7 @@ import {
   isOverdue,
   taskWait,
   updateWait,
-  waitInVain,
+  failedWaitOf,
   waitOf,
 } from '../../../specs/waits.js';
 import { by } from '../../../store/index.js';
@@ -115,7 +115,7 @@ export function findingOfService(facts: ServiceFacts, before: Shortage | undefin
 
 /** The findings that may be the cause of a waiting service's problem: those of the services that it starts after. */
 function causes({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'follows'> {
-  if ((waitOf(service, tasks) ?? waitInVain(service)) === undefined) return {};
+  if ((waitOf(service, tasks) ?? failedWaitOf(service)) === undefined) return {};
   const upstream = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
   return { follows: upstream.map(({ name }) => serviceFindingId(name)) };
 }
@@ -247,7 +247,7 @@ function rolledBack(facts: ServiceFacts): Problem | undefined {
   if (!hasRolledItselfBack(facts.service)) return undefined;
   const { id, updateStatus } = facts.service;
   const failure = updateFailure(facts);
-  const culprit = waitInVain(facts.service)?.service || nameOf(facts.service);
+  const culprit = failedWaitOf(facts.service)?.service || nameOf(facts.service);
   // A task that was rejected has written no log.
   const isRejected = facts.tasks.some((task) => task.id === failure.taskId && taskState(task) === TaskState.REJECTED);
   const fix = 'correct the change and update the service again';

@@ -15,7 +15,7 @@ import {
 import { listOf } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { projectOf, takeovers } from '../../adoption/model/takeovers.js';
-import { allDeployments, cameWhole, deployedBy, isFinished } from '../../stacks/model/index.js';
+import { allDeployments, isSingleRequest, deployedBy, isFinished } from '../../stacks/model/index.js';
 import type { TimelineEvent } from './timeline.js';
 
 /** An event without the fields that tell its result. */
@@ -83,7 +83,7 @@ export function deploymentEvent(tx: ReadTransaction, deployment: Deployment): Ti
 
   const { changed, removed } = changedServices(deployment);
   const isGroupOfChanges = changed.length > 0 && changed.length + removed.length > 1;
-  if (!cameWhole(deployment) && !isGroupOfChanges) return undefined;
+  if (!isSingleRequest(deployment) && !isGroupOfChanges) return undefined;
   const name = `${NOUNS.get(origin) ?? 'update'} of ${stack}`;
   return withResult(facts, name, DEPLOYMENT_RESULTS.get(state) ?? NO_RESULT_YET);
 }

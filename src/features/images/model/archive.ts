@@ -60,19 +60,19 @@ export async function* without(
 async function fill(copy: Pack, archive: Bytes, names: ReadonlySet<string>): Promise<void> {
   for await (const entry of entriesOf(archive)) {
     if (names.has(entry.header.name)) for await (const _ of entry);
-    else await pour(entry, copy.entry(entry.header));
+    else await pipeInto(entry, copy.entry(entry.header));
   }
   copy.finalize();
 }
 
 export function entriesOf(archive: Bytes): AsyncIterable<Entry> {
   const entries = extract();
-  pour(archive, entries).catch((error: Error) => entries.destroy(error));
+  pipeInto(archive, entries).catch((error: Error) => entries.destroy(error));
   return entries as AsyncIterable<Entry>;
 }
 
 /** Pipes bytes into a stream of `tar-stream`, which works with Node's streams but has types of its own. */
-export function pour(from: Bytes, to: object): Promise<void> {
+export function pipeInto(from: Bytes, to: object): Promise<void> {
   return pipeline(from, to as NodeJS.WritableStream);
 }
 

@@ -8,7 +8,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '../../../api/index.js';
-import { isOfPresentVersion, sameProgram } from '../../../specs/task-dirty.js';
+import { isOfCurrentVersion, sameProgram } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { HOST_LABEL, hostsOf, HTTP2_LABEL, REDIRECT_LABEL, routeKey, type Route } from '../model/index.js';
 
@@ -60,6 +60,6 @@ export function relabelled(task: Task, service: Service): Task | undefined {
 
 /** The service's current or previous spec, whichever is the newest that describes the task's program. */
 function lastSpecOf(task: Task, service: Service): ServiceSpec | undefined {
-  if (isOfPresentVersion(service, task)) return service.spec;
+  if (isOfCurrentVersion(service, task)) return service.spec;
   return [service.spec, service.previousSpec].find((spec) => sameProgram(spec?.task, task.spec));
 }

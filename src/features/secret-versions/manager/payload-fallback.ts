@@ -2,7 +2,7 @@ import { isPaused, withLabels, type Service, type ServiceSpec } from '../../../a
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { FALLBACK_LABEL } from '../model/labels.js';
-import { referencesOf, withCurrentData, withPresentNames, withReferences, type TableReference } from './references.js';
+import { referencesOf, withCurrentData, withCurrentNames, withReferences, type TableReference } from './references.js';
 import { recoveryMs, taskDigest } from '../../stacks/model/index.js';
 import { versionOf, type Payload } from './payload-versions.js';
 
@@ -60,7 +60,7 @@ export function asFallback(
       fallbacks.set(reference.id, { triedId: unrelatedIds.includes(id) ? reference.id : id, wasAlone });
     } else if (known !== undefined) fallbacks.set(reference.id, known);
   }
-  return withFallbacks(withPresentNames(tx, earlier), fallbacks);
+  return withFallbacks(withCurrentNames(tx, earlier), fallbacks);
 }
 
 /** The spec with the newest data, except those that have failed already and that `retries` does not select. */

@@ -31,7 +31,7 @@ export function withCurrentData(tx: ReadTransaction, spec: ServiceSpec): Service
 }
 
 /** The spec as it is remembered: it refers to old data by its current name, such as `db.v1`. */
-export function withPresentNames(tx: Names, spec: ServiceSpec): ServiceSpec {
+export function withCurrentNames(tx: Names, spec: ServiceSpec): ServiceSpec {
   return withReferences(spec, (table, reference) => {
     const name = tx.get(table, reference.id)?.spec?.annotations?.name;
     return name === undefined || name === reference.name ? reference : { ...reference, name };

@@ -9,7 +9,7 @@ import {
   type TableName,
 } from '../../../store/index.js';
 import { Quiet, QUIET_MS, rememberedServices } from '../../stacks/model/index.js';
-import { keepingWayBack } from '../../start-order/model/index.js';
+import { keepingRollbackTarget } from '../../start-order/model/index.js';
 import { changedByItself, isHeld } from '../../automation/model/index.js';
 import type { Acts, AutomationDeps } from '../../automation/manager/acts.js';
 import { isEndedRun } from '../../jobs/manager/cron-requests.js';
@@ -180,7 +180,7 @@ function renewed(tx: ReadTransaction, service: Service, spec: ServiceSpec): Serv
     return { ...changedByItself(service, spec, cause, 'kept'), previousSpec: asFallback(tx, previousSpec, spec) };
   }
   const changed = changedByItself(service, spec, cause, service.spec && asFallback(tx, service.spec, spec));
-  return keepingWayBack(service, changed, () => tx.find('task', by.service(service.id)));
+  return keepingRollbackTarget(service, changed, () => tx.find('task', by.service(service.id)));
 }
 
 /** The reason for an automatic update. Its first words must not change: a leader of 0.9.0 matches them. */

@@ -40,7 +40,7 @@ export function isFinished({ state }: Deployment): boolean {
 }
 
 /** Whether the deployment was submitted in one request, so that its end need not be guessed from a pause. */
-export function cameWhole({ origin }: Deployment): boolean {
+export function isSingleRequest({ origin }: Deployment): boolean {
   return origin !== Deployment_Origin.UPDATES && origin !== Deployment_Origin.NEW_DATA;
 }
 
@@ -52,7 +52,7 @@ export function isInTheWay(deployment: Deployment): boolean {
   if (deployment.state === Deployment_State.WRITING) return true;
   const has = (wanted: DeployedService_State): boolean => deployment.services.some(({ state }) => state === wanted);
   const isStalled = has(STALLED) && !has(WORKING);
-  return cameWhole(deployment) && !isFinished(deployment) && !isStalled;
+  return isSingleRequest(deployment) && !isFinished(deployment) && !isStalled;
 }
 
 /** Whether the service counts as done although it waits for a node that is down or drained. Its reason names that. */

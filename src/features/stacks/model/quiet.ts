@@ -7,7 +7,7 @@ import {
   type Service,
 } from '../../../api/index.js';
 import type { ObjectEvent, ReadTransaction } from '../../../store/index.js';
-import { cameWhole } from './deployment.js';
+import { isSingleRequest } from './deployment.js';
 import { deploymentsOf } from './deployments.js';
 
 /**
@@ -72,7 +72,7 @@ export class Quiet {
     if (newest?.state === Deployment_State.WRITING) return Infinity;
     const isOwn = (member: DeployedService): boolean =>
       member.serviceId === id && member.specVersion === (specVersion?.index ?? 0n);
-    return newest !== undefined && cameWhole(newest) && newest.services.some(isOwn)
+    return newest !== undefined && isSingleRequest(newest) && newest.services.some(isOwn)
       ? 0
       : this.untilMs(id, spec?.annotations);
   }

@@ -13,7 +13,7 @@ import { containBug, contained, type Instant, type Pace } from '../../../base/in
 import type { StartGate, StartGateDeps } from '../../../manager/orchestrator/deps.js';
 import { jobIteration } from '../../../manager/orchestrator/mode.js';
 import { asCopyOf, startedState } from '../../../manager/orchestrator/task.js';
-import { isOfPresentVersion, sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
+import { isOfCurrentVersion, sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
 import {
   DEPLOYMENT_WAIT,
   hasWaitLabel,
@@ -246,6 +246,6 @@ class StartOrder implements StartGate {
 
 function isSuperseded(service: Service, task: Task): boolean {
   if (isJob(service)) return task.jobIteration?.index !== jobIteration(service);
-  if (isOfPresentVersion(service, task)) return false;
+  if (isOfCurrentVersion(service, task)) return false;
   return !sameTaskSpec(service.spec?.task, task.spec) || !sameEndpointSpec(service.spec?.endpoint, task.endpoint?.spec);
 }

@@ -13,7 +13,7 @@ import {
   type UpdateStatus,
 } from '../../../api/index.js';
 import { withVerdict } from '../../../manager/orchestrator/update-status.js';
-import { DEPLOYMENT_WAIT, taskWait, updateWait, waitInVain } from '../../../specs/waits.js';
+import { DEPLOYMENT_WAIT, taskWait, updateWait, failedWaitOf } from '../../../specs/waits.js';
 import { automaticChange, changedByItself, madeByItself, type AutomaticCause } from '../../automation/model/index.js';
 import { AFTER_LABEL, isCleared, waitFor } from '../model/index.js';
 import { asWaiting, withoutWait, withWait } from './waiting.js';
@@ -43,7 +43,7 @@ describe.each(WAITS)('a service that $text', (wait) => {
     const reworded = { ...wait, text };
     const service = stored(withWait(web(), reworded, 0));
     expect(updateWait(service)).toEqual(reworded);
-    expect(waitInVain(service) !== undefined).toBe(wait.state === 'failed');
+    expect(failedWaitOf(service) !== undefined).toBe(wait.state === 'failed');
     expect(isCleared(service, () => [])).toBe(false);
     expect(isCleared(withoutWait(service), () => [])).toBe(true);
     expect(taskWait(asWaiting(create(TaskSchema), reworded))).toEqual(reworded);
@@ -65,8 +65,8 @@ it('ignores a note whose sentence an earlier release has replaced', () => {
 it.each([FAILED, { ...FAILED, text: 'is out of luck' }])('remembers beyond a rollback that it $text', (wait) => {
   const started = withWait(web(ROLLBACK), wait, 0);
   for (const service of [started, withVerdict(started, { kind: 'completed' }, 1) as Service]) {
-    expect([updateWait(service), waitInVain(stored(service))]).toEqual([undefined, wait]);
-    expect(waitInVain(withStatus(service, { wait: undefined }))).toEqual(wait === FAILED ? wait : undefined);
+    expect([updateWait(service), failedWaitOf(stored(service))]).toEqual([undefined, wait]);
+    expect(failedWaitOf(withStatus(service, { wait: undefined }))).toEqual(wait === FAILED ? wait : undefined);
   }
 });
 

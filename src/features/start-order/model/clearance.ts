@@ -1,6 +1,6 @@
 import { createdMs, isJob, TaskState, type Service, type Task } from '../../../api/index.js';
 import { WAITS_LABEL } from '../../../specs/labels.js';
-import { isOfPresentVersion, sameProgram } from '../../../specs/task-dirty.js';
+import { isOfCurrentVersion, sameProgram } from '../../../specs/task-dirty.js';
 import { updateWait } from '../../../specs/waits.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { afterNames } from './after.js';
@@ -14,7 +14,7 @@ export function isCleared(service: Service, tasksOf: () => readonly Task[]): boo
   if (service.updateStatus !== undefined) return updateWait(service) === undefined;
   if (bringsNoNewCode(service)) return true;
   const tasks = tasksOf();
-  if (tasks.some((task) => wasCleared(task) && isOfPresentVersion(service, task))) return true;
+  if (tasks.some((task) => wasCleared(task) && isOfCurrentVersion(service, task))) return true;
   if (isJob(service)) return false;
   const specs = new Set(currentTasks(tasks).map(({ spec }) => spec));
   return [...specs].some((spec) => sameProgram(service.spec?.task, spec));
@@ -30,7 +30,7 @@ export function currentTasks(tasks: readonly Task[]): readonly Task[] {
 /**
  * Keeps the earlier previous spec if the old spec still waits. A rollback never waits, so it must not lead to that one.
  */
-export function keepingWayBack(old: Service, next: Service, tasksOf: () => readonly Task[]): Service {
+export function keepingRollbackTarget(old: Service, next: Service, tasksOf: () => readonly Task[]): Service {
   if (isCleared(old, tasksOf)) return next;
   return { ...next, previousSpec: old.previousSpec, previousSpecVersion: old.previousSpecVersion };
 }

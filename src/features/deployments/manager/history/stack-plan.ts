@@ -16,7 +16,7 @@ import { urlFailureOf } from '../../../proxy/model/site-states.js';
 import { failedUrls } from '../../../proxy/model/url-checks.js';
 import { withDataOf, withDueData } from '../../../secret-versions/manager/index.js';
 import {
-  cameWhole,
+  isSingleRequest,
   isFinished,
   recoveryMs,
   runningMs,
@@ -129,7 +129,7 @@ export function markFor(view: StackView): RevisionMark | undefined {
   const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
   if (leastMs < 0) return undefined;
   if (urlFailure === 'never-worked') return 'ran';
-  const awaitsUrls = cameWhole(latest) && !isFinished(latest) && services.some(({ spec }) => hasHostLabel(spec));
+  const awaitsUrls = isSingleRequest(latest) && !isFinished(latest) && services.some(({ spec }) => hasHostLabel(spec));
   if (awaitsUrls) return 'ran';
   const isGood = leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service));
   return isGood ? 'good' : 'ran';

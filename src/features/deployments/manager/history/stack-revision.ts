@@ -24,7 +24,7 @@ import { recordFolders } from '../../../folders/model/records.js';
 import { asByPerson } from '../../../automation/model/index.js';
 import { CRON_SINCE_LABEL } from '../../../jobs/model/labels.js';
 import { REQUEST_LABELS } from '../../../labels/manager/index.js';
-import { withPresentNames, withReferences, type Names } from '../../../secret-versions/manager/index.js';
+import { withCurrentNames, withReferences, type Names } from '../../../secret-versions/manager/index.js';
 import { FALLBACK_LABEL } from '../../../secret-versions/model/labels.js';
 import {
   REVISION_KIND,
@@ -62,7 +62,7 @@ const LABELS_LEFT_OUT = Object.fromEntries(
 export function asInRevision(tx: Names, service: Service): Service {
   return {
     ...create(ServiceSchema, { id: service.id }),
-    spec: withPresentNames(tx, revisionSpec(service)),
+    spec: withCurrentNames(tx, revisionSpec(service)),
     ...(service.updateStatus === undefined ? {} : { updateStatus: service.updateStatus }),
   };
 }

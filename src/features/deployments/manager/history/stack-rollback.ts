@@ -18,7 +18,7 @@ import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../
 import { looksRenamed, DATA_KIND, dataRecordIn, servedFiles, withKeptVolumes } from '../../../data/model/index.js';
 import { REQUEST_LABELS } from '../../../labels/manager/index.js';
 import { withProxyNetwork } from '../../../proxy/model/index.js';
-import { asFallback, referencedIds, withPresentNames } from '../../../secret-versions/manager/index.js';
+import { asFallback, referencedIds, withCurrentNames } from '../../../secret-versions/manager/index.js';
 import {
   failedUpdateMs,
   revisionsOf,
@@ -26,7 +26,7 @@ import {
   servicesOfStack,
   type StackRevision,
 } from '../../../stacks/model/index.js';
-import { keepingWayBack } from '../../../start-order/model/index.js';
+import { keepingRollbackTarget } from '../../../start-order/model/index.js';
 import { changedByItself } from '../../../automation/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { checkRollback, volumeFactsIn } from './rollback-checks.js';
@@ -161,7 +161,7 @@ function restoredSpec(
   { failure }: Rollback,
 ): ServiceSpec {
   const spec = earlier.spec as ServiceSpec;
-  if (failure === undefined) return withPresentNames(tx, spec);
+  if (failure === undefined) return withCurrentNames(tx, spec);
   return asFallback(tx, spec, now?.spec, {
     innocent: referencedIds(now?.previousSpec ?? now?.spec),
     isCause: now !== undefined && failedUpdateMs(now) !== undefined,
@@ -187,7 +187,7 @@ function draftUpdate(
   const old = before?.id === now.id ? before : now;
   const cause = causeFor(tx, old, spec, wanted);
   const next = changedByItself(old, spec, cause, old.spec && asFallback(tx, old.spec, spec));
-  const restored = keepingWayBack(old, next, () => tx.find('task', by.service(old.id)));
+  const restored = keepingRollbackTarget(old, next, () => tx.find('task', by.service(old.id)));
   return { before: now, after: { ...restored, meta: now.meta }, spec, isRollback: true };
 }
 

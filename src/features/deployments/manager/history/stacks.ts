@@ -17,7 +17,7 @@ import {
   type TableName,
 } from '../../../../store/index.js';
 import {
-  cameWhole,
+  isSingleRequest,
   DEPLOYED_SETTINGS,
   DEPLOYMENT_KIND,
   deploymentIn,
@@ -144,7 +144,7 @@ class StackReconciler implements Reconciler {
     const nextPollMs = clock.monotonicMs() + Math.min(POLL_MS_MAX, Math.max(POLL_MS, tasks * POLL_MS_PER_TASK));
     if (store.view((tx) => isHeld(tx.find('cluster', by.all())[0]))) return nextPollMs;
     const newest = store.view((tx) => deploymentsOf(tx, stack).at(-1));
-    const wholeDeployment = pass !== undefined && newest !== undefined && cameWhole(newest) ? newest : undefined;
+    const wholeDeployment = pass !== undefined && newest !== undefined && isSingleRequest(newest) ? newest : undefined;
     // Wait for the deployment's verdict, which names the cause of a failure.
     if (wholeDeployment?.origin === Deployment_Origin.DEPLOY && !isFinished(wholeDeployment)) return nextPollMs;
     const quietAtMs = wholeDeployment === undefined ? this.#quiet.untilStackMs(stack) : 0;

@@ -5,7 +5,7 @@ import { isComplete, hasFailed, type DeployedService, type Task } from '../../..
  * the record names. The latest ended task of the same version and replica is then used.
  * @param tasks the service's tasks.
  */
-export function witnessOf(
+export function failedTaskOf(
   { endedTaskIds, endedSlot, specVersion }: DeployedService,
   tasks: readonly Task[],
 ): Task | undefined {
