@@ -114,7 +114,7 @@ it('prints commands that swarmctl understands if a name begins with a dash', asy
 it('gives an alert only whole commands, with their quotes', async () => {
   const alertAbout = async (node: string): Promise<string | undefined> => {
     const wanted = (await findingsAbout(node, 'files', 'shop')).filter(({ code }) => code === 'data-missing');
-    const sight = { wanted, present: new Set<string>(), isMuted: false, at: { nowMs: 0, monotonicMs: 60_000 } };
+    const sight = { wanted, currentIds: new Set<string>(), isMuted: false, at: { nowMs: 0, monotonicMs: 60_000 } };
     return decide([], sight, { seen: new Map(wanted.map(({ id }) => [id, 0])), missed: new Map() }).entries[0]?.action;
   };
   expect(await alertAbout("Ann's  PC")).toBe(

@@ -138,7 +138,7 @@ it('does not end the alert of a second failed service that it stands for', async
   await deploy({ web: 'crash', worker: 'crash' });
   const found = await findings();
   expect(found).toMatchObject([{ what: expect.stringContaining('and shop_web, shop_worker are down') }]);
-  expect([...alertSnapshot(found).present]).toEqual(['service:shop_web', 'service:shop_worker']);
+  expect([...alertSnapshot(found).currentIds]).toEqual(['service:shop_web', 'service:shop_worker']);
 });
 
 it('loses no alert behind a cause that wants none', async () => {

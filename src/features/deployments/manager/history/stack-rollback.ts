@@ -163,7 +163,7 @@ function restoredSpec(
   const spec = earlier.spec as ServiceSpec;
   if (failure === undefined) return withCurrentNames(tx, spec);
   return asFallback(tx, spec, now?.spec, {
-    innocent: referencedIds(now?.previousSpec ?? now?.spec),
+    unrelatedIds: referencedIds(now?.previousSpec ?? now?.spec),
     isCause: now !== undefined && failedUpdateMs(now) !== undefined,
   });
 }
