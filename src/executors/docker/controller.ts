@@ -3,7 +3,6 @@ import { stat } from 'node:fs/promises';
 
 import {
   containerSpec,
-  DisplacedError,
   logSelection,
   TemporaryError,
   volumeMounts,
@@ -29,7 +28,6 @@ import {
 } from '../../api/index.js';
 import {
   Code,
-  LinkedController,
   SwarmError,
   WakeUp,
   canceled,
@@ -50,7 +48,7 @@ import { ContainerAccess, copiedPath, errorOutput } from './container-access.js'
 import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';
 import { removeTaskContainer } from './container-files.js';
 import { ContainerLog, stateOf } from './container-logs.js';
-import { containerOptions, type ContainerOptions } from './container-options.js';
+import { containerOptions } from './container-options.js';
 import type { EngineNetworks } from './engine-networks.js';
 import { containerPath, type Engine } from './engine.js';
 import { FirstStart } from './first-start.js';
@@ -64,29 +62,26 @@ import { checkMounts, checkMountVersions, uncreatedSources, volumeRequests } fro
 import { networkMode } from './networks.js';
 import { OneOffClient } from './one-off-client.js';
 import { endpointIn } from './overlay-copy.js';
-import { PostStart } from './post-start.js';
 import { limitRunningPreview } from './preview-limits.js';
-import { makeProxyFolder, writeRoutes } from './proxy-folder.js';
-import { SharedNetwork } from './shared-network.js';
-import { containerStatusOf, failureOf, healthOf, portStatusOf } from './status.js';
+import { writeRoutes } from './proxy-folder.js';
+import { containerStatusOf, failureOf, hasEnded, healthOf, portStatusOf } from './status.js';
+import { StepRunner } from './step-runner.js';
 import { TaskNetworks } from './task-networks.js';
 
 export const TASK_ID_LABEL = 'com.docker.swarm.task.id';
 
-/** How often the follower of a log asks an engine that is away whether the container has started. */
+/** How often `logs --follow` retries while the engine is unreachable. */
 const LOG_RETRY_MS = 500;
-
-/** The engine reports the end of a container this much later than that of the commands in it, at most. */
-const EXIT_LAG_MS = 1_000;
 
 const REMOVED = 'its container was removed before it started, and is created again';
 
 const HEALTH_POLL_MS = 2_000;
 const PORT_POLL_MS = 500;
 
-type State = ContainerInspect['State']['Status'];
-
-/** Drives one task as a container of a Docker Engine. After a restart it finds the container by its name. */
+/**
+ * Drives one task as a container of a Docker Engine. After a restart it finds the container by its name.
+ * Sidecars, hooks, project folders and the proxy's folder are steps, which `step-runner.ts` lists.
+ */
 export class DockerController implements Controller {
   #task: Task;
   #standIns: StandInFiles | undefined;
@@ -103,9 +98,8 @@ export class DockerController implements Controller {
   readonly #dependencies: Dependencies;
   readonly #engine: Engine;
   readonly #grants: Grants;
-  readonly #hooks: ReturnType<ContainerOptions['postStartHooks']>;
+  readonly #steps: StepRunner;
   readonly #networks: TaskNetworks;
-  readonly #shared: SharedNetwork;
   readonly #tailHangs: TailHangs;
   /** Only for a one-off command. */
   readonly #client: OneOffClient | undefined;
@@ -114,15 +108,19 @@ export class DockerController implements Controller {
     const container = containerSpec(task);
     if (container.image === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'dockerexec: image required');
     checkMounts(container.mounts);
-    this.#hooks = containerOptions(task).postStartHooks();
     this.#task = task;
+    this.#steps = new StepRunner({
+      task: () => this.#task,
+      dependencies,
+      engine,
+      shutdown: (signal) => this.shutdown(signal),
+    });
     this.#mayHaveRun = taskState(task) >= TaskState.STARTING;
     this.#name = taskName(task);
     this.#dependencies = dependencies;
     this.#engine = engine;
     this.#grants = grants;
     this.#networks = new TaskNetworks(task, networks, engine);
-    this.#shared = new SharedNetwork(task, engine);
     this.#tailHangs = new TailHangs(engine.clock);
     if (oneOffOf(task.serviceAnnotations) !== undefined) this.#client = new OneOffClient(container.tty, engine.clock);
   }
@@ -133,13 +131,13 @@ export class DockerController implements Controller {
   }
 
   prepare(signal: AbortSignal): Promise<void> {
-    return this.#step(this.#prepare(signal), signal);
+    return this.#releasingOnFailure(this.#prepare(signal), signal);
   }
 
   async start(signal: AbortSignal, report?: ReportHealthWait): Promise<'ended' | void> {
     const { waitsForFirstHealth } = containerOptions(this.#task);
     using firstStart = waitsForFirstHealth ? new FirstStart(this.#task, this.#engine, report) : undefined;
-    const result = await this.#step(this.#run(signal, firstStart, report), signal);
+    const result = await this.#releasingOnFailure(this.#run(signal, firstStart, report), signal);
     this.#client?.endWait();
     return result;
   }
@@ -149,7 +147,7 @@ export class DockerController implements Controller {
     await this.#networks.restore(signal);
     if (isPreviewTask(this.#task.spec))
       await limitRunningPreview(this.#task, await this.#find(signal), this.#engine, signal);
-    await this.#step(this.#watch('end', signal), signal);
+    await this.#releasingOnFailure(this.#watch('end', signal), signal);
     await this.#release();
   }
 
@@ -166,7 +164,7 @@ export class DockerController implements Controller {
       await sleep(this.#engine.clock, stopDelayMs, signal);
     await this.#networks.disable(signal);
     if (this.#networks.reachOthers && !this.#networks.isMade) {
-      // A container of the previous run needs its networks until the end of its grace period.
+      // A container that an earlier agent has started needs its networks until the end of its grace period.
       const container = await this.#find(signal);
       if (container?.State.Status === 'running') this.#networks.report(container, false);
     }
@@ -271,7 +269,7 @@ export class DockerController implements Controller {
     yield* action.case === 'attach' ? (this.#client?.serve(parts, isUnstarted, signal) ?? parts) : parts;
   }
 
-  /** Containers may survive a restart of the engine, so a follower waits for the engine too. */
+  /** Waits until the container has started. It may survive a restart of the engine, so this waits for the engine too. */
   async #followedContainer(signal: AbortSignal): Promise<ContainerInspect | undefined> {
     for (;;) {
       try {
@@ -292,7 +290,7 @@ export class DockerController implements Controller {
     await this.#engine.callIfPresent({ method: 'POST', path: `${containerPath(this.#name)}/stop`, query }, signal);
   }
 
-  /** Every step checks, because swarmd may have restarted without a flag. */
+  /** Every operation checks this, because swarmd may have restarted without the flag that allowed the task. */
   async #checkRights(signal: AbortSignal): Promise<void> {
     const refusal = this.#grants.refusal(this.#task);
     if (refusal === undefined) return;
@@ -303,14 +301,14 @@ export class DockerController implements Controller {
   async #prepare(signal: AbortSignal): Promise<void> {
     await this.#checkRights(signal);
     await orAborted(this.#making, signal);
-    const present = await this.#find(signal);
-    if (present === undefined) await this.#make(signal);
-    else if (present.State.Status === 'created') await this.#networks.make(signal);
+    const existing = await this.#find(signal);
+    if (existing === undefined) await this.#make(signal);
+    else if (existing.State.Status === 'created') await this.#networks.make(signal);
     else return;
     // An earlier attempt may have ended before the container was in all its networks.
     const { uses } = this.#networks;
     for (const use of uses) {
-      if (use.name === networkMode(this.#task, uses) || endpointIn(present, use) !== undefined) continue;
+      if (use.name === networkMode(this.#task, uses) || endpointIn(existing, use) !== undefined) continue;
       await this.#engine.connect(use.name, this.#name, use.endpoint, signal);
     }
   }
@@ -322,65 +320,38 @@ export class DockerController implements Controller {
   ): Promise<'ended' | void> {
     this.#networks.keep();
     await this.#checkRights(signal);
-    const container = await this.#joined(await this.#prepared(signal), signal);
-    if (container.State.Status === 'created') {
-      this.#checkBindSources();
-      await prepareFolders('start', this.#task, this.#dependencies, this.#engine, signal);
-      await this.#client?.untilAttached(signal);
-      if (!container.Config.Tty)
-        this.#client?.keepErrors(await errorOutput(this.#engine.client, container, this.#life.signal));
-      // The files are in memory, so a reboot since the creation of the container has removed them.
-      if (!hasBoundFiles(this.#task.id, this.#engine)) await this.#writeBoundFiles(signal);
-      if (!this.#networks.isMade) await this.#networks.make(signal);
-      this.#networks.report(container, false);
-      await this.#networks.start(container, () => this.#start(signal));
-    } else await this.#networks.restore(signal);
+    const container = await this.#replaceIfOutdated(await this.#prepared(signal), signal);
+    if (container.State.Status === 'created') await this.#startCreated(container, signal);
+    else await this.#networks.restore(signal);
     const test = container.Config.Healthcheck?.Test ?? [];
     const isChecked = test.length > 0 && test[0] !== 'NONE';
-    const isReadyLater = isChecked || this.#hooks.length > 0;
+    const isReadyLater = isChecked || this.#steps.hasWorkAfterStart;
     if (isReadyLater && this.#networks.reachOthers && containerOptions(this.#task).isReachableBeforeHealthy)
       await this.#announce(signal, 'early');
-    if (this.#hooks.length > 0) await this.#runHooks(container, signal);
+    await this.#steps.afterStart(container, signal);
     if (isChecked && (await this.#watch('health', signal, firstStart)) === 'ended') return 'ended';
     if (this.#task.portWait && (await this.#watch(portCheck(this.#engine.clock, report), signal)) === 'ended')
       return 'ended';
     if (this.#networks.reachOthers) await this.#announce(signal);
   }
 
-  /** Stops the container and throws if a hook fails. A container that has crashed meanwhile is the likelier cause. */
-  async #runHooks(started: ContainerInspect, signal: AbortSignal): Promise<void> {
-    const failure = await this.#hookFailure(started, signal);
-    if (failure === undefined) return;
-    await sleep(this.#engine.clock, EXIT_LAG_MS, signal);
-    const container = await this.#engine.inspect(this.#name, signal);
-    if (hasEnded(container.State.Status)) {
-      const early = new SwarmError(Code.ABORTED, `the container ended before its hooks: ${failure}`);
-      throw failureOf(this.#task, container, undefined) ?? early;
-    }
-    await this.shutdown(signal);
-    throw new SwarmError(Code.ABORTED, failure);
+  async #startCreated(container: ContainerInspect, signal: AbortSignal): Promise<void> {
+    this.#checkBindSources();
+    await this.#steps.beforeStart(signal);
+    await this.#client?.untilAttached(signal);
+    if (!container.Config.Tty)
+      this.#client?.keepErrors(await errorOutput(this.#engine.client, container, this.#life.signal));
+    // The files are in memory, so a reboot since the creation of the container has removed them.
+    if (!hasBoundFiles(this.#task.id, this.#engine)) await this.#writeBoundFiles(signal);
+    if (!this.#networks.isMade) await this.#networks.make(signal);
+    this.#networks.report(container, false);
+    await this.#networks.start(container, () => this.#start(signal));
   }
 
-  /** A sidecar's hook may wait for its owner, so it must not outlast that. */
-  async #hookFailure(container: ContainerInspect, signal: AbortSignal): Promise<string | undefined> {
-    const wakeUp = new WakeUp();
-    using _owner = this.#shared.watch(wakeUp);
-    using both = new LinkedController(signal);
-    const watchOwner = async (): Promise<never> => {
-      for (;;) {
-        await this.#checkOwner(container, signal);
-        await wakeUp.wait(both.signal);
-      }
-    };
-    const hooks = new PostStart(this.#engine, this.#task.id, container.Id).run(this.#hooks, both.signal);
-    const over = canceled('the wait for hooks');
-    const end = (): void => both.abort(over);
-    const [watched] = await Promise.allSettled([watchOwner().finally(end), hooks.finally(end)]);
-    if (watched.status === 'rejected' && watched.reason !== over) throw watched.reason;
-    return hooks;
-  }
-
-  /** The container to start. A prune takes that of a waiting task for a stopped one, and may take its image too. */
+  /**
+   * Returns the prepared container, or creates it again and throws a `TemporaryError`. `docker system prune` removes
+   * containers that have not started yet, and then their images.
+   */
   async #prepared(signal: AbortSignal): Promise<ContainerInspect> {
     if (this.#mayHaveRun) return this.#engine.inspect(this.#name, signal);
     const container = await this.#find(signal);
@@ -388,17 +359,18 @@ export class DockerController implements Controller {
       this.#mayHaveRun = container.State.Status !== 'created';
       return container;
     }
-    [this.#isPrepared, this.#pull] = [false, undefined];
+    this.#isPrepared = false;
+    this.#pull = undefined;
     await this.#prepare(signal);
     this.#isPrepared = true;
-    // The next attempt checks the volumes again, which nothing has kept from being removed.
+    // The volumes were unused meanwhile and may have been removed too. The next attempt checks them again.
     throw new TemporaryError(REMOVED);
   }
 
-  /** The container to start. That of a sidecar is made again if its owner has got another one since. */
-  async #joined(prepared: ContainerInspect, signal: AbortSignal): Promise<ContainerInspect> {
+  /** Returns the container to start. It is a new one if a step finds the prepared one outdated. */
+  async #replaceIfOutdated(prepared: ContainerInspect, signal: AbortSignal): Promise<ContainerInspect> {
     let container = prepared;
-    while (container.State.Status === 'created' && !(await this.#shared.fits(container, signal))) {
+    while (container.State.Status === 'created' && (await this.#steps.isOutdated(container, signal))) {
       this.#mayHaveRun = false;
       await this.#delete(signal);
       await this.#create(await this.#clusterVolumes(signal), signal);
@@ -407,15 +379,10 @@ export class DockerController implements Controller {
     return container;
   }
 
-  /** Stops a sidecar whose owner has ended, and throws. */
-  async #checkOwner(container: ContainerInspect | undefined, signal: AbortSignal): Promise<void> {
-    const loss = container && (await this.#shared.lossOf(container, signal));
-    if (loss === undefined) return;
-    await this.shutdown(signal);
-    throw new DisplacedError(loss);
-  }
-
-  /** Other nodes send to the container only once its unpublished ports are closed. If they cannot be, it stops. */
+  /**
+   * Tells other nodes that the container takes traffic. Its unpublished ports are closed first. If that fails, the
+   * container is stopped.
+   */
   async #announce(signal: AbortSignal, state: 'early' | 'ready' = 'ready'): Promise<void> {
     const container = await this.#engine.inspect(this.#name, signal);
     if (hasEnded(container.State.Status)) return;
@@ -451,17 +418,17 @@ export class DockerController implements Controller {
       await this.#engine.call({ method: 'POST', path: '/volumes/create', body }, signal);
     }
     const failure = await orAborted((this.#pull ??= this.#tryPull()), signal);
-    // Other tasks may just try, as some images name the wrong processor.
+    // Only a task on standby is checked. Others just try to start, because some images declare the wrong architecture.
     if (isStandingBy(this.#task)) await checkArchitecture(this.#engine, imageName(image), signal);
     try {
-      await prepareFolders('create', this.#task, this.#dependencies, this.#engine, signal);
+      await this.#steps.beforeCreate(signal);
       await this.#create(await this.#clusterVolumes(signal), signal);
     } catch (error) {
       throw withPullFailure(error, failure);
     }
   }
 
-  /** Returns why the pull failed: the engine may have the image anyway. Throws if the engine was away. */
+  /** Returns why the pull failed: the engine may have the image anyway. Throws if the engine was unreachable. */
   async #tryPull(): Promise<string | undefined> {
     const container = containerSpec(this.#task);
     try {
@@ -478,10 +445,10 @@ export class DockerController implements Controller {
     }
   }
 
-  /** Releases the task when a step fails permanently. A temporary failure says nothing about the container. */
-  async #step<T>(step: Promise<T>, signal: AbortSignal): Promise<T> {
+  /** Releases the task when an operation fails permanently. A temporary failure says nothing about the container. */
+  async #releasingOnFailure<T>(operation: Promise<T>, signal: AbortSignal): Promise<T> {
     try {
-      return await step;
+      return await operation;
     } catch (error) {
       if (!signal.aborted && !(error instanceof TemporaryError)) await this.#release();
       throw error;
@@ -497,7 +464,7 @@ export class DockerController implements Controller {
 
   async #writeBoundFiles(signal: AbortSignal): Promise<readonly BoundFile[]> {
     const files = await writeBoundFiles(this.#task, this.#dependencies, this.#engine, signal);
-    return [...files, ...(await makeProxyFolder(this.#task, this.#engine, signal))];
+    return [...files, ...(await this.#steps.writeFiles(signal))];
   }
 
   /** Plugins publish volumes on this machine, so the engine must see the same files. */
@@ -521,7 +488,7 @@ export class DockerController implements Controller {
       volumes,
       networks: this.#networks.uses,
       privatePorts: this.#networks.privatePorts(),
-      sharedMode: await this.#shared.engineMode(signal),
+      sharedMode: await this.#steps.networkMode(signal),
     });
     const request = { method: 'POST', path: '/containers/create', query: { name: this.#name }, body } as const;
     signal.throwIfAborted();
@@ -556,7 +523,7 @@ export class DockerController implements Controller {
         this.#mayHaveRun = false;
         throw new TemporaryError(REMOVED, error);
       }
-      await this.#checkOwner(container, signal);
+      if (container !== undefined) await this.#steps.checkLosses(container, signal);
       throw new SwarmError(error.code, `starting container failed: ${error.message}`, { cause: error });
     }
   }
@@ -572,8 +539,8 @@ export class DockerController implements Controller {
   ): Promise<'ended' | 'healthy'> {
     const wakeUp = new WakeUp();
     using _events = this.#engine.events.listen(this.#name, wakeUp);
-    using _losses = this.#networks.watch(wakeUp);
-    using _owner = this.#shared.watch(wakeUp);
+    using _networks = this.#networks.watch(wakeUp);
+    using _steps = this.#steps.watch(wakeUp);
     using _client = this.#client?.watch(wakeUp);
     let unhealthy: ContainerInspect | undefined;
     for (;;) {
@@ -584,12 +551,11 @@ export class DockerController implements Controller {
         if (failure !== undefined) throw failure;
         return 'ended';
       }
-      await this.#checkOwner(container, signal);
+      await this.#steps.checkLosses(container, signal);
       const health = healthOf(container);
-      if (
-        health !== 'healthy' &&
-        ((await firstStart?.hasFailed(container, wakeUp, signal)) ?? health === 'unhealthy')
-      ) {
+      const hasFailedHealthCheck =
+        health !== 'healthy' && ((await firstStart?.hasFailed(container, wakeUp, signal)) ?? health === 'unhealthy');
+      if (hasFailedHealthCheck) {
         unhealthy = container;
         await this.shutdown(signal);
         continue;
@@ -632,8 +598,4 @@ export class DockerController implements Controller {
     if (missing === undefined) return;
     throw new SwarmError(Code.INVALID_ARGUMENT, `invalid bind mount source, source path not found: ${missing.source}`);
   }
-}
-
-function hasEnded(status: State): boolean {
-  return status === 'exited' || status === 'dead' || status === 'removing';
 }

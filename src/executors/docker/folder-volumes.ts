@@ -12,6 +12,7 @@ import { giveToUser, type Filling } from '../../platform/project-folders/folder-
 import { OpenFolder, unlessMissing, type Owner } from '../../platform/project-folders/open-folder.js';
 import { renewFiles } from '../../platform/project-folders/renew-files.js';
 import { imageName } from './container-config.js';
+import type { ContainerStep, StepDeps } from './container-step.js';
 import { userOfContainer } from './container-user.js';
 import { rootOfContainers } from './engine-traits.js';
 import type { Engine } from './engine.js';
@@ -52,6 +53,14 @@ interface Folder {
   readonly additions: Additions | undefined;
   state: FolderState;
   readonly remember: (more: FolderState) => Promise<void>;
+}
+
+/** The step that prepares the volumes which replace the folders of a Compose project. */
+export function foldersStep({ task, dependencies, engine }: StepDeps): ContainerStep {
+  return {
+    beforeCreate: (signal) => prepareFolders('create', task(), dependencies, engine, signal),
+    beforeStart: (signal) => prepareFolders('start', task(), dependencies, engine, signal),
+  };
 }
 
 /**

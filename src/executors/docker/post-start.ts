@@ -3,20 +3,26 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 import { TemporaryError } from '../../agent/exec/index.js';
-import { hookReport } from '../../api/index.js';
-import { Code, errorText, isSwarmError, sleep, untilAborted } from '../../base/index.js';
+import { hookReport, taskName } from '../../api/index.js';
+import { Code, errorText, isSwarmError, SECOND_MS, sleep, SwarmError, untilAborted } from '../../base/index.js';
 import type { Hook } from '../../features/hooks/model/index.js';
 import { logFrames } from '../../platform/docker-client/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
+import { containerOptions } from './container-options.js';
+import type { ContainerStep, StepDeps } from './container-step.js';
 import { containerPath, type Engine } from './engine.js';
+import { failureOf, hasEnded } from './status.js';
 
 /** The engine has no call that waits for a command which is already running. */
 const POLL_MS = 500;
 
-/** More than a task's error keeps of the output's end. */
+/** The longest delay between the end of a command in a container and the engine's report that the container has exited. */
+const EXIT_LAG_MS = SECOND_MS;
+
+/** How much of the end of a hook's output is kept. A task's error shows less than this. */
 const OUTPUT_BYTES_MAX = 4_096;
 
-/** Takes the place of the command's id in a hook's file, because the engine forgets ended commands. */
+/** Replaces the exec id in a hook's file after a success, because the engine forgets commands that have ended. */
 const SUCCEEDED = 'succeeded';
 
 interface ExecState {
@@ -24,11 +30,34 @@ interface ExecState {
   readonly ExitCode: number | null;
 }
 
+/** The step that runs a task's `post_start` hooks. If one fails, the container is stopped and the task fails. */
+export function postStartStep({ task, engine, shutdown }: StepDeps): ContainerStep | undefined {
+  const hooks = containerOptions(task()).postStartHooks();
+  if (hooks.length === 0) return undefined;
+  return {
+    async afterStart(started, signal) {
+      const postStart = new PostStart(engine, task().id, started.id);
+      // A sidecar's hook may wait for the sidecar's owner, and would never end after the loss of that owner.
+      const failure = await started.unlessLost((untilLost) => postStart.run(hooks, untilLost));
+      if (failure === undefined) return;
+      // If the container has crashed meanwhile, the crash is the likelier cause and is reported instead.
+      await sleep(engine.clock, EXIT_LAG_MS, signal);
+      const container = await engine.inspect(taskName(task()), signal);
+      if (hasEnded(container.State.Status)) {
+        const early = new SwarmError(Code.ABORTED, `the container ended before its hooks: ${failure}`);
+        throw failureOf(task(), container, undefined) ?? early;
+      }
+      await shutdown(signal);
+      throw new SwarmError(Code.ABORTED, failure);
+    },
+  };
+}
+
 /**
- * Runs the hooks of a started container, each once. A file for each hook lies with the task's secrets, so a restarted
- * agent waits for the command that its predecessor has started.
+ * Runs the hooks of a started container, each once. Each hook's exec id is stored in a file beside the task's secrets,
+ * so a restarted agent waits for a command that is already running.
  */
-export class PostStart {
+class PostStart {
   constructor(
     private readonly engine: Engine,
     private readonly taskId: string,
@@ -50,7 +79,7 @@ export class PostStart {
   }
 
   async #runOnce(hook: Hook, file: string, signal: AbortSignal): Promise<string | undefined> {
-    if (!existsSync(file)) await note(file, await this.#create(hook, signal));
+    if (!existsSync(file)) await writeAtomically(file, await this.#create(hook, signal));
     const execId = await readFile(file, 'utf8');
     if (execId === SUCCEEDED) return undefined;
     let output: string | undefined;
@@ -63,7 +92,7 @@ export class PostStart {
       else if (output === undefined) output = await this.#start(execId, signal);
       else return `could not run${hookReport(output)}`;
     }
-    await note(file, SUCCEEDED);
+    await writeAtomically(file, SUCCEEDED);
     return undefined;
   }
 
@@ -95,7 +124,7 @@ export class PostStart {
   }
 }
 
-async function note(file: string, text: string): Promise<void> {
+async function writeAtomically(file: string, text: string): Promise<void> {
   await makeDirectories(dirname(file), 0o700);
   await writeFile(`${file}.new`, text);
   await rename(`${file}.new`, file);

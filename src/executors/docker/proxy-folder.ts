@@ -8,15 +8,21 @@ import { makeDirectories } from '../../platform/make-directory.js';
 import { isProxyTask } from '../../specs/labels.js';
 import { checkKept } from '../kept-in-memory.js';
 import type { BoundFile } from './container-config.js';
+import type { ContainerStep, StepDeps } from './container-step.js';
 import { hasSecurityOption } from './engine-traits.js';
 import type { Engine } from './engine.js';
 
+/** The step that gives a task of the swarm's proxy the folder with its routes and its plugin. */
+export function proxyFolderStep({ task, engine }: StepDeps): ContainerStep | undefined {
+  if (!isProxyTask(task().spec)) return undefined;
+  return { writeFiles: (signal) => makeProxyFolder(task(), engine, signal) };
+}
+
 /**
- * Makes the folder of a task of the swarm's proxy. It lies with the task's secrets, and goes with them. The container's
- * user may read it; the directory above it keeps the machine's users out.
+ * The folder is beside the task's secrets, and is removed with them. The container's user may read it; the directory
+ * above it keeps the machine's users out.
  */
-export async function makeProxyFolder(task: Task, engine: Engine, signal: AbortSignal): Promise<readonly BoundFile[]> {
-  if (!isProxyTask(task.spec)) return [];
+async function makeProxyFolder(task: Task, engine: Engine, signal: AbortSignal): Promise<readonly BoundFile[]> {
   if (!engine.sharedFiles) {
     throw new SwarmError(
       Code.FAILED_PRECONDITION,
@@ -28,14 +34,15 @@ export async function makeProxyFolder(task: Task, engine: Engine, signal: AbortS
   const source = folderOf(task.id, engine);
   let path = source;
   for (const part of ['', ...PLUGIN_FOLDER.split('/')]) {
-    await makeDirectories((path = join(path, part)), 0o755);
+    path = join(path, part);
+    await makeDirectories(path, 0o755);
     await chmod(path, 0o755);
   }
   for (const [name, text] of Object.entries(PLUGIN_FILES)) await writeReadable(join(path, name), text);
   return [{ source, target: PROXY_FOLDER, needsLabel: hasSecurityOption(await engine.info(signal), 'selinux') }];
 }
 
-/** By a rename, because Traefik ends all routes when it sees an empty file. */
+/** Replaces the proxy's routes atomically, because Traefik drops all routes when it sees an empty file. */
 export async function writeRoutes(taskId: string, engine: Engine, text: string): Promise<void> {
   const path = join(folderOf(taskId, engine), ROUTES_FILE);
   await writeReadable(`${path}.new`, text);
@@ -46,7 +53,7 @@ function folderOf(taskId: string, engine: Engine): string {
   return join(engine.runtimeDir, taskId, 'proxy');
 }
 
-/** Whatever the umask is. */
+/** Writes a file that every user may read, regardless of the umask. */
 async function writeReadable(path: string, text: string): Promise<void> {
   await writeFile(path, text);
   await chmod(path, 0o644);

@@ -3,6 +3,7 @@ import type { Task } from '../../api/index.js';
 import type { WakeUp } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { networkModeOf, type NetworkMode } from '../../specs/groups.js';
+import type { ContainerStep, StepDeps } from './container-step.js';
 import { containerPath, type Engine } from './engine.js';
 import { SERVICE_NAME_LABEL, serviceKey } from './event-hub.js';
 
@@ -16,56 +17,61 @@ interface ListedContainer {
 }
 
 /**
- * The network of a task that has none of its own. A sidecar's container is tied to one container of its owner. Until
- * there is one, it is made without any network, so it can never run outside.
+ * The step for a task without networks of its own: one that has none at all, or a sidecar. A sidecar uses the network
+ * of a container of another service, its owner.
  */
-export class SharedNetwork {
-  readonly #mode: NetworkMode | undefined;
+export function sharedNetworkStep({ task, engine }: StepDeps): ContainerStep | undefined {
+  const mode = networkModeOf(task().spec);
+  if (mode === undefined) return undefined;
+  if (mode.kind === 'sidecar') return new Sidecar(mode, task(), engine);
+  return { networkMode: async () => 'none' };
+}
 
+/** Ties a sidecar's container to one container of its owner. */
+class Sidecar implements ContainerStep {
   constructor(
+    private readonly mode: Extract<NetworkMode, { kind: 'sidecar' }>,
     private readonly task: Task,
     private readonly engine: Engine,
-  ) {
-    this.#mode = networkModeOf(task.spec);
-  }
+  ) {}
 
-  /** The engine's network mode for a new container; undefined if the task has its own networks. */
-  async engineMode(signal: AbortSignal): Promise<string | undefined> {
-    if (this.#mode === undefined) return undefined;
-    const owner = this.#mode.kind === 'sidecar' ? await this.#runningOwner(this.#mode.owner, signal) : undefined;
+  /** While the owner has no container, the sidecar is created without any network, so it can never run in another. */
+  async networkMode(signal: AbortSignal): Promise<string> {
+    const owner = await this.#runningOwner(this.mode.owner, signal);
     return owner === undefined ? 'none' : JOINED + owner.Id;
   }
 
   /**
-   * Whether the container was made for the owner's current one. Otherwise it must be made again.
+   * A container is outdated unless it was created for the owner's current container.
    * @throws TemporaryError while the owner is not ready.
    */
-  async fits(container: ContainerInspect, signal: AbortSignal): Promise<boolean> {
-    if (this.#mode?.kind !== 'sidecar') return true;
-    const { owner: name, awaitsHealth } = this.#mode;
+  async isOutdated(container: ContainerInspect, signal: AbortSignal): Promise<boolean> {
+    const { owner: name, awaitsHealth } = this.mode;
     const owner = await this.#runningOwner(name, signal);
-    if (owner === undefined || (awaitsHealth && (owner.State.Health?.Status ?? 'healthy') !== 'healthy')) {
+    const isHealthy = (owner?.State.Health?.Status ?? 'healthy') === 'healthy';
+    if (owner === undefined || (awaitsHealth && !isHealthy)) {
       const state = awaitsHealth ? 'healthy' : 'running';
       throw new TemporaryError(`waiting for a ${state} task of ${name} on this node, whose network it uses`);
     }
-    return container.HostConfig?.NetworkMode === JOINED + owner.Id;
+    return container.HostConfig?.NetworkMode !== JOINED + owner.Id;
   }
 
-  /** Why the container's network is permanently gone; undefined if it is not. A restarted owner has a new one. */
+  /** The network is lost when the owner's container stops. A restart does not help, as it creates a new network. */
   async lossOf(container: ContainerInspect, signal: AbortSignal): Promise<string | undefined> {
-    if (this.#mode?.kind !== 'sidecar') return undefined;
     const owner = await this.#inspect(container.HostConfig?.NetworkMode?.slice(JOINED.length) ?? '', signal);
     const isRestarted = container.State.Status !== 'created' && startedMs(owner) > startedMs(container);
     if (owner !== undefined && owner.State.Pid !== 0 && !isRestarted) return undefined;
-    return `stopped with the task of ${this.#mode.owner}, whose network it used`;
+    return `stopped with the task of ${this.mode.owner}, whose network it used`;
   }
 
-  /** Notifies when {@link lossOf} may have changed. */
-  watch(wakeUp: WakeUp): Disposable | undefined {
-    return this.#mode?.kind === 'sidecar' ? this.engine.events.listen(serviceKey(this.#mode.owner), wakeUp) : undefined;
+  watch(wakeUp: WakeUp): Disposable {
+    return this.engine.events.listen(serviceKey(this.mode.owner), wakeUp);
   }
 
-  /** The newest one, in the same slot if there is one. A user's container may have a task's labels, but not its name. */
+  /**
+   * The owner's newest running container, preferably in the sidecar's slot. The name is checked too, because a user's
+   * container may have the labels of a task.
+   */
   async #runningOwner(name: string, signal: AbortSignal): Promise<ContainerInspect | undefined> {
     const all = await this.engine.labelled<ListedContainer>(
       '/containers/json',

@@ -86,3 +86,7 @@ export function healthOf({
 
 /** Under other runtimes, such as gVisor, this kernel does not have a container's sockets and unwritten data. */
 export const PLAIN_RUNTIME = /runc|crun|nvidia/;
+
+export function hasEnded(status: ContainerInspect['State']['Status']): boolean {
+  return status === 'exited' || status === 'dead' || status === 'removing';
+}
