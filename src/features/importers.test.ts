@@ -4,26 +4,40 @@ import { expect, it } from 'vitest';
 
 const COMPONENTS = 'src/{agent,executors,manager/{allocator,control-api,dispatcher,orchestrator,scheduler}}/**/*.ts';
 
-/** Before you add a file, see whether one of the extension points in docs/architecture.md fits. */
-const IMPORTERS = [
-  'src/agent/feature-parts.ts',
+/**
+ * An executor's side of an interface in `src/agent/exec` that exists for a feature. The feature calls it, and its model
+ * holds the rules and records that both sides share.
+ */
+const IMPLEMENTATIONS = [
+  // `ComposeProjects`, for `adoption`
   'src/executors/docker/compose-comparison.ts',
   'src/executors/docker/compose-projects.ts',
+  'src/executors/docker/own-files.ts',
+  'src/executors/docker/saved-log.ts',
+  // `LocalVolumes`, `MountedFiles`, `NodeContainers` and `ContainerFiles`, for `data`
   'src/executors/docker/container-files.ts',
-  'src/executors/docker/container-options.ts',
-  'src/executors/docker/folder-volumes.ts',
-  'src/executors/docker/grants.ts',
   'src/executors/docker/handback.ts',
-  'src/executors/docker/inventory.ts',
   'src/executors/docker/local-volumes.ts',
   'src/executors/docker/mounted-files.ts',
   'src/executors/docker/node-containers.ts',
-  'src/executors/docker/own-files.ts',
-  'src/executors/docker/post-start.ts',
-  'src/executors/docker/private-ports.ts',
-  'src/executors/docker/proxy-folder.ts',
-  'src/executors/docker/saved-log.ts',
+  // `Executor.inventory`, for `inventory`
+  'src/executors/docker/inventory.ts',
   'src/executors/process/inventory.ts',
+];
+
+/** Each of these implements `ContainerStep` for a feature. */
+const CONTAINER_STEPS = [
+  'src/executors/docker/folder-volumes.ts',
+  'src/executors/docker/post-start.ts',
+  'src/executors/docker/proxy-folder.ts',
+];
+
+/** These call a feature. Before you add a file, see whether one of the extension points in docs/architecture.md fits. */
+const CALLERS = [
+  'src/agent/feature-parts.ts',
+  'src/executors/docker/container-options.ts',
+  'src/executors/docker/grants.ts',
+  'src/executors/docker/private-ports.ts',
   'src/manager/allocator/cnm/cluster-networks.ts',
   'src/manager/allocator/service-endpoint.ts',
   'src/manager/control-api/admission.ts',
@@ -31,7 +45,6 @@ const IMPORTERS = [
   'src/manager/control-api/service-references.ts',
   'src/manager/control-api/service-update.ts',
   'src/manager/control-api/service.ts',
-  'src/manager/orchestrator/successors.ts',
   'src/manager/orchestrator/task.ts',
   'src/manager/scheduler/affinities.ts',
   'src/manager/scheduler/node-info.ts',
@@ -40,5 +53,6 @@ const IMPORTERS = [
 
 it("lets only the listed files of SwarmKit's components import a feature", () => {
   const files = globSync(COMPONENTS).filter((file) => !/\.test(-helper)?\.ts$/.test(file));
-  expect(files.filter((file) => readFileSync(file, 'utf8').includes('../features/')).sort()).toEqual(IMPORTERS);
+  const importers = files.filter((file) => readFileSync(file, 'utf8').includes('../features/'));
+  expect(importers.sort()).toEqual([...IMPLEMENTATIONS, ...CONTAINER_STEPS, ...CALLERS].sort());
 });

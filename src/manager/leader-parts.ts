@@ -1,6 +1,7 @@
 import type { ExternalCA, NodeSpec_Availability, RootCA } from '../api/index.js';
 import {
   Code,
+  contained,
   runTogether,
   SwarmError,
   type Clock,
@@ -11,6 +12,7 @@ import {
 } from '../base/index.js';
 import { generateUnlockKey, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
+import { withPortWait } from '../features/proxy/model/port-wait.js';
 import { startGate } from '../features/start-order/manager/start-order.js';
 import { NO_CSI_PLUGINS, type CsiPlugins } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
@@ -18,7 +20,7 @@ import { ensureOwnNode, ensurePredefinedNetworks, newCluster, newIngressNetwork 
 import { CsiManager } from './csi/index.js';
 import { KeyManager } from './key-manager/index.js';
 import { NO_CLUSTER } from './no-cluster.js';
-import { createOrchestrators } from './orchestrator/index.js';
+import { createOrchestrators, type PortWaitRule } from './orchestrator/index.js';
 import { RoleManager } from './role-manager/index.js';
 
 /** Settings that the first manager gives a new cluster. */
@@ -56,10 +58,11 @@ export interface LeaderDeps {
 export async function runLeader(deps: LeaderDeps, signal: AbortSignal): Promise<void> {
   await ensureCluster(deps);
   deps.onStarted();
-  const { store, clock, random, log, group } = deps;
+  const { store, clock, random, log, group, supervisor } = deps;
   const base = { store, clock, random, log };
+  const portWaitRule: PortWaitRule = (tx, task) => contained(supervisor, 'proxy', () => withPortWait(tx, task)) ?? task;
   const components: readonly Component[] = [
-    ...createOrchestrators({ ...base, supervisor: deps.supervisor, startGate }),
+    ...createOrchestrators({ ...base, supervisor, startGate, portWaitRule }),
     new KeyManager(base),
     new RoleManager({ ...base, group }),
     new CsiManager({ store, clock, log, plugins: deps.csiPlugins ?? NO_CSI_PLUGINS }),

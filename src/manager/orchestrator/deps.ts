@@ -19,7 +19,15 @@ export interface OrchestratorDeps {
   readonly supervisor?: Supervisor | undefined;
   /** Absent: no service waits for another. */
   readonly startGate?: (deps: StartGateDeps) => StartGate;
+  /** Absent: no task waits for its ports. */
+  readonly portWaitRule?: PortWaitRule;
 }
+
+/**
+ * Extension point: sets the ports on which a task must listen before it counts as running. It is called for each new
+ * task, and again for those that still wait. Returns the same object if nothing changes.
+ */
+export type PortWaitRule = (tx: ReadTransaction, task: Task) => Task;
 
 /** Defines a component that consists of one reconciler. */
 export function reconciling(begin: (deps: OrchestratorDeps, tx: ReadTransaction) => Reconciler) {

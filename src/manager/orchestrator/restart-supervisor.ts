@@ -20,13 +20,13 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import type { Instant, Random, Supervisor } from '../../base/index.js';
+import type { Instant, Random } from '../../base/index.js';
 import { hasLostOwner } from '../../specs/groups.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { taskWait } from '../../specs/waits.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { DelayedStarts, type StoppingTask } from './delayed-starts.js';
-import type { StartGate } from './deps.js';
+import type { PortWaitRule, StartGate } from './deps.js';
 import { isPerNode, jobIteration } from './mode.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory } from './restart-history.js';
@@ -59,7 +59,7 @@ export class RestartSupervisor {
     private readonly check: DirtyCheck,
     readonly delays = new DelayedStarts(),
     private readonly gate?: StartGate,
-    private readonly features?: Supervisor,
+    private readonly portWaitRule?: PortWaitRule,
   ) {}
 
   /** Updates the delayed starts. Only changes that may let a task start matter. */
@@ -177,10 +177,10 @@ export class RestartSupervisor {
     monotonicMs: number,
   ): void {
     if (hold.delayMs <= 0 && hold.waitsFor.length === 0) {
-      addTask(tx, awaitsOthers(task) ? task : { ...task, desiredState: startedState(task) }, this.features);
+      addTask(tx, awaitsOthers(task) ? task : { ...task, desiredState: startedState(task) }, this.portWaitRule);
       return;
     }
-    addTask(tx, { ...task, desiredState: TaskState.READY }, this.features);
+    addTask(tx, { ...task, desiredState: TaskState.READY }, this.portWaitRule);
     this.delays.hold(task.id, hold, monotonicMs);
   }
 

@@ -80,8 +80,8 @@ export class ServiceWork implements Reconciler {
       concerns: (service: Service) => this.#rules.concerns(service),
     };
     this.gate = deps.startGate?.({ ...deps, ...shared, reconcile: (serviceId) => this.serviceDirty(serviceId) });
-    this.restarts = new RestartSupervisor(deps.random, this.check, shared.delays, this.gate, deps.supervisor);
-    this.updates = new UpdateSupervisor(deps.random, this.check, this.restarts, deps.supervisor);
+    this.restarts = new RestartSupervisor(deps.random, this.check, shared.delays, this.gate, deps.portWaitRule);
+    this.updates = new UpdateSupervisor(deps.random, this.check, this.restarts, deps.portWaitRule);
     this.#handovers = new Handovers(shared);
     this.#rules = rulesFor(this);
     this.#load(tx);
@@ -118,7 +118,7 @@ export class ServiceWork implements Reconciler {
 
   /** Makes the slots match the service, unless that waits for others. */
   update(batch: Batch, service: Service, slots: readonly Slot[], context: RestartContext, pace: Pace): Promise<void> {
-    correctPortWaits(batch, slots, this.deps.supervisor);
+    correctPortWaits(batch, slots, this.deps.portWaitRule);
     if (!batch.update((tx) => this.gate?.holds(tx, service)))
       return this.updates.start(batch, service, slots, context, pace);
     this.updates.suspend(service, slots);
@@ -150,7 +150,7 @@ export class ServiceWork implements Reconciler {
   createStandby(batch: Batch, factory: TaskFactory, service: Service, incumbent: Task): void {
     batch.update((tx) => {
       if (tx.get('service', service.id) === undefined) return;
-      addTask(tx, standingBy(factory.makeStarted(placeOf(service, incumbent)), incumbent), this.deps.supervisor);
+      addTask(tx, standingBy(factory.makeStarted(placeOf(service, incumbent)), incumbent), this.deps.portWaitRule);
     });
   }
 

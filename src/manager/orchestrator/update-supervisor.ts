@@ -15,11 +15,12 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import type { Instant, Pace, Random, Supervisor } from '../../base/index.js';
+import type { Instant, Pace, Random } from '../../base/index.js';
 import { isOfCurrentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
 import type { StoppingTask } from './delayed-starts.js';
+import type { PortWaitRule } from './deps.js';
 import { isPerNode } from './mode.js';
 import { stoppingOf, tasksIn, type RestartContext, type RestartSupervisor } from './restart-supervisor.js';
 import { replacesServer } from './servers.js';
@@ -58,7 +59,7 @@ export class UpdateSupervisor {
     private readonly random: Random,
     private readonly check: DirtyCheck,
     private readonly restarts: RestartSupervisor,
-    private readonly features?: Supervisor,
+    private readonly portWaitRule?: PortWaitRule,
   ) {}
 
   /**
@@ -288,7 +289,7 @@ export class UpdateSupervisor {
         tx,
         runnable.filter((task) => task !== incumbent && task !== standby),
       );
-      if (waiting === undefined) addTask(tx, standby, this.features);
+      if (waiting === undefined) addTask(tx, standby, this.portWaitRule);
       if (replacesServer(run.service, tasks, standby.id)) run.mustRun(standby.id);
       return { kind: 'replaced', taskId: standby.id, startsFirst: false };
     }
