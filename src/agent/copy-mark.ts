@@ -6,12 +6,12 @@ import type { ManagerConnection } from './session.js';
 
 /** Time between two reports. The leader forgets a copy after three that are missing. */
 const REPORT_PERIOD_MS = 10_000;
-/** The next attempt may reach another manager. */
+/** The wait after a failed report. It is short, because the next attempt may reach another manager. */
 const RETRY_MS = 3_000;
 
 export interface CopyMarkDeps {
   readonly connect: (signal: AbortSignal) => Promise<ManagerConnection> | ManagerConnection;
-  /** Absent: a copy forgets what it is when it restarts. */
+  /** The file that marks this machine as a copy. Absent: the mark is lost at a restart. */
   readonly copyFile?: { readonly disk: Disk; readonly path: string };
   /** Called once, with the reason and the remedy, if this machine is a copy. */
   readonly onCopy?: (text: string) => void;

@@ -68,11 +68,11 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
   const tasks = () => [...worker.tasks()].map(({ task }) => task);
   const files = executor.containerFiles;
   const reports = files && new FileReports({ files, tasks, clock, log: logOf('data') });
-  const present = () => [...worker.tasks()];
+  const workerTasks = () => [...worker.tasks()];
   const store = deps.logStore;
   const logs =
-    store && new LogKeeper({ store, tasks: present, isRestricted: usesSwarmKeys, clock, log: logOf('logs') });
-  const worker: Worker = workerWith(taskSteps({ ...deps, reports, logs }, images, gate, present));
+    store && new LogKeeper({ store, tasks: workerTasks, isRestricted: usesSwarmKeys, clock, log: logOf('logs') });
+  const worker: Worker = workerWith(taskSteps({ ...deps, reports, logs }, images, gate, workerTasks));
   const routes = new RouteKeeper({ worker, clock, log: logOf('proxy') });
   const [storage, file] = [executor.storage, deps.imageFile];
   const cleaner = storage && file && new Cleaner({ executor, storage, file, worker, clock, log: logOf('disks') });

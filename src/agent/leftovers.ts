@@ -24,7 +24,7 @@ export class Leftovers implements Component {
 
   constructor(private readonly deps: LeftoversDeps) {}
 
-  /** Looks soon. Only to be called when the managers have named all tasks of this node. */
+  /** Schedules a search for leftovers. Call it only when the managers have sent all tasks of this node. */
   check(nodeId: string): void {
     this.#nodeId = nodeId;
     this.#wakeUp.notify();

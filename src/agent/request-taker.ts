@@ -1,7 +1,7 @@
 import type { RequestAbility, RequestsByKind } from '../api/index.js';
 import type { RpcChannel } from '../rpc/index.js';
 
-/** Never throws. The next request does not wait for it, but the end of the session does. */
+/** Serves one request, and never throws. The next request does not wait for it, but the end of the session does. */
 export type Take<Request> = (request: Request, signal: AbortSignal) => Promise<void> | void;
 
 /** The part of a feature that serves all of the leader's requests to that feature. */

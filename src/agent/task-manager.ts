@@ -248,8 +248,8 @@ export class TaskManager {
   /** The controller's report about the container. A failure to get it does not fail the task. */
   async #runtimeStatus(outcome: StepResult, signal: AbortSignal): Promise<RuntimeStatus> {
     const { controller } = this;
-    const present = statusOf(this.#task);
-    const known = present.runtimeStatus.case === 'container' ? present.runtimeStatus.value : undefined;
+    const current = statusOf(this.#task);
+    const known = current.runtimeStatus.case === 'container' ? current.runtimeStatus.value : undefined;
     const told = await quietly(controller.containerStatus?.(signal));
     const exitCode = outcome.kind === 'fatal' && outcome.exitCode ? outcome.exitCode : undefined;
     const container = told ?? known ?? create(ContainerStatusSchema);
@@ -261,18 +261,18 @@ export class TaskManager {
   }
 
   #apply(settlement: Settlement, runtime: RuntimeStatus, endedByItself = false): void {
-    const present = statusOf(this.#task);
+    const current = statusOf(this.#task);
     const { container, portStatus } = runtime;
     const status: TaskStatus = {
-      ...present,
+      ...current,
       state: settlement.state,
-      message: settlement.message ?? present.message,
-      err: settlement.err ?? present.err,
-      runtimeStatus: container === undefined ? present.runtimeStatus : { case: 'container', value: container },
-      portStatus: portStatus ?? present.portStatus,
+      message: settlement.message ?? current.message,
+      err: settlement.err ?? current.err,
+      runtimeStatus: container === undefined ? current.runtimeStatus : { case: 'container', value: container },
+      portStatus: portStatus ?? current.portStatus,
       ...(endedByItself && { endedByItself }),
     };
-    if (settlement.err !== undefined && (settlement.serverWait ?? present.serverWait))
+    if (settlement.err !== undefined && (settlement.serverWait ?? current.serverWait))
       status.serverWait = settlement.serverWait;
     if (status.state !== TaskState.STARTING) delete status.healthWait;
     this.#report(status);

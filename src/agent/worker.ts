@@ -183,9 +183,9 @@ export class Worker {
   }
 
   /** Removes those of the given tasks that this node does not have. */
-  removeUnknown(present: readonly Task[]): Promise<void> {
+  removeUnknown(found: readonly Task[]): Promise<void> {
     return this.#inTurn(async () => {
-      for (const task of present) {
+      for (const task of found) {
         const ownerId = this.#deps.steps === undefined ? task.id : this.#deps.steps.ownerOf(task.id);
         if (ownerId === undefined) continue;
         if (this.#life.signal.aborted || this.#tasks.has(ownerId) || this.#removals.has(task.id)) continue;

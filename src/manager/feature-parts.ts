@@ -284,7 +284,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
 
 export type Features = ReturnType<typeof createFeatures>;
 
-/** The caller gets the error as well, but a node only tries again. */
+/** Reports the unexpected errors of a service as bugs. The caller gets them too, but a node would only retry. */
 export function reportingBugs(service: BoundService, log: FeatureLog): BoundService {
   if (!log.hasSupervisor) return service;
   const report = (error: unknown): never => {

@@ -68,14 +68,14 @@ function noting(trial: Trial, waiting: Task[]): Trial {
     verdicts: (task) => trial.verdicts(task),
     place: async (tasks, pace) => {
       const placed = await trial.place(tasks, pace);
-      // The plan tries one that stands by again, without the old task.
+      // A task on standby does not wait yet: the plan tries it again without the old task.
       for (const { task, nodeId } of placed) if (nodeId === undefined && task.standby === undefined) waiting.push(task);
       return placed;
     },
   };
 }
 
-/** New versions follow the copied ones. */
+/** The highest version in the snapshot. The rehearsal's own versions continue from it. */
 function newestVersion({ services, tasks, nodes, networks, secrets, configs, resources }: StoreSnapshot): bigint {
   let newest = 0n;
   for (const { meta } of [services, tasks, nodes, networks, secrets, configs, resources].flat()) {

@@ -206,9 +206,9 @@ export class NodeVolumes {
     const { assignment } = entry;
     const secrets = csiSecrets(assignment.secrets, this.#deps.secret);
     const path = await this.#plugin(assignment.driver?.name ?? '').publish(assignment, secrets, signal);
-    const present = this.#entries.get(assignment.id);
-    if (present === undefined) return;
-    present.path = path;
+    const current = this.#entries.get(assignment.id);
+    if (current === undefined) return;
+    current.path = path;
     for (const resolve of this.#waiters.get(assignment.id)) resolve();
   }
 
@@ -220,14 +220,14 @@ export class NodeVolumes {
       const isGone = entry.wanted === 'forgotten' || entry.isDeleted === true;
       await this.#plugin(entry.assignment.driver.name).unpublish(entry.assignment, isGone, signal);
     }
-    const present = this.#entries.get(id);
-    if (present?.wanted === 'published') {
+    const current = this.#entries.get(id);
+    if (current?.wanted === 'published') {
       // The volume is wanted again. The queued attempt publishes it and sets the new path.
-      present.path = undefined;
+      current.path = undefined;
       return;
     }
     this.#entries.delete(id);
-    if (present?.wanted === 'unpublished') this.#deps.onUnpublished(id);
+    if (current?.wanted === 'unpublished') this.#deps.onUnpublished(id);
   }
 
   #plugin(name: string): NodePlugin {

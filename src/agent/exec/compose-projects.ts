@@ -15,7 +15,7 @@ export interface PlainContainerState {
   readonly isUnhealthy?: boolean;
   /** Whether it has ended, and waits for its restart policy. It still has the time of its last start. */
   readonly isRestarting?: boolean;
-  /** That of its last run. */
+  /** The exit code of its last run. */
   readonly exitCode?: number;
 }
 
@@ -25,11 +25,11 @@ export interface ContainerAside {
   readonly volume: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly discardsFiles: boolean;
-  /** Keeps only its end. */
+  /** Keeps only the last lines of the log. */
   readonly discardsLog: boolean;
 }
 
-/** The containers that Compose has created on this node. A change of one that is gone does nothing. */
+/** The containers that Compose has created on this node. A call that changes one does nothing if it is gone. */
 export interface ComposeProjects {
   inspect(project: string, signal: AbortSignal): Promise<ContainerDetails[]>;
   /** Absent if the executor cannot tell what container it would make for a service. */
@@ -37,18 +37,18 @@ export interface ComposeProjects {
   /** @param path from the project's folder; empty for the files that Compose has read for interpolation. */
   envFiles(project: string, path: string, signal: AbortSignal): Promise<ProjectEnvFile[]>;
   save(project: string, signal: AbortSignal): Promise<SavedProject>;
-  /** Refuses a volume of that name that has other files. */
+  /** Creates a volume that is bound to the project's folder. Refuses if a volume of that name has other files. */
   bind(folder: AdoptedFolder, signal: AbortSignal): Promise<void>;
   /** From now on, the next deployment only adds to the folder of this volume, and the node notes what it adds. */
   trackFolder(volume: string, signal: AbortSignal): Promise<void>;
   /** Takes those additions out again, and stops tracking. Returns the paths that stay, as a service has written to them. */
   restoreFolder(volume: string, signal: AbortSignal): Promise<string[]>;
-  /** Keeps the additions. */
+  /** Stops tracking, and keeps the added files. */
   untrackFolder(volume: string, signal: AbortSignal): Promise<void>;
   /** Undefined if it is gone. */
   stateOf(id: string, signal: AbortSignal): Promise<PlainContainerState | undefined>;
   setRestartPolicy(id: string, policy: string, attempts: number, signal: AbortSignal): Promise<void>;
-  /** With the container's own signal and grace period. */
+  /** Stops the container with its own stop signal and grace period. */
   stop(id: string, signal: AbortSignal): Promise<void>;
   start(id: string, signal: AbortSignal): Promise<void>;
   /**
@@ -56,9 +56,9 @@ export interface ComposeProjects {
    * the volume exists: a container with neither gets none. After an error, the container must stay.
    */
   setAside(aside: ContainerAside, signal: AbortSignal): Promise<boolean>;
-  /** Keeps its anonymous volumes. */
+  /** Removes the container, but not its anonymous volumes. */
   remove(id: string, signal: AbortSignal): Promise<void>;
-  /** Keeps a network that is in use. */
+  /** Removes the network, unless it is in use. */
   removeNetwork(id: string, signal: AbortSignal): Promise<void>;
   runsTasksOf(stack: string, signal: AbortSignal): Promise<boolean>;
 }

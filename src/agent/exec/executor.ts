@@ -37,7 +37,7 @@ export interface Dependencies {
   volume(volumeId: string, signal: AbortSignal): Promise<string> | undefined;
   /**
    * Asks the leader about the volume of a project's folder. Undefined under a stock or older leader.
-   * @param archiveId that of the settings that the volume has.
+   * @param archiveId the id of the archive whose settings the volume has.
    */
   checkFolder?(volume: string, archiveId: string, signal: AbortSignal): Promise<FolderCheck | undefined>;
 }

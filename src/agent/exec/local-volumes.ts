@@ -11,21 +11,21 @@ export interface LocalVolumes {
   /** Absent if the node runs nothing but tasks. */
   readonly containers?: NodeContainers;
   /**
-   * A move takes a turn to create or remove a volume, and a prune takes one for its whole run. Otherwise the prune would
-   * remove a volume that came after it had chosen what to spare, or hold one that has to go.
+   * A lock. A move holds it to create or remove a volume, and a prune for its whole run. Otherwise the prune could
+   * remove a volume that was created after it had chosen what to keep, or protect one that the move must remove.
    */
   readonly turns: OneAtATime;
-  /** Without anonymous volumes, unless they have a stamp. */
+  /** Lists the volumes. Anonymous ones are left out, unless they have a stamp. */
   list(signal: AbortSignal): Promise<Omit<NodeVolume, '$typeName' | '$unknown'>[]>;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
-  /** Changes nothing, so anybody may call it at any time. It looks at every file. */
+  /** Measures the volume by looking at every file. It only reads, so it may be called at any time. */
   measure(name: string, signal: AbortSignal): Promise<Measurement>;
-  /** Changes nothing either, and looks at a limited number of files. */
+  /** Tells what kind of data the volume holds. It only reads, and looks at a limited number of files. */
   classify(name: string, signal: AbortSignal): Promise<VolumeContent>;
   /** A text that changes whenever one of its files does. Undefined if they cannot all be listed. */
   fingerprint(name: string, signal: AbortSignal): Promise<string | undefined>;
-  /** Leaves an existing volume as it is. */
+  /** Creates the volume. An existing one is left as it is. */
   create(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   /** Fails while any container mounts it, also a stopped one. */
   remove(name: string, signal: AbortSignal): Promise<void>;
@@ -42,7 +42,7 @@ export interface LocalVolumes {
   /** The conflicts in the volume of a project's folder, after the chosen one is resolved. */
   conflicts?(name: string, choice: ConflictChoice, signal: AbortSignal): Promise<FileConflict[]>;
   /** Prepares the node for `docker compose up`. Returns the volumes in which it has put files aside. */
-  handBack?(order: HandbackOrder, signal: AbortSignal): Promise<string[]>;
+  handBack?(request: HandbackOrder, signal: AbortSignal): Promise<string[]>;
   /** A project's file of variables on this node. Empty if there is none. */
   readEnvFile?(path: string): Promise<Uint8Array>;
   /** Fails if the engine remaps users. */
@@ -63,7 +63,7 @@ export interface LocalVolume {
 export interface Measurement {
   readonly volume: LocalVolume | undefined;
   readonly sizes?: VolumeSizes;
-  /** Why there are no sizes, if a file or directory is to blame. */
+  /** The error for a file or directory that could not be read. There are no sizes then. */
   readonly unreadable?: string;
   readonly freeBytes?: number;
   readonly freeInodes?: number;

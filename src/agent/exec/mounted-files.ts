@@ -1,4 +1,4 @@
-/** What the containers of this node run and write to, as far as it shows a database and its server. */
+/** Shows what this node's containers run and which files they write, to recognise a database and its server. */
 export interface MountedFiles {
   /**
    * The names in a directory of a volume, and in those up to two levels below it: one list for each directory. It

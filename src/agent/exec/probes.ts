@@ -5,7 +5,7 @@ type Fields<Message> = Readonly<Omit<Message, '$typeName' | '$unknown'>>;
 
 export type Probe = Fields<PathProbe>;
 
-/** Into a node's networks through a published port, or out of them. */
+/** The direction of a check: into a node's networks through a published port, or out of them. */
 export type Way = 'in' | 'out';
 
 export interface WayVerdict extends ReportedRemedy {

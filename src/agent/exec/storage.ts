@@ -40,16 +40,16 @@ export interface StoredContainer {
 /** Runs `fetch`, which may bring the image of this name. */
 export type FetchWatcher = (name: string, fetch: () => Promise<void>, signal: AbortSignal) => Promise<void>;
 
-/** All images and containers of this node, also those of people. */
+/** All images and containers of this node, including those that the swarm has not created. */
 export interface EngineStorage {
   /** Every pull goes through the watcher from now on. */
   watchPulls(watcher: FetchWatcher): void;
   listImages(signal: AbortSignal): Promise<readonly NamedImage[]>;
   findImage(nameOrId: string, signal: AbortSignal): Promise<StoredImage | undefined>;
   listContainers(signal: AbortSignal): Promise<readonly StoredContainer[]>;
-  /** The space that removing the build cache would make. It takes the engine some work. */
+  /** The space that removing the build cache would free. The call is costly for the engine. */
   buildCacheBytes?(signal: AbortSignal): Promise<number>;
-  /** Neither forces: they throw if the object is in use. */
+  /** `removeImage` and `removeContainer` throw if the object is in use. */
   removeImage(image: NamedImage, signal: AbortSignal): Promise<void>;
   removeContainer(id: string, signal: AbortSignal): Promise<void>;
 }

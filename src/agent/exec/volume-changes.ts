@@ -33,7 +33,8 @@ export interface WatchedVolume extends Disposable {
   /** Brings the copies up to date while the containers run. */
   copy(signal: AbortSignal): Promise<CopiedChanges>;
   /**
-   * The same while the containers that may write are paused, whose pause is the duration. They always resume.
+   * Like `copy`, while the containers that may write are paused. The reported duration is that of the pause. The
+   * containers are always resumed.
    * @param neededMs their health checks may shorten the longest pause, but not below this.
    * @param others are copied in the same pause, for which the shortest limit applies.
    */

@@ -1,4 +1,4 @@
-/** Tells one volume from a later one of the same name. */
+/** A record beside a volume that tells it from a later volume of the same name. */
 export interface Stamp {
   /** Empty while the volume has no stamp. */
   readonly id: string;
@@ -16,7 +16,10 @@ export interface StampedVolume {
   readonly stamp?: Stamp | undefined;
 }
 
-/** A stamp lasts exactly as long as its volume, and is not one of its files. These calls disturb no move. */
+/**
+ * Reads and writes stamps. A stamp lasts exactly as long as its volume, and is not one of its files. These calls are
+ * safe while the volume is being moved.
+ */
 export interface VolumeStamps {
   read(name: string, signal: AbortSignal): Promise<StampedVolume>;
   /** Resolves when it is on the disk. Does nothing if the volume cannot have a stamp. */

@@ -45,7 +45,7 @@ export class AddressPlugin {
     this.name = `swarmkit-ts-${createHash('sha256').update(stateDir).digest('hex').slice(0, 12)}`;
   }
 
-  /** Starts to serve the engine, unless it already does. */
+  /** Starts to answer the engine's requests. Does nothing if it has started already. */
   async open(): Promise<void> {
     this.#server ??= servePlugin(this.name, ANSWERS, this.directory);
     try {

@@ -6,7 +6,7 @@ import type { Header } from 'tar-stream';
 
 import { errorText, UsedBuffers } from '../../base/index.js';
 
-/** Extended headers that the plain ones repeat, that depend on the machine, or that reading a file changes. */
+/** Extended headers that the digest ignores: they repeat plain ones, depend on the machine, or change on a read. */
 const IGNORED = new Set(['path', 'linkpath', 'size', 'uname', 'gname', 'atime', 'ctime']);
 
 /** A file, directory or link in the archive of a volume. */
@@ -28,13 +28,13 @@ export interface ArchiveEntry {
   readonly checksum: number;
 }
 
-/** The bytes are no whole tar archive. */
+/** The bytes are not a complete tar archive. */
 export class BrokenArchive extends Error {}
 
 export interface EntryReader {
   /** Gets the entries in their order. */
   readonly take: (entry: ArchiveEntry) => Promise<void>;
-  /** False saves the time for the digest. */
+  /** False skips the digest, which saves time. */
   readonly needsDigest: boolean;
 }
 
@@ -94,7 +94,7 @@ function extendedOf(pax: Header['pax']): readonly (readonly [string, unknown])[]
 
 function entryOf(header: Header, checksum: number): ArchiveEntry {
   const { name, type, size, mode, linkname, devmajor, devminor } = header;
-  // Numbers that do not fit into the plain header stand in the extended one.
+  // The extended header holds the numbers that do not fit into the plain one.
   const extended: Readonly<Record<string, unknown>> = Object.fromEntries(extendedOf(header.pax));
   const { uid = header.uid, gid = header.gid, mtime = header.mtime.getTime() / 1_000, ...attributes } = extended;
   return {

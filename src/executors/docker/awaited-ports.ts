@@ -9,13 +9,17 @@ import { PLAIN_RUNTIME } from './status.js';
 
 const ENGINE_RESOLVER = '127.0.0.11';
 
-/** A process that cannot be seen may just have ended. By this time, the engine would have said so. */
+/**
+ * How long after its start an invisible process may simply have exited. The engine reports an exit sooner than this.
+ */
 const UNSEEN_MS = 10_000;
 
 /** Whether the container listens on the ports that its task waits for, or this machine cannot tell. */
 export type PortCheck = (task: Task, container: ContainerInspect) => Promise<boolean>;
 
-/** An overdue task is only reported, because a stop could interrupt a long migration. */
+/**
+ * Builds the check for one start. A task that takes too long is reported but not stopped, as it may be migrating data.
+ */
 export function portCheck(clock: Clock, report: ReportHealthWait | undefined): PortCheck {
   let wasSeen = false;
   return async (task, { Id, State, HostConfig }) => {

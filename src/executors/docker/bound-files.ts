@@ -41,7 +41,7 @@ export async function writeBoundFiles(
     );
   }
   checkKept(files, engine.runtimeDir, engine.runtimeDirChosen);
-  // Asked each time, because tasks are replaced right after a restart of the engine with other settings.
+  // The engine is asked each time, because it may just have restarted with other settings.
   const info = await engine.info(signal);
   const root = rootOfContainers(info);
   const owned = files.map((file) => ({ ...file, uid: root.uid + file.uid, gid: root.gid + file.gid }));

@@ -17,11 +17,11 @@ export interface CheckedVolume {
   readonly listPath: string;
 }
 
-/** What the entries of an archive must be, in their order. */
+/** The entries that an archive is expected to have, in their order. */
 interface Model<Item> {
   readonly items: AsyncGenerator<Item, void>;
   readonly differenceOf: (item: Item, entry: ArchiveEntry) => string | undefined;
-  /** The start of an error. */
+  /** The first words of the error message for a difference. */
   readonly verdict: string;
 }
 
@@ -58,7 +58,8 @@ export class CheckedArchives {
     };
     end.promise.catch(() => undefined);
     await unpack({ [Symbol.asyncIterator]: () => ({ next }) });
-    // The engine may answer at the archive's end mark, before the source has had its last word.
+    // The engine may answer as soon as it sees the archive's end mark. Read on, so that a late error of the source
+    // shows.
     while ((await next()).done !== true);
     written.digest = await end.promise;
   }
@@ -113,7 +114,7 @@ async function* filesOf(
   yield* walkFiles(root, { isInUse: false }, signal);
 }
 
-/** A later name of a file is a link to its first, and has no size. */
+/** An archive lists each further hard link of a file as a link to the first name, without a size. */
 function fromFile({ stats }: Partial<VolumeFile>, { type, size }: ArchiveEntry): string | undefined {
   if (stats === undefined || type === 'link') return undefined;
   if (stats.isFile() !== (type === 'file') || stats.isDirectory() !== (type === 'directory'))

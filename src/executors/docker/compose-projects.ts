@@ -37,7 +37,7 @@ import { restoreFolder, trackFolder, untrackFolder } from './tracked-folders.js'
 
 const PROJECT_LABEL = 'com.docker.compose.project';
 
-/** These are no part of any project, and reading them may block. */
+/** The root directory and the kernel's file systems. They belong to no project, and reading them may block. */
 const KERNEL_PATH = /^\/($|(proc|sys|dev)(\/|$))/;
 
 type Settings = Readonly<Partial<Record<'Env' | 'Entrypoint' | 'Cmd', string[] | null>>>;
@@ -176,7 +176,7 @@ export class EngineProjects implements ComposeProjects {
     const { Config, HostConfig, Image: imageId = '' } = inspected;
     const find = (name: string) => this.engine.find<InspectedImage>(`/images/${encodeURIComponent(name)}/json`, signal);
     const [image, tagged] = await Promise.all([find(imageId), find(Config.Image)]);
-    // The containerd image store may have lost an image whose tag has moved. Its successor is then the best guess.
+    // The containerd image store may have lost an image whose tag has moved. The image with that tag is the best guess.
     const imageConfig = (image ?? tagged)?.Config;
     const variables = (Config.Env ?? []).filter((entry) => entry.includes('='));
     const commandOf = (settings?: Settings | null) => [settings?.Entrypoint ?? [], settings?.Cmd ?? []];
@@ -211,7 +211,8 @@ export class EngineProjects implements ComposeProjects {
   }
 
   async #boundFiles({ mounts }: ComposeContainer): Promise<Pick<ContainerDetails, 'fileDigests' | 'fileTargets'>> {
-    const [fileDigests, fileTargets]: [Record<string, string>, string[]] = [{}, []];
+    const fileDigests: Record<string, string> = {};
+    const fileTargets: string[] = [];
     for (const { type, source, target, readOnly } of mounts) {
       const path = type === 'bind' && !KERNEL_PATH.test(source) ? await this.engine.localPath(source) : undefined;
       if (path === undefined) continue;

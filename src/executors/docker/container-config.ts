@@ -84,11 +84,11 @@ function configOf(task: Task, container: ContainerSpec, surroundings: ContainerS
     Image: imageName(container.image),
     Labels: containerLabels(task),
     StopSignal: container.stopSignal,
-    // For an engine that stops, as at a reboot.
+    // The engine uses this when it shuts down, for example at a reboot.
     StopTimeout: stopSeconds(task),
     Tty: container.tty,
     OpenStdin: container.openStdin,
-    // The end of the client's input is the end of a one-off command's.
+    // A one-off command's standard input closes when its client's does.
     ...(oneOffOf(task.serviceAnnotations) === undefined ? {} : { OpenStdin: true, StdinOnce: true }),
     User: container.user,
     Env: [...options.env, ...genericResourceEnv(task)],
@@ -174,13 +174,13 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
   };
 }
 
-/** Only its client gets the output of a one-off command. It may be a dump of a database, and every user reads logs. */
+/** A one-off command has no log. Its output may be a dump of a database, and every user may read logs. */
 function logConfig({ logDriver, serviceAnnotations }: Task): object {
   if (oneOffOf(serviceAnnotations) !== undefined) return { LogConfig: { Type: 'none' } };
   return logDriver === undefined ? {} : { LogConfig: { Type: logDriver.name, Config: logDriver.options } };
 }
 
-/** The engine labels only what is in `Binds`, whose entries have no way to write a colon in a path. */
+/** The engine sets SELinux labels only for entries of `Binds`, and those cannot have a colon in a path. */
 function canBeLabelled({ source, target, needsLabel }: BoundFile): boolean {
   return needsLabel === true && !`${source}${target}`.includes(':');
 }
@@ -224,7 +224,7 @@ function extraHost(entry: string): string[] {
   return address === undefined || name === undefined ? [] : [`${name}:${address}`];
 }
 
-/** Without an address, it is published on all of the node's. */
+/** A port on the node. Without an address, it is published on all addresses of the node. */
 export type NodePort = Pick<PortConfig, 'protocol' | 'targetPort' | 'publishedPort'> & { readonly address?: string };
 
 function nodePorts(task: Task, { privatePorts = [] }: ContainerSurroundings): readonly NodePort[] {

@@ -30,8 +30,8 @@ export class EngineContainerFiles implements ContainerFiles {
 }
 
 /**
- * Removes the container of a task with its anonymous volumes, except those that the swarm has recorded since. The engine
- * itself leaves a volume that the container has mounted by its name.
+ * Removes a task's container with its anonymous volumes, except those that the swarm has recorded as data of the
+ * service. The engine itself keeps any volume that the container has mounted by name.
  */
 export async function removeTaskContainer(
   engine: Engine,
@@ -53,7 +53,10 @@ export async function removeTaskContainer(
   }
 }
 
-/** A recorded volume has a stamp. Where stamps cannot be read, only a task that the leader has answered can tell. */
+/**
+ * The anonymous volumes that must outlive the container. A volume that the swarm has recorded has a stamp. If stamps
+ * cannot be read, a stack's volumes are kept, unless the task says which ones the leader has recorded.
+ */
 async function keptVolumes(engine: Engine, container: Inspected, task: Task | undefined, signal: AbortSignal) {
   const stamps = new EngineStamps(engine, async () => []);
   const mayBeKept = task?.files === undefined && container.Config.Labels?.[NAMESPACE_LABEL] !== undefined;

@@ -9,7 +9,7 @@ import type { PausePlan } from './pause-plan.js';
 
 type Action = 'pause' | 'unpause';
 
-/** Pauses containers for a moment. A file names them meanwhile, so that they resume after a crash too. */
+/** Pauses containers briefly. A file lists the paused ones, so that they are resumed after a crash too. */
 export class ContainerPauses {
   /** A container may have several volumes, and one backup must not resume it while another copies. */
   readonly turns = new OneAtATime();
@@ -23,7 +23,7 @@ export class ContainerPauses {
     this.#path = `${stateDir}/paused`;
   }
 
-  /** Call it in a turn. It throws unless the containers were paused during all of `work`. */
+  /** Call it within `turns`. Throws unless the containers were paused during all of `work`. */
   async during<T>(plan: PausePlan, work: () => Promise<T>): Promise<T> {
     await this.#resumeListed(NEVER);
     await mkdir(this.stateDir, { recursive: true, mode: 0o700 });
@@ -66,7 +66,7 @@ export class ContainerPauses {
     return settle('unpause', [...freezers.map(thaw), ...ids.map((id) => this.#ask(id, 'unpause'))]);
   }
 
-  /** Runs to its end, because the engine would carry out an aborted request behind the back of the next one. */
+  /** Cannot be aborted, because the engine might still carry out an aborted request after the next one. */
   #ask(id: string, action: Action): Promise<void> {
     return this.engine.call({ method: 'POST', path: `${containerPath(id)}/${action}` }, NEVER);
   }

@@ -19,7 +19,7 @@ export class EngineFacts {
     this.#info = new EventCache(engine.changeEvents, 'daemon');
   }
 
-  /** Always makes a request, and so throws if the engine is away. */
+  /** Always makes a request, so it throws if the engine is unreachable. */
   async read(signal: AbortSignal): Promise<{ readonly info: EngineInfo; readonly plugins: readonly EnginePlugin[] }> {
     const plugins = await this.#plugins(signal);
     const circumstances = JSON.stringify([plugins, hostname(), PLUGIN_DIRECTORIES.map(modifiedMs)]);
@@ -35,7 +35,7 @@ export class EngineFacts {
       return (await this.engine.call<readonly EnginePlugin[] | null>(request, signal)) ?? [];
     } catch (error) {
       signal.throwIfAborted();
-      // Then `/info` tells whether the engine is away.
+      // The next request for `/info` then shows whether the engine is unreachable.
       if (error instanceof TemporaryError) this.#info.clear();
       return [];
     }

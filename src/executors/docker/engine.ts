@@ -13,7 +13,10 @@ import {
 import { ATTACHMENT_EVENTS, CHANGE_EVENTS, EventHub, NETWORK_EVENTS, PLUGIN_EVENTS, TASK_EVENTS } from './event-hub.js';
 import { Unsignalled } from './signals.js';
 
-/** Where the engine's files may be. In a container that shares the host's processes, they are below the second. */
+/**
+ * Prefixes under which this process may find the engine's files. The second works in a container that shares the host's
+ * PID namespace.
+ */
 const ROOTS = ['', '/proc/1/root'];
 
 /** The first API version at which `/info` names the firewall backend. Source: Docker Engine. */
@@ -158,7 +161,7 @@ export class Engine {
     return this.call<ContainerInspect>({ method: 'GET', path: `${containerPath(name)}/json` }, signal);
   }
 
-  /** Whether an ended container of a task is known to have got no signal from the engine. */
+  /** Whether the engine is known to have sent no signal to an ended container, so that it has exited by itself. */
   async wasUnsignalled({ Id, State }: ContainerInspect, signal: AbortSignal): Promise<boolean> {
     try {
       return await within(this.clock, LAST_EVENTS_MS, signal, (limited) =>

@@ -6,7 +6,7 @@ import type { ArchiveEntry } from './archive-entries.js';
 /** Entries that are in memory at once. Each takes some 200 bytes on the disk. */
 const BLOCK_ENTRIES = 4_096;
 
-/** The entries of an archive, to be read again in their order. A long list lies in a file that has no name. */
+/** The entries of an archive, to be read again in their order. A long list is kept in an unlinked file. */
 export class EntryList {
   #block: ArchiveEntry[] = [];
   readonly #blockBytes: number[] = [];
@@ -41,7 +41,7 @@ export class EntryList {
   async #create(): Promise<FileHandle> {
     await mkdir(dirname(this.path), { recursive: true, mode: 0o700 });
     const file = await open(this.path, 'w+', 0o600);
-    // So nothing is left after a crash.
+    // The open file is unlinked at once, so that a crash leaves nothing behind.
     await unlink(this.path);
     return file;
   }

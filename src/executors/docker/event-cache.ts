@@ -13,7 +13,7 @@ export class EventCache<T> {
   #changes = 0;
   #isListening = false;
 
-  /** @param key that of the events in the hub. */
+  /** @param key the key under which the hub reports the events that outdate the answer. */
   constructor(
     private readonly hub: Pick<EventHub, 'listen' | 'clock'>,
     private readonly key: string,

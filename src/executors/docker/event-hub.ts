@@ -16,7 +16,7 @@ export interface EventKind {
 
 export const SERVICE_NAME_LABEL = 'com.docker.swarm.service.name';
 
-/** No container has such a name. */
+/** The key for the events of all containers of a service. It cannot collide with a container's name. */
 export function serviceKey(serviceName: string): string {
   return `service:${serviceName}`;
 }

@@ -202,7 +202,9 @@ export class DockerExecutor implements Executor {
     return this.#engine.labelled('/containers/json', `com.docker.swarm.node.id=${nodeId}`, signal);
   }
 
-  /** The engine does not tell whether it has the flag. */
+  /**
+   * Warns once about the nftables backend. The engine does not tell whether it has the flag that would make it work.
+   */
   #noteFirewall(backend: string | undefined): void {
     if (this.#overlay !== undefined && backend !== this.#firewall && backend?.startsWith('nftables') === true) {
       this.#engine.log.warn(

@@ -7,7 +7,10 @@ import { lastProbeOf } from './status.js';
 
 const NS_PER_MS = 1e6;
 
-/** A patient task is probed this often until it is healthy. Engines before 25 keep the usual interval. */
+/**
+ * A patient task is one whose first-start label is `patient`: it gets more time to become healthy. Until then it is
+ * probed at this interval. Engines before 25 keep the usual interval.
+ */
 const EARLY_INTERVAL_MS = 1_000;
 
 /** After this time its probes slow down to the usual interval. */
@@ -22,7 +25,10 @@ export function withEarlyProbes({ StartPeriod = 0, StartInterval = 0, ...check }
   };
 }
 
-/** Judges a patient task until it is first healthy. The engine cannot, because its start period has been made longer. */
+/**
+ * Decides whether a patient task has failed before it was first healthy. The engine cannot, because the container's
+ * start period was extended for the early probes.
+ */
 export class FirstStart implements Disposable {
   #timer: Timer | undefined;
   #imageStartPeriodMs: number | undefined;

@@ -18,18 +18,18 @@ import { rootOfContainers } from './engine-traits.js';
 import type { Engine } from './engine.js';
 import { directoryOf, type EngineVolume } from './local-volumes.js';
 
-/** It lies beside the `_data` of a volume, where no container sees it. */
+/** The file with a volume's `FolderState`. It is beside the volume's `_data`, where no container sees it. */
 const STATE_FILE = 'swarmkit-folder.json';
 
 interface FolderState extends Filling {
   readonly filling?: 'begun' | 'done' | undefined;
-  /** The services that had the volume when it was filled, and have not started since. */
+  /** The services that mounted the volume when it was filled, and have not started since. */
   readonly firstServices?: readonly string[];
-  /** The subpaths that belong to the user of a service. */
+  /** The subpaths whose ownership has been given to the user of a service. */
   readonly given?: readonly string[];
 }
 
-interface Work {
+interface Preparation {
   readonly before: 'create' | 'start';
   readonly task: Task;
   readonly dependencies: Dependencies;
@@ -40,7 +40,7 @@ interface Work {
   readonly signal: AbortSignal;
 }
 
-/** A volume whose turn it is. */
+/** A volume that is being prepared. */
 interface Folder {
   readonly name: string;
   readonly root: OpenFolder;
@@ -49,10 +49,10 @@ interface Folder {
   readonly isBound: boolean;
   readonly isAdopted: boolean;
   readonly isCopy: boolean;
-  /** Defined during a takeover. */
+  /** Records the files that are added to the folder. Defined only during the takeover of a Compose project. */
   readonly additions: Additions | undefined;
   state: FolderState;
-  readonly remember: (more: FolderState) => Promise<void>;
+  readonly saveState: (more: FolderState) => Promise<void>;
 }
 
 /** The step that prepares the volumes which replace the folders of a Compose project. */
@@ -64,12 +64,12 @@ export function foldersStep({ task, dependencies, engine }: StepDeps): Container
 }
 
 /**
- * Makes the volumes that stand for folders of a project ready for a task, whose image must be there. A new volume is
- * filled before the container is created. One that is in use changes only right before the start: until then the old task
+ * Prepares the volumes that replace folders of a project. The task's image must be on the node. A new volume is filled
+ * before the container is created. A volume in use changes only right before the start, because until then the old task
  * may still write, and the update may never happen.
  */
 export async function prepareFolders(
-  before: Work['before'],
+  before: Preparation['before'],
   task: Task,
   dependencies: Dependencies,
   engine: Engine,
@@ -79,13 +79,13 @@ export async function prepareFolders(
   const names = folderVolumesOf(container);
   if (names.length === 0) return;
   const base = rootOfContainers(await engine.info(signal));
-  const asked = { image: imageName(container.image), user: container.user, name: `${taskName(task)}.user` };
+  const userQuery = { image: imageName(container.image), user: container.user, name: `${taskName(task)}.user` };
   let answer: Promise<Owner | undefined> | undefined;
-  const user = () => (answer ??= userOfContainer(engine, asked, signal));
+  const user = () => (answer ??= userOfContainer(engine, userQuery, signal));
   const mounts = container.mounts.filter(({ type, source }) => type === Mount_Type.VOLUME && names.includes(source));
-  for (const [name, own] of Map.groupBy(mounts, ({ source }) => source)) {
+  for (const [name, volumeMounts] of Map.groupBy(mounts, ({ source }) => source)) {
     await engine.folderTurns
-      .run(() => prepareFolder(name, own, { before, task, dependencies, engine, base, user, signal }))
+      .run(() => prepareFolder(name, volumeMounts, { before, task, dependencies, engine, base, user, signal }))
       .catch((error: unknown) => {
         if (error instanceof TemporaryError || signal.aborted) throw error;
         throw refusal(`cannot prepare volume ${name}: ${errorText(error)}`);
@@ -93,18 +93,20 @@ export async function prepareFolders(
   }
 }
 
-async function prepareFolder(name: string, mounts: readonly Mount[], work: Work): Promise<void> {
-  const { engine, signal } = work;
+async function prepareFolder(name: string, mounts: readonly Mount[], preparation: Preparation): Promise<void> {
+  const { engine, signal } = preparation;
   const volume =
-    (await engine.find<EngineVolume>(`/volumes/${encodeURIComponent(name)}`, signal)) ?? (await create(mounts, work));
-  const [directory, beside] = [await directoryOf(engine, volume), await engine.localPath(dirname(volume.Mountpoint))];
-  if (directory === undefined || beside === undefined) {
+    (await engine.find<EngineVolume>(`/volumes/${encodeURIComponent(name)}`, signal)) ??
+    (await create(mounts, preparation));
+  const directory = await directoryOf(engine, volume);
+  const stateDirectory = await engine.localPath(dirname(volume.Mountpoint));
+  if (directory === undefined || stateDirectory === undefined) {
     if (volume.Options?.['device'] !== undefined) return;
     throw refusal("swarmd must run as root and see its engine's directory; or mount a named volume instead");
   }
   await using root = await OpenFolder.at(directory);
-  const statePath = `${beside}/${STATE_FILE}`;
-  const additions = await Additions.of(root, beside);
+  const statePath = `${stateDirectory}/${STATE_FILE}`;
+  const additions = await Additions.of(root, stateDirectory);
   const folder: Folder = {
     name,
     root,
@@ -114,36 +116,36 @@ async function prepareFolder(name: string, mounts: readonly Mount[], work: Work)
     additions,
     isCopy: mounts.some(({ volumeOptions }) => volumeOptions?.labels[COPY_LABEL] !== undefined),
     state: JSON.parse((await readFile(statePath, 'utf8').catch(unlessMissing)) ?? '{}') as FolderState,
-    remember: async (more) => {
+    saveState: async (more) => {
       folder.state = { ...folder.state, ...more };
       await new NodeDisk().writeFileAtomic(statePath, Buffer.from(JSON.stringify(folder.state)), 0o600);
     },
   };
   const { filling, filledMs } = folder.state;
-  const isDue = filledMs === undefined || partsOf(containerSpec(work.task), name, 'once').length > 0;
+  const isDue = filledMs === undefined || partsOf(containerSpec(preparation.task), name, 'once').length > 0;
   const mayBeNew =
     filling === undefined && !folder.isAdopted && isDue && volume.Labels?.[DATA_MOVE_LABEL] === undefined;
-  if (filling === 'begun' || (mayBeNew && (await root.names()).length === 0)) await fill(folder, work);
-  if (work.before === 'create') return;
-  await renew(folder, work);
-  await prepareMounts(folder, work);
+  if (filling === 'begun' || (mayBeNew && (await root.names()).length === 0)) await fill(folder, preparation);
+  if (preparation.before === 'create') return;
+  await renew(folder, preparation);
+  await prepareMounts(folder, preparation);
 }
 
-async function fill(folder: Folder, work: Work): Promise<void> {
-  const { name, root, remember } = folder;
-  const { task, dependencies, engine, base, signal } = work;
+async function fill(folder: Folder, preparation: Preparation): Promise<void> {
+  const { name, root, saveState } = folder;
+  const { task, dependencies, engine, base, signal } = preparation;
   const { serviceIds = [], hasSeveralUsers = false } = (await dependencies.checkFolder?.(name, '', signal)) ?? {};
-  const seed = archiveOf(name, 'once', work);
+  const seed = archiveOf(name, 'once', preparation);
   const files = seed === undefined ? [] : (await unpacked(seed)).files;
-  await remember({ filling: 'begun' });
+  await saveState({ filling: 'begun' });
   for (const file of files) {
     const owner = { uid: base.uid + (file.uid ?? 0), gid: base.gid + (file.gid ?? 0) };
     await root.withParentOf(file.path, (parent, last) => parent.write(last, file, owner));
   }
-  await renew(folder, work);
+  await renew(folder, preparation);
   if (seed !== undefined) await root.flush();
-  await remember({
-    // Data may still come, as long as the volume stays empty.
+  await saveState({
+    // Without initial data the state stays unset, so a later deployment can still fill the empty volume.
     filling: seed && 'done',
     filledMs: engine.clock.nowMs(),
     senderUid: (await root.owner()).uid,
@@ -152,10 +154,10 @@ async function fill(folder: Folder, work: Work): Promise<void> {
   });
 }
 
-async function renew(folder: Folder, work: Work): Promise<void> {
+async function renew(folder: Folder, preparation: Preparation): Promise<void> {
   const { name, root, mounts, isBound, isAdopted, additions, isCopy, state } = folder;
-  const { dependencies, engine, base, signal } = work;
-  const settings = archiveOf(name, 'always', work);
+  const { dependencies, engine, base, signal } = preparation;
+  const settings = archiveOf(name, 'always', preparation);
   if (settings === undefined) return;
   await renewFiles(settings, {
     root,
@@ -165,48 +167,52 @@ async function renew(folder: Folder, work: Work): Promise<void> {
     additions,
     isUnwritten: isCopy || state.filling === 'begun',
     mounted: isCopy ? [] : mounts.map(subpathOf),
-    seed: () => archiveOf(name, 'once', work),
+    seed: () => archiveOf(name, 'once', preparation),
     isNewer: async (archiveId) => (await dependencies.checkFolder?.(name, archiveId, signal))?.isNewer ?? true,
     nowMs: engine.clock.nowMs(),
   });
 }
 
-/** Makes the subpaths, and lets the task's user write. */
-async function prepareMounts(folder: Folder, work: Work): Promise<void> {
-  const { root, isBound, isCopy, remember } = folder;
+/** Creates the mounted subpaths, and lets the task's user write to them. */
+async function prepareMounts(folder: Folder, preparation: Preparation): Promise<void> {
+  const { root, isBound, isCopy, saveState } = folder;
   const { firstServices = [] } = folder.state;
-  const isFirst = firstServices.includes(work.task.serviceId);
+  const isFirst = firstServices.includes(preparation.task.serviceId);
   await folder.additions?.noteFolders(folder.mounts.map(subpathOf));
   for (const mount of folder.mounts) {
-    const [path, { given = [] }] = [subpathOf(mount), folder.state];
+    const path = subpathOf(mount);
+    const { given = [] } = folder.state;
     await root.withParentOf(path, async (parent, name) => {
       const isMissing = (await parent.stat(name)) === undefined;
       if (isMissing) await parent.makeFolder(name, 0o755, await parent.owner());
-      // The files in a directory of the node are the user's own.
+      // Existing files in a directory of the node keep their owners.
       if ((isBound && !isFirst && !isMissing) || (mount.readonly && !isCopy) || given.includes(path)) return;
-      const claim = { ...folder.state, ...work, isCopy, isFirst: isFirst || isMissing };
-      if (await giveToUser(parent, name, claim)) await remember({ given: [...given, path] });
+      const claim = { ...folder.state, ...preparation, isCopy, isFirst: isFirst || isMissing };
+      if (await giveToUser(parent, name, claim)) await saveState({ given: [...given, path] });
     });
   }
-  if (isFirst) await remember({ firstServices: firstServices.filter((id) => id !== work.task.serviceId) });
+  if (isFirst) await saveState({ firstServices: firstServices.filter((id) => id !== preparation.task.serviceId) });
 }
 
 function subpathOf({ volumeOptions }: Mount): string {
   return posix.resolve('/', volumeOptions?.subpath ?? '').slice(1);
 }
 
-/** Refuses to begin empty where the containers of `docker compose up` show that this machine has the folder. */
-async function create(mounts: readonly Mount[], { task, engine, signal }: Work): Promise<EngineVolume> {
+/**
+ * Creates the volume. Refuses if a container of `docker compose up` shows that this machine has the folder, because the
+ * task would start without those files.
+ */
+async function create(mounts: readonly Mount[], { task, engine, signal }: Preparation): Promise<EngineVolume> {
   const stack = stackOf({ annotations: task.serviceAnnotations }) ?? '';
   const service = task.serviceAnnotations?.name.slice(stack.length + 1);
   // Tasks inherit the first two labels from an image that Compose has built.
   const label = [`project=${stack}`, `service=${service}`, 'oneoff=False'].map((one) => `com.docker.compose.${one}`);
-  const twins = await engine.call<readonly { Mounts: readonly Record<string, unknown>[] | null }[]>(
+  const composeContainers = await engine.call<readonly { Mounts: readonly Record<string, unknown>[] | null }[]>(
     { method: 'GET', path: '/containers/json', query: { all: true, filters: JSON.stringify({ label }) } },
     signal,
   );
   const targets = mounts.flatMap(({ readonly, target }): unknown => (readonly ? [] : target));
-  const bind = twins
+  const bind = composeContainers
     .flatMap(({ Mounts }) => Mounts ?? [])
     .find(({ Type, Destination }) => Type === 'bind' && targets.includes(Destination));
   if (bind !== undefined) {
@@ -217,7 +223,7 @@ async function create(mounts: readonly Mount[], { task, engine, signal }: Work):
   return engine.call<EngineVolume>({ method: 'POST', path: '/volumes/create', body }, signal);
 }
 
-function archiveOf(volume: string, sending: Sending, { task, dependencies }: Work): Uint8Array | undefined {
+function archiveOf(volume: string, sending: Sending, { task, dependencies }: Preparation): Uint8Array | undefined {
   const parts = partsOf(containerSpec(task), volume, sending);
   if (parts.length === 0) return undefined;
   return Buffer.concat(parts.flatMap(({ secretId }) => dependencies.secret(secretId)?.spec?.data ?? []));

@@ -48,7 +48,7 @@ interface NetworkJson {
   readonly IPAM: { readonly Config: readonly { readonly Subnet: string; readonly Gateway?: string }[] | null };
 }
 
-/** Keeps that bridge on the engine. Published ports need it even while no container does. */
+/** Makes sure that the engine has the gateway bridge. Published ports need it even while no container does. */
 export class GatewayBridgeUpkeep {
   #search: Promise<GatewayBridge> | undefined;
   #knownId: string | undefined;
@@ -92,7 +92,7 @@ export class GatewayBridgeUpkeep {
   }
 }
 
-/** Throws if containers of the network could not tell it from the bridge. */
+/** Throws if the network's subnets overlap the bridge's, so that its containers could not route to both. */
 export function checkOverlap({ name, subnets, isInternal }: OverlayPlan, bridge: GatewayBridge): void {
   const outer = parseSubnet(bridge.subnet);
   for (const { subnet } of isInternal ? [] : subnets) {

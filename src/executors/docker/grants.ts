@@ -10,7 +10,7 @@ import { rightsNeeds } from '../../specs/needs.js';
 
 /** Half the time that the agent waits for a description. */
 const LIST_TIMEOUT_MS = 10_000;
-/** How long a list of cards holds. Asking wakes idle cards up. */
+/** How long the list of GPUs is cached, because listing them wakes idle ones up. */
 const LIST_HOLDS_MS = 300_000;
 
 /** What the flags of this node allow its tasks. */
@@ -24,7 +24,7 @@ export interface Allowed {
 /** What this node offers at the moment. */
 export interface Granted {
   readonly abilities: readonly string[];
-  /** UUIDs. */
+  /** The UUIDs of its GPUs. */
   readonly cards: readonly string[];
 }
 
@@ -71,7 +71,7 @@ export class Grants {
     ];
   }
 
-  /** A failure keeps the last list: the program fails after an upgrade of the driver, while tasks work on. */
+  /** Keeps the last list if `nvidia-smi` fails. It does so after an upgrade of the driver, while tasks still work. */
   async #listCards(signal: AbortSignal): Promise<void> {
     const { clock, log, listCards = nvidiaList } = this.deps;
     try {
@@ -111,7 +111,7 @@ export function rightsConfig(task: Task, otherDevices: readonly object[]): objec
   };
 }
 
-/** The cards that were found replace those that were configured. */
+/** The node's generic resources, in which the GPUs that were found replace those that were configured. */
 export function withCards(configured: readonly GenericResource[], cards: readonly string[]): GenericResource[] {
   const others = configured.filter((each) => cards.length === 0 || resourceKind(each) !== GPU_RESOURCE);
   return [...others, ...cards.map((card) => namedResource(GPU_RESOURCE, card))];

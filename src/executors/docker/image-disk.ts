@@ -16,7 +16,9 @@ const ANSWER_TIMEOUT_MS = 2_000;
  * own has them outside the engine's data directory, and only containerd itself can tell where.
  */
 export class ImageDisk {
-  /** As this process finds them. Empty for the classic store, and until containerd has answered. */
+  /**
+   * The store's directories, as paths of this process. Empty for the classic store, and until containerd has answered.
+   */
   #directories: readonly string[] = [];
   /** The engine's answer for which the directories were found. */
   #followed: EngineInfo | undefined;

@@ -40,8 +40,9 @@ export async function isUsable(engine: Engine, image: ImageInspect, signal: Abor
 }
 
 /**
- * Refuses an image for another processor, of which an engine makes a container that ends with "exec format error".
- * An emulator excuses it. So does a running container for that processor, as this process may not see the emulators.
+ * Refuses an image for another architecture, whose container would exit with "exec format error". The image is accepted
+ * if the node has an emulator for it. A running container of that architecture counts as proof of one, because this
+ * process may not see the emulators.
  */
 export async function checkArchitecture(engine: Engine, name: string, signal: AbortSignal): Promise<void> {
   const architectureOf = async (image: string): Promise<string> =>

@@ -14,7 +14,10 @@ export async function killExec(pid: number, containerId: string): Promise<void> 
   }
 }
 
-/** The engine's number means another process here if the engine runs elsewhere, so the control group must match. */
+/**
+ * Checks by its cgroup that a process belongs to the container. If the engine runs elsewhere, its pid means another
+ * process here.
+ */
 export async function checkProcess(pid: number, containerId: string): Promise<void> {
   const groups = pid > 1 ? await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '') : '';
   if (!groups.includes(containerId)) throw refusal("the node's swarmd does not see the processes of its engine");

@@ -39,14 +39,17 @@ import { classifyFiles } from './volume-content.js';
 import { fingerprintFiles, measureFiles } from './volume-files.js';
 import { EngineStamps } from './volume-stamps.js';
 
-/** Engines reach the files of a volume only through a container. It never starts, so its image has no files. */
+/**
+ * The image of the helper container, through which the engine reaches a volume's files. It never starts, so the image
+ * is empty.
+ */
 const EMPTY_IMAGE = 'swarmkit-data:empty';
 const EMPTY_ARCHIVE = new Uint8Array(1024);
 
 /** Archives hold this directory itself, so that the root of the volume keeps its owner and mode. */
 const MOUNT_POINT = '/data';
 
-/** Time to remove that container. Otherwise it goes when the volume is next inspected. */
+/** Timeout for removing the helper container. If it stays, the next inspection of the volume removes it. */
 const CLOSE_MS = 10_000;
 
 /** The engine lists a container as removing, and then as dead, while it removes it. */
@@ -147,7 +150,7 @@ export class EngineVolumes implements LocalVolumes {
     return root === undefined ? undefined : fingerprintFiles(root, signal);
   }
 
-  // These two run to their end: the engine would finish an aborted request behind the back of the clean-up.
+  // `create` and `remove` cannot be aborted, because the engine might still carry out the request after the clean-up.
   async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const body = { Name: name, Driver: 'local', Labels: labels };
@@ -191,8 +194,8 @@ export class EngineVolumes implements LocalVolumes {
     return this.engine.folderTurns.run(() => conflictsIn(directory, choice, this.engine.clock.nowMs()));
   }
 
-  handBack(order: HandbackOrder, signal: AbortSignal): Promise<string[]> {
-    return handBack(order, {
+  handBack(request: HandbackOrder, signal: AbortSignal): Promise<string[]> {
+    return handBack(request, {
       engine: this.engine,
       volumes: this,
       directoryOf: (name) => this.#directory(name, signal),
@@ -380,7 +383,10 @@ export class EngineVolumes implements LocalVolumes {
     await promisify(execFile)('sync', existsSync(directory) ? ['-f', directory] : [], { signal });
   }
 
-  /** Without those of a prune, which never start and are soon gone. */
+  /**
+   * The containers that mount the volume, except those that protect it during a prune. They never start and are soon
+   * gone.
+   */
   async #containersOf(volume: string, signal: AbortSignal): Promise<readonly ListedContainer[]> {
     const query = { all: true, filters: JSON.stringify({ volume: [volume] }) };
     const listed = await this.engine.call<ListedContainer[]>(

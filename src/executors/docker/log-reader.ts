@@ -46,7 +46,7 @@ const COSTLY_POLL_MS = 30_000;
 const STREAM_BACK_OFF = { factorMs: 10_000, maxMs: 600_000 };
 const LASTING_STREAM_MS = 60_000;
 
-/** A new stream looks for the position among so many last lines. */
+/** The number of last lines in which a new stream looks for the position. */
 const REJOIN_LINES = 200;
 
 /** A read has reached the end of a running container's log if its last line is this fresh. */
@@ -167,7 +167,7 @@ export class LogReader {
     let isWaiting = true;
     using stream = new LinkedController(signal);
     const endStream = (): void => stream.abort(canceled('the stream of a log'));
-    // After an error of the watch, the poll that follows meets the same one.
+    // An error of the watch is ignored, because the next poll meets the same one.
     const watch = this.#untilStalled(() => isWaiting, stream.signal).then(endStream, endStream);
     try {
       for await (const line of this.deps.log.read({ ...request, follow: true }, stream.signal)) {

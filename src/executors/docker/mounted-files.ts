@@ -4,10 +4,13 @@ import type { MountedFiles, WritingContainer } from '../../agent/exec/index.js';
 import { DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import { containerPath, type Engine } from './engine.js';
 
-/** PostgreSQL 18 has its files in `18/docker`, and etcd in `default.etcd/member`. */
+/**
+ * How many levels of directories are listed. PostgreSQL 18 has its files in `18/docker`, and etcd in
+ * `default.etcd/member`.
+ */
 const DEPTH_MAX = 2;
 
-/** A volume with millions of uploads must not delay the start of its tasks. */
+/** The most names that are listed, so that a volume with millions of files does not delay its tasks. */
 const NAMES_MAX = 20_000;
 const DIRECTORIES_MAX = 100;
 

@@ -10,7 +10,7 @@ export interface NetworkCopy {
   readonly Options?: Readonly<Record<string, string>> | null;
   readonly IPAM?: { readonly Driver?: string };
   readonly ConfigFrom?: { readonly Network?: string };
-  /** Those that run. Not in lists. */
+  /** Its running containers. The engine omits them in a list of networks. */
   readonly Containers?: object | null;
 }
 

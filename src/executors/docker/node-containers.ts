@@ -8,7 +8,7 @@ import { containerPath, type Engine } from './engine.js';
 import { EventCache } from './event-cache.js';
 import { namesBelow, processesOf } from './mounted-files.js';
 
-/** A network file system may never answer. Its path then counts as it is written. */
+/** Timeout for resolving links in a path, as a network file system may hang. The path is then used as it is written. */
 const RESOLVE_MS = 2_000;
 
 type Labels = Readonly<Record<string, string>> | null;
@@ -48,7 +48,9 @@ interface Inspected extends Pick<Listed, 'Mounts'> {
 }
 
 export class EngineContainers implements NodeContainers {
-  /** So a file system that hangs blocks only one of the threads that the Raft log needs too. */
+  /**
+   * One lookup at a time, so that a hung file system blocks only one thread of the pool, which the Raft log needs too.
+   */
   readonly #lookups = new OneAtATime();
 
   readonly #writing: EventCache<readonly ContainerSummary[]>;
@@ -114,7 +116,10 @@ export class EngineContainers implements NodeContainers {
   }
 }
 
-/** Links give a container further names, such as `/web/db`. A committed image passes on a task's labels. */
+/**
+ * Legacy links give a container further names, such as `/web/db`. A task is recognised by its name too, because a
+ * committed image passes on a task's labels.
+ */
 function summaryOf({ Names, Labels, Mounts }: Listed): ContainerSummary {
   const name = Names.find((one) => one.lastIndexOf('/') === 0)?.slice(1) ?? '';
   const isTask = Labels?.['com.docker.swarm.task.name'] === name;

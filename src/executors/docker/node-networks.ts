@@ -22,7 +22,8 @@ export class NodeNetworks {
 
   constructor(engine: Engine, stateDir: string, { networkProcess, clock, log }: DockerExecutorDeps) {
     const addresses = new AddressPlugin(stateDir);
-    [this.#engine, this.#addresses] = [engine, addresses];
+    this.#engine = engine;
+    this.#addresses = addresses;
     if (networkProcess === undefined) {
       this.copies = new EngineNetworks(engine, undefined);
       return;
@@ -65,7 +66,7 @@ export class NodeNetworks {
     }
   }
 
-  /** The networks continue. */
+  /** Leaves the networks in place, so that containers stay connected. */
   async close(): Promise<void> {
     await this.#stop();
     await this.overlay?.close();

@@ -1,7 +1,7 @@
 import { Code, isSwarmError, orAborted, SwarmError, within, type Clock, type WakeUp } from '../../base/index.js';
 import type { SentPart } from '../../rpc/index.js';
 
-/** How long a prepared command waits for its client, who looks several times a second. It outlasts an election. */
+/** How long a prepared command waits for its client to attach. It is longer than a leader election. */
 const ATTACH_MS = 60_000;
 
 /** Enough for a stack trace. */
@@ -68,8 +68,8 @@ export class OneOffClient {
   }
 
   /**
-   * Passes on the first attachment, and later ones unchanged. Its `ready` waits for the start, before which a terminal
-   * takes no size.
+   * Serves an attachment. The first one's `ready` is held back until the container starts, because a terminal cannot be
+   * resized before. Later attachments pass unchanged.
    * @param isUnstarted whether the container has yet to run.
    */
   async *serve(

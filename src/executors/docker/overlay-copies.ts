@@ -52,12 +52,12 @@ export class OverlayCopies {
   /** @param sweep removes unused copies, which may occupy the subnet. */
   async make(network: Network, sweep: () => Promise<void>, signal: AbortSignal): Promise<void> {
     const { engine, driver, gatewayBridge } = this.deps;
-    const present = await engine.find<NetworkCopy>(networkPath(copyName(network.id)), signal);
+    const existing = await engine.find<NetworkCopy>(networkPath(copyName(network.id)), signal);
     const create = (hasPool: boolean): Promise<void> =>
       engine.call({ method: 'POST', path: '/networks/create', body: copyRequest(network, driver, hasPool) }, NEVER);
     const fitsPool = (): Promise<boolean> => create(true).then(() => true, falseForOverlap);
-    let hasPool = present?.IPAM?.Driver !== NO_POOL;
-    if (present === undefined) {
+    let hasPool = existing?.IPAM?.Driver !== NO_POOL;
+    if (existing === undefined) {
       checkOverlap(planOf(network), await gatewayBridge.find(signal));
       hasPool = (await fitsPool()) || (await sweep().then(fitsPool));
       if (!hasPool) await create(false);
@@ -85,7 +85,7 @@ export class OverlayCopies {
     return (await runningIn(this.deps.engine, copy, signal)).length === 0;
   }
 
-  /** Once it has taken a container out, it continues to the end. */
+  /** Cannot be aborted once it has disconnected a container. */
   async #replace(copy: NetworkCopy, network: Network, signal: AbortSignal): Promise<void> {
     const { engine, overlay, driver } = this.deps;
     await overlay.untilServed(signal);

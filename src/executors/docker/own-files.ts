@@ -19,11 +19,11 @@ import { containerPath, type Engine } from './engine.js';
 import { lengthOf, logSize, logText, type LoggingContainer } from './saved-log.js';
 import { filterTar, type TarEntry } from './tar-filter.js';
 
-/** What an old copy of a container holds. */
+/** The names of a container's files and log in the volume that keeps them. */
 const FILES_DIRECTORY = 'files';
 const LOG_FILE = 'container.log';
 
-/** By their numbers. Source: Docker Engine API, changes of a container. */
+/** The kinds of changes, indexed by the engine's numbers. Source: Docker Engine API, changes of a container. */
 const CHANGE_KINDS = ['modified', 'added', 'deleted'] as const;
 
 /** The bit of a directory in a mode. Source: Go's `fs.FileMode`. */
@@ -55,15 +55,15 @@ export async function describeOwnFiles(
   id: string,
   signal: AbortSignal,
 ): Promise<Pick<ContainerDetails, 'writtenDirectories' | 'ownFiles'>> {
-  const container = await wholeContainer(engine, id, signal);
+  const container = await findIntact(engine, id, signal);
   if (container === undefined) return { writtenDirectories: [], ownFiles: create(OwnFilesSchema) };
   const written = writtenPaths(await changesOf(engine, id, signal), targetsOf(container));
   const files: string[] = [];
   let lookups = 0;
   for (const { path, kind } of written.filter((change) => !isDispensable(change.path))) {
     // A directory counts as modified if a file has come and gone in it.
-    const isDoubtful = kind === 'modified' && lookups++ < LOOKUPS_MAX;
-    if (!isDoubtful || !(await isDirectory(engine, id, path, signal))) files.push(path);
+    const mayBeDirectory = kind === 'modified' && lookups++ < LOOKUPS_MAX;
+    if (!mayBeDirectory || !(await isDirectory(engine, id, path, signal))) files.push(path);
   }
   const ownFiles = create(OwnFilesSchema, {
     filesBytes: await filesSize(engine, id, signal),
@@ -81,15 +81,15 @@ export async function setAside(aside: ContainerAside, deps: AsideDeps): Promise<
   const { engine, volumes, signal } = deps;
   const { id, volume } = aside;
   const earlier = await volumes.inspect(volume, signal);
-  const container = await wholeContainer(engine, id, signal);
+  const container = await findIntact(engine, id, signal);
   if (container === undefined) return earlier !== undefined;
   if (earlier !== undefined && earlier.labels[OLD_COPY_LABEL] !== aside.labels[OLD_COPY_LABEL])
     throw refusal(`the volume ${volume} exists already, and is no copy of this container: remove that volume`);
   try {
     return await copy(container, aside, deps);
   } catch (error) {
-    // A part of the files would only fill the disk, unless it is all that is left of the container.
-    if ((await wholeContainer(engine, id, NEVER)) !== undefined) await volumes.remove(volume, NEVER);
+    // A partial copy would only fill the disk, so it is removed, unless the container is gone by now.
+    if ((await findIntact(engine, id, NEVER)) !== undefined) await volumes.remove(volume, NEVER);
     const discard = commandLine(argv`docker rm ${container.Name?.slice(1) ?? id}`);
     throw refusal(`cannot set its files and log aside: ${errorText(error)}; to discard them, run ${discard} there`);
   }
@@ -114,7 +114,7 @@ async function copy(container: Container, aside: ContainerAside, deps: AsideDeps
   return true;
 }
 
-/** The log, and the directory for the files. */
+/** An archive with the log and an empty directory for the files. */
 async function* topArchive(log: AsyncIterable<Buffer>, size: number, nowMs: number): AsyncGenerator<Uint8Array> {
   const archive = (await import('tar-stream')).pack();
   const mtime = new Date(nowMs);
@@ -132,7 +132,10 @@ async function* topArchive(log: AsyncIterable<Buffer>, size: number, nowMs: numb
   }
 }
 
-/** The engine exports a container without its mounts, but with all files of its image. */
+/**
+ * An archive of the files that the container has changed. The engine's export has no mounts, but all files of the
+ * image.
+ */
 function changedFiles(id: string, changes: readonly PathChange[], { engine, signal }: AsideDeps) {
   const paths = new Set(changes.map(({ path }) => comparable(path)));
   const isKept = async ({ path, linkedPath, size }: TarEntry): Promise<boolean> => {
@@ -149,11 +152,11 @@ function comparable(path: string): string {
   return path.replaceAll(/\uFFFD+/g, '\uFFFD');
 }
 
-/** Undefined if it is gone, or if its removal has begun. */
-async function wholeContainer(engine: Engine, id: string, signal: AbortSignal): Promise<Container | undefined> {
+/** Inspects the container. Undefined if it is gone, or if its removal has begun. */
+async function findIntact(engine: Engine, id: string, signal: AbortSignal): Promise<Container | undefined> {
   const container = await engine.find<Container>(`${containerPath(id)}/json`, signal);
-  const isGoing = container?.State.Status === 'removing' || container?.State.Status === 'dead';
-  return isGoing ? undefined : container;
+  const isBeingRemoved = container?.State.Status === 'removing' || container?.State.Status === 'dead';
+  return isBeingRemoved ? undefined : container;
 }
 
 function targetsOf({ Mounts }: Container): string[] {

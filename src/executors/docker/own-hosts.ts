@@ -10,7 +10,7 @@ export interface OwnHosts {
   /** The file on this machine. */
   readonly file: string;
   readonly hostname: string;
-  /** The address that must not stand for the hostname; empty for none. */
+  /** The address to which the hostname must not resolve; empty for none. */
   readonly hidden: string;
 }
 
@@ -54,7 +54,7 @@ function follow(directory: string, onChange: () => void): Disposable {
   }
 }
 
-/** Lines keep their lengths, because the engine may be adding other lines. */
+/** Corrects the hosts file in place. Lines keep their lengths, because the engine may be adding others. */
 function repair({ file, hostname, hidden }: OwnHosts): void {
   let descriptor: number;
   try {

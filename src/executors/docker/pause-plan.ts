@@ -5,7 +5,7 @@ import { findFreezer } from '../../platform/freezer.js';
 import { containerPath, type Engine } from './engine.js';
 import { PLAIN_RUNTIME } from './status.js';
 
-/** From the inspection of a container until it is frozen, and from the limit until it runs again. */
+/** Allows for the time from a container's inspection until it is frozen, and from the limit until it runs again. */
 const MARGIN_MS = 300;
 
 /** The wait for a health check that is about to run. */
@@ -18,7 +18,7 @@ const WAIT = { stepMs: 250, stepsMax: 40 };
 export interface PausePlan {
   /** The containers that the engine pauses. */
   readonly ids: readonly string[];
-  /** Those of the others, from `findFreezer`. */
+  /** The cgroup freezers of the other containers, from `findFreezer`. */
   readonly freezers: readonly string[];
   readonly limitMs: number;
 }
@@ -46,8 +46,8 @@ export async function planPause(
 }
 
 /**
- * Health checks fail while a container is frozen. This is for how long it may be, before the check that would use up its
- * retries: from now on, and right after a successful check.
+ * How long a container may be frozen before its health check, which fails meanwhile, runs out of retries. `leftMs`
+ * counts from now, and `bestMs` from right after a successful check.
  */
 export function freezeAllowance(
   { State: { Health }, Config: { Healthcheck } }: Pick<ContainerInspect, 'State' | 'Config'>,

@@ -36,8 +36,8 @@ export class PluginController implements Controller {
 
   async prepare(signal: AbortSignal): Promise<void> {
     const { remote } = this.#spec;
-    const present = await this.#find(signal);
-    if (present === undefined) {
+    const existing = await this.#find(signal);
+    if (existing === undefined) {
       // Write the claim before the plugin exists, because an existing plugin without a claim belongs to someone else.
       await this.#claims.add(this.#serviceId, this.#name);
       await this.#load({ method: 'POST', path: '/plugins/pull', query: { remote, name: this.#name } }, signal);
@@ -45,7 +45,7 @@ export class PluginController implements Controller {
       if (!this.#claims.has(this.#serviceId, this.#name)) {
         throw new SwarmError(Code.ALREADY_EXISTS, `plugin already exists: ${this.#name}`);
       }
-      if (present.Enabled) await this.#disable(true, signal);
+      if (existing.Enabled) await this.#disable(true, signal);
       await this.#load({ method: 'POST', path: this.#path('/upgrade'), query: { remote } }, signal);
     }
     const body = this.#spec.env.filter((entry) => entry.includes('='));
@@ -66,10 +66,10 @@ export class PluginController implements Controller {
     const wakeUp = new WakeUp();
     using _ = this.#engine.pluginEvents.listen(id, wakeUp);
     for (;;) {
-      const present = await this.#find(signal);
-      if (present?.Id !== id) throw new SwarmError(Code.ABORTED, 'plugin removed');
-      if (present.Enabled === this.#spec.disabled) {
-        throw new SwarmError(Code.ABORTED, `plugin ${present.Enabled ? 'enabled' : 'disabled'}`);
+      const existing = await this.#find(signal);
+      if (existing?.Id !== id) throw new SwarmError(Code.ABORTED, 'plugin removed');
+      if (existing.Enabled === this.#spec.disabled) {
+        throw new SwarmError(Code.ABORTED, `plugin ${existing.Enabled ? 'enabled' : 'disabled'}`);
       }
       await wakeUp.wait(signal);
     }

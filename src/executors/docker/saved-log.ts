@@ -44,7 +44,7 @@ export async function* logText(
   if (lines.length > 0) yield Buffer.concat(lines);
 }
 
-/** Counts until the text ends, or is over the limit. */
+/** Counts the bytes of a stream. Stops early once they exceed `bytesMax`. */
 export async function lengthOf(text: AsyncIterable<Buffer>, bytesMax = Infinity): Promise<number> {
   let bytes = 0;
   for await (const { length } of text) {

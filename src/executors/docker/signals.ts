@@ -1,6 +1,6 @@
 import { jsonMessages, type DockerClient, type EngineEvent } from '../../platform/docker-client/index.js';
 
-/** As `since`, it makes the engine begin with all events that it still has: its last 256. */
+/** A value for `since` with which the engine begins with all the events that it still has: its last 256. */
 export const ALL_EVENTS = 1;
 
 /** The engine reports an end shortly after the time that it stores for it. */

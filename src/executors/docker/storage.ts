@@ -64,7 +64,7 @@ export class DockerStorage implements EngineStorage {
     }));
   }
 
-  /** What images share with the cache stays. */
+  /** The space that removing the build cache would free. Layers that images share with it do not count. */
   async buildCacheBytes(signal: AbortSignal): Promise<number> {
     const request = { method: 'GET', path: '/system/df', query: { type: 'build-cache' } } as const;
     const { BuildCache } = await this.engine.call<{ readonly BuildCache?: readonly CacheRecord[] | null }>(
@@ -80,7 +80,7 @@ export class DockerStorage implements EngineStorage {
     try {
       await remove(id);
     } catch (error) {
-      // An image with several names goes name by name. The engine takes those even from an image that is in use.
+      // An image with several names is removed name by name. The engine removes a name even while the image is in use.
       if (!isSwarmError(error, Code.ALREADY_EXISTS) || names.length === 0) throw error;
       if ((await this.listContainers(signal)).some(({ imageId }) => imageId === id)) throw error;
       for (const name of names) if ((await this.findImage(name, signal))?.id === id) await remove(name);
@@ -97,7 +97,7 @@ function imagePath(name: string): string {
   return `/images/${encodeURIComponent(name)}`;
 }
 
-/** Tags first. Engines have stand-ins for the names of an image that has none. */
+/** An image's names, tags first, without the placeholders that the engine lists for an image that has none. */
 function named({ Id, RepoTags, RepoDigests }: ListedImage): NamedImage {
   const names = new Set([RepoTags, RepoDigests].flatMap((list) => list?.toSorted() ?? []));
   return { id: Id, names: [...names].filter((name) => !/^(<none>|moby-dangling@)/.test(name)) };

@@ -96,7 +96,7 @@ export class TaskNetworks {
     this.#overlay?.keep(this.task);
   }
 
-  /** Starts the container, whose hostname then stands for its addresses in its own networks only. */
+  /** Starts the container, whose hostname then resolves only to its addresses in its own networks. */
   async start({ Id, Config }: ContainerInspect, start: () => Promise<void>): Promise<void> {
     const predecessor = this.#overlay?.predecessorOf(this.task.id);
     if (predecessor !== undefined)

@@ -36,7 +36,7 @@ export async function untrackFolder(engine: Engine, volume: string, signal: Abor
   await inFolder(engine, volume, async ({ root, beside }) => (await Additions.of(root, beside))?.end(), signal);
 }
 
-/** Undefined if swarmd cannot reach the folder. No deployment writes to such a one. */
+/** Runs work in a volume's folder. Returns undefined if swarmd cannot reach it; no deployment writes to it then. */
 async function inFolder<T>(
   engine: Engine,
   name: string,

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-/** Brings all that is in one directory into another, as `LocalVolumes.transfer` describes. No container may use them. */
+/** Moves the content of one directory into another, as `LocalVolumes.transfer` describes. No container may use them. */
 export async function transferFiles(from: string, to: string, signal: AbortSignal): Promise<boolean> {
   try {
     for (const name of await namesIn(from)) {

@@ -32,7 +32,7 @@ interface Watch extends WatchRequest {
 export class EngineVolumeChanges implements VolumeChanges {
   readonly #watches = new WeakMap<WatchedVolume, Watch>();
 
-  /** @param program that of the copy process. */
+  /** @param program the program that the copy process runs. */
   constructor(
     private readonly engine: Engine,
     private readonly files: EngineFiles,
@@ -74,7 +74,8 @@ export class EngineVolumeChanges implements VolumeChanges {
     const shortestMs = Math.min(...watches.map((one) => one.limitMs));
     const ids = [...new Set((await Promise.all(watches.map(({ volume }) => this.#writersOf(volume, signal)))).flat())];
     const plan = await planPause(this.engine, ids, { neededMs, limitMs: shortestMs }, signal);
-    const [{ limitMs }, guard] = [plan, { ...plan, engineAddr: client.text }];
+    const { limitMs } = plan;
+    const guard = { ...plan, engineAddr: client.text };
     try {
       await Promise.all(watches.map(({ copier }) => copier.call('guard', guard, signal)));
       const startMs = clock.monotonicMs();

@@ -3,7 +3,7 @@ import { lstat, open, opendir, stat } from 'node:fs/promises';
 
 import { VolumeContent } from '../../api/index.js';
 
-/** The search goes level by level, because databases lie near the top, beside large trees of other files. */
+/** The most entries that are examined. The search is breadth-first, because databases are usually near the top. */
 const ENTRIES_MAX = { volume: 10_000, directory: 1_000 };
 
 /** A database begins with this text, and consists of whole pages. */
@@ -11,7 +11,7 @@ const SQLITE = { header: 'SQLite format 3\0', pageBytesMin: 512 };
 
 const UPLOADS = /(^|[-_.])(uploads|attachments)$/i;
 
-/** These hold programs, with their samples. */
+/** Directories of installed packages, whose sample databases need no backup. */
 const SKIPPED = new Set(['node_modules', 'site-packages', 'vendor', '.git', '.cache']);
 
 /**

@@ -72,10 +72,14 @@ export async function measureFiles(
   root: string,
   signal: AbortSignal,
 ): Promise<Pick<Measurement, 'sizes' | 'unreadable'>> {
-  let [size, used, copy, holes, inodes] = [0, 0, 0, 0, 0];
+  let size = 0;
+  let used = 0;
+  let copy = 0;
+  let holes = 0;
+  let inodes = 0;
   try {
     for await (const { stats } of walkFiles(root, { isInUse: true }, signal)) {
-      // Each name of a file counts for its share, so that no list of inodes grows.
+      // Each hard link counts for a share of its file, so that no list of inodes has to be kept.
       const share = stats.isDirectory() ? 1 : 1 / Math.max(1, stats.nlink);
       const usedBytes = stats.blocks * SECTOR_BYTES;
       if (stats.isFile()) size += share * stats.size;

@@ -6,7 +6,7 @@ import type { Listener } from './agent-requests.js';
 const CHECK_MS = 1_000;
 
 interface Question {
-  /** The agent names it in its report. */
+  /** The request's id, which the agent repeats in its report. */
   readonly id: string;
   readonly request: RequestToAgent;
   readonly timeoutMs: number;

@@ -11,7 +11,7 @@ import { incumbentFor } from './standby.js';
 import { isThrough } from './task.js';
 import { updateSettings } from './update-settings.js';
 
-/** How often a member of a replicated group looks whether the others are healthy again. */
+/** How often a waiting member of a replicated group checks whether the others are healthy again. */
 const MEMBERS_POLL_MS = 500;
 
 export interface HandoversDeps {

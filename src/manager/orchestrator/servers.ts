@@ -11,7 +11,7 @@ export function replacesServer(service: Service, slot: readonly Task[], taskId: 
   const last = others.find((task) => taskState(task) === TaskState.RUNNING) ?? others.at(-1);
   if (last === undefined || (taskState(last) !== TaskState.RUNNING && taskState(last) !== TaskState.SHUTDOWN))
     return false;
-  // What runs once may be updated while it hangs, or between two failures.
+  // The old task of a service that runs once may only have hung, so more evidence is needed that it is a server.
   return !mayRunOnce(service) || looksLikeServer(service);
 }
 

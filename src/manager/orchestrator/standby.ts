@@ -29,7 +29,7 @@ export function standingBy(task: Task, incumbent: Task): Task {
   return { ...task, desiredState: TaskState.READY, standby: create(StandbySchema, { taskId: incumbent.id }) };
 }
 
-/** The task that this one stands by for, as long as that should run. */
+/** The old task that this one will replace, as long as the old one should run. */
 export function incumbentFor(tx: ReadTransaction, task: Task): Task | undefined {
   const incumbent = isStandingBy(task) ? tx.get('task', task.standby?.taskId ?? '') : undefined;
   return incumbent !== undefined && isRunnable(incumbent) ? incumbent : undefined;

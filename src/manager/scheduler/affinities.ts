@@ -160,7 +160,7 @@ function matesOf({ name, members }: Group, places: MemberPlaces): readonly Mate[
   return [...mates, { who: `the whole group ${name}`, required: combined }];
 }
 
-/** A job leaves its capacity when it has completed. */
+/** How many tasks of the service need capacity at the same time. A job's task frees it on completion. */
 function tasksAtOnce({ spec }: Service): number {
   return spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
 }

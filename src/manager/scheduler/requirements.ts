@@ -53,7 +53,7 @@ export interface Requirements extends SpecRequirements {
   /** As `protocol/port`. */
   readonly hostPorts: readonly string[];
   readonly data?: DataPlace;
-  /** Where its group is. */
+  /** The node of its group. */
   readonly group?: DataPlace;
   /** Set if the task chooses the node for its group, which must then suit all of these too. */
   readonly mates?: readonly Mate[];
