@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -150,6 +150,8 @@ it.each(['start', 'wait'] as const)('stops an adopted sidecar whose owner is gon
   await newController().prepare(NEVER);
   engine.start(taskName(TASK));
   ownerId = 'vpn2';
+  // The earlier agent has started the hook, which still runs.
+  writeFileSync(join(dir, 'run', TASK.id, 'hook-0'), 'hook');
   isHookRunning = true;
   await expect(newController()[operation](NEVER)).rejects.toThrow(DisplacedError);
   expect(effects).toContain('stop');
