@@ -37,7 +37,6 @@ export class EngineUsage {
   constructor(
     private readonly engine: Engine,
     private readonly imageDisk: ImageDisk,
-    private readonly findCgroup = findUsageCgroup,
   ) {
     this.#running = new EventCache(engine.changeEvents, 'container');
   }
@@ -70,7 +69,7 @@ export class EngineUsage {
       const container = await this.engine.find<ContainerInspect>(`${containerPath(id)}/json`, signal);
       // The cgroup of a sandbox or a virtual machine counts more than the container in it.
       const isPlain = container !== undefined && PLAIN_RUNTIME.test(container.HostConfig?.Runtime ?? '');
-      this.#cgroups.set(id, isPlain ? this.findCgroup(id, container.State.Pid) : undefined);
+      this.#cgroups.set(id, isPlain ? findUsageCgroup(id, container.State.Pid) : undefined);
     }
     return this.#cgroups.get(id);
   }
