@@ -22,7 +22,7 @@ const LOAD_MAX = 3_000;
  */
 const SETTLE_MS_MAX = 600_000;
 /** Limits for single faults in a settled cluster, in virtual time. */
-const SILENT_MS_MAX = 2_850;
+const SILENT_MS_MAX = 2_650;
 const RECOVER_MS_MAX = 3_000;
 const CONFIRM_MS_MAX = 2_000;
 

@@ -33,8 +33,8 @@ const COUNTED_MS = 5_000;
 const DATAGRAMS_PER_CONNECTION = 4;
 /** Traffic counts as idle up to so many packets a second above that before the overload, for the random exchanges. */
 const IDLE_SLACK = 6;
-/** A keep-alive fails within 1,540 ms. The request to check follows one tick later, and the others wait up to four. */
-const SILENT_MS_MAX = 2_850;
+/** A keep-alive fails within 1,540 ms. The request to check follows 50 ms later, and the others wait up to four ticks. */
+const SILENT_MS_MAX = 2_750;
 
 /**
  * Starts a global service while other programs take the processors that the nodes share. Soon after that has ended,

@@ -16,7 +16,7 @@ describe('silence', () => {
       cluster.onChanged = (at) => told.add(at);
       const noticing = (): number => cluster.all.filter((gossip) => gossip.isSilent(cluster.at(1).name)).length;
       hosts.cut.add(hostOf(1));
-      await clock.advance(2_600);
+      await clock.advance(2_400);
       expect([noticing(), told.size]).toEqual([size - 1, size]);
       expect(cluster.views().map((view) => view.split(',').length)).toEqual([size]);
       told.clear();

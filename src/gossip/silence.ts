@@ -1,5 +1,5 @@
 import { gossip as wire } from '../api/index.js';
-import type { Clock } from '../base/index.js';
+import { sleep, type Clock } from '../base/index.js';
 import type { Background } from './background.js';
 import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
@@ -22,8 +22,11 @@ const DOUBT_AGAIN_TICKS = 4;
 /** Ticks without an answer before a connection is tried, in case only datagrams get lost. */
 const CONTACT_TICKS = 4;
 const SILENT_TICKS = 6;
-/** What an unanswered keep-alive counts for. It may be one lost packet, so one ping comes before the others are asked. */
-const KEEP_ALIVE_TICKS = DOUBT_TICKS - 1;
+/**
+ * An unanswered keep-alive may be one lost packet, so a ping follows it. The others are asked to check if the answer
+ * takes this much longer than the member's last one.
+ */
+const KEEP_ALIVE_PING_MS = 50;
 /** Ticks between the pings to neighbours that answer. */
 const IDLE_PING_TICKS = 2;
 /** The ticks until the next ping and the next connection: a multiple of the ticks so far, up to a maximum. */
@@ -76,8 +79,8 @@ export interface SilenceDeps {
 export class Silence {
   readonly #watches = new Map<string, Watch>();
   readonly #silent: Set<string>;
-  /** The tick in which each member has last answered. */
-  readonly #answered = new Map<string, number>();
+  /** The tick in which each member has last answered, and how long that took. */
+  readonly #answered = new Map<string, { readonly tick: number; readonly afterMs: number }>();
   readonly #keepAlives: KeepAlives;
   #ticks = 0;
   /** The latest member whose keep-alive went unanswered, until it answers a ping. */
@@ -98,7 +101,7 @@ export class Silence {
   /** Whether a member has answered the latest of the pings that neighbours get. */
   hasJustAnswered(name: string): boolean {
     if (this.deps.rest.isResting) return false;
-    return !this.#watches.has(name) && this.#ticks - (this.#answered.get(name) ?? -Infinity) < IDLE_PING_TICKS;
+    return !this.#watches.has(name) && this.#ticks - (this.#answered.get(name)?.tick ?? -Infinity) < IDLE_PING_TICKS;
   }
 
   /** If all members answer, leaves the neighbours to the kernel. Returns whether it watches them now. */
@@ -128,8 +131,7 @@ export class Silence {
   }
 
   onDoubt({ nodeNames }: wire.Doubt): void {
-    // Unless the ticks only start now, the next one may come at once.
-    const ticks = this.deps.rest.isResting ? DOUBT_TICKS : DOUBT_TICKS - 1;
+    const ticks = this.#doubtedTicks();
     for (const name of nodeNames) this.check(name, ticks);
   }
 
@@ -151,9 +153,10 @@ export class Silence {
     );
     if (watch === undefined) return;
     const { name } = watch;
-    budget.onHeard(name, clock.monotonicMs() - watch.sinceMs);
+    const afterMs = clock.monotonicMs() - watch.sinceMs;
+    budget.onHeard(name, afterMs);
     this.#watches.delete(name);
-    this.#answered.set(name, this.#ticks);
+    this.#answered.set(name, { tick: this.#ticks, afterMs });
     if (name === this.#unanswered) this.#unanswered = undefined;
     members.prove(name);
     if (this.#silent.delete(name)) onChanged(name);
@@ -176,7 +179,7 @@ export class Silence {
     const isDue = ++this.#ticks % IDLE_PING_TICKS === 0 || (this.#watches.size > 0 && budget.isCalm);
     // Those failed as long ago as the neighbour did, which the kernel has reported later than a ping would have.
     const isReported = this.#unanswered !== undefined && !this.#silent.has(this.#unanswered);
-    const firstTicks = isReported ? KEEP_ALIVE_TICKS : 0;
+    const firstTicks = isReported ? DOUBT_TICKS - 1 : 0;
     const doubted: string[] = [];
     for (const { name, state } of ring) {
       const watch = this.#watches.get(name);
@@ -199,11 +202,23 @@ export class Silence {
   }
 
   #onKeepAliveEnded(name: string, end: KeepAliveEnd): void {
-    this.deps.rest.interrupt();
+    const { clock, rest, members, background } = this.deps;
+    const ticks = this.#doubtedTicks();
+    rest.interrupt();
     // A process that has closed its connections may be restarting. The usual pings give it time.
     if (end === 'closed') return;
-    this.check(name, KEEP_ALIVE_TICKS);
-    if (this.#watches.has(name)) this.#unanswered = name;
+    this.check(name, ticks);
+    if (!this.#watches.has(name) || this.#silent.has(name)) return;
+    this.#unanswered = name;
+    background.start(async (signal) => {
+      await sleep(clock, (this.#answered.get(name)?.afterMs ?? 0) + KEEP_ALIVE_PING_MS, signal);
+      if (this.#watches.has(name)) this.#doubt([name], members.ring());
+    });
+  }
+
+  /** The ticks that count against a doubted member. One less if ticks are running, because the next may come at once. */
+  #doubtedTicks(): number {
+    return this.deps.rest.isResting ? DOUBT_TICKS : DOUBT_TICKS - 1;
   }
 
   #mostOverdue(): readonly Watch[] {

@@ -29,8 +29,8 @@ const SWARMD_LIMITS = [
 
 /** For the two nodes of a swarm together. Some periods vary by chance. */
 const NETWORK_LIMITS = [
-  { tasks: 5, wakeUps: 7_700, timers: 7_750, commands: 200 },
-  { tasks: 50, wakeUps: 7_700, timers: 7_750, commands: 200 },
+  { tasks: 5, wakeUps: 250, timers: 750, commands: 200 },
+  { tasks: 50, wakeUps: 250, timers: 750, commands: 200 },
 ];
 
 it.each(SWARMD_LIMITS)('swarmd with $tasks idle tasks stays within its budget for ten minutes', async (limits) => {
