@@ -13,6 +13,7 @@ import {
   BACKUP_TEST_LABEL,
 } from './model/index.js';
 
+/** Declares the labels and RPC services of backups, and which role may use each of them. */
 export const backups: Feature = {
   labels: {
     [BACKUP_LABEL]: { deploy: 'free' },

@@ -4,7 +4,7 @@ import { create, TaskExecSchema } from '../../../api/index.js';
 import { Code, errorText, Handoff, SwarmError, UsedBuffers } from '../../../base/index.js';
 import type { TunnelPart } from '../../../rpc/index.js';
 
-/** The end of a script's error output that holds its notes, or explains its failure. */
+/** How much of the end of a script's error output is kept. It holds the script's notes, or explains its failure. */
 const ERROR_CHARACTERS_MAX = 20_000;
 
 /** The length of the exit code that follows the end mark. */
@@ -17,12 +17,12 @@ const EMPTY_LINE: TunnelPart = { case: 'data', value: Buffer.from('\n') };
 export interface ContainerScript {
   readonly container: Pick<Controller, 'access'>;
   readonly script: string;
-  /** The values that it needs, each as NAME=value. */
+  /** The script's variables, each as NAME=value. */
   readonly env?: readonly string[];
 }
 
 export interface ScriptResult {
-  /** Undefined if its end was not seen. */
+  /** The exit code. Undefined if the script's end was not seen. */
   readonly code: number | undefined;
   readonly errors: string;
 }
@@ -33,10 +33,12 @@ export function runScript(script: ContainerScript, signal: AbortSignal): Promise
 }
 
 /**
- * Passes the output of one script to the input of another, no faster than that reads it. Engines drop what a slow
- * reader has not taken two seconds after a command's end. So the source ends with a mark and its exit code, and stays
- * until they have arrived. Engines also sometimes lose the end of an empty input, so neither script waits for that.
- * @param mark a text that the data are unlikely to hold.
+ * Passes the output of one script to the input of another, no faster than the sink reads.
+ * Two seconds after a command's end, the engine drops output that a slow reader has not yet taken. So the source prints
+ * `mark` and its exit code, and keeps running until a line on its input confirms that they have arrived. It waits for a
+ * line, not for the end of its input, because engines sometimes lose the end of an empty input. For the same reason,
+ * the sink runs without any input if the source prints no data.
+ * @param mark a text that the data are unlikely to contain.
  */
 export async function pipeScripts(
   source: ContainerScript,
@@ -48,7 +50,7 @@ export async function pipeScripts(
   const toSink = new Handoff<TunnelPart>();
   const script = `(${source.script}\n) </dev/null; printf '${mark}%0${CODE_DIGITS}d' $?; read -r _`;
   const used = new UsedBuffers();
-  // The last bytes that have arrived, which may be the mark.
+  // The last bytes that have arrived are held back from the sink, because they may be the mark.
   let held = Buffer.alloc(0);
   let bytes = 0;
   let writing: Promise<ScriptResult> | undefined;
@@ -77,8 +79,8 @@ export async function pipeScripts(
 }
 
 /**
- * Runs a script by exec. It travels in a variable, because the engine's events quote commands, and it may hold a
- * password.
+ * Runs a script by exec. The script is passed in a variable, because it may contain a password, and the engine's events
+ * show the command line of each exec.
  * @param take gets the output, and ends the exec by returning false.
  */
 async function exchange(

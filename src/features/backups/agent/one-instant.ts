@@ -1,20 +1,23 @@
 import type { CopiedChanges, WatchedVolume } from '../../../agent/exec/index.js';
 import { refusal, sleep, type Clock } from '../../../base/index.js';
 
-/** The most copies before a pause. Each has less to do than the one before, and shows how long the pause would be. */
+/**
+ * The most rounds of copying before a pause. Each round has fewer changes to copy than the one before, and its duration
+ * predicts the length of the pause.
+ */
 const PREPARATIONS_MAX = 3;
 
-/** A pause that is short enough to need no further preparation. */
+/** Once a round of copying is this fast, the pause begins without a further round. */
 const SHORT_PAUSE_MS = 100;
 
 const PAUSES_MAX = 2;
 
-/** The time after a failed pause, in which the application can catch up. */
+/** The delay after a failed pause, in which the application can catch up before the next pause. */
 const BETWEEN_PAUSES_MS = 5_000;
 
 /**
- * Copies a volume's changed files as they are at one instant. It copies as much as it can before it pauses the
- * containers, and begins no pause that would be too short for the rest.
+ * Copies a volume's changed files as they are at one instant. It copies as much as it can while the containers run, and
+ * pauses them only for the rest. If the rest is expected to take longer than `limitMs`, it throws without a pause.
  */
 export async function copyAtOneInstant(
   volume: Pick<WatchedVolume, 'copy' | 'copyPaused'>,
@@ -42,6 +45,7 @@ export async function copyAtOneInstant(
   }
 }
 
+/** Formats a duration for messages, such as `0.25 s`. */
 export function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(2)} s`;
 }

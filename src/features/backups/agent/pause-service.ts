@@ -1,6 +1,7 @@
 // The node's side of a backup's pause. The script asks by creating a file in its container, and the node answers with
-// another. The requests are `watch` (note changes from now on), `meet` (wait for the partners), `copy` (copy the changed
-// files in a pause), `keep` (the same, but only if a partner has changed), and `end`.
+// another file. The requests are `watch` (record changes to the volume from now on), `meet` (wait for the runs of the
+// partner volumes), `copy` (copy the changed files in a pause), `keep` (the same, but only if a partner has changed),
+// and `end`.
 import type { Controller, VolumeChanges, WatchedVolume, WatchRequest } from '../../../agent/exec/index.js';
 import {
   Code,
@@ -22,7 +23,7 @@ import type { PauseParticipation, SharedInstant, SharedPauses } from './shared-p
 /** The exit codes of `AWAIT`, for the requests of scripts/parts/changes.sh. */
 const REQUESTS = { watch: 70, copy: 71, end: 72, meet: 73, keep: 74 };
 
-/** Waits for the next request, and exits with its code. */
+/** The shell script that waits for the next request, and exits with that request's code. */
 const AWAIT = `until cd ${PIPE_DIRECTORY} 2>/dev/null; do sleep 0.2; done
 until [ -e end ]; do
   [ ! -e watch ] || [ -e watch.answer ] || exit ${REQUESTS.watch}
@@ -37,7 +38,7 @@ const ANSWER = `cd ${PIPE_DIRECTORY} && printf %s "$TOGETHER" >together && print
 printf %s "$ANSWER" >answer && mv answer "$REQUEST.answer"`;
 
 export interface PauseDeps {
-  /** Of the task with restic. */
+  /** The controller of the task with restic. */
   readonly job: Pick<Controller, 'access'>;
   readonly changes: VolumeChanges;
   readonly request: WatchRequest;
@@ -47,7 +48,7 @@ export interface PauseDeps {
   readonly pauses: SharedPauses;
 }
 
-/** Answers the job's script until it has stored the files. Repeat it if it throws. */
+/** Answers the requests of the job's script until the script says `end`. After an error, the caller calls it again. */
 export async function servePause(deps: PauseDeps, signal: AbortSignal): Promise<void> {
   const { job: container, changes, request, clock, taskId, partners, pauses } = deps;
   using stack = new DisposableStack();

@@ -1,5 +1,5 @@
 // The node's side of a dump, a load or a trial start. It passes the data between restic's container and the database's,
-// and then writes its verdict for the script.
+// and then writes the result, or verdict, into a file for the backup script.
 import type { Controller } from '../../../agent/exec/index.js';
 import type { BackupPipe, Task } from '../../../api/index.js';
 import { Code, errorText, SwarmError } from '../../../base/index.js';
@@ -8,8 +8,9 @@ import { pipeScripts, runScript, type ScriptResult } from './container-script.js
 import type { ScratchServer } from './scratch-server.js';
 
 /**
- * The exit codes of `AWAIT`: nobody has opened the named pipe yet, an agent has, or the verdict is written. The state
- * lies in the job's container, so it outlasts a restart of the agent.
+ * The exit codes of `AWAIT`. `open`: the named pipe waits for an agent. `taken`: an agent has opened it. `judged`: the
+ * file `verdict`, which tells the script the result, is written. This state is kept in files in the job's container, so
+ * it outlasts a restart of the agent.
  */
 const STATES = { open: 70, taken: 71, judged: 72 };
 
@@ -18,7 +19,7 @@ const AWAIT = `until [ -p ${PIPE_DIRECTORY}/data ]; do sleep 0.2; done; cd ${PIP
 
 const QUOTED_CHARACTERS_MAX = 1_500;
 
-/** Begins a script that opens the named pipe. Only one can ever succeed. */
+/** The prefix of each script that opens the named pipe. `mkdir` acts as a lock, so only the first script succeeds. */
 const TAKE = `cd ${PIPE_DIRECTORY} && mkdir taken &&`;
 
 const WRITE_VERDICT = `cd ${PIPE_DIRECTORY} && printf %s "$NOTES" >notes && printf %s "$VERDICT" >new && mv new verdict`;
@@ -26,23 +27,28 @@ const WRITE_VERDICT = `cd ${PIPE_DIRECTORY} && printf %s "$NOTES" >notes && prin
 const NOT_PERMITTED =
   "the database's task has a spec for which the job's author has no permission: back up again when its update has ended";
 
+/** A task of this node, with its controller if it has one. */
 export interface LocalTask {
   readonly task: Task;
   readonly controller: Controller | undefined;
 }
 
+/** The containers between which a dump is passed. */
 export interface PipeEnds {
-  /** Of the task with restic. */
+  /** The controller of the task with restic. */
   readonly job: Controller;
   readonly taskId: string;
   readonly pipe: BackupPipe;
-  /** For a load. */
+  /** The scratch server of a load or a trial start. Undefined for a dump. */
   readonly scratch: ScratchServer | undefined;
-  /** For a dump: the service's task that runs on this node. */
+  /** For a dump: finds the task of the database's service that runs on this node. */
   readonly serving: (serviceId: string) => LocalTask | undefined;
 }
 
-/** Waits until the job's script is ready, passes the dump, and gives it the verdict. Repeat it if it throws. */
+/**
+ * Waits until the job's script is ready, passes the dump, and writes the result to the file `verdict` for the script.
+ * After an error, the caller calls it again.
+ */
 export async function servePipe(ends: PipeEnds, signal: AbortSignal): Promise<void> {
   const { job, scratch } = ends;
   const state = await runScript({ container: job, script: AWAIT }, signal);

@@ -49,7 +49,10 @@ export interface PipeDeps extends ScratchDeps {
   readonly log: FeatureLog;
 }
 
-/** The controller of any task. If the task has a pipe, the controller also serves that while the task runs. */
+/**
+ * Creates the controller for any task. If the task has a pipe, the controller also serves the pipe while the task runs:
+ * it pauses containers, runs a dump, or starts a scratch server.
+ */
 export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
   const pipe = pipeIn(task.spec);
   if (pipe === undefined) return deps.controllerOf(task);
@@ -58,7 +61,8 @@ export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
   const request = changes && pipe.pause && watchRequest(task, pipe.pause);
   const job = deps.controllerOf(taskForRestic(task, request, partners.length > 0));
   const scratch = pipe.server.case === 'scratch' ? new ScratchServer(task, pipe, deps) : undefined;
-  // The task manager interrupts `wait` whenever the task changes, and a dump must outlast that.
+  // The pipe has an abort signal of its own, because the task manager interrupts `wait` whenever the task changes, and
+  // a dump must continue then.
   const life = new AbortController();
   let serving: Promise<void> | undefined;
   const stop = async (signal: AbortSignal): Promise<void> => {
@@ -71,7 +75,8 @@ export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
     if (pipe.server.case === undefined) return;
     await servePipe({ job, taskId: task.id, pipe, scratch, serving: (id) => serverFor(task, id, deps) }, signal);
   };
-  // The container of a run outlasts it, and a script that was killed has not removed the copies.
+  // Frees the scratch space with the copies of changed files. The stopped container keeps that space, and a script that
+  // was killed has not emptied it.
   const clear = async (signal: AbortSignal): Promise<void> => {
     await (request && changes?.clear(request.scratch, signal))?.catch((error: unknown) => {
       log.warn({ 'task.id': task.id, error: errorText(error) }, "cannot free a backup's scratch space");
@@ -130,7 +135,7 @@ async function serveWithRetries(
   }
 }
 
-/** The running task of the service that has the job's volume. Each replica may have a volume of its own. */
+/** The running task of the service that mounts the job's volume. Each replica may have a volume of its own. */
 function serverFor(job: Task, serviceId: string, { tasks }: PipeDeps): LocalTask | undefined {
   const local = localVolumesOf(job);
   const running = tasks().filter(({ task }) => task.serviceId === serviceId && taskState(task) === TaskState.RUNNING);
@@ -138,7 +143,10 @@ function serverFor(job: Task, serviceId: string, { tasks }: PipeDeps): LocalTask
   return running.find(({ task }) => local.length === 0 || hasVolume(task));
 }
 
-/** The task as its container is created. restic learns what the node will do, and gets nothing of the database. */
+/**
+ * The task from which restic's container is created. It gets variables that say what the node will do, and the scratch
+ * space. It loses the encoded pipe and the scratch server's secrets and configs, which belong to the database.
+ */
 function taskForRestic(task: Task, request: WatchRequest | undefined, hasPartners: boolean): Task {
   const container = containerOfSpec(task.spec);
   if (task.spec === undefined || container === undefined) return task;

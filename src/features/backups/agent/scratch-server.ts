@@ -19,35 +19,43 @@ import {
 } from '../../../base/index.js';
 import { runScript, type ScriptResult } from './container-script.js';
 
-/** Ends the id of a scratch server, after that of its job's task. */
+/** A scratch server's task id is that of its job's task plus this suffix. */
 const SUFFIX = '-scratch';
 
 const POLL_MS = 300;
 
-/** How long a server may take to answer. It covers a first start on a slow disk, and Redis reading a large dump. */
+/**
+ * How long a scratch server may take to answer. It covers a first start on a slow disk, and Redis reading a large dump.
+ */
 const READY_MS = 20 * 60_000;
 
-/** The limit for one readiness command. An engine cannot cancel those, so a short limit would pile them up. */
+/** The limit for one readiness command. The engine cannot cancel an exec, so a short limit would pile them up. */
 const PROBE_TIMEOUT_MS = 5 * 60_000;
 
-/** For a program that is not queried: the time to become healthy, and how long it must run after that. */
+/**
+ * For a program that is no known database: the limit for the whole trial start, and how long the program must keep
+ * running once it is healthy.
+ */
 const UP_MS = { limit: 5 * 60_000, steady: 10_000 };
 
 const LOG_LINES = 8n;
 
 export interface ScratchDeps {
   readonly clock: Clock;
-  /** Expands the task's templates, too. */
+  /** Creates the controller for a task, and expands the task's templates. */
   readonly controllerOf: (task: Task) => Controller;
   readonly fetchImage: (task: Task, signal: AbortSignal) => Promise<void> | undefined;
 }
 
-/** The id of the task to which a container belongs, which may be a scratch server's. */
+/** Maps the task id of a scratch server to that of its job's task. Any other id is returned as it is. */
 export function owningTaskId(id: string): string {
   return id.endsWith(SUFFIX) ? id.slice(0, -SUFFIX.length) : id;
 }
 
-/** The database that takes a dump, or a service that is tried on restored files. Only its node knows of it. */
+/**
+ * The container in which a dump is loaded, or in which a service is tried on restored files. It is no task of the
+ * swarm: only its node knows of it.
+ */
 export class ScratchServer {
   readonly #task: Task;
 
@@ -67,7 +75,7 @@ export class ScratchServer {
     });
   }
 
-  /** Starts the server, lets `work` use it once it is ready, and stops it. Throws if it ends by itself. */
+  /** Starts the server, calls `work` once it is ready, and removes it. Throws if the server exits before that. */
   async use(work: (server: Controller, signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
     await this.deps.fetchImage(this.#task, signal);
     const server = this.deps.controllerOf(this.#task);
@@ -82,7 +90,8 @@ export class ScratchServer {
           ),
         (group) => this.#untilReady(server, group).then(() => work(server, group)),
       ]);
-      // Only tests start other programs, and many of those ignore the signal to stop.
+      // A program without scripts is no known database, and is killed, because many ignore the stop signal. That is
+      // safe: such programs are started only in tests, whose files are discarded.
       if (this.pipe.readyScript + this.pipe.script === '') await server.terminate(signal);
       await server.remove(signal);
     } finally {
@@ -108,7 +117,7 @@ export class ScratchServer {
     }
   }
 
-  /** Removes the container, also one that an earlier agent has left. */
+  /** Removes the scratch server's container, even if the agent has restarted since it created that. */
   async remove(signal: AbortSignal): Promise<void> {
     const server = this.deps.controllerOf(this.#task);
     await server.terminate(signal);

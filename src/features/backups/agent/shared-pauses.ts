@@ -9,7 +9,7 @@ const POLL_MS = 250;
 /** How long a run waits for its partners. The first upload of a large volume must not hold up the others for days. */
 const WAIT_MS_MAX = 30 * 60_000;
 
-/** The run of a backup job that has read its files. */
+/** A backup run that has read its files, and is ready for a pause. */
 export interface ReadyRun {
   readonly taskId: string;
   readonly volume: string;
@@ -20,17 +20,20 @@ export interface ReadyRun {
 
 /** The result of a shared pause. */
 export interface SharedInstant {
-  /** The id of the instant and the volumes in it. Both are empty after an error, and each run then continues alone. */
+  /** The id of the instant, which `volumes` share. Both are empty after an error, and each run then continues alone. */
   readonly id: string;
   readonly volumes: readonly string[];
-  /** Absent if no volume has changed. */
+  /** What was copied in the pause. Absent if no volume has changed. */
   readonly copied?: CopiedChanges;
   readonly error?: string;
 }
 
-/** One run's part in a shared pause. Once it is disposed, the others continue without it. */
+/** One run's part in a shared pause. Once it is disposed, the other runs continue without this run. */
 export interface PauseParticipation extends Disposable {
-  /** Waits until every run knows whether its files have changed. If any have, it copies those of all in one pause. */
+  /**
+   * Waits until every run has said whether its files have changed. If any have, the changed files of all runs are
+   * copied in one pause.
+   */
   capture(hasChanged: boolean, signal: AbortSignal): Promise<SharedInstant>;
 }
 
@@ -39,10 +42,10 @@ interface Participant extends ReadyRun {
   group?: { readonly members: readonly Participant[]; instant?: Promise<SharedInstant> };
 }
 
-/** Lets the backups of a service's volumes that run on this node at the same time capture one instant. */
+/** Lets backups of partner volumes that run on this node at the same time share one pause, and so one instant. */
 export class SharedPauses {
   readonly #waiting = new Map<string, Participant>();
-  /** The tasks for which nobody has to wait any more. */
+  /** The ids of the tasks for which no run has to wait any more. */
   #past = new Set<string>();
 
   constructor(
@@ -50,7 +53,7 @@ export class SharedPauses {
     private readonly tasks: () => readonly { readonly task: Task }[],
   ) {}
 
-  /** Waits until the runs for the partners are ready too. Undefined if there are none. */
+  /** Waits until the runs for the partner volumes are ready too. Returns undefined if this run stays alone. */
   async meet(run: ReadyRun, signal: AbortSignal): Promise<PauseParticipation | undefined> {
     const participant: Participant = { ...run, state: Promise.withResolvers() };
     const group = await this.#groupOf(participant, signal).catch((error: unknown) => {

@@ -11,7 +11,9 @@ import { failureOf } from '../model/reading-jobs.js';
 import { partnersOf } from '../model/service-volumes.js';
 import { backupJobs } from './repository.js';
 
-/** `errors`: the last lines that a failed task has printed. */
+/**
+ * What is reported while a job with restic runs. An `errors` event has the last lines that a failed task has printed.
+ */
 export type ScriptEvent = JobEvent | { readonly kind: 'errors'; readonly lines: readonly string[] };
 
 /** The job that backs up a volume. */
@@ -22,18 +24,18 @@ export async function backupJobOf(connection: Connection, volume: string): Promi
   throw noJob(volume, jobs, 'label it in its Compose project, or add --schedule and --secret');
 }
 
-/** Starts backups. The first of a service's volumes starts the others too, so that they share one pause. */
+/** Starts backup runs. Starting a volume's run also starts those of its partners, so that they share one pause. */
 export class BackupRuns {
   readonly #runs = new Map<string, Promise<Service>>();
 
   constructor(private readonly connection: Connection) {}
 
-  /** Those for which a run was requested. */
+  /** The volumes for which a run was requested. */
   get volumes(): readonly string[] {
     return [...this.#runs.keys()];
   }
 
-  /** The run for a volume, which may have been started with that of another. */
+  /** Returns the volume's run. It is started now, unless it was already started together with a partner's. */
   async of(volume: string): Promise<Service> {
     const started = this.#runs.get(volume);
     if (started !== undefined) return started;
@@ -62,7 +64,7 @@ export async function whyRunFailed(
   return last && explainFailure(connection, last, report);
 }
 
-/** What a run that has succeeded wants its user to know, such as the length of its pause. */
+/** The notes and warnings in the log of a successful run, such as the length of its pause. */
 export async function notesOfRun(
   { control, call, logs, signal }: Connection,
   run: Service,

@@ -4,11 +4,13 @@ import { THRESHOLDS } from '../../../specs/replicas.js';
 
 /** Tells from repeated listings of a service's tasks whether it stays up on restored files. */
 export class CrashWatch {
-  /** The failed tasks seen so far, by id. The swarm itself keeps only the last few of a replica. */
+  /**
+   * The failed tasks seen so far, by id. They are collected here, because the swarm keeps only a replica's last few.
+   */
   readonly #failed = new Map<string, Task>();
   /**
-   * The ids of those that had failed before the first listing. They may only have waited for a database that was
-   * restored later.
+   * The ids of the tasks that had failed before the first listing. They do not count towards the limit, because they
+   * may only have lacked a database that was restored later.
    */
   #earlier: ReadonlySet<string> | undefined;
   /** The ids of the running tasks, and since when they have been the same. */

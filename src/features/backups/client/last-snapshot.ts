@@ -5,8 +5,8 @@ import { logOf } from '../../jobs/model/single-run.js';
 import { backupJobOf } from './backup.js';
 
 /**
- * The id of each volume's last snapshot. Volumes that were captured together get the same id, by which one command
- * restores them all.
+ * The id of each volume's last snapshot. Volumes that were captured at the same instant all get the first one's id,
+ * because `--snapshot` with that id restores them all.
  */
 export async function lastSnapshotIds(
   connection: Connection,
@@ -20,8 +20,8 @@ export async function lastSnapshotIds(
 }
 
 /**
- * The id of the snapshot of a volume's last good backup. It is read from the run's log, because the role deploy may not
- * list snapshots. Empty if the log names none, as that of an earlier release or of a user's own job.
+ * The id of the snapshot of a volume's last good backup. It is read from the run's log, because the role `deploy` may
+ * not list snapshots. The id is empty if the log names none, as with an earlier release or a user's own job.
  */
 async function lastSnapshot(
   connection: Connection,

@@ -3,7 +3,7 @@ import { backOffMs, within } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { logOf } from '../../jobs/model/single-run.js';
 
-/** The lines with which the backup program begins and ends a wait. */
+/** The log lines with which the backup script reports the start and the end of a wait for a lock. */
 const WAIT_LINE = /^(waiting for a lock of the repository|the wait for the lock is over)$/gm;
 
 const READ_PERIOD = { factorMs: 2_000, maxMs: 10_000 };
@@ -11,7 +11,10 @@ const READ_PERIOD = { factorMs: 2_000, maxMs: 10_000 };
 /** The limit for reading the log, so that a node that does not answer does not hold up the progress. */
 const READ_TIMEOUT_MS = 3_000;
 
-/** Returns a function that tells whether the run of a backup waits for a lock. Only the log of its task knows that. */
+/**
+ * Returns a function that takes the tasks of a backup run, and returns a progress note if the run waits for a lock of
+ * the repository. It reads the task's log, because nothing else shows that.
+ */
 export function lockWaits({ logs, clock, signal }: Connection): (tasks: readonly Task[]) => Promise<readonly string[]> {
   let reads = 0;
   let dueMs = clock.monotonicMs() + READ_PERIOD.factorMs;

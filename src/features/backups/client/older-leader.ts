@@ -1,5 +1,5 @@
-// A stock or older leader has no Restores service. Listing snapshots and restoring a copy work there too: the client
-// runs the jobs itself.
+// Lists snapshots and restores a copy of a volume under a stock or older leader. Such a leader lacks the RPC service
+// `Restores`, so the client runs the jobs itself.
 import {
   create,
   isComplete,
@@ -36,27 +36,29 @@ import { resticTask } from '../model/restic-task.js';
 import { explainFailure, type ScriptEvent } from './backup.js';
 import { backupJobs, usesOf } from './repository.js';
 
-/** How much of a volume's name goes into that of its job, which has at most 63 characters. */
+/** How many characters of a volume's name go into the name of its job. A service's name has at most 63. */
 const NAME_PART_MAX = 48;
 
+/** What is reported while a copy of a volume is restored. */
 export type CopyEvent =
   | ScriptEvent
   | ({ readonly kind: 'restoring' } & ChosenSnapshot)
   | { readonly kind: 'interrupted'; readonly warning: string };
 
 interface Reading {
-  /** Empty: all of the repository. */
+  /** The volume whose snapshots are wanted. Empty for the whole repository. */
   readonly volume: string;
   readonly nodeId: string;
   readonly repository: TaskSpec | undefined;
 }
 
+/** A request to restore a snapshot into a new volume named `copy`, on the given node. */
 export interface CopyRequest extends Omit<Reading, 'nodeId'>, Pick<SnapshotSelector, 'id' | 'from'> {
   readonly copy: string;
   readonly node: Node;
 }
 
-/** All snapshots of the repository, and what tells which are the volume's own. */
+/** Lists all snapshots of the repository. Also returns the series and lineage that tell which are the volume's own. */
 export async function readRepository(
   connection: Connection,
   { volume, nodeId, repository: given }: Reading,
@@ -80,7 +82,7 @@ export async function readRepository(
   return { all, task, series, lineage: lineageIn([await readCluster(connection)], resources) };
 }
 
-/** Fills a new volume with the files of a snapshot and verifies it. Only then does the swarm learn of that volume. */
+/** Fills a new volume with the files of a snapshot and verifies them. Only then is the volume recorded in the swarm. */
 export async function restoreCopy(
   connection: Connection,
   request: CopyRequest,
@@ -126,7 +128,7 @@ function run<T>(
   return withJob(connection, spec, report, async (id) => use(await awaitTask(connection, id))).catch(forAdmins);
 }
 
-/** Rewords a refused permission. The manager's own remedy is about the job, and would mislead the user. */
+/** Rewords a PermissionDenied error. The manager's message is about the helper job, and would mislead the user. */
 function forAdmins(error: unknown): never {
   if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
   const text = 'reading or restoring backups needs the role admin: let an admin run this command';

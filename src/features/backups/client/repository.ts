@@ -1,4 +1,4 @@
-// Finds backup jobs and the users of a volume, and builds the task for a repository that flags name.
+// Finds backup jobs and the services that mount a volume, and builds the task for a repository given by flags.
 import {
   create,
   nameOf,
@@ -12,7 +12,7 @@ import type { Connection } from '../../connection.js';
 import { DATA_KIND, dataRecordIn, mountsVolume } from '../../data/model/index.js';
 import { backedUpBy, BACKUP_OF_LABEL, RESTIC_IMAGE, SECRET_FILE, volumeMountsOf } from '../model/index.js';
 
-/** What reaches a repository without a backup job. */
+/** How to reach a repository, as given by flags such as `--secret` instead of by a backup job. */
 export interface RepositorySettings {
   readonly secret: Secret;
   readonly image: string | undefined;
@@ -20,11 +20,13 @@ export interface RepositorySettings {
   readonly mounts: readonly Mount[];
 }
 
+/** All backup jobs of the swarm. */
 export async function backupJobs({ control, call }: Connection): Promise<readonly Service[]> {
   const { services } = await control.listServices({ filters: { labels: { [BACKUP_OF_LABEL]: '' } } }, call);
   return services.filter((service) => backedUpBy(service) !== undefined);
 }
 
+/** A task spec with access to the repository that the flags name. */
 export function taskFrom({ secret, image = RESTIC_IMAGE, networkId, mounts }: RepositorySettings): TaskSpec {
   const target = { case: 'file', value: { name: SECRET_FILE, uid: '0', gid: '0', mode: 0o444 } } as const;
   const secrets = [{ secretId: secret.id, secretName: nameOf(secret), target }];
@@ -49,6 +51,7 @@ export async function usesOf(
   };
 }
 
+/** The service's mount of the volume with exactly this name. */
 export function mountOf({ spec }: Service, volume: string): Mount | undefined {
   return volumeMountsOf(spec?.task).find(({ source }) => source === volume);
 }

@@ -6,7 +6,10 @@ import { withRetries, type Connection, type Report } from '../../connection.js';
 /** Polling interval for a restore. */
 const POLL_MS = 250;
 
-/** What the leader would do, or the restore that it is doing already. It reads the repository, which takes its time. */
+/**
+ * Asks the leader for the plan of a restore, or for the same restore if it is already in progress. The call has no
+ * short timeout, because the leader has to list the repository.
+ */
 export function planRestore(connection: Connection, request: RestoreRequest): Promise<PlanRestoreResponse> {
   const planning = withRetries(connection, () => connection.restores.planRestore(request, connection.stream));
   return connection.timeLimit.waitingFor('the list of snapshots', planning);
@@ -18,7 +21,10 @@ export async function startRestore(connection: Connection, plan: Restore): Promi
   await withRetries(connection, () => connection.restores.startRestore({ plan, volumes }, connection.call));
 }
 
-/** Reports the restore until it has ended, and its nodes have cleaned up as far as they can now. */
+/**
+ * Polls the restore and reports its progress. Returns once it has ended, and its scratch volumes are removed or cannot
+ * be removed now.
+ */
 export async function awaitRestore(
   connection: Connection,
   id: string,

@@ -37,9 +37,10 @@ import { resticTask } from '../model/restic-task.js';
 import { backupJobs, mountOf, taskFrom, usesOf, type RepositorySettings } from './repository.js';
 import { hasSwarmRepository } from './swarm-backups.js';
 
-/** Stands for the stack in the snapshots of a volume that has none. */
+/** The stack name that the snapshots of a volume get if it belongs to no stack. */
 const NO_STACK = 'swarm';
 
+/** The flags of `data backup --schedule`. */
 export interface BackupSchedule {
   readonly volume: string;
   /** In cron's syntax. */
@@ -55,12 +56,12 @@ export interface BackupSchedule {
 }
 
 interface VolumeSource {
-  /** Has the driver and options that the volume's services give it. */
+  /** Has the driver and options with which the volume's services mount it. */
   readonly mount: Mount;
   readonly series: Series;
 }
 
-/** Creates or replaces a job that belongs to no stack, so that no deployment prunes it. */
+/** Creates or replaces the volume's backup job. The job belongs to no stack, so that no deployment prunes it. */
 export async function scheduleBackups(connection: Connection, request: BackupSchedule): Promise<Service> {
   const { control, call } = connection;
   const { volume } = request;
@@ -82,6 +83,7 @@ export async function scheduleBackups(connection: Connection, request: BackupSch
   return service;
 }
 
+/** Why a text is no valid schedule for restore tests. Undefined if it is valid, or not given. */
 export function testScheduleProblem(text: string | undefined): string | undefined {
   const problem = text === undefined || text === TESTS_OFF ? undefined : scheduleProblem(text);
   return problem && `${problem}: write "${TESTS_OFF}", or a schedule such as "0 5 1 * *"`;
@@ -120,8 +122,8 @@ async function specOf(connection: Connection, name: string, request: BackupSched
 }
 
 /**
- * How a job mounts the volume, and its series. It refuses a volume whose node is unknown: the job would choose one, and
- * every other task would have to follow.
+ * Finds how a job must mount the volume, and the volume's series. It refuses a local volume whose node is unknown: the
+ * job would create the volume on any node, and all other tasks with that volume would then be pinned there.
  */
 async function findVolume(connection: Connection, volume: string): Promise<VolumeSource> {
   const { control, call } = connection;
@@ -146,7 +148,7 @@ async function findVolume(connection: Connection, volume: string): Promise<Volum
   );
   const [given] = users.flatMap((service) => mountOf(service, volume)?.volumeOptions ?? []);
   return {
-    // Without a subpath, so that the job sees the whole volume.
+    // The subpath is cleared, so that the job sees the whole volume.
     mount: create(MountSchema, { type: Mount_Type.VOLUME, ...(given && { volumeOptions: { ...given, subpath: '' } }) }),
     series,
   };

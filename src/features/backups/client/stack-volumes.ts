@@ -8,7 +8,7 @@ import { isVolumeName, mountsVolume } from '../../data/model/index.js';
 import { backedUpBy, BACKUP_LABEL, volumeMountsOf } from '../model/index.js';
 import { mountOf } from './repository.js';
 
-/** The volumes of a stack that have a backup job, in or outside the stack, and the writable ones that have none. */
+/** The stack's volumes that have a backup job, which may be outside the stack, and its writable volumes without one. */
 export async function backupsOfStack(
   { control, call }: Connection,
   stack: string,
@@ -26,7 +26,10 @@ export async function backupsOfStack(
   return { covered, uncovered: sorted(own.flatMap(writtenVolumes).filter((volume) => !covered.includes(volume))) };
 }
 
-/** The stacks that mount recorded volumes, and the volumes that only services outside all stacks mount. */
+/**
+ * For `--all`: the stacks that mount volumes of which the swarm has a record, and as `others` the volumes that only
+ * services outside all stacks mount.
+ */
 export async function stacksWithVolumes(
   connection: Connection,
 ): Promise<{ readonly stacks: readonly string[]; readonly others: readonly DataVolume[] }> {

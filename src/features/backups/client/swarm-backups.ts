@@ -1,7 +1,9 @@
 import { Code, isSwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 
-/** Whether a backup job needs no restic.env. A stock or older leader has no repository. */
+/**
+ * Whether the swarm has a repository, so that a backup job needs no restic.env. False under a stock or older leader.
+ */
 export async function hasSwarmRepository({ swarmBackups, call }: Connection): Promise<boolean> {
   try {
     return (await swarmBackups.hasRepository({}, call)).hasRepository;

@@ -13,17 +13,19 @@ export const ATTEMPTS_KIND = {
   description: 'How the backups of the swarm and the checks of repositories have gone',
 };
 
-/** The subject of the attempts to back up the swarm's state. All other subjects name repositories. */
+/** The subject, or record key, of the attempts to back up the swarm's state. All other subjects name repositories. */
 export const STATE_SUBJECT = 'state';
 
 const ATTEMPTS = resourceKind(ATTEMPTS_KIND, BackupAttemptsSchema, ({ subject }) => subject);
 
 export const putAttempts = ATTEMPTS.put;
 
+/** The stored attempts for a subject, or an empty record. */
 export function attemptsOf(tx: ReadTransaction, subject: string): BackupAttempts {
   return ATTEMPTS.get(tx, subject) ?? create(BackupAttemptsSchema, { subject });
 }
 
+/** Removes the records of the subjects for which `isGone` is true. */
 export function removeAttempts(tx: WriteTransaction, isGone: (subject: string) => boolean): void {
   for (const resource of tx.find('resource', by.resourceKind(ATTEMPTS_KIND.name))) {
     if (isGone(ATTEMPTS.recordIn(resource)?.subject ?? '')) removeResource(tx, resource.annotations?.name ?? '');

@@ -31,13 +31,19 @@ import {
   type EndedBackup,
 } from '../model/index.js';
 
-/** How long a backup may be late without a task at work. It covers an election, a reboot and the pull of the image. */
+/**
+ * How late a backup may be before it is reported, unless its run is still working. This covers an election, a reboot
+ * and the pull of the image.
+ */
 const LATE_MS = 5 * 60_000;
 
-/** A run that works is slow, not stuck, for this long, or for this many times as long as the last good one took. */
+/**
+ * A run that is still working is not reported for `ms`, or for `factor` times the duration of the last good run if that
+ * is longer.
+ */
 const SLOW = { ms: HOUR_MS, factor: 2 };
 
-/** The volumes of a service with a volume for each slot are reported up to this slot. */
+/** If each replica of a service has its own volume, missing backups are reported only up to this slot. */
 const SLOTS_MAX = 20n;
 
 type BackupFinding = Omit<Finding, 'id' | 'severity' | 'subject' | 'serviceId'>;
@@ -49,7 +55,10 @@ interface Job {
   readonly succeeded: EndedBackup | undefined;
 }
 
-/** At most one finding for each backup job, in place of those of a cron job, and one for each volume that lacks its job. */
+/**
+ * At most one finding for each backup job, which replaces the usual findings of a cron job. Also one finding for each
+ * volume that has the backup label but no job.
+ */
 export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const services = tx.find('service', by.all());
   const covered = new Set<string>();
@@ -93,19 +102,19 @@ function failedFinding(job: Job, { name, failure: task, stopped, endedMs = 0 }: 
   };
 }
 
-/** Reports a backup that is late. It judges by the clock alone, whatever kept the run from starting or ending. */
+/** Reports a backup that is late. Only the time counts, whatever has kept the run from starting or ending. */
 function overdueFinding(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | undefined {
   const { service, succeeded } = job;
-  // Wrong labels have a finding of their own.
+  // A job with invalid cron labels is skipped here, because it has a finding of its own.
   const settings = cronProblem(service.spec) === undefined ? cronSettings(service.spec) : undefined;
-  // The removal of a run moves the start of the schedule to that run's time, which still counts.
+  // When a run is removed, `scheduledSinceMs` becomes that run's scheduled time. Subtracting 1 ms keeps that time due.
   const fromMs = Math.max(succeeded?.endedMs ?? 0, createdMs(service), scheduledSinceMs(service) - 1);
   const dueMs = settings && nextTime(settings.schedule, settings.zone, fromMs);
   if (dueMs === undefined || nowMs < dueMs + LATE_MS) return undefined;
   const runs = runsOf(tx, job.name).map((run) => stateOf(tx, run));
   const [run] = runs.filter(({ state }) => state === 'running').sort((a, b) => a.createdMs - b.createdMs);
   const usualMs = succeeded === undefined ? 0 : succeeded.endedMs - succeeded.startedMs;
-  // A run that began late must not end the finding before it has succeeded.
+  // Only a run that began on time counts as slow. Otherwise a late run would end the finding before it has succeeded.
   const isSlow = run?.isAlive === true && run.unplaced === undefined && run.createdMs < dueMs + LATE_MS;
   if (isSlow && nowMs < dueMs + Math.max(SLOW.ms, SLOW.factor * usualMs)) return undefined;
   const { why, ...fix } = obstacle(tx, job, run);
@@ -118,7 +127,10 @@ function overdueFinding(tx: ReadTransaction, job: Job, nowMs: number): BackupFin
   };
 }
 
-/** Reports a run that finds no node. One that was started by hand could wait for long until the schedule misses it. */
+/**
+ * Reports a run for which the scheduler finds no node. Without this, a run that was started by hand would go unnoticed
+ * until the next scheduled backup is overdue.
+ */
 function pendingFinding(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | undefined {
   const run = runsOf(tx, job.name)
     .map((service) => stateOf(tx, service))
@@ -154,7 +166,10 @@ function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick
   return { why: isCause ? skipped.text : 'no run has started', ...remedy(now) };
 }
 
-/** The service's volumes that still have the backup label. `docker stack deploy` passes that on, and makes no job. */
+/**
+ * The service's volumes whose mounts still have the backup label. `docker stack deploy` passes the label on to the
+ * mount, and creates no backup job.
+ */
 function requestsOf({ id, spec }: Service): readonly { readonly volume: string; readonly schedule: string }[] {
   return volumeMountsOf(spec?.task).flatMap(({ source, volumeOptions }) => {
     const schedule = volumeOptions?.labels[BACKUP_LABEL];

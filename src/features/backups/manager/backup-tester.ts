@@ -41,13 +41,20 @@ import {
   type Resources,
 } from './test-rules.js';
 
-/** How often the leader looks for a due test, and at the one that runs. */
+/** How often the leader looks for a due test, and how often it checks on a running test. */
 const POLL_MS = { idle: 30_000, testing: 1_000 };
 
-/** A test may take as long as a backup. Its `preparation` includes the pull of an image, or a check of every file. */
+/**
+ * A `test` may take as long as a backup. `preparation` limits its planning, which may pull an image, and the measuring
+ * of its volume, which visits every file. `report` limits a node's other answers, and `cleanUp` the wait for a
+ * cancelled test.
+ */
 const TIMEOUT_MS = { test: 12 * HOUR_MS, preparation: 15 * 60_000, report: 15_000, cleanUp: 60_000 };
 
-/** No test starts for this long after a user has begun a restore or a move, which is only stored after its checks. */
+/**
+ * No test starts for this long after a user has asked for a restore or a move. The store shows that work only once its
+ * checks have passed, so `otherWork` alone would miss it.
+ */
 const PAUSE_MS = 10 * 60_000;
 
 const METHODS = {
@@ -57,11 +64,14 @@ const METHODS = {
 };
 
 export interface TesterDeps extends RestoreDeps {
-  /** The node's last report. The first one comes some seconds after the first call. */
+  /** The node's last report of its memory use. The first report arrives some seconds after the first call. */
   readonly usageOf: (nodeId: string) => ReportUsageRequest | undefined;
 }
 
-/** Starts the automatic restore tests, one at a time, and stops one that gets in the way. The restorer runs them. */
+/**
+ * Starts the automatic restore tests, one at a time, and cancels a test that hinders other work or runs short of
+ * resources. The `Restorer` carries the tests out.
+ */
 export class BackupTester implements Component {
   #pausedUntilMs = 0;
   /** The test that runs, and since when this leader has seen it. */
@@ -97,7 +107,7 @@ export class BackupTester implements Component {
     await this.#change(volume, (tests) => ({ ...tests, isRequested: true }));
   }
 
-  /** Stops the test that runs, and waits until its disk space is free again. */
+  /** Cancels the running test in favour of the work that `to` names, and waits until its disk space is free again. */
   async giveWay(to: string, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.deps;
     this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS;
@@ -109,7 +119,8 @@ export class BackupTester implements Component {
   }
 
   /**
-   * Records a user's test that could not be planned as failed, unless the user's flags or the node can be the cause.
+   * Records a failed test when a user's `--test` could not be planned. Nothing is recorded if the cause may be the
+   * user's flags or the node, and not the backup.
    */
   async noteRefusal(request: RestoreRequest, error: unknown): Promise<void> {
     const { store, clock } = this.deps;
@@ -164,7 +175,7 @@ export class BackupTester implements Component {
     await this.#change(volume, (tests) => afterAttempt(tests, clock.nowMs(), postponed));
   }
 
-  /** Starts the test if its node has room. Returns why it is postponed instead. */
+  /** Starts the test if its node has enough disk space and memory. Otherwise returns why the test is postponed. */
   async #planAndStart(volume: string, request: RestoreRequest, signal: AbortSignal): Promise<string | undefined> {
     const { store, clock, usageOf } = this.deps;
     const { nodeId } = request;
@@ -185,7 +196,8 @@ export class BackupTester implements Component {
     if (lack !== undefined) return lack;
     return store.update((tx) => {
       const work = otherWork(tx, nodeId) ?? (this.#isPaused ? 'a restore or a move' : undefined);
-      // It is stored as reported, so that no user's command takes it for its own, also under an earlier leader.
+      // The test is stored with `isReported`, so that no user's restore command takes it for its own earlier attempt.
+      // That also works under a leader of an earlier release.
       if (work === undefined) this.start(tx, { ...restore, isReported: true });
       return work && `it gave way to ${work}`;
     });
@@ -200,7 +212,7 @@ export class BackupTester implements Component {
     const work = store.view((tx) => otherWork(tx, nodeId));
     if (work !== undefined) return `it gave way to ${work}`;
     if (!store.view((tx) => isWanted(tx, volume))) return 'tests were turned off';
-    // No volume has this name, so the node counts no files.
+    // Only the free space is needed. Asking about a volume that does not exist saves the node from counting files.
     const disk = await this.#measure(nodeId, scratchName(volume, 'none'), TIMEOUT_MS.report, signal);
     const node = store.view((tx) => nodeName(tx, nodeId));
     return disk && shortage(node, freeResources(disk, usageOf(nodeId)), RESERVE);

@@ -6,12 +6,18 @@ import { DATA_KIND, dataRecord, dataRecords, isMoving, putDataRecord } from '../
 import { backedUpBy } from '../model/index.js';
 import type { RestoreDeps } from './restore-jobs.js';
 
-/** The growing delay between the searches of a volume. Most applications create their database at their start. */
+/**
+ * The growing delay between searches of one volume. The first come soon, because most applications create their
+ * database when they start.
+ */
 const PERIOD = { factorMs: 5 * 60_000, maxMs: DAY_MS };
 
 const ANSWER_MS = 60_000;
 
-/** Asks nodes whether the volumes without a backup job hold SQLite databases or uploads, and records that. */
+/**
+ * Asks nodes whether volumes without a backup job hold SQLite databases or uploads, and stores the answer in the
+ * volume's record. The findings about data without a backup use it.
+ */
 export class ContentSearch implements Component {
   /** By volume: the number of the next search, and when it is due. */
   #planned = new Map<string, { count: number; atMs: number }>();
@@ -54,7 +60,7 @@ export class ContentSearch implements Component {
   async #search({ volume, nodeId }: DataRecord, signal: AbortSignal): Promise<void> {
     const { store, clock, random, replacer } = this.deps;
     const ask = (limited: AbortSignal) => replacer.on(nodeId, volume, limited).ask({ case: 'classify', value: true });
-    // Stock and older nodes refuse.
+    // A failed request is skipped, because stock and older nodes refuse it. `reportBug` ignores such expected errors.
     const report = await within(clock, ANSWER_MS, signal, ask).catch((error: unknown) =>
       reportBug(this.deps.log, error),
     );

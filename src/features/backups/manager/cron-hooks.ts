@@ -5,8 +5,9 @@ import type { JudgeEntry } from '../model/job-author.js';
 import { runPrunes } from '../model/pruning.js';
 
 /**
- * What the cron scheduler calls for backup jobs.
- * @param judgeEntry without it, no backup job of the role deploy runs a command in another container.
+ * The functions that the cron scheduler calls for backup jobs.
+ * @param judgeEntry checks the rights of a job's author. Without it, jobs written by users with the role `deploy` may
+ * run no command in another container.
  */
 export function backupHooks(judgeEntry: JudgeEntry | undefined): CronHooks {
   return {

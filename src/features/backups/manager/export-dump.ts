@@ -12,10 +12,14 @@ import { ERROR_CHARACTERS_MAX, idleTask } from './repository-session.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { sourceOf } from './restore-sources.js';
 
-/** The life of an export's task: as long as a backup may take. It then ends, also if its leader was lost. */
+/**
+ * How long an export's task lives, which is as long as a backup may take. It then exits, even if the leader was lost.
+ */
 const EXPORT_MS = 12 * HOUR_MS;
 
-/** Yields the chosen snapshot, and then its dump or what it has at the path, no faster than the caller reads. */
+/**
+ * Yields the chosen snapshot, and then the data of its dump or of the requested path, no faster than the caller reads.
+ */
 export async function* exportDump(
   { volume, nodeId, repository: given, snapshot: id, from, path: givenPath }: ExportDumpRequest,
   deps: RestoreDeps,
@@ -55,8 +59,8 @@ export async function* exportDump(
 }
 
 /**
- * The output of a command of scripts/swarm.sh. It throws when the command ends, because one that succeeds prints a mark
- * and keeps running.
+ * Yields the output of a command of scripts/swarm.sh. A command that succeeds prints a mark and keeps running, and the
+ * caller stops reading at that mark. So if the command ends, it has failed, and this function throws.
  */
 async function* outputOf(
   tunnels: TunnelOpener,

@@ -5,7 +5,7 @@ import { shortId, type Snapshot } from '../model/index.js';
 /** The two empty blocks that end a tar archive. */
 const ARCHIVE_END_BYTES = 1_024;
 
-/** Calls a function of scripts/swarm.sh, and yields its output without so many bytes at its end. */
+/** Calls a function of scripts/swarm.sh, and yields its output without the last `droppedBytes` bytes. */
 export type ReadOutput = (args: readonly string[], droppedBytes?: number) => AsyncIterable<Uint8Array>;
 
 /** Normalises a user's path to the form `/a/b`. Empty for the volume's root. */
@@ -15,7 +15,10 @@ export function pathInVolume(given: string): string {
   throw new SwarmError(Code.INVALID_ARGUMENT, "path: write it from the volume's root, without .. and line breaks");
 }
 
-/** The content of a file, or that of a folder as a tar archive. After a pause, a folder is in two of restic's snapshots. */
+/**
+ * Yields the content of a file, or a folder as a tar archive. A backup that needed a pause has a folder's files in two
+ * restic snapshots, whose archives are joined.
+ */
 export async function* readPath(snapshot: Snapshot, path: string, read: ReadOutput): AsyncGenerator<Uint8Array, void> {
   const { id, changesId, volume } = snapshot;
   const fullPath = snapshot.path + path;

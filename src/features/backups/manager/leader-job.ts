@@ -6,8 +6,8 @@ import { createJob, endedTask, removeJob, type LeaderJob, type LeaderJobDeps } f
 const POLL_MS = 250;
 
 /**
- * Runs a task once, outside all stacks, and removes it after `use`.
- * Without `usesRunning`, `use` gets the task only when that has ended, or will never start.
+ * Creates a job outside all stacks that runs one task, calls `use` with that task, and removes the job. `use` is called
+ * once the task has ended or will never start. With `usesRunning`, it is called as soon as the task runs.
  */
 export async function withLeaderJob<T>(
   deps: LeaderJobDeps,

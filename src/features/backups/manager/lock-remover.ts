@@ -8,7 +8,9 @@ import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { mayHaveLeftLock, unlockingTask } from '../model/stale-locks.js';
 import { withLeaderJob } from './leader-job.js';
 
-/** After this time, any backup that meets the lock removes it. Source: restic's `StaleLockTimeout`. */
+/**
+ * After this time a lock counts as stale, and the next backup removes it anyway. Source: restic's `StaleLockTimeout`.
+ */
 const STALE_MS = 30 * 60_000;
 
 /** The limit for an unlock job. It covers a pull of restic's image, and the script's own limits. */
@@ -19,7 +21,7 @@ const RETRY = { factorMs: 10_000, maxMs: 5 * 60_000 };
 
 /** A task whose lock may still be there. Its times are on the monotonic clock. */
 interface DeadTask {
-  /** The store may have deleted it by now. */
+  /** A copy is kept here, because the store may have deleted the task by now. */
   readonly task: Task;
   readonly untilMs: number;
   dueMs: number;
@@ -66,7 +68,7 @@ export class LockRemover implements Component {
     return this.#dead.size === 0 ? undefined : Math.min(...[...this.#dead.values()].map(({ dueMs }) => dueMs));
   }
 
-  /** Returns whether nothing is left to do. */
+  /** Runs an unlock job. Returns true if it has succeeded or can never run, and false if it must be tried again. */
   async #unlock(dead: Task, signal: AbortSignal): Promise<boolean> {
     const { store, clock, log } = this.deps;
     const task = unlockingTask(dead);
@@ -96,7 +98,10 @@ function hasReferences(tx: ReadTransaction, task: TaskSpec): boolean {
   );
 }
 
-/** The node for an unlock job. The dead task's has the image, and may be the only one with a mounted repository. */
+/**
+ * The node for an unlock job. The killed task's node is preferred: it has the image, and it may be the only node with a
+ * mounted repository.
+ */
 function nodeFor(tx: ReadTransaction, task: TaskSpec, nodeId: string): string {
   const hasMounts = (containerOfSpec(task)?.mounts.length ?? 0) > 0;
   if (hasMounts || nodeTrouble(tx.get('node', nodeId)) === undefined) return nodeId;

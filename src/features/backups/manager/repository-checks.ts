@@ -44,24 +44,27 @@ import { resticTask, type ResticAction } from '../model/restic-task.js';
 import { attemptsOf, lastAttemptMs, putAttempts, removeAttempts, STATE_SUBJECT, withAttempt } from './attempts.js';
 import { withLeaderJob } from './leader-job.js';
 
-/** The time between checks. Each reads another share of the data, so every byte is read four times a year. */
+/**
+ * The time between checks. Each check reads the next of `SHARES` parts of the data, so all is read four times a year.
+ */
 const PERIOD_MS = 7 * DAY_MS;
 const SHARES = 13;
 
-/** The time between prunes. The leader looks once an hour, so this gives one a day. */
+/** The time between prunes. It is half an hour short of a day, so that the leader's hourly poll prunes once a day. */
 const PRUNE_PERIOD_MS = DAY_MS - HOUR_MS / 2;
 
 const JOB_MS_MAX = 12 * HOUR_MS;
 
+/** A repository that the leader checks or prunes. */
 export interface CheckedRepository {
-  /** The key of its record of attempts. */
+  /** The key under which the results of its checks or prunes are stored; see attempts.ts. */
   readonly subject: string;
-  /** For people. */
+  /** The repository's name in messages. */
   readonly name: string;
   readonly task: TaskSpec;
-  /** When it came into use. */
+  /** When the repository came into use. */
   readonly sinceMs: number;
-  /** A node that has backed up into it, and so reaches it. Empty: any. */
+  /** A node that has backed up into the repository, and so can reach it. Empty: any node. */
   readonly nodeId: string;
 }
 
@@ -98,7 +101,9 @@ export function checkedRepositories(
   return [...found.values()];
 }
 
-/** The repositories that the leader prunes, each with a subject of its own for that. */
+/**
+ * The repositories that the leader prunes. Their subjects have a prefix, so prunes and checks have separate records.
+ */
 export function prunedRepositories(tx: ReadTransaction): readonly CheckedRepository[] {
   return checkedRepositories(tx, isPrunedByLeader).map((repository) => ({
     ...repository,
@@ -124,7 +129,7 @@ export class RepositoryChecks implements Component {
 
   run(signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
-    // The first round waits too, because the agents have yet to reach a new leader.
+    // The first round comes only after an hour too, because the agents have yet to connect to a new leader.
     let pollMs = clock.monotonicMs() + HOUR_MS;
     const reconciler: Reconciler = {
       tables: ['resource', 'service'],
@@ -185,7 +190,7 @@ export class RepositoryChecks implements Component {
     return create(RepositoryCheckSchema, { repository: repository.name, share, error });
   }
 
-  /** Records and returns the error, which is empty for a success. */
+  /** Runs a check or a prune, and stores its result. Returns the error, which is empty for a success. */
   async #attempt(
     { subject, name, task, nodeId }: CheckedRepository,
     action: ResticAction,

@@ -1,5 +1,5 @@
-// A session is an idle task with the repository's keys, in which the leader runs scripts/swarm.sh by exec. So no log
-// holds what the commands print.
+// A session is an idle task with the repository's keys, in which the leader runs scripts/swarm.sh by exec. Exec is used
+// so that what the commands print ends up in no container's log.
 import { taskState, TaskState, type TaskSpec } from '../../../api/index.js';
 import { HOUR_MS, oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
@@ -11,18 +11,18 @@ import { withContainer } from '../model/restic-task.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
 import { withLeaderJob } from './leader-job.js';
 
-/** The life of a session's task. It then ends by itself, also under a leader that does not know it. */
+/** How long a session's task lives. It then exits by itself, so it ends even under a leader that knows no sessions. */
 export const SESSION_MS = 3 * HOUR_MS;
 
 /** How much of the end of a command's error output is kept. */
 export const ERROR_CHARACTERS_MAX = 4_096;
 
-/** Runs `swarmProgram` with these arguments, and returns its output. */
+/** Runs scripts/swarm.sh in the session's task with these arguments, and returns its output. */
 export type RepositorySession = (args: readonly string[], input?: AsyncIterable<Uint8Array>) => Promise<string>;
 
 export interface SessionDeps extends LeaderJobDeps {
   readonly tunnels: TunnelOpener;
-  /** Of the leader. */
+  /** The id of the leader's node. */
   readonly nodeId: string;
 }
 

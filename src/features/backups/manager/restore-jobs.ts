@@ -27,10 +27,13 @@ import { placeOf, settingsFor } from './restore-records.js';
 import { fillTask } from './restore-sources.js';
 import { isStarting, startTask } from './restore-starts.js';
 
-/** Stands for the id of a job that starts later. An earlier leader finds no such job, and so switches nothing. */
+/**
+ * Stored in place of the id of a job that starts later. A leader of an earlier release finds no job with this id, so it
+ * never switches to a volume that has not been filled.
+ */
 export const PENDING_JOB = 'pending';
 
-/** How much of a volume's name goes into that of its job, which has at most 63 characters. */
+/** How many characters of a volume's name go into the name of its job. A service's name has at most 63. */
 const NAME_PART_MAX = 44;
 
 export interface RestoreDeps extends SessionDeps {
@@ -56,7 +59,7 @@ export async function notesOf(task: Task, { connectLogs }: RestoreDeps, signal: 
   }
 }
 
-/** Runs a job that lists all snapshots of volumes. If the leader is lost meanwhile, the next removes the job. */
+/** Runs a job that lists all snapshots of volumes. If the leader is lost meanwhile, the next leader removes the job. */
 export function listSnapshots(
   repository: TaskSpec,
   nodeId: string,
@@ -73,7 +76,10 @@ export function listSnapshots(
   return withLeaderJob(deps, job, read, signal);
 }
 
-/** Starts the jobs of a plan, except those whose servers need settings that are restored first. */
+/**
+ * Starts the jobs that fill the volumes of a plan, and returns the plan with their ids. A job is left pending if its
+ * scratch server needs copies of settings volumes, which are filled first.
+ */
 export function withFirstJobs(tx: WriteTransaction, plan: Restore, deps: RestoreDeps): Restore {
   const started = (restored: RestoredVolume): RestoredVolume => {
     if (restored.snapshot === undefined || restored.loadedWith !== '') return restored;
@@ -83,14 +89,14 @@ export function withFirstJobs(tx: WriteTransaction, plan: Restore, deps: Restore
   return { ...plan, settings: plan.settings.map(started), volumes: plan.volumes.map(started) };
 }
 
-/** Returns the id of the job that fills the volume, or afterwards starts its service. */
+/** Starts the job that fills the volume, or its trial start if that is the current step. Returns the job's id. */
 export function startFill(tx: WriteTransaction, restore: Restore, restored: RestoredVolume, deps: RestoreDeps): string {
   const request = restore.request ?? create(RestoreRequestSchema);
   const task = (isStarting(restored) ? startTask : fillTask)(tx, request, restored, deps.judgeEntry, restore);
   return createJobFor(tx, restored, task, deps);
 }
 
-/** Returns the id of the job that takes back what a trial start has written to the volume's files. */
+/** Starts the job that undoes what a trial start has written to the volume's files. Returns the job's id. */
 export function startReset(
   tx: WriteTransaction,
   restore: Restore,

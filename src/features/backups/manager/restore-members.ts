@@ -22,8 +22,9 @@ export function replacesPatroni(tx: ReadTransaction, { mode }: RestoreRequest, v
 }
 
 /**
- * The newest files of any member of a Patroni group. All members get the same: with files of different times the standbys
- * may be unable to follow the primary, and an empty member would create a new database if etcd is empty too.
+ * Chooses the newest snapshot of files among all members of a Patroni group. All members get this same snapshot: with
+ * files of different times the standbys may be unable to follow the primary, and an empty member would create a new
+ * database if etcd is empty too.
  */
 export function choosePatroniFiles(
   tx: ReadTransaction,
@@ -36,7 +37,8 @@ export function choosePatroniFiles(
     return { ...own, volume, series };
   });
   const ownChoice = tryToChoose(all, own);
-  // Files that need further volumes, as for the WAL, fit only those of their own member.
+  // Another member's snapshot is skipped if it needs further volumes, such as one for the WAL. Only that member has the
+  // matching files.
   const fellowChoices = fellows
     .flatMap((selector) => tryToChoose(all, selector))
     .filter((choice) => choice.snapshot.needs.length === 0);
@@ -63,8 +65,8 @@ function tryToChoose(all: readonly Snapshot[], selector: SnapshotSelector): read
 }
 
 /**
- * Whether most members of the volume's group have their files. They then refill an empty volume, with newer data than
- * any backup has. With fewer, the empty members could form a majority of their own.
+ * Whether a majority of the volume's replicated group still has its files. Those members then refill an empty volume,
+ * with newer data than any backup has. Without that majority, the empty members could form a quorum of their own.
  */
 export function isRefilledByGroup(tx: ReadTransaction, volume: string, lost: ReadonlySet<string>): boolean {
   const fellows = fellowVolumes(tx, volume);
@@ -72,7 +74,7 @@ export function isRefilledByGroup(tx: ReadTransaction, volume: string, lost: Rea
   return 2 * intact.length > fellows.length + 1;
 }
 
-/** Warns of groups of which some members keep their files. */
+/** Warns if the restore covers only some members of a replicated group, because the others keep their newer data. */
 export function partialGroupWarnings(tx: ReadTransaction, volumes: readonly RestoredVolume[]): readonly string[] {
   const names = volumes.map((restored) => placeOf(restored).volume);
   const hasFiles = (volume: string): boolean => {
@@ -90,7 +92,7 @@ export function partialGroupWarnings(tx: ReadTransaction, volumes: readonly Rest
   return [...new Set(warnings)];
 }
 
-/** Adds the steps that Patroni may need after the switch, once for all its volumes. */
+/** Adds a note with the commands that Patroni may need after the switch. Only the last Patroni volume gets it. */
 export function withPatroniSteps(
   tx: ReadTransaction,
   request: RestoreRequest,

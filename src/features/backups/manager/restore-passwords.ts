@@ -21,9 +21,9 @@ import { placeOf } from './restore-records.js';
 const LOCKOUT = 'so its clients may be locked out';
 
 /**
- * The warnings for one volume of a restore.
- * @param restored has no snapshot in an undo.
- * @param snapshots those of the volume, oldest first.
+ * The warnings about passwords for one volume of a restore.
+ * @param restored the volume. It has no snapshot in an undo.
+ * @param snapshots all snapshots of the volume, oldest first.
  */
 export function passwordWarnings(
   tx: ReadTransaction,
@@ -75,8 +75,9 @@ function remedyFor({ alternative }: RestoredVolume, snapshots: readonly Snapshot
 }
 
 /**
- * The services of the database's stack with a password that a restore does not set: one that the database's variables
- * no longer have, or one that has changed since the backup without them.
+ * The services in the database's stack whose password the restored database may reject. A restore sets only the
+ * passwords in the database's own variables. So a client is listed if its password is no longer among those, or if it
+ * has changed to another password that is not among those since the backup.
  */
 function clientsWithOtherPasswords(tx: ReadTransaction, database: Service, backupMs: number): readonly string[] {
   const valuesOf = (spec: ServiceSpec | undefined): readonly string[] => [...passwordsOf(spec).values()];
@@ -95,7 +96,7 @@ function clientsWithOtherPasswords(tx: ReadTransaction, database: Service, backu
   return services.filter((service) => !servers.includes(service) && mayBeRejected(service)).map(nameOf);
 }
 
-/** The specs that the service has had from that time on, as far as the swarm remembers them. */
+/** The specs that the service has had since `sinceMs`, as far as the stack's revisions and `previousSpec` tell. */
 function earlierSpecs(tx: ReadTransaction, service: Service, sinceMs: number): readonly (ServiceSpec | undefined)[] {
   const revisions = revisionsOf(tx, stackOf(service.spec) ?? '');
   const firstIndex = revisions.findLastIndex(({ resource }) => createdMs(resource) <= sinceMs);

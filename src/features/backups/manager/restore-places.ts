@@ -35,8 +35,9 @@ export interface Planning {
   readonly id: string;
   readonly request: RestoreRequest;
   readonly nowMs: number;
+  /** Tells why the services of some volumes could not run on a node. */
   readonly obstaclesOn: Replacer['obstaclesOn'];
-  /** For the user. Each step adds its own. */
+  /** Messages for the user. Each step of the planning appends its own. */
   readonly notes: string[];
 }
 
@@ -49,7 +50,10 @@ export function volumesOfStack(tx: ReadTransaction, stack: string): readonly Dat
   return dataRecords(tx).filter(({ volume }) => users.declaring(volume).some(({ spec }) => stackOf(spec) === stack));
 }
 
-/** Gives each volume its node. Volumes that are used together come along if their node is lost. */
+/**
+ * Chooses the node of each volume for a restore that replaces files. Volumes that must share a node with a requested
+ * volume are added to the restore if their own node is lost.
+ */
 export function placeReplacements(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const placed: RestoredVolume[] = [];
   for (const first of volumes) {
@@ -85,7 +89,7 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
   return placed;
 }
 
-/** Gives each volume its node for a copy or a test, which no service uses. */
+/** Chooses the node of each volume for a copy or a test. No service uses the result, so each volume is placed alone. */
 export function placeApart(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const { mode, copy } = plan.request;
   if (mode === RestoreMode.COPY) checkUnknown(tx, copy);
@@ -96,7 +100,10 @@ export function placeApart(tx: ReadTransaction, volumes: readonly string[], plan
   });
 }
 
-/** Sends each volume back to the files that its last restore has replaced, with those that left their node with it. */
+/**
+ * Places the volumes for an undo: each returns to the node with the files that its last restore has replaced. Volumes
+ * that must share a node with it, and that the restore has moved too, return with it.
+ */
 export function placeReturns(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const placed = new Map<string, RestoredVolume>();
   for (const first of volumes) {
@@ -147,7 +154,10 @@ function placedVolume(
   });
 }
 
-/** The node that the user has named, or else the one that the volumes have, unless that is lost. */
+/**
+ * The node for the volumes: the one that the user has named, else their current node unless it is lost, else
+ * `bestNode`.
+ */
 function nodeFor(tx: ReadTransaction, volumes: readonly string[], placed: readonly RestoredVolume[], plan: Planning) {
   const records = volumes.flatMap((volume) => dataRecord(tx, volume) ?? []);
   const home = records.find(({ nodeId }) => !isNodeLost(tx, nodeId))?.nodeId;
@@ -161,7 +171,9 @@ function nodeFor(tx: ReadTransaction, volumes: readonly string[], placed: readon
   );
 }
 
-/** What lets the services of the volumes run on the node. A new node lacks the labels of the lost one. */
+/**
+ * The advice on how to let the volumes' services run on the node. Often a new node only lacks the lost node's labels.
+ */
 function placementRemedy(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): string {
   const node = tx.get('node', nodeId);
   const constraints = servicesTiedTo(tx, volumes).flatMap(({ spec }) => spec?.task?.placement?.constraints ?? []);
@@ -174,7 +186,7 @@ function placementRemedy(tx: ReadTransaction, nodeId: string, volumes: readonly 
   return `run ${commandLine([...argv`swarmctl node update ${nodeName(tx, nodeId)}`, ...flags])}`;
 }
 
-/** A volume of another member of the volumes' replicated group that the node has, or gets by this restore. */
+/** Finds a fellow volume, of another member of the replicated group, that is on the node or is being restored to it. */
 function fellowOn(
   tx: ReadTransaction,
   nodeId: string,
@@ -187,8 +199,10 @@ function fellowOn(
 }
 
 /**
- * Prefers a node without another member of the group, then one where the services can run, then one with the lost
- * node's name, then one with few volumes. Members that were on one node stay together, as they may need the same label.
+ * Chooses a new node for volumes whose node is lost. In this order, it prefers a node that can do restores, that has no
+ * other member of the replicated group, on which the services can run, that has the lost node's host name, and that has
+ * few volumes. Members of groups that shared the lost node go to the same new node, as they may need the same node
+ * label.
  */
 function bestNode(
   tx: ReadTransaction,

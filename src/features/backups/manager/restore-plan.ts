@@ -54,13 +54,13 @@ const NODES_KNOWN = { pollMs: 500, waitMsMax: 120_000 };
 
 /**
  * Decides what a restore would do, and changes no volume. In turn it chooses the volumes, their nodes, their snapshots,
- * the trial starts, and the copies of settings that those need.
+ * the trial starts, and the copies of settings volumes that the scratch servers need.
  */
 export class RestorePlanner {
   readonly #plan: Planning;
   /** The snapshots of each repository that was listed for this plan. */
   readonly #listings: { readonly key: unknown; readonly snapshots: readonly Snapshot[] }[] = [];
-  /** The volumes of the stack whose files are out of reach. */
+  /** The volumes of the stack whose files are lost, for example with their node. */
   readonly #lost = new Set<string>();
 
   constructor(
@@ -138,14 +138,14 @@ export class RestorePlanner {
       all = listed.filter((snapshot) => isOfSameKey(snapshot, related, selector));
       return { all, newest: chooseSnapshot(listed, selector).snapshot };
     } catch (error) {
-      // An undo must work without the repository.
+      // An undo ignores errors of the repository, because it must work without one.
       const mayIgnore = request.mode === RestoreMode.UNDO && isSwarmError(error) && !this.signal.aborted;
       if (mayIgnore || isSwarmError(error, Code.NOT_FOUND)) return { all };
       throw error;
     }
   }
 
-  /** Whether the volume stays in the plan. One without a snapshot does only if it is lost. */
+  /** Whether the volume stays in the plan. A volume without a snapshot stays only if its files are lost. */
   #changes(restored: RestoredVolume): boolean {
     const { volume, homeId, nodeId } = placeOf(restored);
     if (restored.lack === '' || restored.isHomeLost || this.#lost.has(volume)) return true;
@@ -183,8 +183,8 @@ export class RestorePlanner {
   }
 
   /**
-   * Chooses the volume's snapshot. A volume that the user has not named may lack one, and then gets the reason in
-   * `lack`.
+   * Chooses the volume's snapshot. If a volume that the user has not named has no snapshot, that is no error: the
+   * reason is returned in its field `lack`.
    */
   async #withSnapshot(restored: RestoredVolume, id: string | undefined): Promise<RestoredVolume> {
     const { request, deps } = this;
@@ -246,7 +246,10 @@ export class RestorePlanner {
     }
   }
 
-  /** Lists a repository once for each plan. The jobs of a stack differ in their variables, and mostly share one. */
+  /**
+   * Lists each repository only once for a plan. The jobs of a stack mostly share a repository, and differ only in their
+   * `BACKUP_` variables, so the key of the cache leaves those out.
+   */
   async #snapshotsIn(repository: TaskSpec, nodeId: string): Promise<readonly Snapshot[]> {
     const { secrets, mounts, env = [] } = containerOfSpec(repository) ?? {};
     const key = {
@@ -267,12 +270,13 @@ export class RestorePlanner {
     const { exists, stamp } = await this.deps.replacer.on(nodeId, incoming || volume, this.signal).stamp();
     const { stampId = '' } = this.deps.store.view((tx) => dataRecord(tx, volume))?.replaced ?? {};
     if (exists && (stampId === '' || stamp?.id === stampId)) return restored;
-    // A volume that had no files before that restore has none to go back to, and comes along with the others.
+    // A volume that had no files before the restore has nothing to go back to. That is no error if it is only included
+    // because of other volumes.
     if (!exists && stampId === '' && incoming === '' && !this.request.volumes.includes(volume)) return restored;
     throw new SwarmError(Code.NOT_FOUND, `the earlier files of ${volume} were removed from ${restored.nodeName}`);
   }
 
-  /** Asks the node whether it could swap the volume's files, and what it has under that name. */
+  /** Checks that the node can swap the volume's files, and records whether it already has a volume of that name. */
   async #checked(restored: RestoredVolume): Promise<RestoredVolume> {
     const { mode } = this.request;
     if (mode === RestoreMode.COPY || mode === RestoreMode.TEST) return restored;
@@ -323,7 +327,7 @@ function lastReplaced(records: readonly DataRecord[], stack: string): readonly s
   );
 }
 
-/** Whether all services mount it without a driver and without options. */
+/** Whether all services mount the volume without a driver and without options. */
 function isPlain(tx: ReadTransaction, volume: string): boolean {
   const users = tx.find('service', by.mountSource(volume));
   return users

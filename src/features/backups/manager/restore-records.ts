@@ -20,7 +20,10 @@ const RESTORES = resourceKind(RESTORE_KIND, RestoreSchema, ({ id }) => id);
 
 export const { get: restoreOf, all: restores, remove: removeRestore } = RESTORES;
 
-/** Stores a restore. The transaction that ends one also records its result, so no change of leader can lose that. */
+/**
+ * Stores a restore. If the restore ends with this change, the same transaction records the test results of its backups,
+ * so that no change of leader can lose them.
+ */
 export function putRestore(tx: WriteTransaction, random: Random, restore: Restore): void {
   const before = restoreOf(tx, restore.id);
   if (before !== undefined && isUnderWay(before) && !isUnderWay(restore)) recordResults(tx, random, restore);
@@ -36,19 +39,19 @@ export function modeOf({ request }: Restore): RestoreMode {
 }
 
 /**
- * The volume's name, its old and new node, and the names of its scratch volume (`incoming`) and of the one for its old
- * files (`aside`).
+ * Where a volume is restored: its name, its current node (`homeId`) and its target node (`nodeId`), the name of the
+ * scratch volume that is filled (`incoming`), and the name of the volume that gets the old files (`aside`).
  */
 export function placeOf({ place }: RestoredVolume): Replacement {
   return place ?? create(ReplacementSchema);
 }
 
-/** All volumes that the restore fills: first the copies of settings, and then the restored ones. */
+/** All volumes that the restore fills: first the copies of settings volumes, and then the restored volumes. */
 export function filledBy({ settings, volumes }: Restore): readonly RestoredVolume[] {
   return [...settings, ...volumes];
 }
 
-/** The copies of settings that the volume's scratch server gets. */
+/** The copies of settings volumes that the volume's scratch server gets. Empty if `restored` is itself such a copy. */
 export function settingsFor(
   { settings }: Pick<Restore, 'settings'>,
   restored: RestoredVolume,
@@ -56,7 +59,7 @@ export function settingsFor(
   return restored.neededBy === '' ? settings.filter(({ neededBy }) => neededBy === placeOf(restored).volume) : [];
 }
 
-/** The scratch volumes, by the names of the volumes that they stand for. */
+/** Maps the name of each volume to that of the scratch volume that is filled for it. */
 export function incomingOf(some: readonly RestoredVolume[]): ReadonlyMap<string, string> {
   return new Map(some.map(placeOf).map(({ volume, incoming }) => [volume, incoming]));
 }

@@ -31,7 +31,7 @@ import { sourceOf } from './restore-sources.js';
 import { Restorer } from './restorer.js';
 import { recordFailingService } from './test-results.js';
 
-/** The Restores service. It also runs the restorer, the tester and the content search. */
+/** Implements the RPC service `Restores`. It also runs the restorer, the tester and the content search. */
 export class RestoreServer implements Component {
   readonly tester: BackupTester;
   readonly #deps: TesterDeps;
@@ -126,7 +126,8 @@ export class RestoreServer implements Component {
     if (restoreOf(tx, plan.id) !== undefined) return;
     checkAlone(tx, plan);
     if (request.mode === RestoreMode.COPY) checkUnknown(tx, request.copy);
-    // The results of earlier restores of these volumes are outdated from now on, so no command may report them.
+    // Earlier restores of these volumes are outdated from now on. They are marked as reported, so that a repeated
+    // command does not show their result instead of restoring.
     for (const other of request.isAutomatic ? [] : restores(tx)) {
       const isOutdated = !isUnderWay(other) && concerns({ volumes: volumesOf(plan), stack: '' }, other);
       if (isOutdated) putRestore(tx, this.#deps.random, { ...other, isReported: true });
@@ -135,7 +136,10 @@ export class RestoreServer implements Component {
   }
 }
 
-/** Whether a request asks for this restore: it is the same, or only names volumes of it while it is in progress. */
+/**
+ * Whether a request asks for an existing restore. It does if it equals that restore's request, or if the restore is in
+ * progress and the request only names some of its volumes.
+ */
 function isSameRequest(request: RestoreRequest, restore: Restore): boolean {
   if (restore.request !== undefined && equals(RestoreRequestSchema, request, restore.request)) return true;
   const { volumes, mode, nodeId, snapshot, from } = request;
@@ -146,7 +150,7 @@ function isSameRequest(request: RestoreRequest, restore: Restore): boolean {
   );
 }
 
-/** Whether the restore has one of the volumes, or is of the stack. */
+/** Whether the restore includes one of these volumes, or was requested for this stack. */
 function concerns({ volumes, stack }: Pick<CancelRestoreRequest, 'volumes' | 'stack'>, restore: Restore): boolean {
   const own = [...volumesOf(restore), restore.request?.copy];
   return (stack !== '' && stack === restore.request?.stack) || volumes.some((volume) => own.includes(volume));
@@ -156,7 +160,7 @@ function volumesOf({ volumes }: Restore): string[] {
   return volumes.map((restored) => placeOf(restored).volume);
 }
 
-/** The services that keep tasks running, and get new ones by the restore. */
+/** The long-running replicated services whose tasks the switch stops and replaces. */
 function switchedBy(tx: ReadTransaction, restore: Restore): readonly Service[] {
   if (modeOf(restore) === RestoreMode.COPY || modeOf(restore) === RestoreMode.TEST) return [];
   return servicesTiedTo(tx, volumesOf(restore)).filter(

@@ -1,5 +1,5 @@
-// A scratch server may need settings from other volumes of its service. This file plans copies of those, and tells what a
-// volume without a snapshot gets from the deployed files.
+// A scratch server may need configuration from other volumes of its service, which are called settings volumes. This
+// file plans copies of them, and tells what a volume without a snapshot gets from the files of its Compose project.
 import {
   BackupSnapshotSchema,
   containerOfSpec,
@@ -26,12 +26,15 @@ import type { RestoreDeps } from './restore-jobs.js';
 import { placeOf, settingsFor } from './restore-records.js';
 import { sourceInStack, startedServer } from './restore-sources.js';
 
-/** The largest volume that is copied as settings. A larger one holds data, and each test would download it. */
+/**
+ * The largest volume that is copied as a settings volume. A larger one probably holds data, and is too costly to
+ * download for each test.
+ */
 const SETTINGS_MIB_MAX = 256;
 
 const { NOTHING, SENT_FILES, SETTING } = RestoredVolume_Refill;
 
-/** The largest file that counts as a setting. Unpacking a larger one would hold the leader up. */
+/** The largest project file that counts as a configuration file. Unpacking a larger one would block the leader. */
 const SETTING_BYTES_MAX = 2 ** 20;
 
 interface SettingsPlanning extends Pick<Restore, 'id' | 'volumes'> {
@@ -40,8 +43,8 @@ interface SettingsPlanning extends Pick<Restore, 'id' | 'volumes'> {
 }
 
 /**
- * Plans the copies of settings volumes for the servers that a restore starts. Each server has its own copies, because an
- * entrypoint may rewrite its settings, and that must not reach the restored files.
+ * Plans the copies of settings volumes for the scratch servers of a restore. Each scratch server gets its own copies,
+ * because an entrypoint may rewrite its configuration, and that must not change the restored files.
  */
 export async function planSettings(
   plan: SettingsPlanning,
@@ -56,7 +59,8 @@ export async function planSettings(
     const node = store.view((tx) => tx.get('node', nodeId));
     if (server === undefined || node === undefined || !hasAbility(node, SINCE_0_11)) continue;
     for (const { volume, isReadable } of settingsVolumes(server)) {
-      // Another program may keep its data there, and only a test starts it on files.
+      // A program that is no known database uses the restored volume itself, not a copy, because it may keep data
+      // there. That is safe, because only a test starts such a program on restored files.
       const isRestored = plan.volumes.some((other) => placeOf(other).volume === volume);
       if (isRestored && server.program === undefined && restored.snapshot?.kind === 'files') continue;
       if (isReadable && (await staysOn(nodeId, volume, plan, deps, signal))) continue;
@@ -77,7 +81,7 @@ export async function planSettings(
   return copies;
 }
 
-/** For the error of a job: the settings that its server did not get. Empty if it had all. */
+/** The end of a failed job's error: which settings volumes its scratch server has lacked. Empty if it had all. */
 export function missingSettings(restore: Restore, restored: RestoredVolume): string {
   const missing = settingsFor(restore, restored)
     .filter(({ lack, refill }) => lack !== '' && refill === RestoredVolume_Refill.NOTHING)
@@ -87,8 +91,8 @@ export function missingSettings(restore: Restore, restored: RestoredVolume): str
 }
 
 /**
- * Warns that a test has read bind mounts, which no backup covers. A project that is deployed on its node has them, and
- * no test could pass without them.
+ * Warns that a test's scratch server has read bind mounts, which no backup covers. The test gets these mounts all the
+ * same, because a project that is deployed from its own node needs them, and could never pass otherwise.
  */
 export function bindWarnings(
   tx: ReadTransaction,
@@ -105,7 +109,7 @@ export function bindWarnings(
   ];
 }
 
-/** Whether the service will continue with the files that the node has now. */
+/** Whether the settings volume is on this node and keeps its files after the restore, so that no copy is needed. */
 async function staysOn(
   nodeId: string,
   volume: string,
@@ -119,7 +123,7 @@ async function staysOn(
   return (await replacer.on(nodeId, volume, signal).ask({ case: 'inspect', value: true })).exists;
 }
 
-/** The snapshot for a copy, or why there is none. */
+/** The snapshot from which a settings volume is copied, or else the reason why there is none. */
 async function filesOf(
   volume: string,
   nodeId: string,
@@ -148,7 +152,9 @@ async function newestFiles(
   return create(BackupSnapshotSchema, snapshot);
 }
 
-/** What the first task puts into a new volume of this name, from the files that a deployment has sent. */
+/**
+ * What a new, empty volume of this name gets at its first task's start, from the project files sent by a deployment.
+ */
 export function refillOf(tx: ReadTransaction, volume: string): RestoredVolume_Refill {
   for (const { spec } of tx.find('service', by.mountSource(volume))) {
     const container = containerOfSpec(spec?.task);
@@ -163,7 +169,8 @@ export function refillOf(tx: ReadTransaction, volume: string): RestoredVolume_Re
     if (!file) return SENT_FILES;
     // An empty file, such as acme.json, is a placeholder for what its service writes.
     if (file.size === 0) return NOTHING;
-    // So may be one that git does not track, such as db.json.
+    // A file that git does not track, such as db.json, may be a placeholder too, and so does not count as
+    // configuration.
     return file.isTracked === false && file.isForced !== true ? SENT_FILES : SETTING;
   }
   return NOTHING;

@@ -31,18 +31,21 @@ import { resticTask, type ServerAccess } from '../model/restic-task.js';
 import { fingerprintOf, type RestoreTarget } from '../model/restore-method.js';
 import { incomingOf, placeOf, settingsFor } from './restore-records.js';
 
-/** Where the snapshots of a volume are. */
+/** Where the snapshots of a volume are: the repository, and the backup job that says which series is the volume's. */
 export interface Source {
   readonly repository: TaskSpec;
-  /** The volume's backup job, if it has one, and its settings. */
+  /** The volume's backup job, if it has one. */
   readonly job: Service | undefined;
+  /** The settings of that job. Undefined if there is no job, or if its settings are not trusted. */
   readonly settings: RunSettings | undefined;
 }
 
-/** The given repository, or else that of the volume's job. Undefined if there is neither. */
+/** The source with the repository `given`, or else with that of the volume's job. Undefined if there is neither. */
 function ownSource(tx: ReadTransaction, volume: string, given: TaskSpec | undefined): Source | undefined {
   const job = jobFor(backupJobs(tx), volume);
-  // In any repository but the job's own, a series that it has forged would lead to the data of another stack.
+  // A user can forge a job's series by writing another stack's name into its variables. In a repository other than the
+  // job's own, that series would select the other stack's data. So there the settings count only if `ownSeries` accepts
+  // them.
   const isTrusted = job !== undefined && (given === undefined || ownSeries(job) !== undefined);
   const settings = isTrusted ? settingsOf(job) : undefined;
   const repository = given ?? (job && settings && repositoryOfJob(tx, job));
@@ -50,8 +53,8 @@ function ownSource(tx: ReadTransaction, volume: string, given: TaskSpec | undefi
 }
 
 /**
- * The source of a volume that `--stack` has chosen. Undefined without a job, unless the request takes the snapshots of
- * another stack.
+ * The source of a volume that the user has not named, such as one that `--stack` includes. Unlike `sourceOf`, it
+ * returns undefined for a volume without a job, unless the request has a repository or `--from`.
  */
 export function sourceInStack(
   tx: ReadTransaction,
@@ -64,8 +67,8 @@ export function sourceInStack(
 }
 
 /**
- * The source of a volume that the user has named. Without a job it is the swarm's repository, which may have the
- * snapshots of a stack that is gone.
+ * The source of a volume that the user has named. For a volume without a job it is the swarm's repository, which may
+ * have the snapshots of a removed stack. Throws if there is no repository.
  */
 export function sourceOf(tx: ReadTransaction, volume: string, given: TaskSpec | undefined): Source {
   const source = ownSource(tx, volume, given) ?? ownSource(tx, volume, swarmRepository(tx));
@@ -73,7 +76,10 @@ export function sourceOf(tx: ReadTransaction, volume: string, given: TaskSpec | 
   return source;
 }
 
-/** The volume whose job leads to the snapshots for this one. A member of Patroni without a job uses that of another. */
+/**
+ * The volume whose backups are used to restore `volume`. That is `volume` itself, except for a member of Patroni
+ * without a backup job, which uses the backups of another member's volume.
+ */
 export function backedUpVolume(tx: ReadTransaction, { mode }: RestoreRequest, volume: string): string {
   const fellows = mode === RestoreMode.REPLACE ? interchangeableVolumes(tx, volume) : [];
   if (fellows.length === 0) return volume;
@@ -81,12 +87,17 @@ export function backedUpVolume(tx: ReadTransaction, { mode }: RestoreRequest, vo
   return [volume, ...fellows].find((candidate) => jobFor(jobs, candidate) !== undefined) ?? volume;
 }
 
-/** Where the snapshot of a volume in a restore is. */
+/** The source of a volume that is already in a restore's plan: `sourceOf` for its `backedUpVolume`. */
 export function sourceInRestore(tx: ReadTransaction, request: RestoreRequest, restored: RestoredVolume): Source {
   return sourceOf(tx, backedUpVolume(tx, request, placeOf(restored).volume), request.repository);
 }
 
-/** The task that fills the incoming volume. It throws if the snapshot does not fit the volume's database. */
+/**
+ * The task that fills the incoming volume. Throws if the snapshot does not fit the volume's database.
+ * @param judge checks whether the author of the volume's job may run commands in the database.
+ * @param others the rest of the restore, whose scratch volumes the scratch server may mount.
+ * @param isReset whether the task only undoes what a trial start has written.
+ */
 export function fillTask(
   tx: ReadTransaction,
   request: RestoreRequest,
@@ -115,14 +126,17 @@ export function fillTask(
   );
 }
 
-/** The service that would get the volume's files on this node. */
+/** Describes the service that would get the restored volume on this node, for the choice between files and dump. */
 export function targetOf(tx: ReadTransaction, volume: string, job: Service | undefined, nodeId: string): RestoreTarget {
   const server = serverOf(tx, volume, stackOf(job?.spec));
   const fingerprint = server && fingerprintOf(server, server.service.spec?.task, tx.get('node', nodeId));
   return { hasServer: server !== undefined, isDatabase: server?.program !== undefined, fingerprint: fingerprint ?? '' };
 }
 
-/** The service whose program a job of the volume starts. Undefined if they only write files, or cannot run. */
+/**
+ * The service of which the restore will start a scratch server for this volume, to load a dump or for the trial start.
+ * Undefined if the restore only writes files, or if the volume's repository cannot be found.
+ */
 export function startedServer(
   tx: ReadTransaction,
   request: RestoreRequest,
@@ -140,7 +154,10 @@ export function startedServer(
   }
 }
 
-/** The server of a volume in a restore, and whether its job may run commands there. A copy of settings has none. */
+/**
+ * The server of a volume in a restore, and whether the author of its backup job may run commands in that server. The
+ * result is empty for a copy of a settings volume, which needs no server.
+ */
 export function serverAccessFor(
   tx: ReadTransaction,
   request: RestoreRequest,
@@ -150,7 +167,9 @@ export function serverAccessFor(
   if (restored.neededBy !== '') return {};
   const { volume } = placeOf(restored);
   const { settings, job } = sourceInRestore(tx, request, restored);
-  // People still ask by the first name for a volume that a file has renamed.
+  // A user may type the default name of a volume that the Compose file has renamed with `name:`, so the server is
+  // looked up by the job's volume. A restore that replaces files always uses the requested volume: the planner has
+  // refused an outdated name, and the job may be that of another Patroni member.
   return serverAccessOf(tx, request.mode === RestoreMode.REPLACE ? volume : (settings?.volume ?? volume), job, judge);
 }
 

@@ -27,8 +27,8 @@ import { incomingOf, placeOf, settingsFor } from './restore-records.js';
 import { serverAccessFor, sourceInRestore } from './restore-sources.js';
 
 /**
- * Plans one trial start for each service on its restored volumes. Before a switch, only databases are started: another
- * program may fail only for lack of its network, so its start could not decide anything.
+ * Plans one trial start for each service on its restored volumes. A test starts any service. A real restore starts only
+ * known databases: another program may fail just because it has no network, so its failure would prove nothing.
  */
 export function planStarts(
   tx: ReadTransaction,
@@ -42,14 +42,14 @@ export function planStarts(
     .filter(({ snapshot, loadedWith }) => snapshot !== undefined && loadedWith === '')
     .map((restored) => ({ restored, ...serverAccessFor(tx, request, restored, judge) }))
     .sort((a, b) => Number(isQueried(b.restored, b.server)) - Number(isQueried(a.restored, a.server)));
-  // By volume: the one whose job starts their service, and what prevents that.
+  // For each volume: `first` is the volume whose job starts their common service, and `obstacle` is why it cannot.
   const plans = new Map<string, { readonly first: string; readonly obstacle: string | undefined }>();
   for (const { restored, ...access } of candidates) {
     const { volume } = placeOf(restored);
     const { server } = access;
     const isDatabase = server !== undefined && isQueried(restored, server) && !isReplicaSetMember(server);
     if (plans.has(volume) || !(isTest || isDatabase)) continue;
-    // The members of Patroni get the same snapshot.
+    // The members of Patroni all get the same snapshot, so only the first of them is started.
     const firstWithSnapshot = candidates.find((other) => other.restored.snapshot?.id === restored.snapshot?.id);
     if (firstWithSnapshot?.restored !== restored) continue;
     const plan = { first: volume, obstacle: startObstacle(tx, restored, access) };
@@ -63,11 +63,12 @@ export function planStarts(
   });
 }
 
-/** Whether the volume's next job starts its service. */
+/** Whether the trial start of the service is this volume's job, and has not begun yet. */
 export function awaitsStart(restored: RestoredVolume): boolean {
   return restored.startedWith === placeOf(restored).volume && restored.start === RestoredVolume_Start.NOT_BEGUN;
 }
 
+/** Whether the volume's current job is a trial start. */
 export function isStarting({ start }: RestoredVolume): boolean {
   return start === RestoredVolume_Start.RUNNING;
 }
@@ -96,7 +97,7 @@ export function startTask(
   );
 }
 
-/** The volumes with restored files to which the server of a trial start could write. */
+/** The volumes with restored files that the scratch server of a trial start has mounted writable. */
 export function writtenByStart({ volumes }: Restore, start: Task): readonly RestoredVolume[] {
   const mounts = containerOfSpec(scratchIn(start.spec))?.mounts ?? [];
   const written = mounts.filter(({ readonly }) => !readonly).map(({ source }) => source);
@@ -105,14 +106,17 @@ export function writtenByStart({ volumes }: Restore, start: Task): readonly Rest
   );
 }
 
-/** The note for a failed job after which the restore continues. Undefined if it has to fail. */
+/**
+ * If the restore may continue after this failed trial start, returns a note for the user. Undefined if it must fail.
+ */
 export function toleratedFailure(restored: RestoredVolume, task: Task, lines: readonly string[]): string | undefined {
   const { notStarted } = BACKUP_FAILURES;
   if (!isStarting(restored) || backupFailureOf(task) !== notStarted) return undefined;
   const pipe = pipeIn(task.spec);
   const output = lines.join('; ').replace(`${notStarted.why}: `, '');
   if (pipe?.script === '') return onlyFiles(`service ${pipe.serviceName} does not start alone on them: ${output}`);
-  // There is no working database to protect, and this one may only have lacked its network.
+  // If the volume's node is lost, the restore continues: there is no working database to protect, and the scratch
+  // server may only have lacked its network.
   return restored.isHomeLost
     ? `warning: the database did not start on these files before the switch: ${output}`
     : undefined;
@@ -123,8 +127,9 @@ function onlyFiles(reason: string): string {
 }
 
 /**
- * Whether the script of a database checks the started server. A dump proves that the container has the database and its
- * client. Redis lacks one if its client cannot reach it.
+ * Whether the trial start is checked by the database's built-in script. That needs the database's client in the
+ * container, which a dump in the backup proves. Without a dump, the service must be recognised as that database. For
+ * Redis that is not enough, because a missing dump means that its client could not connect.
  */
 function isQueried({ snapshot, alternative }: RestoredVolume, server: DatabaseServer | undefined): boolean {
   if (server?.program === undefined) return false;

@@ -48,27 +48,33 @@ import {
 import { bindWarnings, missingSettings } from './restore-settings.js';
 import { awaitsStart, isStarting, toleratedFailure, writtenByStart } from './restore-starts.js';
 
-/** Polling interval for a restore: while it works, after an obstacle, and when it has ended. */
+/** Polling interval for a restore: while it works, while a step keeps failing, and after it has ended. */
 const POLL_MS = { working: 200, hindered: 2_000, ended: 5_000 };
 
-/** How long the result waits for a command that is run again, and after that for others that follow it too. */
+/**
+ * How long the record of an ended restore is kept. Until a client has reported the result, it waits for the user to run
+ * the command again. After that it stays briefly, for other clients that follow the same restore.
+ */
 const KEPT_MS = { unreported: 60 * 60_000, reported: 30_000 };
 
-/** Time for a node to remove the container of a job. Until then, it is no obstacle that its volume cannot be removed. */
+/** Time for a node to remove a job's container. Until then, a failure to remove the job's volume is not reported. */
 const JOB_GONE_MS = 30_000;
 
-/** The retries after a bug. A restore that has stopped services gives up after about half a minute. */
+/**
+ * The retries after a bug. After `FAILURES_MAX` of them, which is about half a minute, a restore that has stopped
+ * services but swapped no files fails, so that the services start again.
+ */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 60_000, perLaneMax: 1 };
 const FAILURES_MAX = 5;
 
-/** The failures of a scratch server, which missing settings can explain. */
+/** The failures of a scratch server that a missing settings volume can explain. */
 const SERVER_FAILURES = [BACKUP_FAILURES.notLoaded, BACKUP_FAILURES.notStarted];
 
-/**
- * Carries each stored restore through. Every step follows from the record, so a new leader continues from any point.
- */
+/** Carries out each stored restore. Every step follows from the record, so a new leader can continue from any point. */
 export class Restorer implements Component {
-  /** The restores whose volumes this leader holds, and for which no node has been asked to swap files yet. */
+  /**
+   * The ids of the restores whose volumes this leader has put on hold, and whose files no node was asked to swap yet.
+   */
   readonly #unswapped = new Set<string>();
 
   constructor(private readonly deps: RestoreDeps) {}
@@ -111,7 +117,7 @@ export class Restorer implements Component {
         await this.#change(id, () => ({ obstacle })).catch(() => undefined);
       }
       if (isBug(error)) {
-        // Services need not wait for a fix while their files are untouched.
+        // After repeated bugs, the restore fails if no files were swapped, so that its services can start again.
         if (failures >= FAILURES_MAX && this.#unswapped.has(id) && isUnderWay(restore))
           await this.#fail(restore, obstacle);
         throw error;
@@ -145,8 +151,8 @@ export class Restorer implements Component {
   }
 
   /**
-   * Throws while a node of the restore is down. That node keeps the volumes that it has filled, and its unfinished jobs
-   * start again when it is back.
+   * Throws while a node of the restore is down. The volumes that the node has filled stay valid. Its unfinished jobs
+   * are set back to pending, and start again when the node is back.
    */
   async #awaitNodes(restore: Restore): Promise<void> {
     if (modeOf(restore) !== RestoreMode.REPLACE) return;
@@ -205,7 +211,7 @@ export class Restorer implements Component {
     });
   }
 
-  /** Starts the jobs after which the files are those of their snapshots again. A test discards them anyway. */
+  /** Starts the jobs that undo what the trial start has written. A test needs none, because it discards its files. */
   #withResets(tx: WriteTransaction, restore: Restore, start: Task): Restore {
     if (modeOf(restore) !== RestoreMode.REPLACE) return restore;
     const written = writtenByStart(restore, start);
@@ -222,10 +228,11 @@ export class Restorer implements Component {
     if (isStarting(restored)) {
       if (modeOf(restore) === RestoreMode.TEST && this.#troubleOf(restored) === 'down')
         throw finalRefusal(`node ${restored.nodeName} is down`);
-      // The service would fill a new volume of that name.
+      // The incoming volumes must still exist. Otherwise the scratch server would start on new, empty volumes, and
+      // pass.
       await this.#checkIncoming(restore, signal);
     } else if (modeOf(restore) === RestoreMode.REPLACE) {
-      // An interrupted job may have written to them.
+      // The incoming volumes are discarded first, because an interrupted job may have written to them.
       const parts = incomingOf(restore.volumes.filter(({ loadedWith }) => loadedWith === volume));
       for (const name of [incoming, ...parts.values()]) {
         await this.deps.replacer.on(nodeId, name, signal).ask({ case: 'discard', value: true });
@@ -248,7 +255,7 @@ export class Restorer implements Component {
     return this.deps.store.view((tx) => nodeTrouble(tx.get('node', placeOf(restored).nodeId)));
   }
 
-  /** With all volumes filled: ends a test or a copy, or holds the volumes for the switch. */
+  /** The step after all volumes are filled: ends a test or a copy, or puts the volumes on hold for the switch. */
   async #useFilled(restore: Restore, signal: AbortSignal): Promise<void> {
     const { store, replacer } = this.deps;
     const mode = modeOf(restore);
@@ -286,7 +293,7 @@ export class Restorer implements Component {
     if (gone !== undefined) {
       const trouble = this.#troubleOf(gone);
       const text = `node ${gone.nodeName} is ${trouble}`;
-      // Only that node can finish a swap of the files that count.
+      // A restore that swaps files within one node waits while that node is down, because only it can finish the swap.
       const mustWait = trouble === 'down' && places.some(({ homeId, nodeId }) => homeId === nodeId);
       if (mustWait) throw refusal(text);
       return this.#fail(restore, text);
@@ -346,7 +353,7 @@ export class Restorer implements Component {
   }
 }
 
-/** The lists of a restore, with a change to one of its volumes. */
+/** The fields `volumes` and `settings` of a restore, with `change` applied to the entry `which`. */
 function withChange(restore: Restore, which: RestoredVolume, change: Partial<RestoredVolume>): Partial<Restore> {
   const apply = (restored: RestoredVolume) =>
     placeOf(restored).incoming === placeOf(which).incoming ? { ...restored, ...change } : restored;
@@ -365,8 +372,8 @@ function isKept(restored: RestoredVolume, withAside: readonly string[]): boolean
 }
 
 /**
- * Throws if a new node is down or removed, or if a lost node is back. The user has agreed to give up files that were
- * out of reach, but those are newer than any backup.
+ * Throws if a target node is down or removed, or if a lost node is back. The user has agreed to give up that node's
+ * files only because they were out of reach, and they are newer than any backup.
  */
 function checkNodes(tx: ReadTransaction, { volumes }: Restore): void {
   for (const restored of volumes) {

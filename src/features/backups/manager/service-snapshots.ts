@@ -20,25 +20,25 @@ import { sourceInStack } from './restore-sources.js';
 
 /** The snapshots of one volume. */
 export interface VolumeBackups {
-  /** Also those of the same volume in other stacks and swarms. */
+  /** Includes the snapshots of the same volume in other stacks and swarms. */
   readonly all: readonly Snapshot[];
   readonly newest?: Snapshot;
 }
 
 interface ChoiceDeps {
   readonly store: Store;
-  /** Chooses for one volume alone. Without an id, it takes the newest backup. */
+  /** Chooses the snapshot for one volume, without regard to the others. Without an id, it takes the newest backup. */
   readonly choose: (restored: RestoredVolume, id: string | undefined) => Promise<RestoredVolume>;
   readonly backupsOf: (volume: string, nodeId: string) => Promise<VolumeBackups>;
 }
 
 /**
- * Chooses snapshots that fit each other for the volumes of each service. A test takes further volumes along. A restore
- * never replaces more than it was asked to, so it warns or refuses instead.
+ * Chooses matching snapshots for the volumes of each service. A test adds the further volumes that it needs. A real
+ * restore never replaces more than the user has asked for, so it warns or refuses instead.
  */
 export class ServiceSnapshots {
   readonly #volumes = new Map<string, RestoredVolume>();
-  /** The snapshot whose id the request has, and its volume. */
+  /** The volume to which the snapshot in `--snapshot` belongs, and the id of that snapshot's instant. */
   #named: { readonly volume: string; readonly together: string } | undefined;
 
   constructor(
@@ -50,7 +50,8 @@ export class ServiceSnapshots {
     for (const restored of placed) this.#put(restored);
     this.#named = await this.#findNamed(placed);
     if (this.plan.request.mode !== RestoreMode.COPY) for (const restored of placed) await this.#includeOthers(restored);
-    // A database decides for its parts, whose paths may look like those of a database too.
+    // The main volumes of databases are handled first, because their snapshots determine those of their parts, such as
+    // a WAL volume. Parts are excluded, because their mount paths may look like those of a database too.
     const parts = [...this.#volumes.keys()].flatMap((volume) => databaseParts(this.#serverOf(volume)).volumes);
     const isDatabase = (volume: string): number =>
       Number(this.#serverOf(volume)?.program !== undefined && !parts.includes(volume));
@@ -76,7 +77,9 @@ export class ServiceSnapshots {
     return { volume: volumes[0] ?? '', together: '' };
   }
 
-  /** The id of the volume's snapshot, if the request names one: that, or the one of the same instant. */
+  /**
+   * With `--snapshot`, the id of the snapshot for this volume: the named one, or the volume's own of the same instant.
+   */
   async #idFor(restored: RestoredVolume): Promise<string | undefined> {
     const { volume, nodeId } = placeOf(restored);
     const { snapshot: id, volumes } = this.plan.request;
@@ -90,8 +93,8 @@ export class ServiceSnapshots {
   }
 
   /**
-   * Adds the main volume of the database of which this volume is a part. A test also adds the volumes that were
-   * captured with it.
+   * If this volume holds a part of a database, such as its WAL, adds the database's main volume through `#include`. A
+   * test also adds the volumes that were backed up at the same instant.
    */
   async #includeOthers(restored: RestoredVolume): Promise<void> {
     const { volume, nodeId } = placeOf(restored);
@@ -113,7 +116,10 @@ export class ServiceSnapshots {
     }
   }
 
-  /** Gives the other volumes of a database their files of the same instant, or else lets its dump fill all. */
+  /**
+   * Handles the volumes with further parts of a database, such as its WAL. They get their snapshots of the same instant
+   * as the main volume. If there are none, the dump is chosen, whose load fills all these volumes.
+   */
   async #withParts(restored: RestoredVolume): Promise<RestoredVolume> {
     const { volume, nodeId } = placeOf(restored);
     const { snapshot, alternative } = restored;
@@ -140,7 +146,7 @@ export class ServiceSnapshots {
       if (alternative !== undefined && request.method !== RestoreMethod.FILES && this.#named === undefined) {
         return this.#withParts(await this.deps.choose(restored, alternative.id));
       }
-      // Without either, the database was stopped during its backup.
+      // A snapshot with neither `needs` nor a dump was taken while the database was stopped, and is accepted as it is.
       if (snapshot.needs.length > 0 || alternative !== undefined) throw incomplete(restored, missing);
       return restored;
     }
@@ -153,8 +159,8 @@ export class ServiceSnapshots {
   }
 
   /**
-   * Adds a volume to a test, on the node of `beside`. Any other restore is refused instead.
-   * @param database the volumes of the database, for that refusal.
+   * Adds a volume to a test, on the node of `beside`. Throws for any other restore that does not have the volume yet.
+   * @param database the names of all volumes of the database, for the error message.
    */
   #include(volume: string, beside: RestoredVolume, database: readonly string[]): RestoredVolume {
     const known = this.#volumes.get(volume);
@@ -199,7 +205,7 @@ export class ServiceSnapshots {
     return otherVolumes(server).filter((name) => lastRestore(name) === lastRestore(server.volume));
   }
 
-  /** The volume's snapshot of files that shows this instant. */
+  /** The volume's snapshot of files with this `together` id, which the snapshots of one instant share. */
   async #filesAt(instant: string, volume: string, nodeId: string): Promise<Snapshot | undefined> {
     if (instant === '') return undefined;
     const { all } = await this.deps.backupsOf(volume, nodeId);

@@ -19,12 +19,12 @@ import { ACCOUNTS, DNS_RECORDS, HOST_RECORDS, LEGO_SCRIPTS } from '../../proxy/m
 import { PROXY_STATE_NAME } from '../../proxy/model/index.js';
 import { lastAttemptMs } from './attempts.js';
 
-/** Changes within this time after a backup share the next one. */
+/** The least time between a backup and the next one that a change triggers, so that several changes share a backup. */
 const CHANGE_PAUSE_MS = 60_000;
 
 const RETRY = { factorMs: 60_000, maxMs: HOUR_MS };
 
-/** The kinds of records whose changes call for a backup. Others change all the time, or follow from services. */
+/** The kinds of resources whose changes trigger a backup. Other kinds change all the time, or derive from services. */
 const SETTINGS_KINDS = /^com\.swarmkit\.(user|proxy|backup\.repository)$/;
 
 /** When the swarm is to be backed up next. */
@@ -34,7 +34,10 @@ export function stateDueMs(settings: SwarmRepository, attempts: BackupAttempts, 
   return scheduledMs(settings, attempts);
 }
 
-/** The first time of the schedule after the last success, or after the command that named the repository. */
+/**
+ * The first scheduled time after the last successful backup, or, before the first success, after the last attempt.
+ * Setting the repository counts as an attempt.
+ */
 export function scheduledMs({ schedule }: SwarmRepository, { lastSuccess, lastAttempt }: BackupAttempts): number {
   if (scheduleProblem(schedule) !== undefined) return Infinity;
   return (
@@ -43,8 +46,8 @@ export function scheduledMs({ schedule }: SwarmRepository, { lastSuccess, lastAt
 }
 
 /**
- * A hash of the state. It changes with all that people have declared and with each issued certificate, but not with
- * what the leader observes.
+ * A hash that tells whether the swarm's state needs a new backup. It changes with everything that users have declared
+ * and with each issued certificate, but not with what the leader only observes, such as the states of tasks.
  */
 export function stateFingerprint(tx: ReadTransaction): string {
   const settings = tx
@@ -67,14 +70,14 @@ export function stateFingerprint(tx: ReadTransaction): string {
   return createHash('sha256').update(parts.sort().join('\n')).digest('hex');
 }
 
-/** All services but the runs of jobs. */
+/** All services except runs of cron jobs and one-off commands. */
 export function declaredServices(tx: ReadTransaction): readonly Service[] {
   const isRun = (service: Service): boolean =>
     (runOf(service) ?? service.spec?.annotations?.labels[ONE_OFF_OF_LABEL]) !== undefined;
   return tx.find('service', by.all()).filter((service) => !isRun(service));
 }
 
-/** The images of these services that no registry has. */
+/** The images of these services that were built for the swarm, and so are in no registry. */
 export function builtImages(services: readonly Service[]): readonly string[] {
   return [...new Set(services.map(({ spec }) => imageOfSpec(spec?.task)).filter(isSwarmImage))].sort();
 }

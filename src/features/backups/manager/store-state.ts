@@ -11,7 +11,9 @@ import { framed, STATE_HOST, STATE_KEEP, swarmFileName, swarmSnapshots } from '.
 import type { RepositorySession } from './repository-session.js';
 import { builtImages, declaredServices } from './state-plan.js';
 
-/** The cost of deriving the encryption key. The backup key is random, so this need not be slow or take much memory. */
+/**
+ * The scrypt parameters for the encryption key. They can be cheap, because the backup key is random and no password.
+ */
 const KEY_COST = { log2N: 10, r: 8, p: 1 };
 
 export interface StoreStateDeps {
@@ -22,13 +24,17 @@ export interface StoreStateDeps {
   readonly pieces: (signal: AbortSignal) => AsyncIterable<BackupPiece>;
 }
 
+/** What one backup of the swarm's state needs: a session with the repository, and the means to encrypt. */
 export interface StateRun {
   readonly session: RepositorySession;
   readonly backupKey: string;
   readonly crypto: BackupCrypto;
 }
 
-/** Stores the state first, because the images can take long and be built again. Then it expires what is old. */
+/**
+ * Stores the swarm's state and its built images, and then expires old snapshots. The state comes first, because the
+ * images can take long, and could be built again.
+ */
 export async function storeState(
   deps: StoreStateDeps,
   { session, backupKey, crypto }: StateRun,
@@ -59,7 +65,7 @@ export async function storeState(
   return result;
 }
 
-/** Stores a built image. Returns false if no manager has it, which the doctor reports by itself. */
+/** Stores a built image. Returns false if no manager has the image; a separate finding reports that. */
 async function storeImage(
   deps: StoreStateDeps,
   session: RepositorySession,

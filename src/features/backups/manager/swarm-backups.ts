@@ -69,7 +69,9 @@ const SCHEDULE_DEFAULT = '0 * * * *';
 const BACKUP_KEY = secretKind('com.swarmkit.backup/key', secretText);
 const REPOSITORY_KEYS = secretKind(SWARM_KEYS_PREFIX, ({ id }) => id);
 
-/** Polling interval for changes. A new leader waits as long, so that the agents have reached it. */
+/**
+ * How often the state is checked for changes. A new leader first waits this long, so that the agents can connect to it.
+ */
 const POLL_MS = 20_000;
 
 export interface SwarmBackupDeps extends SessionDeps, StoreStateDeps {
@@ -77,12 +79,15 @@ export interface SwarmBackupDeps extends SessionDeps, StoreStateDeps {
   readonly backupCrypto?: BackupCrypto | undefined;
 }
 
-/** Keeps the swarm's repository, and backs the swarm up on its schedule and after each change. */
+/**
+ * Implements the RPC service `SwarmBackups`, which sets the swarm's repository. It also backs up the swarm's state on
+ * schedule and after each change, and runs the repository checks and the lock remover.
+ */
 export class SwarmBackupServer implements Component {
   readonly #deps: SwarmBackupDeps;
   readonly #checks: RepositoryChecks;
   readonly #turns = new OneAtATime();
-  /** The leader's own backup. It gives way to a user who corrects the repository. */
+  /** Aborts the running automatic backup when a user sets or removes the repository, so that the user need not wait. */
   #scheduled: LinkedController | undefined;
 
   constructor(deps: SwarmBackupDeps) {
@@ -191,8 +196,8 @@ export class SwarmBackupServer implements Component {
   }
 
   /**
-   * The key that encrypts the state, created at its first use. It outlasts every repository, so that a recovery file
-   * stays valid.
+   * The key that encrypts the swarm's state, created at its first use. It stays the same when the repository changes,
+   * so that existing recovery files can still decrypt the backups.
    */
   #backupKey(tx: WriteTransaction): string {
     const stored = BACKUP_KEY.get(tx);
@@ -204,8 +209,8 @@ export class SwarmBackupServer implements Component {
 }
 
 /**
- * Checks a request, and returns the settings after it. New keys get a secret of their own, because nodes keep a
- * secret's data while a task uses it.
+ * Validates a request, and returns the repository's settings after it. New keys go into a new secret, because a node
+ * keeps the old data of a secret while a task uses it.
  */
 function wantedSettings(
   request: SetRepositoryRequest,
@@ -239,7 +244,7 @@ function removeRepository(tx: WriteTransaction): Record<string, never> {
   return {};
 }
 
-/** Removes the session of an earlier leader, and keys that nothing uses. */
+/** Removes the session that an earlier leader has left, and the secrets with repository keys that nothing uses. */
 function removeLeftovers(tx: WriteTransaction): void {
   for (const { id, spec } of tx.find('service', by.namePrefix(`${SESSION_NAME}-`))) {
     if (isSession(spec)) tx.remove('service', id);

@@ -34,7 +34,7 @@ const ERROR_LENGTH_MAX = 1_000;
 /** The failures that are about the node, and say nothing about the backup. */
 const INCONCLUSIVE: readonly unknown[] = [BACKUP_FAILURES.noRoom, BACKUP_FAILURES.oldNode];
 
-/** Whether the request takes the backup that a restore after a loss would take. */
+/** Whether the request takes the volume's latest backup from its usual repository, as a restore after a loss would. */
 export function takesOwnBackup({ snapshot, from, repository }: RestoreRequest): boolean {
   return (snapshot ?? 'latest') === 'latest' && from === undefined && repository === undefined;
 }
@@ -45,12 +45,13 @@ export function recordResults(tx: WriteTransaction, random: Random, restore: Res
   if (request === undefined || !takesOwnBackup(request) || request.skipsStart) return;
   for (const restored of restore.volumes.filter(({ snapshot }) => snapshot !== undefined)) {
     const volume = restored.place?.volume ?? '';
-    // The snapshot of another member says nothing about this one's backups.
+    // If the snapshot was that of another member of the replicated group, it says nothing about this volume's backups.
     if (fellowVolumes(tx, volume).includes(restored.snapshot?.volume ?? '')) continue;
     const before = testsOf(tx, volume);
     const outcome = outcomeOf(tx, restore, restored);
     let tests = typeof outcome === 'string' ? before : withResult(before, outcome, kindOf(restored.alternative));
-    // A volume that has come along needs no test of its own, unless its backup has a second snapshot.
+    // A volume that was only included in another volume's test counts as tested, unless its backup has a second
+    // snapshot (files or dump) that is still untested.
     const isCovered = typeof outcome !== 'string' && restored.alternative === undefined;
     if (request.isAutomatic && (isCovered || request.volumes.includes(tests.volume))) {
       const postponed = typeof outcome === 'string' ? outcome : '';
@@ -63,7 +64,7 @@ export function recordResults(tx: WriteTransaction, random: Random, restore: Res
   }
 }
 
-/** Takes back the success of a restore, for the volumes of a service that does not stay up on them. */
+/** Records a failed test after all, for the restored volumes of a service that keeps failing after the switch. */
 export function recordFailingService(tx: WriteTransaction, random: Random, restore: Restore, service: Service): void {
   const { request, endedAt } = restore;
   if (request === undefined || !takesOwnBackup(request)) return;
@@ -93,8 +94,9 @@ export function afterAttempt(tests: BackupTests, nowMs: number, postponed = ''):
 }
 
 /**
- * The record with a new result. A success ends every failure but that of the backup's other snapshot.
- * @param other the kind of that snapshot, or NONE.
+ * The record with a new result. A failure replaces the earlier result of the same kind (files or dump). A success
+ * replaces all earlier results, except that of the backup's other snapshot.
+ * @param other the kind of that other snapshot, or NONE.
  */
 function withResult(tests: BackupTests, result: BackupTestResult, other: BackupTestResult_Kind): BackupTests {
   if (result.error !== '')

@@ -1,4 +1,4 @@
-// When an automatic restore test is due, what it waits for, and how much room it needs.
+// When an automatic restore test is due, what it waits for, and how much disk space and memory it needs.
 import {
   BackupTestResult_Kind,
   createdMs,
@@ -25,10 +25,16 @@ import { isUnderWay, restores } from './restore-records.js';
 
 const PERIOD_MS = 7 * 24 * HOUR_MS;
 
-/** The first test waits until the job and the leader are this old. Until then, people are still setting up or upgrading. */
+/**
+ * The first test waits until the job has existed, and the leader has led, for this long. Until then, users are probably
+ * still setting up or upgrading.
+ */
 const SETTLING_MS = HOUR_MS / 2;
 
-/** The delay after a failed or postponed test. It grows quickly, because downloads can cost money. */
+/**
+ * The delay after a failed or postponed test. It grows quickly, because each test downloads a backup, which can cost
+ * money.
+ */
 const RETRY = { firstMs: HOUR_MS, factor: 4 };
 
 const MIB = 2 ** 20;
@@ -41,20 +47,25 @@ export interface Resources {
   readonly memoryBytes: number;
 }
 
-/** What a test leaves free. A disk can count as full below 2 GiB, and its node then takes no new tasks. */
+/**
+ * What a test must leave free on its node. Below 2 GiB a disk can count as full, and its node then takes no new tasks.
+ */
 export const RESERVE: Resources = { diskBytes: 3 * GIB, inodes: 10_000, memoryBytes: 128 * MIB };
 
 /** What a test needs beyond its data: for restic and its cache, and for the logs that a load writes. */
 const OVERHEAD = { factor: 1.25, diskBytes: GIB, memoryBytes: 128 * MIB };
 
-/** The most memory that a scratch server is expected to need. Only Redis uses more for other things than a cache. */
+/**
+ * The most memory that a scratch server is expected to need. What a database uses beyond this is cache. The limit does
+ * not apply to Redis, which keeps all its data in memory.
+ */
 const SERVER_BYTES_MAX = GIB;
 
 /** A volume that has a backup to test. */
 export interface Candidate {
   readonly job: Service;
   readonly tests: BackupTests;
-  /** Where its backups run. Empty if that is unknown. */
+  /** The node on which the volume's backups run. Empty if that is unknown. */
   readonly nodeId: string;
 }
 
@@ -79,7 +90,7 @@ export function candidateFor(
   return { job, tests: testsOf(tx, volume), nodeId: (dataRecord(tx, volume) ?? byLastUse(tasks)[0])?.nodeId ?? '' };
 }
 
-/** The test that has been due longest, of those that need not wait. */
+/** The test to start next: of the due tests that nothing blocks, the one that has been due longest. */
 export function nextTest(tx: ReadTransaction, nowMs: number, leaderSinceMs: number): Candidate | undefined {
   const isOnHold = isHeld(tx.find('cluster', by.all())[0]);
   return [...testableJobs(tx)]
@@ -110,7 +121,7 @@ function dueMs(job: Service, tests: BackupTests, leaderSinceMs: number): number 
   return Math.min(regularMs, Math.max(lastMs, msFromTimestamp(failure?.endedAt)) + delayMs);
 }
 
-/** When the second test in a row is due since a backup of the volume was last restored. */
+/** When the second test after the volume's last successful restore is due. From then on, two tests were missed. */
 export function secondTestMs(job: Service, { restoredAt }: BackupTests): number {
   const schedule = settingsOf(job)?.test;
   if (schedule === TESTS_OFF) return Infinity;
@@ -125,7 +136,7 @@ function nextScheduled({ spec }: Service, schedule: string | undefined, afterMs:
   return zone && (nextTime(parseSchedule(schedule), zone, afterMs) ?? Infinity);
 }
 
-/** What a test on this node has to give way to, such as `a backup`. */
+/** Names the work that keeps a test on this node from starting or continuing, such as `a backup`. Undefined if none. */
 export function otherWork(tx: ReadTransaction, nodeId: string): string | undefined {
   if (restores(tx).some((restore) => isUnderWay(restore) && restore.request?.isAutomatic !== true)) return 'a restore';
   if (dataRecords(tx).some((record) => moveTarget(record) !== '')) return 'a move';
@@ -135,7 +146,7 @@ export function otherWork(tx: ReadTransaction, nodeId: string): string | undefin
     .flatMap(({ id, spec }) => (resticActionOf(spec?.task) === undefined ? [] : tx.find('task', by.service(id))))
     .filter((task) => isOnNode(task) && !isNodeLost(tx, task.nodeId));
   if (tasks.some((task) => task.nodeId === nodeId && resticActionOf(task.spec) === 'backup')) return 'a backup';
-  // A test holds no lock, so a prune on any node could remove what it reads.
+  // A test holds no lock in the repository, so a prune on any node could remove the data that it reads.
   return tasks.some(({ spec }) => taskPrunes(spec)) ? 'a prune' : undefined;
 }
 
@@ -149,8 +160,9 @@ export function nodeObstacle(tx: ReadTransaction, nodeId: string): string | unde
 }
 
 /**
- * What must be free before a test starts. A dump is much smaller than its database, so the volume in use counts too.
- * @param serverBytes the memory of the tasks that use the volume. The test starts a second such server.
+ * What must be free before a test starts. A dump is much smaller than its database, so the size of the live volume
+ * counts if that is larger.
+ * @param serverBytes the memory of the largest task that uses the volume. The scratch server is a second such task.
  */
 export function needsOf({ volumes }: Restore, live: VolumeReport, serverBytes: number): Resources {
   const snapshots = volumes.flatMap(({ snapshot }) => snapshot ?? []);
@@ -166,7 +178,7 @@ export function needsOf({ volumes }: Restore, live: VolumeReport, serverBytes: n
   };
 }
 
-/** What the node lacks, for people. Undefined if it has enough. */
+/** A message that says what the node lacks for a test. Undefined if it has enough. */
 export function shortage(node: string, free: Resources, needed: Resources): string | undefined {
   const size = (bytes: number): string => humanSize(BigInt(Math.ceil(bytes)));
   if (free.diskBytes === Infinity) return `swarmd on ${node} cannot measure the free space of its engine`;

@@ -31,7 +31,7 @@ import { candidateFor, otherWork, secondTestMs, testableJobs } from './test-rule
 /** How long a backup or a test may be late. It covers an election, the wait for a lock, and large images. */
 const LATE_MS = 30 * 60_000;
 
-/** Whether the swarm could be restored: its own backup, its repositories, restore tests, and data without a backup. */
+/** The findings about the swarm's own backup, its repositories, restore tests, and data without a backup. */
 export function trustFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   return [
     ...stateFindings(tx, nowMs),
@@ -125,7 +125,7 @@ function testFindings(tx: ReadTransaction): readonly Finding[] {
   });
 }
 
-/** The backups that have missed two tests. It judges by the clock alone, whatever keeps the tests from running. */
+/** Reports backups that have missed two tests. Only the time counts, whatever keeps the tests from running. */
 function missedTestFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   return [...testableJobs(tx)].flatMap(([volume, job]): Finding | [] => {
     const tests = testsOf(tx, volume);
@@ -161,8 +161,8 @@ function lastRestore({ restoredAt }: BackupTests): string {
 }
 
 /**
- * The databases and uploads without a backup job. These are only notes: the user may back them up in another way, and
- * scripts rely on the doctor's exit code.
+ * Reports databases and uploads without a backup job. These are notes, not warnings: the user may back them up in
+ * another way, and a warning would change the exit code of `swarmctl doctor`, on which scripts rely.
  */
 function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const valuable = dataRecords(tx).filter(
@@ -189,7 +189,10 @@ function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Findi
     }));
 }
 
-/** One backup is enough for a replicated group. A group of etcd needs none, because its clients write its keys again. */
+/**
+ * Whether the volume needs no backup because of its replicated group. One member's backup is enough for a group. A
+ * group of etcd needs none, because its clients, such as Patroni, write their keys again.
+ */
 function isSafeInGroup(tx: ReadTransaction, record: DataRecord, covered: ReadonlySet<string | undefined>): boolean {
   const fellows = fellowVolumes(tx, record.volume);
   return fellows.some((fellow) => covered.has(fellow) || record.database === 'etcd');

@@ -4,16 +4,22 @@ import { CRON_OF_LABEL, ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { PROGRAM_NAME, variableIn } from './job-settings.js';
 
-/** Marks the task of an automatic test. It takes no lock in the repository, because backups would wait for that. */
+/**
+ * The variable that marks the task of an automatic restore test. With it, the script takes no lock in the repository,
+ * because backups would have to wait for that lock.
+ */
 export const AUTOMATIC_VARIABLE = 'BACKUP_AUTOMATIC';
 
-/** What a task of the backup program does, such as `backup` or `prune`. Undefined for other tasks. */
+/** The action that a task passes to the backup script, such as `backup` or `prune`. Undefined for other tasks. */
 export function resticActionOf(task: TaskSpec | undefined): string | undefined {
   const container = containerOfSpec(task);
   return container?.command.at(-1) === PROGRAM_NAME ? container.args[0] : undefined;
 }
 
-/** Whether it is a job of the leader that can be repeated later. Such a job must not make a user's command fail. */
+/**
+ * Whether the service is a job that the leader has started on its own and can repeat later. Such a job must not make a
+ * user's command fail.
+ */
 export function isBackgroundJob({ spec }: Service): boolean {
   const isLeaderJob = spec?.annotations?.labels[ONE_OFF_OF_LABEL] === '';
   const action = isLeaderJob ? resticActionOf(spec.task) : undefined;
@@ -23,8 +29,8 @@ export function isBackgroundJob({ spec }: Service): boolean {
 }
 
 /**
- * Removes the background jobs that use the secrets or configs of a service that is being removed. They would block the
- * removal of those, and so of the whole stack.
+ * Removes the background jobs that use the secrets or configs of a service that is being removed. Otherwise these jobs
+ * would block the removal of the secrets and configs, and so of the whole stack.
  */
 export function removeBackgroundJobs(tx: WriteTransaction, { spec }: Service): void {
   const labels = spec?.annotations?.labels ?? {};

@@ -2,7 +2,7 @@
 import type { Task } from '../../../api/index.js';
 import { BACKUP_CHANGING_LABEL, BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL, BACKUP_PAUSE_LABEL } from './labels.js';
 
-/** The end of the name of a file that is still being written. No backup holds it. */
+/** Backups skip files with this suffix, which marks a file as still being written. */
 export const PARTIAL_SUFFIX = '.swarmkit-partial';
 
 const COMMANDS = `the volume's labels ${BACKUP_DUMP_LABEL} and ${BACKUP_LOAD_LABEL}`;
@@ -12,7 +12,7 @@ const ALLOW_PAUSE = `fix what has prevented a pause, which the job's log names (
 const IN_SETTINGS = 'in restic.env, and deploy again (if you made a secret of that file, recreate it)';
 
 export interface BackupFailure {
-  /** Above those of restic and below those of a shell. Stored jobs use them, so they never change. */
+  /** Higher than restic's exit codes and lower than a shell's. Stored jobs use these codes, so they never change. */
   readonly exitCode: number;
   readonly why: string;
   readonly remedy: string;
@@ -147,7 +147,7 @@ export const BACKUP_FAILURES = {
   },
 } as const satisfies Readonly<Record<string, BackupFailure>>;
 
-/** Undefined if the task did not end with one of the script's codes. */
+/** The failure that the task's exit code stands for. Undefined if that is none of the script's codes. */
 export function backupFailureOf(task: Task | undefined): BackupFailure | undefined {
   const code = task?.status?.runtimeStatus.value?.exitCode;
   return Object.values(BACKUP_FAILURES).find(({ exitCode }) => exitCode === code);

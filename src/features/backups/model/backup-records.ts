@@ -27,8 +27,8 @@ export interface EndedBackup {
 }
 
 /**
- * Tells how the backups of a volume are doing. Of several jobs, the most recent counts.
- * It reads the services once, however many volumes it is asked about.
+ * Returns a function that tells the backup status of a volume. Of several jobs for one volume, the job with the latest
+ * success counts. The function reads the services once, however many volumes it is asked about.
  */
 export function lastBackups(tx: ReadTransaction): BackupOf {
   let jobs: ReadonlyMap<string | undefined, readonly Service[]> | undefined;
@@ -48,7 +48,7 @@ export function lastBackups(tx: ReadTransaction): BackupOf {
   };
 }
 
-/** The last run that has backed up the job's current volume, and the last that has failed since. */
+/** The job's last successful run, and the last run that has failed since. Only runs for its current volume count. */
 export function backupsBy(
   tx: ReadTransaction,
   job: Service,
@@ -62,7 +62,7 @@ export function backupsBy(
   return { succeeded, failed: newest(laterFailures) };
 }
 
-/** Keeps the last success of a backup job, because its run and that run's tasks will be removed. */
+/** Stores the last success of a backup job, because the run and its tasks will be removed. */
 export function recordBackup(tx: WriteTransaction, random: Random, job: Service): void {
   const volume = backedUpBy(job);
   const last = volume === undefined ? undefined : backupsBy(tx, job).succeeded;
@@ -80,8 +80,8 @@ function recordName(jobId: string): string {
 }
 
 /**
- * The stored last success of the job, as a list of at most one. Users can overwrite resources, so its labels are
- * checked.
+ * The stored last success of the job, as a list of at most one. Users can overwrite resources, so a record with invalid
+ * times or another volume is ignored.
  */
 function recorded(tx: ReadTransaction, job: Service): readonly EndedBackup[] {
   const labels = tx.find('resource', by.name(recordName(job.id)))[0]?.annotations?.labels ?? {};

@@ -27,6 +27,7 @@ const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR|NO_PAU
 /**
  * The task for the next run of a cron job. A backup job gets the script of this release, whichever release has written
  * the job. Any other job keeps its own task.
+ * @param judge checks whether the job's author may run a dump in the database's container.
  * @param prunes whether the run also frees the space of expired snapshots.
  */
 export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry, prunes = true): TaskSpec | undefined {
@@ -48,7 +49,8 @@ export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry,
     (candidate) =>
       taskState(candidate) === TaskState.RUNNING && (!isLocal || localVolumesOf(candidate).includes(settings.volume)),
   );
-  // The service may have a newer spec than the task that has written the files.
+  // The fingerprint comes from the spec of the running task, which has written the files. The service's spec may be
+  // newer.
   const fingerprint = server && serverTask && fingerprintOf(server, serverTask.spec, tx.get('node', serverTask.nodeId));
   const services = tx.find('service', by.all());
   const others = { partners: partnersOf(services, settings.volume), leftOut: leftOutWith(services, settings.volume) };
@@ -56,14 +58,17 @@ export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry,
     { task: { ...repository, restart, resources } },
     { kind: 'backup', settings, mount, swarm, isLocal, fingerprint, prunes, ...others, ...access },
   );
-  // A local volume brings the run to the database's node by itself.
+  // A dump must run on the database's node. A local volume already pins the run there; others need a constraint.
   const needsServerNode = Boolean(containerOfSpec(task)?.labels[BACKUP_PIPE_LABEL]) && !isLocal;
   const nodeId = needsServerNode ? serverTask?.nodeId : undefined;
   if (nodeId === undefined) return { ...task, placement: declared.placement };
   return { ...task, placement: { ...placement, constraints: [...placement.constraints, `node.id==${nodeId}`] } };
 }
 
-/** What the task of a job and those of its runs have in common, unless somebody has changed the job since. */
+/**
+ * The task of a job or of one of its runs, without what `taskOfRun` adds. The cron scheduler compares these results to
+ * tell whether a run was started from the job's current spec.
+ */
 export function declaredPart({ spec }: Service): TaskSpec | undefined {
   const task = spec?.task;
   const container = containerOfSpec(task);

@@ -14,7 +14,7 @@ import { settingsOf } from './job-settings.js';
 
 export const TESTS_KIND = { name: 'com.swarmkit.backup.tests', description: 'The results of restore tests' };
 
-/** The value of the test label that turns automatic tests off. */
+/** The value of a volume's label `com.swarmkit.backup.test` that turns automatic restore tests off. */
 export const TESTS_OFF = 'off';
 
 const nameFor = (volume: string): string => `${TESTS_KIND.name}/${withCaseKept(volume)}`;
@@ -28,11 +28,12 @@ export function testsOf(tx: ReadTransaction, volume: string): BackupTests {
   return TESTS.get(tx, volume) ?? create(BackupTestsSchema, { volume });
 }
 
+/** The latest result of a test that has failed, if the record has one. */
 export function lastFailure({ results }: BackupTests): BackupTestResult | undefined {
   return results.findLast(({ error }) => error !== '');
 }
 
-/** What listings show about the tests of a job's volume. Undefined for a job with a program of the user's own. */
+/** What listings show about the tests of a job's volume. Undefined if the job runs a program of the user's own. */
 export function testStatusOf(tx: ReadTransaction, job: Service): BackupTestStatus | undefined {
   const settings = settingsOf(job);
   if (settings === undefined) return undefined;
@@ -50,7 +51,7 @@ export function verdictOn(snapshotId: string, tests: readonly BackupTests[]): 'p
   return result.error === '' ? 'passed' : 'failed';
 }
 
-/** Whether the last test of this snapshot has passed without a start of its service. */
+/** Whether the last test of this snapshot has only verified the files, without a successful trial start. */
 export function hasOnlyFilesTested(snapshotId: string, tests: readonly BackupTests[]): boolean {
   return tests.some(({ results }) =>
     results.some((candidate) => candidate.snapshotId === snapshotId && candidate.isFilesOnly),

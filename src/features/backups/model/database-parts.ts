@@ -4,21 +4,22 @@ import { cleanPath } from '../../data/model/index.js';
 import type { DatabaseServer } from './database-server.js';
 import { volumeOf } from './service-volumes.js';
 
-/** The variables and flags that give a database another directory for files without which it cannot start. */
+/** Matches the variables and flags that move essential files of a database, such as its WAL, to another directory. */
 const DIRECTORY_SETTING =
   /(?:POSTGRES(?:QL)?_INITDB_(?:WAL_?|XLOG)DIR|--waldir|--innodb.(?:log.group.home.dir|data.home.dir|undo.directory))[= ]["']?(\/[^\s"';]+)/g;
 
 /** The directories of a database's write-ahead log, where a volume of its own may be mounted. */
 const LOG_DIRECTORY = /\/(pg_wal|pg_xlog|#innodb_redo|db\/journal)$/;
 
+/** The places outside its main volume in which a database keeps files. */
 export interface DatabaseParts {
   /** The other volumes that have files of the database. */
   readonly volumes: readonly string[];
-  /** Its directories that are in no volume. */
+  /** The directories of the database that are in no volume. */
   readonly outside: readonly string[];
 }
 
-/** Where a database has files besides its own volume, according to its spec and to the snapshot that it gets. */
+/** Where a database has files besides its main volume, according to its spec and to the snapshot being restored. */
 export function databaseParts(
   server: DatabaseServer | undefined,
   { kind, needs }: { readonly kind: string; readonly needs: readonly string[] } = { kind: '', needs: [] },
@@ -26,7 +27,7 @@ export function databaseParts(
   if (server?.program === undefined) return { volumes: [], outside: [] };
   const { env = [], command = [], args = [], mounts = [] } = containerOfSpec(server.service.spec?.task) ?? {};
   const mounted = mounts.map(({ target }) => cleanPath(target)).filter((target) => LOG_DIRECTORY.test(target));
-  // PostgreSQL follows its settings only in a new volume.
+  // PostgreSQL reads its WAL directory setting only when it creates a database, so restored files ignore it.
   const settings = kind === 'files' && server.program.kind === 'postgres' ? [] : [...env, ...command, ...args];
   const paths = [
     ...mounted,

@@ -31,10 +31,10 @@ const UNKNOWN_ROOT = /^(MYSQL|MARIADB)_(RANDOM_ROOT_PASSWORD|ROOT_PASSWORD_HASH(
 /** The capabilities with which a program could change its node, or make a read-only mount writable. */
 const NODE_CAPABILITY = /^(CAP_)?(ALL|DAC_READ_SEARCH|SYS_(ADMIN|MODULE|RAWIO|TIME|BOOT))$/i;
 
-/** A scratch server's grace period. At its stop, it writes out what it has loaded. */
+/** The stop grace period of a scratch server. It is long, because the database flushes the loaded data as it stops. */
 const STOP_SECONDS = 120n;
 
-/** The service in whose container a volume is dumped and loaded. */
+/** The server of a volume: the service that writes to it, and in whose container dumps run. */
 export interface DatabaseServer extends ScratchOrigin {
   /** The script that dumps, loads and checks the database. Undefined for any other program. */
   readonly program: DumpProgram | undefined;
@@ -43,8 +43,9 @@ export interface DatabaseServer extends ScratchOrigin {
 }
 
 /**
- * Of the services that write to the volume, the one that looks most like its database.
- * @param stack only its services count. `serverAccessOf` decides whether a job may run commands in the service.
+ * Finds the volume's server: of the services that write to the volume, the one that looks most like its database.
+ * @param stack if given, only services of this stack count. `serverAccessOf` decides whether a job may run commands in
+ * the service.
  */
 export function serverOf(tx: ReadTransaction, volume: string, stack?: string): DatabaseServer | undefined {
   const [record] = tx.find('resource', by.name(dataResourceName(volume))).map(dataRecordIn);
@@ -59,7 +60,7 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
         const runsServer = serves !== undefined && serves === database;
         const hasImageCommand = commandLine === '';
         const hasDatabasePath = databaseOfPath !== undefined;
-        // Each sign outweighs all later ones together.
+        // The weights rank the three signs strictly: each one outweighs all later ones together.
         const likeness = 4 * Number(runsServer) + 2 * Number(hasImageCommand) + Number(hasDatabasePath);
         const program = DUMP_PROGRAMS.find((candidate) => candidate.database === database);
         return { service, volume, program, directory: directory.slice(0, -1), likeness };
@@ -69,10 +70,11 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
 }
 
 /**
- * The task of a scratch server. It has the service's settings, but no network, and can write to nothing that is in use.
+ * The task of a scratch server. It has the container spec of the real service, but no network, and can write to nothing
+ * that is in use.
  * @param target the mount of the scratch volume.
- * @param loader the program that loads a dump. Undefined if the command in the volume's label does, and `filled` if the
- * volume has its files already.
+ * @param loader the built-in program that will load a dump. Undefined if the user's command from the volume's load
+ * label does that, and `filled` for a trial start, where the volume has its files already.
  */
 export function scratchServer(
   server: DatabaseServer,
@@ -83,7 +85,8 @@ export function scratchServer(
   const { task } = service.spec ?? {};
   const container = containerOfSpec(task);
   if (container === undefined) return create(TaskSpecSchema);
-  // The engine would give the empty volume to the owner of the image's directory, and only root could take it back.
+  // The engine gives an empty volume to the owner of the image's directory, and a database that does not start as root
+  // could not change that. So for such a database the node prepares the volume, and the engine copies nothing into it.
   const hasNumericUser = /^[1-9]/.test(container.user);
   const needsOwner = loader !== 'filled' && program !== undefined && hasNumericUser;
   const mounts = scratchMounts(server, (mount, source = target.source) =>
@@ -92,7 +95,8 @@ export function scratchServer(
   const emptyVolumes = loader === 'filled' ? [] : [target.source, ...(server.restored?.values() ?? [])];
   const folders = folderVolumesOf(container).map((name) => copies?.get(name) ?? name);
   const mountedFolders = folders.filter((name) => mounts.some(({ source }) => source === name));
-  // As a folder, the new volume gets its subpaths, and belongs to the server's user.
+  // The node prepares the volumes in the folders label: it creates their subpaths, and gives them to the container's
+  // user.
   const labels = { [NETWORK_MODE_LABEL]: 'none', [FOLDERS_LABEL]: [...mountedFolders, ...emptyVolumes].join() };
   const hasFolders = labels[FOLDERS_LABEL] !== '' && (needsOwner || folders.length > 0 || server.directory !== '');
   const value: ContainerSpec = {
@@ -110,7 +114,10 @@ export function scratchServer(
   return { ...create(TaskSpecSchema), runtime: { case: 'container', value }, resources: task?.resources };
 }
 
-/** The task of a scratch server for a program that is no known database. The service's own health check judges it. */
+/**
+ * The task of a scratch server for a program that is no known database. The service's own health check decides whether
+ * the trial start passes. Bind mounts and capabilities that could affect the node are left out.
+ */
 export function scratchProgram(server: DatabaseServer, target: Mount): TaskSpec {
   const task = scratchServer({ ...server, program: undefined }, target, 'filled');
   const container = containerOfSpec(task);
@@ -123,7 +130,10 @@ export function scratchProgram(server: DatabaseServer, target: Mount): TaskSpec 
   return { ...task, runtime: { case: 'container', value } };
 }
 
-/** Whether Patroni runs the service's PostgreSQL. The image may hold the command, so its name and the variables count too. */
+/**
+ * Whether Patroni runs the service's PostgreSQL. The command may be built into the image, so the image's name and
+ * `PATRONI_` variables count as signs too.
+ */
 export function runsPatroni({ service, program }: DatabaseServer): boolean {
   const { image = '', command = [], args = [], env = [] } = containerOfSpec(service.spec?.task) ?? {};
   const isStarted = [...command, ...args].some((word) => /(^|[\s/])patroni(\s|$)/.test(word));
@@ -148,7 +158,7 @@ function commandWithoutPeers(
   return { command: ['sh', '-c', PATRONI_SH, 'postgres'], args: [path, isEmpty ? 'new' : 'filled'] };
 }
 
-/** The service's mount, with the scratch volume in the place of its own. */
+/** The service's mount, with the scratch volume in place of the real volume. */
 function onScratchVolume(mount: Mount, { source, volumeOptions }: Mount, staysEmpty: boolean): Mount {
   const { subpath = '', nocopy = false } = mount.volumeOptions ?? {};
   const options = { ...(volumeOptions ?? create(Mount_VolumeOptionsSchema)), subpath, nocopy: nocopy || staysEmpty };
@@ -156,8 +166,8 @@ function onScratchVolume(mount: Mount, { source, volumeOptions }: Mount, staysEm
 }
 
 /**
- * A command without MongoDB's flags for a replica set, whose members take no writes alone. The flags may stand in a
- * shell script.
+ * A command without MongoDB's replica set flags, because a member that is alone accepts no writes. The flags are also
+ * removed from a shell script within the command.
  */
 function withoutReplicaSet(words: readonly string[]): string[] {
   return words
@@ -166,8 +176,8 @@ function withoutReplicaSet(words: readonly string[]): string[] {
 }
 
 /**
- * MySQL's variables with a known password for root, because only root may load what root has defined. The script
- * replaces this password before it loads anything.
+ * MySQL's variables, with a known root password in place of a random or hashed one. The load has to log in as root,
+ * because only root may load what root has defined. The script replaces this password before it loads anything.
  */
 function withKnownRoot(env: string[]): string[] {
   if (!env.some((entry) => UNKNOWN_ROOT.test(entry))) return env;

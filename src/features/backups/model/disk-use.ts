@@ -1,10 +1,15 @@
 import { containerOfSpec, type TaskSpec } from '../../../api/index.js';
 import { resticActionOf } from './background-jobs.js';
 
-/** The beginning of the script of an idle task, in which the leader runs restic by exec. */
+/**
+ * The prefix of a session's shell command. A session is a task that only sleeps, while the leader runs restic in it.
+ */
 export const IDLE_SCRIPT = 'trap exit TERM; sleep';
 
-/** Whether a node with a full disk may run the task: it stores, reads or tries a backup, and fills no volume. */
+/**
+ * Whether the task may run on a node whose disk is full. Sessions, backups, listings, trial starts and unlocks may,
+ * because they fill no volume.
+ */
 export function suitsFullDisk(task: TaskSpec): boolean {
   const isIdle = containerOfSpec(task)?.command[2]?.startsWith(IDLE_SCRIPT) === true;
   return isIdle || ['backup', 'snapshots', 'start', 'unlock'].includes(resticActionOf(task) ?? '');

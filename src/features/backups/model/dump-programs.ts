@@ -4,12 +4,13 @@ import { databaseNamed, type Database } from '../../data/model/index.js';
 import { MONGO_SH, MYSQL_SH, POSTGRES_SH, REDIS_SH } from './scripts.gen.js';
 import type { DumpKind } from './snapshots.js';
 
+/** The built-in script that dumps, loads and checks one kind of database. */
 export interface DumpProgram {
   readonly kind: DumpKind;
   readonly database: Database | undefined;
   /** For `sh` in the container of the database. scripts/parts/database.sh explains its arguments. */
   readonly script: string;
-  /** Whether the server must start again after the load, which only puts files in place. */
+  /** Whether the scratch server must be started again after the load, because the load only puts files in place. */
   readonly restarts?: boolean;
 }
 
@@ -21,8 +22,9 @@ export const DUMP_PROGRAMS: readonly DumpProgram[] = [
 ];
 
 /**
- * The script for one action. `set` gives it its arguments, because earlier nodes pass none, and because every user of a
- * node can read those of a process.
+ * The text of the database's script for one action. The arguments are built in with `set --`, because earlier nodes
+ * pass no arguments, and because every user of a node can read the arguments of a process.
+ * @param settings the database's port, password and so on, from `serverSettings`.
  */
 export function scriptOf(
   { script }: Pick<DumpProgram, 'script'>,

@@ -1,5 +1,5 @@
-// Whose rights a backup job has. A dump runs commands in the database's container, so a job that a user with the role
-// deploy has written may do only what that user, its author, could do with exec.
+// Decides whose rights a backup job has. A dump runs commands in the database's container. So a job written by a user
+// with the role `deploy` may do only what that user, its author, could do with exec.
 import { isDeepStrictEqual } from 'node:util';
 
 import { containerOfSpec, nameOf, stackOf, type Service, type ServiceSpec } from '../../../api/index.js';
@@ -12,12 +12,15 @@ import { AUTHOR_VARIABLE, authorOf, settingsOf } from './job-settings.js';
 import { withContainer, type ServerAccess } from './restic-task.js';
 
 /**
- * Checks whether a user may run commands in a service. Returns the versions of its spec whose tasks allow that, or
- * throws PermissionDenied.
+ * Checks whether a user may run commands in a service's containers. Returns the versions of the service's spec in whose
+ * tasks the user may do so, or throws PermissionDenied.
  */
 export type JudgeEntry = (tx: ReadTransaction, user: string, service: Service) => readonly bigint[];
 
-/** The service in whose container a backup job runs commands. Undefined if it only copies files, or is no such job. */
+/**
+ * The service in whose container a backup job runs dumps. Undefined if the job only copies files, or if the spec is no
+ * backup job.
+ */
 export function enteredBy(tx: ReadTransaction, spec: ServiceSpec): Service | undefined {
   const settings = backedUpBy({ spec }) === undefined ? undefined : settingsOf({ spec });
   const server = settings && serverOf(tx, settings.volume, stackOf(spec));
@@ -25,8 +28,8 @@ export function enteredBy(tx: ReadTransaction, spec: ServiceSpec): Service | und
 }
 
 /**
- * The volume's server, and whether the job may run commands there. Every dump and load asks here, so the rights that
- * the author has at this moment count.
+ * Finds the volume's server, and checks whether the job's author may run commands in it. Every dump and load calls this
+ * function, so the author's current rights count.
  */
 export function serverAccessOf(
   tx: ReadTransaction,
@@ -51,8 +54,9 @@ export function serverAccessOf(
 }
 
 /**
- * A spec as it is stored for a user with the role deploy, whichever author the client has named. An admin's backup job
- * stays the admin's if the user only starts it, or changes when and where it runs.
+ * The spec to store when a user with the role `deploy` writes a service. A backup job gets this user as its author,
+ * whichever author the client has named. An admin's job stays the admin's if the user only starts it, or changes when
+ * and where it runs.
  */
 export function writtenBy(user: string, spec: ServiceSpec, old: ServiceSpec | undefined): ServiceSpec {
   const settings = settingsOf({ spec });

@@ -10,59 +10,73 @@ import { BACKUP_OF_LABEL } from './labels.js';
 import type { Series } from './series.js';
 
 export const RESTIC_IMAGE = 'restic/restic:0.18.1';
+/** The default image for the swarm's repository, of this release and of releases up to 0.12.0. */
 export const RESTIC_DEFAULTS: ImageDefaults = { current: RESTIC_IMAGE, unmarked: 'restic/restic:0.18.1' };
 
-/** The name of the secret's file in a task. */
+/** The file name under which a task mounts the secret with the repository's address and keys. */
 export const SECRET_FILE = 'restic.env';
 
-/** The last word of the command of every release's jobs. */
+/** The last word of a backup task's command, which is the script's `$0`. It identifies backup tasks of all releases. */
 export const PROGRAM_NAME = 'swarmkit-backup';
 
 /**
- * Names the user with the role deploy who has written a job. It is a variable, because earlier managers would refuse
- * that role a label that they do not know.
+ * The variable that names a job's author: the user with the role `deploy` who has written the job. It is not a label,
+ * because earlier managers refuse unknown labels from that role.
  */
 export const AUTHOR_VARIABLE = 'BACKUP_AUTHOR';
 
-/** The default retention policy. With `last`, a backup by hand does not push out the good one of the same day. */
+/** The default retention policy. `last` is there so that a manual backup does not expire a good one of the same day. */
 export const KEEP_DEFAULT = 'last=10,daily=7,weekly=4,monthly=6';
 
+/** The hint in the error for an invalid retention policy. */
 export const KEEP_RULE = `write counts for last, hourly, daily, weekly, monthly or yearly, such as ${KEEP_DEFAULT}`;
 
+/** The default limit for pausing a volume's containers. */
 export const PAUSE_DEFAULT_MS = 3_000;
 
 const PAUSE_MS = { min: 1, max: 5 * 60_000 };
 
+/** The hint in the error for an invalid pause limit. */
 export const PAUSE_RULE = 'write the maximum pause, such as 500ms or 10s and at most 5m, or off';
 
-/** The time limit of a run, so that one that hangs does not block those of the next days. */
+/** The time limit of a run, so that a hanging run does not block the runs of the next days. */
 const DEADLINE = '12h';
 
-/** A failed run tries once more, after a pause that outlasts a short outage of the network. */
+/** A failed run is tried once more, after a delay that outlasts a short outage of the network. */
 export const RETRY = { attempts: 1, delaySeconds: 10 };
 
-/** The delay between the first runs of the jobs of one project, so that only one of them creates the repository. */
+/**
+ * The delay between the first runs of a project's jobs, so that they do not all try to create the repository at once.
+ */
 export const TURN_SECONDS = 20;
 
-/** What a job stores in its variables. Released jobs have them too, so their names never change. */
+/**
+ * The settings that a backup job stores in its `BACKUP_` variables. Jobs of earlier releases have these variables too,
+ * so their names never change.
+ */
 export interface RunSettings extends Series {
   readonly volume: string;
-  /** From {@link keepFlags}. */
+  /** The retention policy as restic's flags, from {@link keepFlags}. */
   readonly keep: string;
+  /** Whether a snapshot is accepted although files have changed while restic read them. */
   readonly allowsChanges: boolean;
-  /** Whether an empty volume is no error. That is so for an image's volume and for the labelled one above it. */
+  /**
+   * Whether an empty volume is no error. The Compose client sets this for a volume that an image declares inside a
+   * labelled volume, and for that labelled volume, because the data may be in either.
+   */
   readonly allowsEmpty?: boolean;
-  /** From {@link pauseMsIn}. Undefined for the default. */
+  /** The limit for pausing the volume's containers. 0 allows no pause, and undefined stands for the default. */
   readonly pauseMs?: number | undefined;
-  /** The job's place among those that share the repository and were made together. */
+  /** The job's index among the jobs that were made together for one repository. See {@link TURN_SECONDS}. */
   readonly turn: number;
   /** The schedule of restore tests, or `off`. Undefined: weekly. */
   readonly test?: string | undefined;
-  /** Shell commands for the container that writes to the volume. A dump needs a load. */
+  /** The user's own dump and load commands, for a shell in the server's container. A dump needs a load. */
   readonly dump?: string | undefined;
   readonly load?: string | undefined;
 }
 
+/** All settings of a backup job: those in its variables, and its cron schedule. */
 export interface JobSettings extends RunSettings {
   readonly schedule: string;
 }
@@ -74,7 +88,10 @@ export function keepFlags(text: string): string | undefined {
   return isRight ? rules.map((rule) => `--keep-${rule}`).join(' ') : undefined;
 }
 
-/** Reads the pause label: 0 for no pause, and undefined if it is wrong. YAML may have turned `off` into `false`. */
+/**
+ * Parses the value of the pause label. Returns 0 for no pause, and undefined for an invalid value. `false` is accepted,
+ * because YAML may have turned `off` into it.
+ */
 export function pauseMsIn(text: string): number | undefined {
   const ms = /^(off|false|no|none|never|0)$/i.test(text.trim()) ? 0 : readDurationMs(text.trim());
   if (ms === undefined) return undefined;
@@ -82,10 +99,12 @@ export function pauseMsIn(text: string): number | undefined {
   return isAllowed ? Math.round(ms) : undefined;
 }
 
+/** The labels that make a service the backup job of a volume. */
 export function jobLabels({ volume, schedule }: JobSettings): Record<string, string> {
   return { [CRON_LABEL]: schedule, [CRON_DEADLINE_LABEL]: DEADLINE, [BACKUP_OF_LABEL]: volume };
 }
 
+/** The variables in which a job stores its settings. `settingsOf` reads them back. */
 export function jobEnvironment(settings: RunSettings): Record<string, string> {
   const { dump, load } = settings;
   return {
@@ -98,7 +117,7 @@ export function jobEnvironment(settings: RunSettings): Record<string, string> {
     ...(settings.pauseMs !== undefined && { BACKUP_PAUSE: `${settings.pauseMs}ms` }),
     ...(settings.allowsEmpty === true && { BACKUP_EMPTY: 'allow' }),
     ...(settings.test && { BACKUP_TEST: settings.test }),
-    // Nodes would take the braces of a command for a template.
+    // The commands are URL-encoded, because nodes would take `{{` in a variable for a template.
     ...(dump && load && { BACKUP_DUMP: encodeURIComponent(dump) }),
     ...(load && { BACKUP_LOAD: encodeURIComponent(load) }),
   };
@@ -128,7 +147,7 @@ export function authorOf(spec: ServiceSpec | undefined): string | undefined {
   return variableIn(containerOfSpec(spec?.task)?.env ?? [], AUTHOR_VARIABLE);
 }
 
-/** Whether it is the backup program, of this or an earlier release. */
+/** Whether the container runs the `backup` action of the backup script, of this or an earlier release. */
 export function runsBackup({ command, args }: ContainerSpec): boolean {
   return command.at(-1) === PROGRAM_NAME && args.join() === 'backup';
 }

@@ -1,11 +1,18 @@
+/** On a volume: the schedule of its backups. */
 export const BACKUP_LABEL = 'com.swarmkit.backup';
+/** On a volume: `allow` accepts a snapshot although files have changed while restic read them. */
 export const BACKUP_CHANGING_LABEL = 'com.swarmkit.backup.changing';
+/** On a volume: the retention policy, such as `daily=7,weekly=4`. */
 export const BACKUP_KEEP_LABEL = 'com.swarmkit.backup.keep';
+/** On a volume: the longest time for which a backup may pause its containers, or `off`. */
 export const BACKUP_PAUSE_LABEL = 'com.swarmkit.backup.pause';
-/** On a cron job: the volume that it backs up. All other labels but the pipe's are on volumes. */
+/** On a cron job: the volume that the job backs up. */
 export const BACKUP_OF_LABEL = 'com.swarmkit.backup.of';
+/** On a volume: the schedule of its restore tests, or `off`. */
 export const BACKUP_TEST_LABEL = 'com.swarmkit.backup.test';
+/** On a volume: the user's own command that prints a dump. */
 export const BACKUP_DUMP_LABEL = 'com.swarmkit.backup.dump';
+/** On a volume: the user's own command that loads a dump. */
 export const BACKUP_LOAD_LABEL = 'com.swarmkit.backup.load';
-/** Marks a container with restic that has a pipe: see pipe.ts. Only the leader and admins may set it. */
+/** On a container with restic: its node must serve its pipe (see pipe.ts). Only the leader and admins may set it. */
 export const BACKUP_PIPE_LABEL = 'com.swarmkit.backup.pipe';

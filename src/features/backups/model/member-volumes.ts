@@ -5,7 +5,10 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { mountsOfVolume, servicesOf, volumeInSlot, volumePattern, writtenMounts } from '../../data/model/index.js';
 import { runsPatroni, serverOf } from './database-server.js';
 
-/** The volumes that the other members of the volume's replicated group mount at the same path. Empty without a group. */
+/**
+ * The volume's fellow volumes: those that the other members of its replicated group mount at the same path. Empty if
+ * the volume's service is in no group.
+ */
 export function fellowVolumes(tx: ReadTransaction, volume: string): readonly string[] {
   const service = servicesOf(tx, [volume]).find((user) => memberOf(user) !== undefined);
   const [mount] = service === undefined ? [] : mountsOfVolume(service, volume);
@@ -17,8 +20,9 @@ export function fellowVolumes(tx: ReadTransaction, volume: string): readonly str
 }
 
 /**
- * The fellow volumes whose files could take the place of this one's. That holds for Patroni, whose members are physical
- * copies. The files of other programs, such as etcd, may name their member or hold only a part of the data.
+ * The fellow volumes whose backup could be restored into this volume. Only Patroni has such volumes, because its
+ * members are physical copies of each other. The files of other programs, such as etcd, may contain the member's name
+ * or only a part of the data.
  */
 export function interchangeableVolumes(tx: ReadTransaction, volume: string): readonly string[] {
   const server = serverOf(tx, volume);

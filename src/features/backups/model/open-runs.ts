@@ -4,8 +4,8 @@ import { runsBackup } from './job-settings.js';
 import { isSession } from './swarm-repository.js';
 
 /**
- * The state of a swarm that is being restored, without the backups that were in progress. They would continue with the
- * restored, older files, and store them as the newest of the original swarm.
+ * Removes the unfinished backup runs and the sessions from the state of a swarm that is being restored. Otherwise the
+ * runs would continue on the restored, older files, and store them as the newest snapshots of the original swarm.
  */
 export function withoutOpenRuns(store: StoreSnapshot): StoreSnapshot {
   const done = new Set(store.tasks.filter(isComplete).map(({ serviceId }) => serviceId));

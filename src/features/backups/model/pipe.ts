@@ -1,6 +1,6 @@
-// A task with restic can reach no other container. Its `BackupPipe` asks its node to do that for it: to pause the
-// volume's containers, to run a dump in the database's, or to start a scratch server. This file has the names on which
-// the leader, the node and the scripts agree.
+// A task with restic cannot reach other containers. Its pipe, a `BackupPipe` message in its spec, asks its node to do
+// that for it: to pause the volume's containers, to run a dump in the database's container, or to start a scratch
+// server. This file has the names on which the leader, the node and the scripts agree.
 import {
   BackupPipeSchema,
   containerOfSpec,
@@ -12,31 +12,40 @@ import {
 import { variableIn } from './job-settings.js';
 import { BACKUP_PIPE_LABEL } from './labels.js';
 
-/** Holds the encoded pipe. It is no label, because it has the database's variables, and lesser roles see labels. */
+/**
+ * The variable that holds the encoded pipe. A pipe can contain the database's variables with their passwords, so it is
+ * not stored in a label, which users who are not admins can read.
+ */
 export const PIPE_VARIABLE = 'BACKUP_PIPE';
 
-/** The node sets it for the script, if it will serve the pipe. */
+/** The node sets this variable to tell the script that it will serve the pipe. Stock and older nodes do not. */
 export const SERVED_VARIABLE = 'BACKUP_SERVED';
 
-/** The node sets it, if it will pause the volume's containers when the script asks. */
+/** The node sets this variable if it will pause the volume's containers when the script asks. */
 export const CAN_PAUSE_VARIABLE = 'BACKUP_CAN_PAUSE';
 
-/** The node sets it, if the pause can cover other volumes too. */
+/** The node sets this variable if the volume has partners, whose backups may share the pause. */
 export const HAS_PARTNERS_VARIABLE = 'BACKUP_HAS_PARTNERS';
 
-/** The node mounts scratch space for the changing files below this directory, at the path of the volume. */
+/**
+ * In restic's container, the node mounts scratch space for copies of changed files at this prefix + the volume's path.
+ */
 export const CHANGES_ROOT = '/.swarmkit-changes';
 
 /**
- * Where the script and the commands of its node meet. The script makes the named pipe `data` when it is ready. The node
- * passes the dump through that, and then writes `verdict`: `ok`, or what has failed.
+ * The directory in restic's container through which the script and the node communicate. The script creates the named
+ * pipe `data` there when it is ready. The node passes the dump through `data`, and then writes the file `verdict`,
+ * which says `ok` or what has failed.
  */
 export const PIPE_DIRECTORY = '/dev/shm/swarmkit-backup';
 
-/** The beginning of the targets of the scratch server's secrets and configs. The node keeps them from restic. */
+/**
+ * The path prefix that marks secrets and configs of restic's task as meant for the scratch server. The node does not
+ * mount them in restic's container.
+ */
 export const SCRATCH_FILES = '/.swarmkit-scratch/';
 
-/** The verdict if the database has no running task. */
+/** The text that the node writes into the file `verdict` if the database has no running task. */
 export const NO_SERVER = 'no task of the database runs on this node';
 
 /** The lines in the output of a dump or a load that are meant for the user. */
@@ -44,7 +53,7 @@ export function notesIn(output: string): readonly string[] {
   return output.match(/^(note|warning): .*/gm) ?? [];
 }
 
-/** The label and the variable that make a task's node serve the pipe. */
+/** Encodes a pipe as the label and the variable that a container needs, so that its node serves the pipe. */
 export function pipeParts(pipe: BackupPipe): { labels: Record<string, string>; env: Record<string, string> } {
   return {
     labels: { [BACKUP_PIPE_LABEL]: pipe.server.case === 'scratch' ? 'load' : 'dump' },
@@ -52,25 +61,29 @@ export function pipeParts(pipe: BackupPipe): { labels: Record<string, string>; e
   };
 }
 
-/** The pipe of a task. It counts only with the label, because the role deploy may set any variable. */
+/**
+ * Decodes the pipe of a task. The variable is ignored unless the container also has the pipe label, because the role
+ * `deploy` may set any variable, but not that label.
+ */
 export function pipeIn(spec: TaskSpec | undefined): BackupPipe | undefined {
   const container = containerOfSpec(spec);
   if (container?.labels[BACKUP_PIPE_LABEL] === undefined) return undefined;
   try {
     return fromBinary(BackupPipeSchema, Buffer.from(variableIn(container.env, PIPE_VARIABLE) ?? '', 'base64'));
   } catch {
-    // The dispatcher reads it too, and an admin may have written anything.
+    // An invalid pipe counts as none. An admin may have written anything, and the dispatcher, which calls this function
+    // too, must not fail on it.
     return undefined;
   }
 }
 
-/** The scratch server in a task's pipe, if it has one. */
+/** The task spec of the scratch server in a task's pipe, if it has one. */
 export function scratchIn(spec: TaskSpec | undefined): TaskSpec | undefined {
   const server = pipeIn(spec)?.server;
   return server?.case === 'scratch' ? server.value : undefined;
 }
 
-/** The task with another scratch server in its pipe. */
+/** A copy of the task in whose pipe `value` replaces the scratch server. */
 export function withScratch(spec: TaskSpec | undefined, value: TaskSpec): TaskSpec | undefined {
   const pipe = pipeIn(spec);
   if (pipe === undefined || spec?.runtime.case !== 'container') return spec;

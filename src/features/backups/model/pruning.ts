@@ -7,12 +7,16 @@ import { backupsBy } from './backup-records.js';
 import { variableIn } from './job-settings.js';
 import { hasOwnRepository, ownRepository } from './swarm-repository.js';
 
-/** Tells a run not to prune. Only the leader sets it, so a stored job that an earlier leader runs still prunes. */
+/**
+ * The variable that tells a run not to prune. It is not stored in the job, but added to each run by the leader. So runs
+ * still prune under a leader of an earlier release, which does not prune by itself.
+ */
 export const NO_PRUNE_VARIABLE = 'BACKUP_NO_PRUNE';
 
 /**
- * Whether the leader prunes the job's repository. It does if the job's secrets alone say which repository that is. With
- * a mount, such as a node's own disk, or with variables of restic, equal secrets can lead to different repositories.
+ * Whether the leader prunes the job's repository, instead of the job's runs. The leader tells repositories apart by
+ * their secrets, so it prunes only those that the secrets alone identify. With a mount, a config or a variable of
+ * restic, jobs with equal secrets may use different repositories.
  */
 export function isPrunedByLeader(job: Service): boolean {
   if (!hasOwnRepository(job.spec)) return true;
@@ -27,6 +31,7 @@ export function runPrunes(tx: ReadTransaction, job: Service, nowMs: number): boo
   return Math.floor(lastMs / DAY_MS) !== Math.floor(nowMs / DAY_MS);
 }
 
+/** Whether the task runs `restic prune`, by itself or at the end of a backup. */
 export function taskPrunes(task: TaskSpec | undefined): boolean {
   const action = resticActionOf(task);
   if (action !== 'backup') return action === 'prune';

@@ -25,14 +25,17 @@ export async function failureOf(
   return { reason: known === undefined ? whyNotComplete(task) : `${known.why}: ${known.remedy}`, lines };
 }
 
-/** Whether a failed restore task may have left files in its volume. The script makes its other checks first. */
+/**
+ * Whether a failed restore task may have left files in its volume. Only two of the script's known failures can occur
+ * after it has begun to write.
+ */
 export function mayHaveWritten(task: Task): boolean {
   if (task.nodeId === '' || taskState(task) === TaskState.REJECTED) return false;
   const failure = backupFailureOf(task);
   return failure === undefined || failure === BACKUP_FAILURES.notRestored || failure === BACKUP_FAILURES.notLoaded;
 }
 
-/** The warning after a restore under another name that has begun to write, and has not ended. */
+/** The warning after a restore with `--as` has begun to write to its new volume, and has not finished. */
 export function halfFilled(volume: string, node: string): string {
   return `volume ${volume} on ${node} may be half filled: do not use it, and remove it there with ${commandLine(argv`docker volume rm ${volume}`)}`;
 }

@@ -18,19 +18,25 @@ export interface RecoveryFile {
   readonly backupKey: string;
 }
 
-/** The text of a recovery file. It stays a valid restic.env, so that people can correct the storage's keys in it. */
+/**
+ * The text of a recovery file. It is also a valid restic.env, so that users can correct the storage's credentials in
+ * it.
+ */
 export function recoveryText(keys: string, { clusterId, image, backupKey }: SetRepositoryResponse): string {
   const own = [`SWARMKIT_CLUSTER=${clusterId}`, `SWARMKIT_IMAGE=${image}`, `SWARMKIT_KEY=${backupKey}`];
   return `${[HEAD, onlyKeys(keys), ...own].join('\n')}\n`;
 }
 
-/** The restic.env in a recovery file. It lacks the key of the state, which workers and other swarms must not get. */
+/**
+ * The restic.env within a recovery file, without the `SWARMKIT_` lines. One of those has the key that decrypts the
+ * swarm's state, which workers and other swarms must not get.
+ */
 export function onlyKeys(text: string): string {
   const lines = text.split('\n').filter((line) => !OWN_LINE.test(line));
   return lines.join('\n').trimEnd();
 }
 
-/** @throws SwarmError InvalidArgument for any other file. */
+/** Parses a recovery file. Throws InvalidArgument if one of its `SWARMKIT_` lines is missing. */
 export function parseRecoveryFile(bytes: Uint8Array, path: string): RecoveryFile {
   const text = decodeText(bytes, path);
   const valueOf = (name: string): string => {

@@ -24,17 +24,18 @@ import { ENTRYPOINT, RESTORE_ROOT } from './script.js';
 import { serverSettings } from './server-settings.js';
 import { shortId, type Snapshot } from './snapshots.js';
 
+/** A restic repository, described by how a task gets access to it. */
 export interface Repository {
-  /** A task that reaches it: image, secrets, networks and mounts, but not the volume. */
+  /** Has the image, secrets, networks and mounts that restic needs for the repository, but no volume to back up. */
   readonly task: TaskSpec;
 }
 
-/** The service that dumps and loads a volume, and whether a job may run commands there. */
+/** A volume's server, which is the service that dumps and loads it, and whether a job may run commands there. */
 export interface ServerAccess {
   readonly server?: DatabaseServer | undefined;
   /** The versions of the service's spec in whose tasks the job may run commands. Absent: all. */
   readonly specVersions?: readonly bigint[];
-  /** Why the job may not. */
+  /** Why the job may not run commands in the server. Absent if it may. */
   readonly refusal?: string;
 }
 
@@ -42,34 +43,38 @@ export interface ServerAccess {
 export interface Backup extends ServerAccess {
   readonly kind: 'backup';
   readonly settings: RunSettings;
-  /** Default: true. */
+  /** Whether the run also frees the space of expired snapshots. Default: true. */
   readonly prunes?: boolean;
-  /** Has the volume's driver and options. */
+  /** The volume's mount, for its driver and options. Its source and target are replaced. */
   readonly mount: Mount;
   /**
-   * The swarm's id in its lineage. It and the server are absent in a stored job, which only an earlier leader runs
-   * unchanged.
+   * The last id in the swarm's lineage. It is absent, like `server`, when a client builds the task of a stored job. The
+   * leader adds both for each run; only leaders of earlier releases run the stored task as it is.
    */
   readonly swarm?: string | undefined;
   /** Whether only containers of one node can write to the volume. */
   readonly isLocal?: boolean;
-  /** From `fingerprintOf`. */
+  /** The database's fingerprint, which becomes a tag of the snapshot. */
   readonly fingerprint?: string | undefined;
-  /** From `partnersOf` and `leftOutWith`. */
+  /** The other volumes of the same services that have a backup job, and so may share the pause. */
   readonly partners?: readonly string[];
+  /** The other volumes of the same services that have no backup job. */
   readonly leftOut?: readonly string[];
 }
 
-/** Fills a volume from a snapshot. The task ends with 0 only when the volume is complete, and no server runs on it. */
+/**
+ * Fills a volume from a snapshot. The task exits with 0 only once the volume is complete, and any scratch server on it
+ * has stopped.
+ */
 export interface Fill extends ServerAccess {
   readonly kind: 'fill';
   readonly isAutomatic?: boolean;
   readonly snapshot: Snapshot;
-  /** Of the new volume. Its target does not matter. */
+  /** The mount of the volume to fill. Its target is ignored. */
   readonly mount: Mount;
-  /** The command in the volume's label, from the settings of its job. It loads dumps of every kind. */
+  /** The user's own command from the volume's load label. If it is set, it loads dumps of every kind. */
   readonly load?: string | undefined;
-  /** The volume has the snapshot's files already, and a trial start has changed them. */
+  /** Whether the task only undoes what a trial start has changed, in a volume that was filled from this snapshot. */
   readonly isReset?: boolean;
 }
 
@@ -79,11 +84,14 @@ export interface Start {
   readonly isAutomatic: boolean;
   readonly mount: Mount;
   readonly server: DatabaseServer;
-  /** Whether the script of its database checks it. Otherwise it has to become healthy, and stay up. */
+  /** Whether the database's built-in script checks the server. Otherwise it has to become healthy, and stay up. */
   readonly isQueried: boolean;
 }
 
-/** `snapshots` prints what `parseSnapshots` reads. `share`: the part of the data that is read, such as `2/7` or `10%`. */
+/**
+ * What a task with restic does. `snapshots` prints the list that `parseSnapshots` reads. The `share` of a check is the
+ * part of the repository's data that it reads, such as `2/7` or `10%`.
+ */
 export type ResticAction =
   | Backup
   | Fill
@@ -171,7 +179,7 @@ function backupParts(backup: Backup): Parts {
     ...(fingerprint && { BACKUP_FINGERPRINT: fingerprint }),
     ...(leftOut.length > 0 && { BACKUP_LEFT_OUT: listOf(leftOut, Infinity) }),
     ...(obstacle && { BACKUP_NO_PAUSE: obstacle }),
-    // Nodes would take double braces for a template.
+    // Repeated braces are reduced to one, because nodes would take `{{` in a variable for a template.
     ...(kind && refused && { BACKUP_REFUSAL: refused.replace(/\{+/g, '{') }),
   };
   const needsNoNode = script === undefined && obstacle !== undefined;
@@ -249,7 +257,10 @@ function settingsIn({ service }: DatabaseServer): readonly string[] {
   return serverSettings(containerOfSpec(service.spec?.task));
 }
 
-/** A secret or config of the scratch server, as one of restic's task. A node gets only those of its tasks. */
+/**
+ * Turns a secret or config of the scratch server into one of restic's task, under the prefix `SCRATCH_FILES`. That is
+ * needed because a node receives only the secrets and configs of its assigned tasks.
+ */
 function asScratchFile<T extends SecretReference | ConfigReference>(reference: T, at: number): T {
   const { target, $typeName } = reference;
   const name = `${SCRATCH_FILES}${$typeName}.${at}`;

@@ -11,14 +11,15 @@ const ACCOUNT_VARIABLE = /^(POSTGRES|MYSQL|MARIADB|MONGO)\w*_(USER|PASSWORD)/;
 const FINGERPRINT_DIGITS = 12;
 
 /**
- * A hash of what must stay the same for a database to work on its earlier files: its version, processor, user,
- * directory and accounts. Empty if that cannot be told, and for Redis, whose files may be an hour behind its keys.
+ * A hash of what must stay the same for a database to work on its earlier files: its version, CPU architecture, user,
+ * directory and accounts. With an empty result, a restore prefers the dump. The result is empty if the version is
+ * unknown, and for Redis, whose files may be an hour older than the data in its memory.
  */
 export function fingerprintOf(server: DatabaseServer, spec: TaskSpec | undefined, node: Node | undefined): string {
   const container = containerOfSpec(spec);
   if (container === undefined || server.program === undefined || server.program.kind === 'redis') return '';
   const [name = '', digest] = container.image.split('@');
-  // A tag such as `latest` or `alpine3.22` leads to another major version one day.
+  // A tag such as `latest` or `alpine3.22` may point to another major version one day, so the digest counts then.
   const hasVersionTag = /:(v|pg)?\d[^/]*$|:[\da-f]{12,}$/.test(name);
   const version = hasVersionTag ? name : digest;
   if (version === undefined) return '';
@@ -38,12 +39,14 @@ export interface RestoreTarget {
   readonly isDatabase: boolean;
   /** Whether any service could load a dump. */
   readonly hasServer: boolean;
+  /** The fingerprint of the database as it would run now. Empty if it has none. */
   readonly fingerprint: string;
 }
 
 /**
- * The snapshot for a restore, and what its user must know afterwards.
- * @param isNamed false for one of several volumes, which gets its last backup even if that lacks the requested method.
+ * Chooses the snapshot for a restore, with the notes that the user must see afterwards.
+ * @param isNamed whether the user has named the volume. A volume that is only included, as by `--stack`, gets its last
+ * backup even if that backup lacks the requested method.
  */
 export function chooseForRestore(
   all: readonly Snapshot[],
@@ -59,8 +62,9 @@ export function chooseForRestore(
 }
 
 /**
- * Takes the files of a backup that has a dump too, if they fit the service. The user's own dump of any other program
- * may cover only a part of the volume, so it is never preferred.
+ * Chooses between the files and the dump of a backup that has both. The files win if they fit the service, or if no
+ * service could load the dump. They also win over the user's own dump of a program that is no known database, because
+ * such a dump may cover only a part of the volume.
  */
 function withBestMethod(chosen: ChosenSnapshot, target: RestoreTarget): ChosenSnapshot {
   const { snapshot, alternative, isForeign } = chosen;
@@ -72,7 +76,7 @@ function withBestMethod(chosen: ChosenSnapshot, target: RestoreTarget): ChosenSn
   return { ...chosen, snapshot: takesFiles ? files : dump, alternative: takesFiles ? dump : files };
 }
 
-/** Whether the files are known to work under a database with this fingerprint. */
+/** Whether a snapshot's files are known to work with a database that has this fingerprint. */
 export function fits(files: Pick<Snapshot, 'fingerprint'>, fingerprint: string): boolean {
   return fingerprint !== '' && files.fingerprint === fingerprint;
 }
@@ -89,6 +93,7 @@ function methodWarnings({ snapshot, alternative }: ChosenSnapshot, target: Resto
   ];
 }
 
+/** The name of each restore method, as `--method` and `SnapshotSelector` write it. */
 export const METHOD_NAMES = {
   [RestoreMethod.UNSPECIFIED]: undefined,
   [RestoreMethod.FILES]: 'files',

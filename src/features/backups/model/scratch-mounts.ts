@@ -1,5 +1,5 @@
-// What a scratch server gets in the place of each mount of its service. It may read settings, and may write to nothing
-// that is in use.
+// Decides what a scratch server gets in place of each mount of the real service. It may read configuration, and may
+// write to nothing that is in use. "Settings" in this file means configuration files.
 import {
   containerOfSpec,
   create,
@@ -13,36 +13,42 @@ import { COPY_LABEL, volumeStorage } from '../../data/model/index.js';
 import { isPartTarget, volumeOfPart } from '../../data/model/sent-files.js';
 import { volumeOf, type VolumeUser } from './service-volumes.js';
 
-/** Where the images of databases look for scripts to run on an empty volume. A dump has their results already. */
+/**
+ * Where database images look for scripts to run on an empty volume. A scratch server does not get these scripts,
+ * because the dump already contains their results.
+ */
 export const INIT_DIRECTORY = '/docker-entrypoint-initdb.d';
 
-/** Mounts that hold settings, although they are often not marked as read-only. */
+/** The paths of mounts that hold configuration, although they are often not marked as read-only. */
 const SETTINGS = /^(\/usr\/local)?\/etc\/|\.(conf|cnf|ya?ml|acl|pem|crt|key|sh)$/;
 
-/** Mounts that probably hold settings. A server may have to write there, so it gets only copies of them. */
+/**
+ * The paths of mounts that probably hold configuration. A scratch server may have to write there, so it gets a copy.
+ */
 const LIKELY_SETTINGS = /\/(conf|conf\.d|config|secrets|certs|ssl|tls|keys)(\/|$)|(key-?file|\.(ini|toml|json|env))$/i;
 
-/** Mounts that may hold a socket, through which a load could reach the server that is in use. */
+/** The paths of mounts that may hold a socket, through which a load could reach the live database. */
 const SOCKETS = /^(\/var)?\/(run|tmp)(\/(?!secrets)|$)|\.sock$/;
 
-/** Files that every node has, so that a backup need not. */
+/** Files that every node has, so that no warning is needed when a backup lacks them. */
 const ON_EVERY_NODE = /^\/etc\/(localtime|timezone|passwd|group)$/;
 
-/** A service whose program is started on a restored copy of one of its volumes. */
+/** The real service of which a scratch server is a copy, and the scratch volumes that replace its other volumes. */
 export interface ScratchOrigin extends VolumeUser {
-  /** The scratch volumes with the restored files of its other volumes, by the names of those. */
+  /** Maps each other restored volume of the service to the scratch volume with its restored files. */
   readonly restored?: ReadonlyMap<string, string>;
-  /** The scratch volumes that take the place of settings volumes, by the names of those. */
+  /** Maps each settings volume of the service to the scratch volume with its copy. */
   readonly copies?: ReadonlyMap<string, string>;
 }
 
+/** A volume from which a service probably reads its configuration. */
 export interface SettingsVolume {
   readonly volume: string;
-  /** Whether the server can do with the service's own volume, read-only. */
+  /** Whether the scratch server can mount the real volume read-only, instead of a copy. */
   readonly isReadable: boolean;
 }
 
-/** The other volumes on the node that the server may need for its start. */
+/** The service's other local volumes that may hold configuration which the scratch server needs to start. */
 export function settingsVolumes(origin: ScratchOrigin): readonly SettingsVolume[] {
   const mounts = mountsOf(origin).filter((mount) => isSettings(mount) && isOnNode(mount));
   return [...Map.groupBy(mounts, (mount) => volumeOf(mount, origin))].flatMap(([volume, own]) =>
@@ -50,7 +56,7 @@ export function settingsVolumes(origin: ScratchOrigin): readonly SettingsVolume[
   );
 }
 
-/** The paths of the node that the server reads. */
+/** The host paths that the scratch server gets as read-only bind mounts. */
 export function boundSettings(origin: ScratchOrigin): readonly string[] {
   return mountsOf(origin)
     .filter((mount) => mount.type === Mount_Type.BIND && isReadable(mount) && !ON_EVERY_NODE.test(mount.source))
@@ -59,7 +65,7 @@ export function boundSettings(origin: ScratchOrigin): readonly string[] {
 
 /**
  * The mounts of a scratch server. It can write only to restored volumes, to copies, and to anonymous volumes.
- * @param restored gives a mount the scratch volume of that name, or else the one for `origin.volume`.
+ * @param restored returns the mount with the scratch volume `source`, by default the one for `origin.volume`.
  */
 export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount, source?: string) => Mount): Mount[] {
   return mountsOf(origin).map((mount) => {
@@ -86,8 +92,9 @@ export function mayReachNode({ type, source, target }: Mount): boolean {
 }
 
 /**
- * The secrets of a scratch server. Those that carry a project's files go to the copy of their volume, and are left out
- * if the server lacks that volume.
+ * The secrets of a scratch server. Some secrets carry files of a Compose project, which the node unpacks into a volume.
+ * Such a secret is redirected to the copy of that volume, or left out if the scratch server does not mount the volume.
+ * @param folders the volumes for project files that the scratch server mounts.
  */
 export function scratchSecrets(
   container: ContainerSpec,

@@ -1,13 +1,14 @@
-// Reads a database's port, password and settings file from its command, without running any of it.
+// Reads a database's port, password and configuration file from its command, without running any of it.
 import type { ContainerSpec } from '../../../api/index.js';
 
 /**
- * A step that spells out a value in the database's container. `text` and `variable` add a piece. `default` stands in for
- * an empty piece, and `read` replaces a piece by the file that it names together with the operand.
+ * One step in computing a value, which the dump script carries out in the database's container. `text` appends its
+ * operand, and `variable` the value of the variable that it names. `default` supplies the operand if the last piece is
+ * empty. `read` replaces the last piece with the content of the file whose path is that piece plus the operand.
  */
 type Step = readonly ['text' | 'variable' | 'default' | 'read', string];
 
-/** One word of the command, after the shell would have expanded it. */
+/** One word of the command, as the steps that compute its expanded value. */
 type Word = readonly Step[];
 
 const SUBSTITUTION = /\$\([^)]*\)|`[^`]*`|\$\{[^}]*\}/.source;
@@ -17,14 +18,15 @@ const PIECE = new RegExp(String.raw`${QUOTED}|${SUBSTITUTION}|\$\w+|\\?.`, 'gs')
 const QUOTED_PIECE = new RegExp(String.raw`${SUBSTITUTION}|\$\w+|\\[$\`"\\]|.`, 'gs');
 
 /**
- * How much of the end of a script is parsed. The leader parses what any user has written, and a script starts its
- * server last.
+ * Only this many characters at the end of a script are parsed. The limit protects the leader, which parses what any
+ * user has written. The end is enough, because a script starts its database last.
  */
 const SCRIPT_CHARACTERS_MAX = 8_192;
 
 /**
- * The port, the password, the replica set and the settings file in the command of a server, as arguments for its dump
- * program. If the command is a shell script, they may come from variables and files, which the dump program then reads.
+ * Extracts the port, password, replica set and configuration file from a database's command, as arguments for its dump
+ * script. Each value is encoded as its steps, followed by `is` and its name. If the command is a shell script, the
+ * values may come from variables and files, which the dump script then reads.
  */
 export function serverSettings({ command = [], args = [] }: Partial<ContainerSpec> = {}): readonly string[] {
   const given = [...command, ...args];
@@ -55,7 +57,7 @@ function stepsIn(text: string, pieces: RegExp): Word {
   const steps: Step[] = [];
   for (const step of (text.match(pieces) ?? []).flatMap(stepsOfPiece)) {
     const last = steps.at(-1);
-    // An empty text begins the name of a file.
+    // An empty text is not joined to the text before it, because it begins the path for a `read` step.
     if (last?.[0] === 'text' && step[0] === 'text' && step[1] !== '') steps.splice(-1, 1, ['text', last[1] + step[1]]);
     else steps.push(step);
   }
@@ -74,7 +76,7 @@ function stepsOfPiece(piece: string): Word {
   return [variable ? ['variable', variable] : ['text', ''], ['read', path]];
 }
 
-/** Makes two words of `--port=1` and of `--port 1`. */
+/** Splits `--port=1`, or a quoted `"--port 1"`, into two words: the flag and its value. */
 function flagApart(word: Word): readonly Word[] {
   const [, flag, value = ''] = /^(--requirepass|--port|--replSet|--config)[ =](.*)/s.exec(word[0]?.[1] ?? '') ?? [];
   return flag === undefined ? [word] : [[['text', flag]], [['text', value], ...word.slice(1)]];

@@ -1,4 +1,5 @@
-// The other volumes that a service writes to. Those with a backup job are partners, and share one pause.
+// Finds the other volumes that a volume's service writes to. Those with a backup job are the volume's partners, and
+// their backups share one pause.
 import { isJob, type Mount, type Service } from '../../../api/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
@@ -13,19 +14,19 @@ import {
 import { backedUpBy, volumeMountsOf } from './backup-job.js';
 import { settingsOf } from './job-settings.js';
 
-/** The replica of a service that has a volume. */
+/** One replica of a service, identified by the service and one of the replica's volumes. */
 export interface VolumeUser {
   readonly service: Service;
-  /** The volume, as the service mounts it. */
+  /** The volume's real name, with the templates of its mount expanded. */
   readonly volume: string;
 }
 
-/** Whether it is a long-running service, and no job or run. */
+/** Whether the service is long-running: no job, cron job, run of a cron job or one-off command. */
 export function keepsRunning(service: Service): boolean {
   return isDeclared(service) && !isJob(service) && service.spec?.annotations?.labels[CRON_LABEL] === undefined;
 }
 
-/** The name of a mount's volume for that replica, with its templates expanded. */
+/** The name of the volume that the given replica gets for a mount, with its templates expanded. */
 export function volumeOf({ source }: Mount, { service, volume }: VolumeUser): string | undefined {
   const pattern = volumePattern(source, service.id, service.spec?.annotations);
   if (slotOfVolume(pattern ?? source, volume) !== undefined) return volume;
@@ -43,7 +44,10 @@ export function otherVolumes(user: VolumeUser): readonly string[] {
   );
 }
 
-/** The volumes that are backed up together with this one: those of its services, of their other services, and so on. */
+/**
+ * The volume's partners: the volumes with a backup job that its services also write to, and in turn their partners. All
+ * of them are backed up together.
+ */
 export function partnersOf(services: readonly Service[], volume: string): readonly string[] {
   const covered = new Set(services.filter((job) => settingsOf(job) !== undefined).map(backedUpBy));
   const found = new Set([volume]);
@@ -53,7 +57,7 @@ export function partnersOf(services: readonly Service[], volume: string): readon
   return [...found].slice(1).sort();
 }
 
-/** The volumes without a backup job that the services of this one write to. */
+/** The other volumes that this volume's services write to, and that have no backup job. */
 export function leftOutWith(services: readonly Service[], volume: string): readonly string[] {
   const covered = new Set(services.map(backedUpBy));
   return [...new Set(writtenWith(services, volume))].filter((other) => !covered.has(other)).sort();

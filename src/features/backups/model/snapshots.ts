@@ -5,23 +5,26 @@ import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/inde
 import { usualName, type Lineage, type Series } from './series.js';
 
 /**
- * Tags of snapshots. One is unfinished until the job has seen that it is whole. Releases up to 0.11.0 restore the last
- * `complete` one, so no snapshot has that tag if it needs another, or might not fit its database.
+ * The tags of restic's snapshots. A tag that ends with a colon is followed by a value. A snapshot has the tag
+ * `unfinished` until the job has seen that it is whole. Releases up to 0.11.0 restore the last `complete` snapshot by
+ * itself, so a snapshot that needs a second one, or that might not fit its database, gets another tag.
  */
 export const TAGS = {
   unfinished: 'unfinished',
   complete: 'complete',
   changing: 'changing',
-  /** In place of `complete`: split files without a dump, and any files with one. */
+  /** Replaces `complete` on files that are split over two snapshots, if the backup has no dump. */
   instant: 'instant',
+  /** Replaces `complete` on the files of a backup that also has a dump. */
   besideDump: 'beside-dump',
-  /** The files that changed during the backup are in the run's snapshot with the tag `changes`. */
+  /** This snapshot lacks the files that changed during the backup. The run's snapshot `changes` has them. */
   split: 'split',
   changes: 'changes',
-  /** In place of `changes`, if sparse files are cut up in it. */
+  /** Replaces `changes` if large sparse files are stored in that snapshot as pieces, without their holes. */
   pieces: 'pieces',
+  /** An id that all snapshots of one run share. */
   run: 'run:',
-  /** No file in it was being written, so it may be restic's parent. */
+  /** No file in this snapshot was being written, so restic may use it as the parent and skip unchanged files. */
   verified: 'verified',
   together: 'together:',
   needs: 'needs:',
@@ -29,66 +32,69 @@ export const TAGS = {
   otherPasswords: 'other-passwords',
   volume: 'volume:',
   dump: 'dump:',
-  /** What the volume took on its disk, in KiB. */
+  /** The disk space that the volume took, in KiB. */
   used: 'used:',
 } as const;
 
-/** `custom`: made by the command in the volume's label. Snapshots store these names. */
+/** The program that has made a dump. `custom` is the user's own command. Snapshots store these names in a tag. */
 export type DumpKind = 'postgres' | 'mysql' | 'mongo' | 'redis' | 'custom';
 
+/** The files or the dump of one volume at one time, as read from a restic snapshot and its tags. */
 export interface Snapshot extends Series {
   readonly id: string;
-  /** When it began, in UTC. */
+  /** When the snapshot was begun, in UTC. */
   readonly time: string;
-  /** The id that its swarm had in its {@link Lineage}. Empty if an earlier release took it. */
+  /** The lineage id of the swarm that took the snapshot. Empty if an earlier release took it. */
   readonly swarm: string;
-  /** The name that the volume had then. */
+  /** The name that the volume had when the snapshot was taken. */
   readonly volume: string;
   readonly kind: 'files' | DumpKind;
   /** `changing`: accepted although files changed meanwhile. `unfinished`: files may be missing or half written. */
   readonly state: 'complete' | 'changing' | 'unfinished';
   readonly files: number;
   readonly bytes: number;
-  /** What a restore needs at least. Sparse files and dumps take less than their size. */
+  /** The least disk space that a restore needs. It can be below `bytes`, as with sparse files. */
   readonly roomBytes: number;
-  /** The same for the files and the dump of one backup. Empty if an earlier release took it. */
+  /** The id of the run, which the files and the dump of one backup share. Empty if an earlier release took them. */
   readonly run: string;
-  /** restic's snapshot with the rest of the files, or empty. */
+  /** The id of the second snapshot, with the files that changed during the backup. Empty if there is none. */
   readonly changesId: string;
-  /** Of the database that has written the files, from `fingerprintOf`. */
+  /** The fingerprint of the database that has written the files. Empty if it is unknown. */
   readonly fingerprint: string;
-  /** Whether that database rejected a password in its service's variables. */
+  /** Whether the database rejected a password from its service's variables at the time of the backup. */
   readonly hasOtherPasswords?: boolean;
-  /** The same for the backups of several volumes whose files show one instant. Empty for a volume alone. */
+  /** An id that the backups of several volumes share if their files show the same instant. Otherwise empty. */
   readonly together: string;
-  /** Where PostgreSQL had further files: the targets of links, or `pg_wal` if that was a mount point. */
+  /** Where PostgreSQL had files outside the volume: the targets of symlinks, or `pg_wal` if that was a mount point. */
   readonly needs: string[];
 }
 
 /** Says which snapshot is wanted. */
 export interface SnapshotSelector {
   readonly volume: string;
-  /** That of the volume's job, if it has one. */
+  /** The series of the volume's backup job, if it has a job. */
   readonly series: Series | undefined;
   readonly lineage: Lineage;
-  /** The beginning of an id. Undefined: the newest that is finished. */
+  /** A prefix of the snapshot's id. Undefined selects the newest finished snapshot. */
   readonly id?: string | undefined;
-  /** `STACK`, or `STACK@SWARM` with the beginning of a swarm's id. */
+  /** The value of `--from`: `STACK`, or `STACK@SWARM` with a prefix of a swarm's id. */
   readonly from?: string | undefined;
-  /** With an id, it chooses between the two snapshots of that backup. */
+  /** Whether the files or the dump are wanted. With `id`, it chooses between the two snapshots of that backup. */
   readonly method?: 'files' | 'dump' | undefined;
 }
 
+/** The snapshot that a selector has led to, with what the user should know about that choice. */
 export interface ChosenSnapshot {
   readonly snapshot: Snapshot;
-  /** It is of another stack or swarm, which the user must be told. */
+  /** Whether the snapshot is of another stack or swarm, which the user must be told. */
   readonly isForeign: boolean;
+  /** Whether a newer snapshot was passed over because it is unfinished. */
   readonly skipsUnfinished: boolean;
-  /** The other snapshot of the same backup. */
+  /** The other snapshot of the same backup: the dump if `snapshot` has the files, and the reverse. */
   readonly alternative?: Snapshot | undefined;
 }
 
-/** What `restic snapshots --json` prints of one. */
+/** One entry in the output of `restic snapshots --json`. */
 interface ResticSnapshot {
   readonly id: string;
   readonly time: string;
@@ -98,14 +104,14 @@ interface ResticSnapshot {
   readonly summary?: { readonly total_files_processed: number; readonly total_bytes_processed: number };
 }
 
-/** As many as restic shows of an id. */
+/** The length of a short id, as restic prints it. */
 const ID_DIGITS = 8;
 
 export function shortId({ id }: Snapshot): string {
   return id.slice(0, ID_DIGITS);
 }
 
-/** Such as `shop@k2j4h5g6`. */
+/** The stack and the swarm that took a snapshot, as `--from` takes them, such as `shop@k2j4h5g6`. */
 export function originOf({ host, swarm }: Snapshot): string {
   return swarm === '' ? host : `${host}@${swarm.slice(0, ID_DIGITS)}`;
 }
@@ -117,7 +123,7 @@ export function originOf({ host, swarm }: Snapshot): string {
 export function parseSnapshots(log: string): readonly Snapshot[] {
   let printed: readonly ResticSnapshot[];
   try {
-    // Engines break long lines.
+    // The engine splits long log lines, so the line breaks are removed first.
     printed = JSON.parse(log.replaceAll('\n', '')) as readonly ResticSnapshot[];
   } catch (cause) {
     throw new SwarmError(Code.DATA_LOSS, 'the list of snapshots is incomplete: try again', { cause });
@@ -132,21 +138,24 @@ export function parseSnapshots(log: string): readonly Snapshot[] {
     .sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
 }
 
-/** The snapshots of a volume in any swarm, also from before it or its stack got another name. */
+/** The snapshots of a volume in any swarm, including those from before the volume or its stack was renamed. */
 export function snapshotsOf(all: readonly Snapshot[], volume: string, ofJob: Series | undefined): readonly Snapshot[] {
   const named = all.filter((snapshot) => snapshot.volume === volume || usualName(snapshot) === volume);
   const series = [...named, ...(ofJob === undefined ? [] : [ofJob])];
   return all.filter((snapshot) => series.some(({ host, path }) => snapshot.host === host && snapshot.path === path));
 }
 
-/** Whether this swarm took it, or one from which it was restored. Earlier releases did not say, so theirs count too. */
+/**
+ * Whether the snapshot was taken by this swarm, or by a swarm from which this one was restored. Snapshots of earlier
+ * releases name no swarm, and count too.
+ */
 export function isOfSwarm({ swarm }: Snapshot, lineage: Lineage): boolean {
   return swarm === '' || lineage.includes(swarm);
 }
 
 /**
- * The selected snapshot, with the other one of the same backup. One of another stack or swarm is taken only if the
- * selector names it.
+ * Returns the selected snapshot, and as `alternative` the other snapshot of the same backup. A snapshot of another
+ * stack or swarm is taken only if the selector names it.
  * @throws SwarmError NotFound if there is none, and FailedPrecondition if the backup lacks the selected method.
  */
 export function chooseSnapshot(all: readonly Snapshot[], selector: SnapshotSelector): ChosenSnapshot {
@@ -173,7 +182,8 @@ function chooseBackup(all: readonly Snapshot[], selector: SnapshotSelector): Cho
   const { volume, series, lineage, from } = selector;
   const id = selector.id === 'latest' ? undefined : selector.id;
   const related = snapshotsOf(all, volume, series);
-  // The same volume may have been in a stack of another name. A name that only reads alike does not count.
+  // A snapshot of another stack is the volume's own if it has the volume's exact name, as after the stack was renamed.
+  // It is not enough that `STACK_KEY` gives the same text, as for `a_b` + `c` and `a` + `b_c`.
   const isOfStack = (snapshot: Snapshot): boolean =>
     series === undefined || snapshot.host === series.host || snapshot.volume === volume;
   const own = related.filter((snapshot) => isOfSwarm(snapshot, lineage) && isOfStack(snapshot));
@@ -188,7 +198,8 @@ function chooseBackup(all: readonly Snapshot[], selector: SnapshotSelector): Cho
   }
   const candidates = from === undefined ? own : takenBy(from, all, related, selector);
   if (candidates.length === 0) throw notFound(noSnapshots(volume, all, related));
-  // The swarm from which this one was restored may still run, so its later snapshots must not win.
+  // Snapshots are ranked by lineage before time. The swarm from which this one was restored may still run, and its
+  // later snapshots must not win over this swarm's.
   const rank = ({ swarm }: Snapshot): number => (from === undefined ? lineage.indexOf(swarm) : 0);
   const ranked = candidates.toSorted((a, b) => rank(a) - rank(b));
   const finished = ranked.filter(({ state }) => state !== 'unfinished');
@@ -201,7 +212,7 @@ function chooseBackup(all: readonly Snapshot[], selector: SnapshotSelector): Cho
 
 /**
  * The message for a volume without snapshots.
- * @param foreign those of the same volume in other swarms.
+ * @param foreign the snapshots of the same volume in other swarms.
  */
 export function noSnapshots(volume: string, all: readonly Snapshot[], foreign: readonly Snapshot[] = []): string {
   if (foreign.length > 0) {
@@ -250,7 +261,7 @@ function snapshotIn(printed: ResticSnapshot, changesOfRun: ResticSnapshot | unde
   };
 }
 
-/** Whether the snapshot is of the requested volume, or of its counterpart in another stack. */
+/** Whether the snapshot is of a volume with the same key in the Compose file, in this or any other stack. */
 export function isOfSameKey(
   snapshot: Snapshot,
   related: readonly Snapshot[],
@@ -275,7 +286,8 @@ function takenBy(
   if (named.length > 0 && swarms.size <= 1) return named;
   if (possible.length === 0) throw notFound(noSnapshots(selector.volume, all));
   const problem = named.length === 0 ? 'it has no snapshot' : 'several swarms have snapshots';
-  // Somebody who has swapped the two stacks must not be led to overwrite the volume with its own backup.
+  // The suggestions leave out the volume's own snapshots. A user who has mixed up `--from` and `--stack` must not be
+  // led to overwrite the volume with its own backup.
   const choices = named[0]
     ? named
     : possible.filter((snapshot) => !related.includes(snapshot) || !isOfSwarm(snapshot, selector.lineage));
@@ -295,7 +307,7 @@ function originAmong(snapshot: Snapshot, all: readonly Snapshot[], lineage: Line
   return isOfSwarm(snapshot, lineage) && !hasNamesake ? snapshot.host : originOf(snapshot);
 }
 
-/** The possible `--from` flags, each with the time of its last snapshot, by which people tell them apart. */
+/** The possible `--from` flags, each with the time of its last snapshot, by which users tell them apart. */
 function fromFlags(snapshots: readonly Snapshot[], nameOf = originOf): string {
   const lasts = new Map(snapshots.map((snapshot) => [nameOf(snapshot), snapshot.time.slice(0, 16).replace('T', ' ')]));
   return [...lasts].map(([origin, time]) => `--from ${origin} (last at ${time} UTC)`).join(' or ');

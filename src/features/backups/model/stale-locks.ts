@@ -24,26 +24,26 @@ const LOCKING_ACTIONS = ['backup', 'restore', 'reset', 'load', 'check', 'prune']
 /** The exit codes after a kill or a power cut. After SIGTERM, restic removes its lock itself. */
 const KILLED_EXIT_CODES = [137, 255];
 
-/** By default, the host name of a container is this much of its id. Source: Docker Engine. */
+/** By default, a container's host name is the first 12 characters of its id. Source: Docker Engine. */
 const HOSTNAME_LENGTH = 12;
 
 /**
- * Whether restic was killed in this task of the swarm's backups. Only a node's report that the container has ended
- * counts: on a node that is down or was removed, restic may still run, and need its lock.
+ * Whether the task ran restic with a lock, and was killed. Only a node's report that the container has ended counts: on
+ * a node that is down or was removed, restic may still run, and need its lock.
  */
 export function mayHaveLeftLock(task: Task): boolean {
   const state = taskState(task);
   if (state !== TaskState.FAILED && state !== TaskState.SHUTDOWN) return false;
   const { containerId = '', pid = 0, exitCode = 0 } = task.status?.runtimeStatus.value ?? {};
   const isKilled = containerId !== '' && pid === 0 && KILLED_EXIT_CODES.includes(exitCode);
-  // A host name that a user has chosen may be that of a restic which still runs.
+  // Tasks with a host name of the user's choice are skipped, because a restic that still runs may share that name.
   return isKilled && containerOfSpec(task.spec)?.hostname === '' && takesLocks(task);
 }
 
 /**
- * The task that removes the locks of a dead one. A lock names its host and its process, and `restic unlock` removes
- * those of its own host whose process is gone. So this task gets the dead one's host name, and its way to the
- * repository.
+ * Builds the task that removes the locks of a killed task. A lock names a host and a process, and `restic unlock`
+ * removes the locks of its own host whose process is gone. So the new task gets the killed task's host name, and its
+ * secrets, networks and mounts for the repository.
  */
 export function unlockingTask({ spec, status }: Task): TaskSpec | undefined {
   const container = containerOfSpec(spec);

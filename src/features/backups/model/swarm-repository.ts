@@ -21,16 +21,19 @@ import { RESTIC_DEFAULTS, SECRET_FILE } from './job-settings.js';
 
 export const SWARM_REPOSITORY_KIND = { name: 'com.swarmkit.backup.repository', description: "The swarm's repository" };
 
-/** How the names of the internal secrets with the swarm's restic.env begin. No service of a user can mount one. */
+/** The name prefix of the internal secrets with the swarm's restic.env. No service of a user can mount them. */
 export const SWARM_KEYS_PREFIX = 'com.swarmkit.backup/keys-';
 
-/** The internal secrets that the leader's jobs get: the keys of the repository, and those of a DNS provider. */
+/** The name prefixes of internal secrets that only the leader's jobs get: keys of the repository or a DNS provider. */
 const KEY_PREFIXES = [SWARM_KEYS_PREFIX, LEGO_SCRIPT_PREFIX];
 
-/** The beginning of the name of a session's job, in which the leader stores the swarm's state. */
+/** The name prefix of a session's job. In a session, the leader runs restic by exec to store the swarm's state. */
 export const SESSION_NAME = 'swarmkit-backup';
 
-/** Where a job with the swarm's keys may mount its volume. Elsewhere that could replace restic, and get the keys. */
+/**
+ * The paths at which a job that uses the swarm's repository may mount its volume. Mounted elsewhere, the volume could
+ * replace the restic program, and so steal the repository's keys.
+ */
 const SERIES_PATH = /^\/data\/\w[\w.-]*$/;
 
 export const { get: swarmRepositorySettings, put: putSwarmRepository } = resourceKind(
@@ -40,7 +43,7 @@ export const { get: swarmRepositorySettings, put: putSwarmRepository } = resourc
   () => SWARM_REPOSITORY_KIND.name,
 );
 
-/** A task that reaches the swarm's repository; undefined if it has none. */
+/** A task spec with access to the swarm's repository. Undefined if the swarm has no repository. */
 export function swarmRepository(tx: ReadTransaction): TaskSpec | undefined {
   const settings = swarmRepositorySettings(tx);
   return settings && taskWithKeys(settings);
@@ -56,12 +59,13 @@ export function taskWithKeys({ secretId, secretName, ...stored }: SwarmRepositor
 }
 
 /**
- * A task that reaches the repository of a backup job, without the job's volume: its own, or else the swarm's. The
- * latter has nothing of the job, which the role deploy may have written.
+ * A task spec with access to the repository of a backup job, without the job's volume. That is the job's own
+ * repository, or else the swarm's. The spec for the swarm's repository takes nothing from the job, because a user with
+ * the role `deploy` may have written the job, and must not get the swarm's keys.
  */
 export function repositoryOfJob(tx: ReadTransaction, job: Pick<Service, 'spec'>): TaskSpec | undefined {
   if (hasOwnRepository(job.spec)) return ownRepository(job);
-  // A job with a forged series would expire the snapshots of another stack.
+  // A job whose variables name another stack gets no access, because it would expire that stack's snapshots.
   return SERIES_PATH.test(ownSeries(job)?.path ?? '') ? swarmRepository(tx) : undefined;
 }
 
@@ -72,10 +76,12 @@ export function hasOwnRepository(spec: ServiceSpec | undefined): boolean {
   return secrets.some(({ target }) => target.case === 'file' && paths.includes(target.value.name));
 }
 
+/** Whether it is an internal secret with the keys of the swarm's repository or of a DNS provider. */
 export function holdsSwarmKeys(secret: Secret): boolean {
   return KEY_PREFIXES.some((prefix) => nameOf(secret).startsWith(prefix));
 }
 
+/** Whether the task mounts a secret for which `holdsSwarmKeys` is true. */
 export function usesSwarmKeys(task: TaskSpec | undefined): boolean {
   const secrets = containerOfSpec(task)?.secrets ?? [];
   return secrets.some(({ secretName }) => KEY_PREFIXES.some((prefix) => secretName.startsWith(prefix)));
@@ -87,14 +93,15 @@ export function isSession(spec: ServiceSpec | undefined): boolean {
   return name.startsWith(`${SESSION_NAME}-`) && labels[ONE_OFF_OF_LABEL] === '' && usesSwarmKeys(spec?.task);
 }
 
-/** The job's task without its volume, which so only reaches the repository. */
+/** The job's task without the mount of the backed-up volume. What remains is the access to the job's repository. */
 export function ownRepository(job: Pick<Service, 'spec'>): TaskSpec | undefined {
   const task = job.spec?.task;
   const volume = backedUpBy(job);
   const container = containerOfSpec(task);
   if (task === undefined || container === undefined) return undefined;
   const mounts = container.mounts.filter(({ type, source }) => type !== Mount_Type.VOLUME || source !== volume);
-  // Only a mounted repository ties the task to a node. The volume's own node may be gone.
+  // The job's placement is kept only if the repository may be a bind mount. Otherwise any node will do, which matters
+  // when the volume's node is gone.
   const placement = mounts.some(({ type }) => type === Mount_Type.BIND) ? task.placement : undefined;
   return { ...task, placement, runtime: { case: 'container', value: { ...container, mounts } } };
 }

@@ -4,10 +4,13 @@ import { BACKUP_FAILURES } from './backup-failures.js';
 import { entrypointWith } from './script.js';
 import { SWARM_SH } from './scripts.gen.js';
 
-/** restic's host for the snapshots of the swarm's state and images. No stack has a dot in its name. */
+/** restic's host name for the snapshots of the swarm's state and images. The dot keeps it apart from stack names. */
 export const STATE_HOST = 'swarm.state';
 
-/** The retention policy for the state. A backup follows each change, so the last ones may all be of one afternoon. */
+/**
+ * The retention policy for the state. A backup follows each change, so the last 24 may all be from one afternoon, and
+ * the rules by time are needed too.
+ */
 export const STATE_KEEP = [
   '--keep-last=24',
   '--keep-hourly=24',
@@ -18,27 +21,31 @@ export const STATE_KEEP = [
 
 const { unreachable, noRepository } = BACKUP_FAILURES;
 
-/** The command that runs scripts/swarm.sh, which lists its arguments. */
+/** The command that runs scripts/swarm.sh. That file describes its arguments. */
 export function swarmProgram(): readonly string[] {
   return entrypointWith(SWARM_SH);
 }
 
-/** The swarm's state, or one of its built images. */
+/** A snapshot of the swarm's state, or of one of its built images. */
 export interface SwarmSnapshot {
   readonly id: string;
   readonly timeMs: number;
   readonly path: string;
-  /** Undefined for the state. */
+  /** The name of the image. Undefined for a snapshot of the state. */
   readonly image: string | undefined;
-  /** Who has written it. A restored swarm is another writer, so that a rehearsal expires nothing of the original. */
+  /**
+   * The lineage id of the swarm that has written the snapshot. A restored swarm has a new id, so that a rehearsal
+   * expires no snapshot of the original.
+   */
   readonly writer: string;
 }
 
+/** The file name under which restic stores the swarm's state, or else the given image. */
 export function swarmFileName(clusterId: string, image?: string): string {
   return image === undefined ? `${clusterId}.state` : `${clusterId}.image.${encodeURIComponent(image)}`;
 }
 
-/** The snapshots of one cluster in the output of `list`, oldest first. */
+/** Parses the output of the script's `list`, and returns the snapshots of one cluster, oldest first. */
 export function swarmSnapshots(listing: string, clusterId: string): readonly SwarmSnapshot[] {
   type Listed = { readonly id: string; readonly time: string; readonly paths?: string[]; readonly tags?: string[] };
   const imageStart = `/${swarmFileName(clusterId, '')}`;
@@ -52,8 +59,8 @@ export function swarmSnapshots(listing: string, clusterId: string): readonly Swa
 }
 
 /**
- * Frames the input of the script's `store`: each part after its length, and then a length of 0. So the script notices a
- * stream that was cut off.
+ * Encodes the input for the script's `store`: each part follows a line with its length, and a length of 0 ends the
+ * stream. That lets the script notice a stream that was cut off.
  */
 export async function* framed(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
   for await (const part of parts) {
@@ -62,7 +69,7 @@ export async function* framed(parts: AsyncIterable<Uint8Array>): AsyncGenerator<
   yield Buffer.from('0\n');
 }
 
-/** Why the program has ended with this code: its own reason, what restic said last, and the remedy. */
+/** The message for a failure of scripts/swarm.sh: the script's reason, restic's last error, and the remedy. */
 export function swarmFailure(exitCode: number | undefined, errors: string, keysFile: string): string {
   const known = Object.values(BACKUP_FAILURES).find((failure) => failure.exitCode === exitCode);
   const lines = errors.split('\n').flatMap((line) => line.trim() || []);
