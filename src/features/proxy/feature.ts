@@ -18,6 +18,10 @@ import {
   STICKY_LABEL,
 } from './model/labels.js';
 
+/**
+ * Declares the proxy's labels and RPC services. For each label: which role may set it, how it is validated, which
+ * release a manager needs for it (`ability`), and what goes wrong under an older leader (`loss`).
+ */
 export const proxy: Feature = {
   labels: {
     [HOST_LABEL]: {
@@ -56,7 +60,7 @@ export const proxy: Feature = {
   ],
 };
 
-/** Describes a label that has an effect only beside the host label. */
+/** Declares a label that has an effect only on a service that also has the host label. */
 function companionLabel(label: string, deploy: Label['deploy'], loss: string): Record<string, Label> {
   const check: Label['check'] = (value, spec) => checkCompanionLabel(label, value, spec);
   return { [label]: { deploy, place: 'service', check, loss, ability: SINCE_0_12 } };

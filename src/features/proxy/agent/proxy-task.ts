@@ -6,8 +6,8 @@ import type { TunnelPart } from '../../../rpc/index.js';
 import { isProxyTask } from '../../../specs/labels.js';
 
 /**
- * The timeout of a command in the proxy's container. It is long because an engine cannot cancel a command: with a short
- * one, commands would pile up on a slow node until health checks fail.
+ * The timeout of a command in the proxy's container. It is long because the engine cannot cancel an exec: with a short
+ * timeout, commands would pile up on a slow node until health checks fail.
  */
 const COMMAND_TIMEOUT_MS = 120_000;
 

@@ -25,17 +25,20 @@ import { RoutesFile, type Routes } from './routes-file.js';
 import { TrafficMeter } from './traffic-meter.js';
 
 /**
- * How often a proxy that serves the current routes is asked for its status. Each time, it also tries the services'
- * ports.
+ * How often a proxy that serves the current routes is asked for its status. For each answer, our plugin also tries to
+ * connect to the services' ports.
  */
 const STATUS_PERIOD_MS = 15_000;
-/** Between checks of a proxy that starts, or has yet to read its file. */
+/** The delays between status requests while a proxy starts, or has yet to load the current routes file. */
 const POLL_BACK_OFF = { baseMs: 100, factorMs: 50, maxMs: 2_000 };
 const RETRY_MS = 1_000;
 
 type Leader = RpcClient<typeof SwarmProxy>;
 
-/** Gives the proxy's tasks on this node the leader's routes, and reports what they serve. Idle without such a task. */
+/**
+ * Writes the leader's routes into the proxy's tasks on this node, and reports to the leader which routes they serve. It
+ * does nothing on a node without such a task.
+ */
 export class RouteKeeper {
   #routes: Routes | undefined;
   readonly #files = new WeakMap<Controller, RoutesFile>();
@@ -44,13 +47,13 @@ export class RouteKeeper {
 
   constructor(private readonly deps: { readonly worker: Pick<Worker, 'tasks'>; clock: Clock; log: FeatureLog }) {}
 
-  /** Call it when the node's tasks have changed. */
+  /** Wakes the keeper. Call it when the node's tasks have changed. */
   reconcile(): void {
     this.#wakeUps.follow.notify();
     this.#wakeUps.write.notify();
   }
 
-  /** Runs for one session. */
+  /** Runs for as long as the agent's session with the dispatcher lasts. */
   run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
     const leader = createClient(SwarmProxy, channel);
     return runTogether(signal, [
@@ -71,8 +74,8 @@ export class RouteKeeper {
   }
 
   /**
-   * Receives the routes from the leader, while this node has a task of the proxy. They come in parts; the last has the
-   * version.
+   * Receives the routes from the leader, while this node has a task of the proxy. The routes file arrives in parts, and
+   * only the last part has a version.
    */
   async #follow(leader: Leader, signal: AbortSignal): Promise<void> {
     for (;;) {
@@ -156,7 +159,7 @@ export class RouteKeeper {
         log.debug({ error: errorText(error) }, 'cannot report what the proxy serves, will retry');
         attempts++;
       }
-      // A slow node gets as long a pause as the command took.
+      // The delay before a retry is at least as long as this attempt took, so that a slow node is not kept busy.
       const tookMs = Math.min(clock.monotonicMs() - startMs, STATUS_PERIOD_MS);
       const waitMs = attempts === 0 ? STATUS_PERIOD_MS : Math.max(tookMs, backOffMs(attempts, POLL_BACK_OFF));
       await this.#wakeUps.report.waitUntil(clock, clock.monotonicMs() + waitMs, signal);
@@ -164,8 +167,8 @@ export class RouteKeeper {
   }
 
   /**
-   * Reads Traefik's status and, if they are due, its metrics. One command prints both, and the metrics begin with a
-   * comment.
+   * Reads Traefik's status and, if they are due, its metrics. One command prints both. The first line that starts with
+   * `#` is the beginning of the metrics.
    */
   async #read(proxy: Controller, signal: AbortSignal) {
     const nowMs = this.deps.clock.monotonicMs();

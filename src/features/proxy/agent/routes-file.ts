@@ -4,22 +4,28 @@ import { within, type Clock } from '../../../base/index.js';
 import { fileText, withBalancers, type HttpSection } from '../model/traefik-balancers.js';
 import { GUARD_TIMEOUT_MS } from '../model/traefik.js';
 
-/** How long the addresses of former tasks stay guarded, so that open connections to a lost node are reset. */
+/**
+ * How long the addresses of former tasks stay guarded, so that the guard still resets open connections to a lost node.
+ */
 const KEEP_FORMER_MS = 300_000;
 
+/** What the leader sends to a node: the text of the routes file, its version, and the tasks behind the routes. */
 export type Routes = Pick<RoutesPart, 'text' | 'version' | 'balancers'>;
 
 /**
- * The routes file of one task of the proxy.
- * An address is guarded when the node diverts connections to it unless it belongs to a live task of the expected
- * service. An address enters the file only once it is guarded, and stays guarded until Traefik has loaded a file
- * without it. So no request reaches another service that has since got the address.
+ * The routes file of one task of the proxy. A task's address is "guarded" when the node lets connections reach it only
+ * while it belongs to a live task of the expected service, and diverts them otherwise. An address enters the file only
+ * once it is guarded, and stays guarded until Traefik has loaded a file without it. So no request reaches another
+ * service that has since got the address.
  */
 export class RoutesFile {
   #guarded: readonly Upstream[] = [];
-  /** The routes that were last written with guarded addresses. */
+  /** The routes that were last written with their tasks' guarded addresses. Undefined after a failure. */
   #applied: Routes | undefined;
-  /** The file's last contents. `stamp` is the version of the routes, with a suffix that is new for each write. */
+  /**
+   * What was last written to the file. `stamp` is the version of the routes plus a suffix that is new for each write.
+   * It is put into the file, and our plugin prints it, which shows which write Traefik has loaded.
+   */
   #written = { text: '', stamp: '', atMs: 0, count: 0 };
   /** The stamp that Traefik last said it serves. */
   #loadedStamp: string | undefined;
@@ -29,13 +35,14 @@ export class RoutesFile {
     private readonly clock: Clock,
   ) {}
 
-  /** Whether an address is left out, because it is still guarded for another service. */
+  /** Whether the file lacks a task's address, because the node still guards that address for another service. */
   get isIncomplete(): boolean {
     return this.#applied !== undefined && !this.#guardsAll(this.#applied);
   }
 
   /**
-   * Takes the stamp that Traefik prints. Returns the version of the routes in it, or empty if an address is left out.
+   * Records the stamp of the file that Traefik has loaded. Returns the version of the routes in that stamp, or empty
+   * while the file is incomplete.
    */
   noteLoaded(stamp: string): string {
     this.#loadedStamp = stamp;
@@ -53,7 +60,7 @@ export class RoutesFile {
     const isNew = routes !== this.#applied;
     if (!isNew && !this.#canRelease(wanted)) return;
     try {
-      // A task that is about to stop must leave the file at once.
+      // If no new guard is needed, the file is written first, so that a task that is about to stop leaves it at once.
       if (this.#guardsAll(routes)) await this.#write(this.#textOf(routes), routes.version);
       this.#guarded = await within(this.clock, GUARD_TIMEOUT_MS, signal, (inner) =>
         guardUpstreams(wanted, isNew ? 'add' : 'replace', inner),
@@ -71,7 +78,8 @@ export class RoutesFile {
   /** Whether to stop guarding the addresses that the routes no longer have. */
   #canRelease(wanted: readonly Upstream[]): boolean {
     if (this.#loadedStamp !== this.#written.stamp) return false;
-    // An older leader does not say which addresses its file has.
+    // Routes without any address may come from an older leader, which sends no balancers. Former addresses are then
+    // released without waiting.
     const isDue = wanted.length === 0 || this.clock.monotonicMs() - this.#written.atMs >= KEEP_FORMER_MS;
     return this.isIncomplete || (isDue && this.#guarded.length > wanted.length);
   }
@@ -81,7 +89,7 @@ export class RoutesFile {
     return balancers.flatMap(upstreamsOf).every((one) => keys.has(keyOf(one)));
   }
 
-  /** The leader's file, with those of the tasks' addresses that are guarded. */
+  /** The leader's routes file, with the tasks' addresses added as far as they are guarded. */
   #textOf({ text, balancers }: Routes): string {
     const keys = new Set(this.#guarded.map(keyOf));
     const guarded = balancers.map((balancer) => {

@@ -6,21 +6,31 @@ import { isServerError } from '../model/url-checks.js';
 const PREFIX = 'traefik_router_request_duration_seconds_';
 
 /**
- * The shortest time between two readings. The status may be read many times a second, but the metrics can have
- * megabytes.
+ * The shortest time between two readings of Traefik's metrics. The agent may poll the proxy many times a second, but
+ * the metrics can have megabytes, so most polls leave them out.
  */
 const PERIOD_MS_MIN = 5_000;
 
-/** A reading after a longer gap, as without a leader, counts nothing: its requests would look like a burst. */
+/**
+ * A reading after a longer gap, as while there was no leader, counts nothing. The requests of the whole gap would look
+ * like a burst.
+ */
 const GAP_MS_MAX = 120_000;
 
-/** Traefik's status for a request whose client has left. */
+/** The HTTP status that Traefik records for a request whose client has disconnected. */
 const CANCELED = 499;
 
-/** Traefik's code for a call whose status came in a trailer, as that of a successful one does, or never came. */
+/**
+ * The code that Traefik records for a gRPC call if it has seen no status header. That is so for successful calls, whose
+ * status comes in a trailer, and for calls that never got a status.
+ */
 const GRPC_UNSEEN: number = Code.UNKNOWN;
 
-/** The HTTP statuses of gRPC's codes, by their number. Source: google/rpc/code.proto, but for Unknown and Unimplemented. */
+/**
+ * The HTTP status that each gRPC code counts as, indexed by the code. Source: google/rpc/code.proto, with two
+ * exceptions. Unknown counts as 200, because successful calls have it (see `GRPC_UNSEEN`). Unimplemented counts as 404,
+ * so that a call of a missing method is no server error.
+ */
 const GRPC_STATUSES = [200, CANCELED, 200, 400, 504, 404, 409, 403, 429, 400, 409, 400, 404, 500, 503, 500, 401];
 
 /** Turns the growing counters of one Traefik into the counts since the last reading. */
@@ -51,7 +61,7 @@ export class TrafficMeter {
       const earlier = before === undefined ? value : (before.get(series) ?? 0);
       const router = value === earlier ? undefined : /\brouter="(https?-\w+)(-grpc)?@/.exec(series)?.[1];
       if (router === undefined) continue;
-      // Traefik starts again at 0 for a route that was removed and has come back.
+      // A counter that has fallen was reset: Traefik starts again at 0 for a route that was removed and has come back.
       const increase = value < earlier ? value : value - earlier;
       routers[router] ??= noRequests();
       add(routers[router], series, increase);

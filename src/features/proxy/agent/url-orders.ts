@@ -10,7 +10,10 @@ import { statusCommand } from '../model/traefik.js';
 import { BATCHES_MAX } from '../model/url-checks.js';
 import { askProxy, runningProxy } from './proxy-task.js';
 
-/** Commands that may run at once. The leader exceeds this only after it has given up on batches that still run. */
+/**
+ * The most check commands that run at once. The leader asks for more only if it has given up on batches that still run;
+ * the further batches then get no statuses.
+ */
 const COMMANDS_MAX = BATCHES_MAX.awaited + BATCHES_MAX.background;
 
 interface UrlOrderDeps {
@@ -19,6 +22,7 @@ interface UrlOrderDeps {
   readonly log: FeatureLog;
 }
 
+/** Returns the agent's handler for the leader's requests to check URLs. */
 export function urlTaker(channel: RpcChannel, deps: UrlOrderDeps): RequestTaker {
   const logFailure = (error: unknown): undefined => {
     reportBug(deps.log, error);

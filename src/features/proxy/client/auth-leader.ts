@@ -4,7 +4,10 @@ import type { Connection } from '../../connection.js';
 import { authObstacle, authSecretName } from '../model/basic-auth.js';
 import { AUTH_LABEL } from '../model/labels.js';
 
-/** Call it before services are sent: an older leader would accept the label for basic auth, and ignore it. */
+/**
+ * Throws if a spec has the auth label and the leader is too old for it. Call it before sending the specs, because such
+ * a leader would accept the label, and serve the site without a password.
+ */
 export async function checkLeaderKnowsAuth(
   { control, call }: Pick<Connection, 'control' | 'call'>,
   ...specs: readonly (ServiceSpec | undefined)[]

@@ -28,7 +28,9 @@ export async function awaitRoutes(connection: Connection): Promise<AwaitedRoutes
   }
 }
 
-/** A warning unless the proxy runs somewhere, and every running one serves the current routes. */
+/**
+ * A warning if the proxy runs on no node, or if it does not yet serve the current routes on some. Otherwise undefined.
+ */
 function lagOf({ nodes }: ReadProxyResponse): string | undefined {
   if (nodes.length === 0) return 'the proxy runs on no node: see swarmctl service ps swarm-proxy';
   const behind = nodes.filter(({ isCurrent }) => !isCurrent).map(({ name }) => name);

@@ -6,13 +6,17 @@ import { pendingUrls } from '../model/url-checks.js';
 
 const BACK_OFF = { factorMs: 100, maxMs: 1_000 };
 
+/** A request to wait for the URLs of some services. */
 export interface UrlWait {
   /** Identifies the change after which the URLs are checked. */
   readonly id: string;
   readonly serviceIds: readonly string[];
 }
 
-/** Checks the URLs of the services' stacks. After the timeout, some are still pending. An older leader checks none. */
+/**
+ * Has the leader check the URLs of the services' stacks, and waits for the results. If the command's time limit ends
+ * first, some checks are still pending. An older leader checks nothing, so the list is then empty.
+ */
 export async function awaitUrls(
   connection: Connection,
   { id, serviceIds }: UrlWait,

@@ -13,13 +13,15 @@ import { createCsrFor, parsePrivateKey, signingAlgorithm, type PrivateKey, type 
 import type { OutsideWeb, WebAnswer, WebRequest } from './outside-web.js';
 
 const REQUEST_TIMEOUT_MS = 30_000;
-/** Attempts of one request. A CA may refuse any nonce, and sends a new one with the refusal. */
+/** The most attempts of one request. A CA may refuse any nonce, and sends a new nonce with the refusal. */
 const NONCE_TRIES_MAX = 10;
-/** Polls of one order. An order that takes longer counts as a failure, and is continued later. */
+/** The most polls of one order. An order that takes longer counts as a failure, and is continued later. */
 const POLLS_MAX = 60;
 const POLL_MS = 1_000;
 const POLL_MS_MAX = 10_000;
-/** The waits after a 404. Let's Encrypt reads from replicas, which may not know yet what it has just created. */
+/**
+ * The waits after a 404. Let's Encrypt reads from database replicas, which may not yet have what it has just created.
+ */
 const NOT_FOUND_WAITS_MS = [1_000, 2_000, 4_000, 8_000, 15_000];
 const QUOTE_LENGTH_MAX = 400;
 const ERROR_PREFIX = 'urn:ietf:params:acme:error:';
@@ -27,7 +29,7 @@ const ERROR_PREFIX = 'urn:ietf:params:acme:error:';
 type Json = Readonly<Record<string, unknown>>;
 type Answer = WebAnswer & { readonly json: Json };
 
-/** Why an order has failed, by either challenge. */
+/** Why the order of a certificate has failed, with either the HTTP or the DNS challenge. */
 export class AcmeError extends Error {
   constructor(
     message: string,
@@ -37,7 +39,7 @@ export class AcmeError extends Error {
      * `refused`: the CA has ended this order.
      */
     readonly kind: 'unusable' | 'limited' | 'refused',
-    /** From the CA's Retry-After. */
+    /** How long the CA has asked to wait, in its header Retry-After. */
     readonly waitMs = 0,
     /** The HTTP status, if the CA has answered. */
     readonly status = 0,
@@ -82,13 +84,14 @@ export class AcmeClient {
     try {
       return urlIn((await this.#post(urlIn(directory['newOrder']), order, signal)).headers['location']);
     } catch (error) {
-      // After a restore, the CA may know of another replacement.
+      // The CA may refuse `replaces`, as when the swarm was restored from a backup and the certificate has been
+      // replaced since. The order is then repeated without it.
       if (isRenewal && error instanceof AcmeError && error.kind === 'refused') return this.begin(name, '', signal);
       throw error;
     }
   }
 
-  /** Takes an order from whatever step it has reached to its end, and returns the chain in PEM. */
+  /** Completes an order from whatever step it has reached, and returns the certificate chain in PEM. */
   async finish(url: string, name: string, key: PrivateKey, signal: AbortSignal): Promise<string> {
     const { clock, crypto } = this.#deps;
     const answered = new Set<string>();
@@ -108,7 +111,7 @@ export class AcmeClient {
     throw new AcmeError('timed out waiting for the CA', 'limited');
   }
 
-  /** When the CA wants a certificate renewed, if it says so. */
+  /** The time window in which the CA wants a certificate renewed. Undefined if the CA names none. */
   async renewalWindow(id: string, signal: AbortSignal) {
     const { renewalInfo } = (await this.#openSession(signal)).directory;
     if (renewalInfo === undefined) return undefined;
@@ -119,7 +122,9 @@ export class AcmeClient {
     return startMs < endMs ? { startMs, endMs, waitMs: this.#waitMs(answer) } : undefined;
   }
 
-  /** Tells the CA that the proxies answer the challenge. Throws the CA's reason if it has failed. */
+  /**
+   * Tells the CA that the proxies are ready for the HTTP challenge. Throws the CA's reason if the challenge has failed.
+   */
   async #authorize(url: string, answered: Set<string>, signal: AbortSignal): Promise<void> {
     const { status, challenges } = (await this.#postToOrder(url, undefined, signal)).json;
     if (status === 'valid') return;
@@ -133,7 +138,7 @@ export class AcmeClient {
     if (challenge['status'] !== 'pending' || answered.has(url)) return;
     answered.add(url);
     await this.#postToOrder(urlIn(challenge['url']), {}, signal).catch((error: unknown) => {
-      // The CA is already validating, at the request of an earlier leader.
+      // A 409 is no error: the CA is already validating, at the request of an earlier leader.
       if (!hasStatus(error, 409)) throw error;
     });
   }
@@ -200,7 +205,8 @@ export class AcmeClient {
     try {
       return await this.#sendSigned(session, url, payload, signal);
     } catch (error) {
-      // The CA may come back with other URLs, or without the account.
+      // The session is dropped, so that the next request registers again. After an outage, the CA may have other URLs,
+      // or may have lost the account.
       if (error instanceof AcmeError && error.kind === 'unusable') this.#session = undefined;
       throw error;
     }
@@ -253,7 +259,7 @@ export class AcmeClient {
     const { status, json } = answer;
     const isOfAccount = ['accountDoesNotExist', 'badNonce'].some((type) => json['type'] === ERROR_PREFIX + type);
     const kind = status >= 500 || isOfAccount ? 'unusable' : status === 429 ? 'limited' : 'refused';
-    // Another leader has finalized the order, with the same key.
+    // `orderNotReady` means that another leader has finalized the order, with the same key. So it is continued later.
     const isFinalizedElsewhere = json['type'] === `${ERROR_PREFIX}orderNotReady`;
     return new AcmeError(
       detailOf(json) ?? `HTTP ${status}`,
@@ -263,14 +269,14 @@ export class AcmeClient {
     );
   }
 
-  /** Retry-After holds seconds or a date. */
+  /** How long the answer's Retry-After asks to wait, or 0. That header holds either seconds or a date. */
   #waitMs({ headers }: WebAnswer): number {
     const text = headers['retry-after'] ?? '';
     return (/^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - this.#deps.clock.nowMs()) || 0;
   }
 }
 
-/** Source: RFC 7638. */
+/** The thumbprint of an account's key, which is part of the answer to each HTTP challenge. Source: RFC 7638. */
 export async function thumbprintOf(crypto: WebCrypto, key: PrivateKey): Promise<string> {
   const text = Buffer.from(JSON.stringify(await jwkOf(crypto, key)));
   return base64url(new Uint8Array(await crypto.subtle.digest('SHA-256', text)));

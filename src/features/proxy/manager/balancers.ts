@@ -22,7 +22,10 @@ interface BalancerFacts {
   readonly runningTasks: (serviceId: string) => readonly Task[];
 }
 
-/** One balancer for each backend of these served routes: its tasks, and the virtual address to use without them. */
+/**
+ * One balancer for each backend of these served routes. It lists the tasks that get requests, and has the service's
+ * virtual address as the fallback if none is listed.
+ */
 export function balancersOf(routes: readonly Route[], facts: BalancerFacts): Balancer[] {
   const byBackend = Map.groupBy(
     routes.filter(({ redirectTo }) => !redirectTo),
@@ -31,7 +34,7 @@ export function balancersOf(routes: readonly Route[], facts: BalancerFacts): Bal
   return [...byBackend.values()].map((sharing) => balancerOf(sharing, facts));
 }
 
-/** The backend by which a URL check reaches one task. */
+/** The backend name with which a URL check reaches one particular task. */
 export function taskBackend(backend: string, taskId: string): string {
   return `${backend}/${taskId}`;
 }
@@ -53,7 +56,8 @@ function balancerOf(routes: readonly Route[], { networkId, failingReplicas, runn
   // Sticky sessions and excluded replicas need each task's address. So does HTTP/2: Traefik sends all such requests
   // over one connection, which would stay with one task behind the virtual address until that task ends.
   const needsTaskAddresses = isSticky || isHttp2 || failing.length > 0 || !running.every(hasCurrentPort);
-  // During an update, the virtual address saves a reload of every Traefik for each replaced task.
+  // During an update the virtual address is used if possible. Otherwise every Traefik would reload for each replaced
+  // task.
   const usesVirtualAddress = isUpdating(service) && !needsTaskAddresses;
   return create(BalancerSchema, {
     name: serviceKey(backend),
@@ -67,7 +71,9 @@ function balancerOf(routes: readonly Route[], { networkId, failingReplicas, runn
       isExcluded: failing.includes(one) && failing.length < staying.length,
       check: staying.length > 1 ? taskBackend(backend, one.task.id) : '',
     })),
-    // A node diverts only new connections, and a diverted one that is kept would split a sticky session.
+    // Connections are not reused during an update, because a node's guard can divert only new connections from a
+    // stopping task. Nor with sticky sessions, where a diverted connection that is reused would split a session between
+    // two tasks.
     keepsConnections: !isUpdating(service) && !isSticky,
     cookie: isSticky ? `swarm_${hash('sha256', `${service.id} ${port}`).slice(0, 8)}` : '',
     isHttps,

@@ -18,12 +18,12 @@ import { hostName } from '../model/index.js';
 import { AcmeError } from './acme-client.js';
 
 const ID_LENGTH = 12;
-/** How far in the future a certificate may begin, since the clocks of the CA and of the leader differ. */
+/** How far in the future a certificate's validity may begin, since the clocks of the CA and of the leader differ. */
 const EARLY_MS_MAX = 5 * 60_000;
 /** The first byte of a file in DER, which is the tag of a sequence. */
 const DER_START = 0x30;
 
-/** Reads a user's files. Throws InvalidArgument unless the certificate can be served now. */
+/** Parses the files of `certificate add`. Throws InvalidArgument unless the certificate can be served now. */
 export async function ownCertificateIn(
   files: { readonly chain: Uint8Array; readonly key: Uint8Array },
   crypto: WebCrypto,
@@ -61,7 +61,9 @@ export async function ownCertificateIn(
   return { certificate, warnings: lacksIssuer ? [warning] : [] };
 }
 
-/** Reads what a CA has issued. A certificate that cannot be served ends its order. */
+/**
+ * Parses the certificate that a CA has issued for a name. If it cannot be served, throws an error that ends the order.
+ */
 export function issuedFor(name: string, pem: string, key: PrivateKey) {
   try {
     const issued = issuedCertificateIn(pem, key);
@@ -84,8 +86,8 @@ function issuedCertificateIn(pem: string, key: PrivateKey) {
 }
 
 /**
- * The certificates in a PEM text, without roots that are signed with SHA-1. Those cannot be read, and clients have
- * their own copy of a root.
+ * The certificates in a PEM text, without roots that are signed with SHA-1. Our parser refuses those, and they are not
+ * needed, because clients have their own copy of a root.
  */
 function certificatesIn(text: string | Uint8Array, what: string): readonly Certificate[] {
   const blocks = parsePem(text, what).filter(({ type, der }) => type === 'CERTIFICATE' && !isOldRoot(der));
@@ -101,7 +103,7 @@ function isOldRoot(der: Uint8Array): boolean {
   }
 }
 
-/** The key's certificate, and then each one's issuer. */
+/** The chain in order: the certificate that belongs to the key, then its issuer, and so on. */
 function chainFor(key: PrivateKey, given: readonly Certificate[]): readonly [Certificate, ...Certificate[]] {
   const [leaf] = given.filter((each) => isMadeFor(each, key)).sort((a, b) => b.notAfterMs - a.notAfterMs);
   if (leaf === undefined)

@@ -23,21 +23,21 @@ import {
 } from './certificate-rules.js';
 import { noticeMs, OWN_NOTICE_MS, shadowedBy, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
-/** How long a problem lasts before it is reported. That covers a restart of a node or of the CA. */
+/**
+ * How long DNS may point elsewhere before that is reported. The next two limits are for failing orders, and for
+ * certificates that are missing without a failure. They cover a restart of a node or of the CA.
+ */
 const ELSEWHERE_MS = 30_000;
 const FAILING_MS = MINUTE_MS;
 const MISSING_MS = 5 * MINUTE_MS;
-/** Some providers take a quarter of an hour to publish a record. */
+/** The same for the DNS challenge. Some DNS providers take a quarter of an hour to publish a record. */
 const MISSING_BY_DNS_MS = 20 * MINUTE_MS;
 
 const PREVIEW_LIMIT = `previews have used up their ${PREVIEW_CERTIFICATES_MAX} certificates of the last seven days`;
 
 const ADD_COMMAND = argv`swarmctl certificate add --cert FILE --key FILE`;
 
-/**
- * The finding about one name, before names are merged. Those with the same `cause`, or else the same id, share one
- * finding.
- */
+/** A problem with one host name. Problems with the same `cause`, or else the same id, are merged into one finding. */
 type Problem = Omit<Finding, 'subject' | 'what'> & {
   readonly host: RoutedHost;
   /** The id of a finding that several names share. */
@@ -45,9 +45,10 @@ type Problem = Omit<Finding, 'subject' | 'what'> & {
   readonly what: (names: string) => string;
 };
 
+/** The findings about certificates that are missing or about to expire, and about DNS records that point elsewhere. */
 export function certificateFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const settings = enabledProxy(tx);
-  // A proxy that does not run has the finding of its service.
+  // Nothing is reported while the proxy does not run, because its service has a finding then.
   if (settings === undefined || !proxyAnswers(tx, settings)) return [];
   const hosts = routedHostsOf(tx, nowMs);
   const problems = hosts.flatMap((host) => {
@@ -117,7 +118,7 @@ function dnsFinding(
   };
 }
 
-/** Until when the limit for previews holds back the name's first order. Zero if it does not. */
+/** Until when the weekly limit for previews delays the name's first order. Zero if it does not. */
 function limitedUntilMs(tx: ReadTransaction, host: RoutedHost, nowMs: number): number {
   const waits = host.isPreview && host.isOrdered && !host.certificate && !HOST_RECORDS.get(tx, host.name)?.order;
   return waits ? previewsWaitUntilMs(ACCOUNTS.get(tx, ''), nowMs) : 0;
@@ -144,7 +145,7 @@ function limitProblem(
   };
 }
 
-/** A certificate that is about to expire also concerns the other names for which Traefik may choose it. */
+/** Extends each problem of an expiring certificate to the other names for which Traefik may serve that certificate. */
 function shadowedProblems(
   problems: readonly Problem[],
   hosts: readonly RoutedHost[],
@@ -159,7 +160,7 @@ function shadowedProblems(
   );
 }
 
-/** What keeps a browser from the name right now, for `proxy status`. Empty if nothing is known to. */
+/** Why a browser cannot use the name right now, for `proxy status`. Empty if no reason is known. */
 export function hostProblem(tx: ReadTransaction, host: RoutedHost, nowMs: number): string {
   const { name, isHttps, isOrdered, isProbed, dnsName, certificate } = host;
   if (certificate && certificate.notAfterMs <= nowMs) return `its certificate ${expiryOf(certificate, nowMs)}`;
@@ -175,7 +176,10 @@ export function hostProblem(tx: ReadTransaction, host: RoutedHost, nowMs: number
   return isOrdered || dnsName !== undefined ? 'it has no certificate yet' : 'it has no certificate';
 }
 
-/** One finding for a group of problems. It has the texts of the worst one, and the names of all with its code. */
+/**
+ * Merges a group of problems into one finding. It has the texts of the worst problem, and lists the names of all
+ * problems with the same code.
+ */
 function mergedFinding(problems: readonly Problem[]): readonly Finding[] {
   const weight = ({ severity, code }: Problem): number =>
     (severity === 'critical' ? 2 : 0) + (code === 'certificate-missing' ? 1 : 0);
@@ -224,7 +228,8 @@ function elsewhereProblem(host: RoutedHost, { elsewhere, ordered }: HostRecord, 
       isOrderDue && remedy('to see what the CA says:', argv`swarmctl certificate ls`),
     ),
     sinceMs,
-    // Users may dismiss it while no order is due: only an order could show that the leader's view is wrong.
+    // With an `event`, users can dismiss the finding. That is allowed while no order is due, because until then nothing
+    // can show that the leader's probe is wrong.
     ...(!isOrderDue && { event: needsCa ? `${sinceMs}` : 'unordered' }),
   };
 }
@@ -239,11 +244,11 @@ function orderProblem(
   const { ordered } = record;
   const failure = failureOf(record, settings);
   const isCaUnusable = failure?.refused === false;
-  // elsewhereProblem names the cause.
+  // If DNS points elsewhere, `elsewhereProblem` already reports the cause.
   if (pointsElsewhere(record) && !isCaUnusable) return undefined;
   const certificate = ordered && !isFromFormerCa(ordered, settings) ? ordered.certificate : undefined;
   const isLate = ordered?.certificate !== undefined && nowMs >= lastTenthMs(ordered.certificate);
-  // Under a stock or older leader, no order is tried, so none fails.
+  // Without a failure, the time counts from when the order became due: a stock or older leader never tries one.
   const sinceMs = failure?.sinceMs ?? Math.max(record.sinceMs, ordered?.renewAtMs ?? 0);
   const urgentMs = failure === undefined ? MISSING_MS : FAILING_MS;
   if (nowMs - sinceMs < (certificate === undefined || isLate ? urgentMs : DAY_MS)) return undefined;
@@ -288,7 +293,7 @@ function causeOf(error: string | undefined, name: string): string {
     .slice(0, 8);
 }
 
-/** The problem of a name that has the user's certificate, or that the swarm does not order. */
+/** The problem of a name that has a certificate which the user has added, or for which the swarm orders none. */
 function ownProblem(
   host: RoutedHost,
   record: HostRecord | undefined,

@@ -46,22 +46,26 @@ import {
 import { probeHost } from './host-probe.js';
 import { nextChangeMs, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
-/** How many names are probed or ordered at the same time. Let's Encrypt takes bursts of ten requests for a nonce. */
+/**
+ * How many names are probed or ordered at the same time. Together they stay within the burst of ten nonce requests that
+ * Let's Encrypt allows.
+ */
 const RECONCILES_MAX = { production: 8, previews: 2 };
 
 /** The time between two probes of a name that points to the swarm. */
 const PROBE_MS = 5 * MINUTE_MS;
 /**
- * A name that points elsewhere is probed again after a tenth of the time for which it has done so, within these limits.
+ * A name whose DNS points elsewhere is probed again after a tenth of the time for which it has done so, within these
+ * limits.
  */
 const REPROBE_MS_MIN = 5_000;
 const REPROBE_MS_MAX = MINUTE_MS;
-/** Many such names take turns, so that they cost the leader about two probes a second. */
+/** With many such names the delay grows by this much for each, so that the leader makes about two probes a second. */
 const REPROBE_MS_PER_NAME = 500;
-/** An order waits this long for all proxies to answer its challenge. One that is stuck must not stop the orders. */
+/** The longest that an order waits until all proxies can answer its challenge. A stuck proxy must not block orders. */
 const ROUTES_WAIT_MS_MAX = 15_000;
 const ROUTES_POLL_MS = 250;
-/** The shortest wait after a reconcile whose result could not be stored. */
+/** The shortest wait before a name is handled again, if the result could not be stored. */
 const RETRY_MS = 10_000;
 
 export type KeeperDeps = ReconcilerDeps &
@@ -72,7 +76,7 @@ export type KeeperDeps = ReconcilerDeps &
     readonly answersChallenges: (name: string) => boolean;
   };
 
-/** What the reconciles of one pass share. */
+/** What all names share in one pass of the keeper. */
 interface OrderContext {
   readonly settings: ProxySettings;
   readonly account: AcmeAccount;
@@ -86,7 +90,7 @@ interface OrderContext {
 export class CertificateKeeper implements Component {
   readonly #deps: KeeperDeps;
   readonly #wakeUp = new WakeUp();
-  /** The reconciles in progress, by name. */
+  /** The reconciles in progress, by name. A reconcile probes one name, and orders its certificate if that is due. */
   readonly #reconciles = new Map<string, { readonly isPreview: boolean; readonly done: Promise<void> }>();
   /** By name, on the monotonic clock: when the next probe is due, and until when to wait after `failures` errors. */
   readonly #timers = new Map<string, Partial<Record<'probeAtMs' | 'retryAtMs' | 'failures', number>>>();
@@ -134,7 +138,7 @@ export class CertificateKeeper implements Component {
     }
   }
 
-  /** Starts the reconciles that are due. Returns when the next one is. */
+  /** Starts the reconciles that are due. Returns the time at which the next one is due. */
   async #act(isolation: Isolation, signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.#deps;
     const settings = store.view(enabledProxy);
@@ -160,7 +164,7 @@ export class CertificateKeeper implements Component {
       const { name, isPreview } = host;
       const running = [...this.#reconciles.values()].filter((other) => other.isPreview === isPreview);
       if (running.length >= RECONCILES_MAX[isPreview ? 'previews' : 'production']) continue;
-      // Other names may have used up the account's orders since.
+      // The time is computed again, because other names may have used up the account's rate limit meanwhile.
       const atMs = this.#schedule(host, context);
       if (atMs > clock.monotonicMs()) wakeAtMs = Math.min(wakeAtMs, atMs);
       else this.#reconciles.set(name, { isPreview, done: this.#reconcileAndReschedule(host, context, signal) });
@@ -206,7 +210,7 @@ export class CertificateKeeper implements Component {
         this.#dueMs.delete(name);
         this.#timers.set(name, next);
         this.#reconciles.delete(name);
-        // A preview that was removed in the meantime has left its record.
+        // The preview may have been removed meanwhile. Dropping the cache makes the next pass delete the name's record.
         if (host.isPreview && !this.#hosts?.all.includes(host)) this.#hosts = undefined;
         this.#wakeUp.notify();
       });
@@ -303,7 +307,7 @@ export class CertificateKeeper implements Component {
     const { ordered } = this.#recordOf(name);
     if (ordered?.directory !== settings.acmeDirectory || ordered.renewalId === '' || ordered.askAtMs > clock.nowMs())
       return;
-    // Without an answer, the time of the renewal stays.
+    // If the CA does not answer, the time of the renewal stays as it is.
     const window = await client
       .renewalWindow(ordered.renewalId, signal)
       .catch((error: unknown) => reportBug(this.#deps.log, error));
@@ -326,8 +330,8 @@ export class CertificateKeeper implements Component {
   }
 
   /**
-   * Drops the timers and the records that no name needs any more. A preview's record becomes production's if that has
-   * taken the name.
+   * Drops the timers and the records that no routed name needs any more. If production has taken over a preview's name,
+   * the record is no longer marked as a preview's.
    */
   async #forgetAllBut(routed: readonly RoutedHost[], signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;

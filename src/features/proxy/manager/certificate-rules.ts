@@ -28,31 +28,38 @@ interface TokenBucket {
   readonly periodMs: number;
 }
 
-/** Let's Encrypt allows a name 5 failed validations, and one more every 12 minutes. */
+/** Our limit for failed validations of a name. It stays below Let's Encrypt's: 5, and one more every 12 minutes. */
 const REFUSALS: TokenBucket = { burst: 4, periodMs: 15 * MINUTE_MS };
-/** It allows an account 300 orders, and one more every 36 seconds. */
+/** Our limit for new orders. It stays below Let's Encrypt's for an account: 300, and one more every 36 seconds. */
 const ORDERS: TokenBucket = { burst: 250, periodMs: 40_000 };
 
-/** Previews leave production half of these orders, and half of the 50 certificates that a domain gets in a week. */
+/** Previews may use only half of that burst, so that the rest is left for production. */
 const PREVIEW_ORDERS: TokenBucket = { ...ORDERS, burst: ORDERS.burst / 2 };
+/** The certificates that previews may get in a week: half of the 50 that Let's Encrypt allows a domain. */
 export const PREVIEW_CERTIFICATES_MAX = 25;
 const WEEK_MS = 7 * DAY_MS;
 
-/** A name that seems to lead elsewhere is still ordered after this time, because NAT may hide a node from itself. */
+/**
+ * A name whose DNS seems to point elsewhere is still ordered after this time. Behind NAT, the leader's probe can fail
+ * although the CA reaches the swarm.
+ */
 const ORDER_ANYWAY_MS = 2 * MINUTE_MS;
 /** The longest Retry-After that is obeyed. The longest limit of Let's Encrypt lasts a week. */
 const RETRY_AFTER_MS_MAX = WEEK_MS;
 /** How often to ask for Renewal Information, unless the CA names a time. Source: RFC 9773. */
 const RENEWAL_INFO_PERIOD_MS = 6 * HOUR_MS;
 
-/** Whether a task of the proxy runs. It then serves a table, and so answers probes. */
+/** Whether any task of the proxy runs, so that probes and challenges can be answered. */
 export function proxyAnswers(tx: ReadTransaction, { serviceId }: ProxySettings): boolean {
   return tx
     .find('task', by.service(serviceId))
     .some(({ status, desiredState }) => status?.state === TaskState.RUNNING && desiredState === TaskState.RUNNING);
 }
 
-/** Whether the name's DNS records lead away from the swarm, as far as is known. A certificate from the CA disproves that. */
+/**
+ * Whether the probes say that the name's DNS records do not lead to the swarm, and no issued certificate has disproved
+ * that.
+ */
 export function pointsElsewhere({ elsewhere }: HostRecord): boolean {
   return elsewhere?.disproved === false;
 }
@@ -66,7 +73,8 @@ export function orderAtMs(
   isPreview = false,
 ): number {
   const failure = failureOf(record, settings);
-  // A failure in the future comes from a clock that was ahead, and must not stop all orders.
+  // A failure with a time in the future was stored by a clock that was ahead. It is ignored, or it would block the
+  // orders.
   const retryMs = failure === undefined || failure.atMs > nowMs + HOUR_MS ? 0 : retryAtMs(failure, record);
   const hasOpenOrder = record.order?.directory === settings.acmeDirectory;
   if (hasOpenOrder) return retryMs;
@@ -90,8 +98,8 @@ export function previewsWaitUntilMs(account: AcmeAccount | undefined, nowMs: num
 }
 
 /**
- * Counts a preview's order against their weekly limit: from its start, and anew once it is issued. A refused order no
- * longer counts.
+ * The account with a preview's order counted against the weekly limit for previews. An order counts from its start, and
+ * once it is issued, from that time. A refused order no longer counts.
  */
 export function afterPreviewOrder(
   account: AcmeAccount,
@@ -108,8 +116,8 @@ function recentPreviewOrders(account: AcmeAccount | undefined, nowMs: number): r
 }
 
 /**
- * Sets `ofPreview`, which has a record deleted with its route. A record that production still needs stays production's
- * while a preview has the name. Returns the same record if nothing changes.
+ * Sets `ofPreview`, which causes the record to be deleted together with its route. A record that production may still
+ * need is not marked, even while a preview has the name. Returns the same record if nothing changes.
  */
 export function withOwner(record: HostRecord, isPreview: boolean, nowMs: number): HostRecord {
   const ofPreview = isPreview && (record.ofPreview || keptUntilMs(record) <= nowMs);
@@ -117,28 +125,32 @@ export function withOwner(record: HostRecord, isPreview: boolean, nowMs: number)
 }
 
 /**
- * Whether a certificate must be replaced because the CA has changed. A change to a staging CA does not count, because
- * browsers do not trust it.
+ * Whether a certificate must be replaced because the user has chosen another CA. A change to a staging CA does not
+ * count, because browsers do not trust its certificates.
  */
 export function isFromFormerCa({ directory }: OrderedCertificate, { acmeDirectory }: ProxySettings): boolean {
   return directory !== acmeDirectory && !isStaging(acmeDirectory);
 }
 
+/** Whether the URL is that of a CA's staging environment, whose certificates browsers do not trust. */
 export function isStaging(directory: string): boolean {
   return directory.includes('staging');
 }
 
-/** The last failure, unless the user has changed the settings since. */
+/** The last failure of the name's order, unless the user has changed the CA's settings since. */
 export function failureOf({ failure }: HostRecord, settings: ProxySettings): OrderFailure | undefined {
   return failure && failure.settings === caSettingsDigest(settings) ? failure : undefined;
 }
 
-/** Changes with the settings that can make an order fail. */
+/** A hash of the settings that can make an order fail: the CA's directory, its root and the email address. */
 export const caSettingsDigest = cached(({ acmeDirectory, acmeRoot, email }: ProxySettings) =>
   createHash('sha256').update(`${acmeDirectory}\n${email}\n${acmeRoot}`).digest('base64url'),
 );
 
-/** The back-off after a failure: half as long as the failures have lasted. It is longer after refusals, which count against the CA's limits. */
+/**
+ * When to try again after a failure. The back-off is half as long as the failures have lasted, within limits. These are
+ * higher after refusals, which count against the CA's rate limits.
+ */
 function retryAtMs({ refused, sinceMs, atMs, retryAfterMs }: OrderFailure, record: HostRecord): number {
   const afterRefusal = { minMs: pointsElsewhere(record) ? HOUR_MS : MINUTE_MS, maxMs: DAY_MS };
   const { minMs, maxMs } = refused ? afterRefusal : { minMs: 10_000, maxMs: 15 * MINUTE_MS };
@@ -146,6 +158,7 @@ function retryAtMs({ refused, sinceMs, atMs, retryAfterMs }: OrderFailure, recor
   return Math.max(atMs + backOffMs, retryAfterMs);
 }
 
+/** The name's record after its order has failed. */
 export function afterFailure(record: HostRecord, error: AcmeError, settings: ProxySettings, nowMs: number): HostRecord {
   const before = failureOf(record, settings);
   const refused = error.kind !== 'unusable';
@@ -158,7 +171,8 @@ export function afterFailure(record: HostRecord, error: AcmeError, settings: Pro
     retryAfterMs: nowMs + Math.min(error.waitMs, RETRY_AFTER_MS_MAX),
   });
   if (error.kind !== 'refused') {
-    // The order is kept, but only for a day: the CA may be unable to finish just this one.
+    // The order stays open for the next attempt, but only for a day, in case the CA can never finish this particular
+    // order.
     const isGivenUp = nowMs - failure.sinceMs > DAY_MS;
     return { ...record, failure, ...(isGivenUp && { order: undefined }) };
   }
@@ -172,6 +186,7 @@ export function afterOrder(account: AcmeAccount, nowMs: number): AcmeAccount {
   return { ...account, ordersRefilledMs: refilledAfterUse(ORDERS, account.ordersRefilledMs, nowMs) };
 }
 
+/** The name's record after the CA has issued its certificate. The renewal is due after two thirds of the lifetime. */
 export function afterIssue(
   record: HostRecord,
   issued: Pick<OrderedCertificate, 'directory' | 'renewalId'> & { readonly certificate: SiteCertificate },
@@ -179,7 +194,8 @@ export function afterIssue(
 ): HostRecord {
   const { notBeforeMs, notAfterMs } = issued.certificate;
   const lifeMs = notAfterMs - notBeforeMs;
-  // The second time keeps a leader whose clock is far ahead from ordering without end.
+  // The renewal is at least a tenth of the lifetime from now. Otherwise a leader whose clock is far ahead would find
+  // each new certificate due at once, and order without end.
   const renewAtMs = Math.max(notBeforeMs + (lifeMs * 2) / 3, nowMs + lifeMs / 10);
   const ordered = create(OrderedCertificateSchema, { ...issued, renewAtMs, askAtMs: nowMs + RENEWAL_INFO_PERIOD_MS });
   const elsewhere = record.elsewhere && { ...record.elsewhere, disproved: !record.elsewhere.partly };
@@ -187,8 +203,9 @@ export function afterIssue(
 }
 
 /**
- * Moves the renewal into the window that the CA suggests, but not into the certificate's last tenth.
- * @param chance in [0, 1).
+ * Moves the renewal to a random time in the window that the CA suggests, but not into the last tenth of the
+ * certificate's lifetime.
+ * @param chance a random number in [0, 1).
  */
 export function afterRenewalInfo(
   ordered: OrderedCertificate,
@@ -219,13 +236,14 @@ export function afterProbe(record: HostRecord, result: ProbeResult, nowMs: numbe
   if (before?.addresses.join() === addresses.join() && before.partly === partly) return record;
   const disproved = before?.disproved === true && !partly;
   const sinceMs = before?.disproved === disproved ? before.sinceMs : nowMs;
-  // Behind NAT, other addresses are the only sign of a correction. But some names change theirs forever.
+  // Changed addresses end the back-off of a failed order, because behind NAT they are the only sign that the user has
+  // corrected DNS. That holds only on the first day of failures, since some names change their addresses all the time.
   const mayBeCorrected = before !== undefined && failure !== undefined && nowMs - failure.sinceMs < DAY_MS;
   const elsewhere = create(HostElsewhereSchema, { addresses, partly, sinceMs, disproved });
   return { ...record, elsewhere, ...(mayBeCorrected && { failure: { ...failure, atMs: 0 } }) };
 }
 
-/** Ends the wait after a failure. The rate limits and the CA's Retry-After still hold. */
+/** The record without the back-off after a failure. The rate limits and the CA's Retry-After still hold. */
 export function withoutBackOff(record: HostRecord, nowMs: number): HostRecord {
   const { failure } = record;
   return {
@@ -252,7 +270,9 @@ function refilledAfterUse(bucket: TokenBucket, refilledMs: number, nowMs: number
   return Math.max(plausibleRefilledMs(bucket, refilledMs, nowMs), nowMs) + bucket.periodMs;
 }
 
-/** The stored time, or 0 if it is later than any use could have made it. It then comes from a clock that was ahead. */
+/**
+ * The stored `refilledMs`, or 0 if it is too far in the future, which means that it came from a clock that was ahead.
+ */
 function plausibleRefilledMs({ burst, periodMs }: TokenBucket, refilledMs: number, nowMs: number): number {
   return refilledMs > nowMs + 2 * burst * periodMs ? 0 : refilledMs;
 }

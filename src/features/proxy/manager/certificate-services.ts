@@ -21,11 +21,12 @@ import { failureOf, orderAtMs, pointsElsewhere, withoutBackOff, withOwner } from
 import { orderByDns } from './dns-settings.js';
 import { servedCertificates, shadowedBy, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
-/** The limit exists because each routed name is compared with all of them. */
+/** The most certificates that users may add. The limit exists because each routed name is compared with all of them. */
 const OWN_CERTIFICATES_MAX = 500;
 
 type ServiceDeps = Pick<KeeperDeps, 'store' | 'clock' | 'random' | 'crypto'>;
 
+/** Implements the RPC service `SiteCertificates`, which adds, orders, removes, renews and lists certificates. */
 export function certificateService(deps: ServiceDeps): BoundService {
   const { store, clock, crypto } = deps;
   return bindService(SiteCertificates, {
@@ -42,7 +43,7 @@ export function certificateService(deps: ServiceDeps): BoundService {
   });
 }
 
-/** Stores a user's certificate, and removes those whose names it covers completely. */
+/** Stores a user's certificate. It replaces each earlier added certificate whose names it covers completely. */
 function add(tx: WriteTransaction, certificate: SiteCertificate, { random }: ServiceDeps): void {
   for (const { id, names } of OWN_CERTIFICATES.all(tx)) {
     if (names.every((name) => certificate.names.includes(name))) OWN_CERTIFICATES.remove(tx, id);
@@ -54,7 +55,10 @@ function add(tx: WriteTransaction, certificate: SiteCertificate, { random }: Ser
   OWN_CERTIFICATES.put(tx, random, certificate);
 }
 
-/** Warns where Traefik may serve an older certificate instead of a newer one, and the added one is either of them. */
+/**
+ * Warns if the added certificate overlaps with another, so that Traefik may serve the one that expires sooner. Traefik
+ * chooses among the certificates for a name without looking at their dates; see `shadowedBy`.
+ */
 function overlapWarnings(tx: ReadTransaction, added: SiteCertificate, nowMs: number): readonly string[] {
   const hosts = routedHostsOf(tx, nowMs);
   return servedCertificates(hosts, nowMs).flatMap((older) => {
@@ -88,8 +92,8 @@ function remove(tx: WriteTransaction, name: string, deps: ServiceDeps): { id: st
 }
 
 /**
- * Removes a certificate that the proxy may be serving. Returns warnings about the names that are left without another
- * one.
+ * Removes a certificate that the proxy may be serving, by calling `removeRecord`. Returns warnings about the names that
+ * are left without a valid certificate.
  */
 function removeServed(
   tx: WriteTransaction,

@@ -24,7 +24,9 @@ import { certificateService } from './certificate-services.js';
 import { servedCertificates, routedHostsOf } from './served-certificates.js';
 
 export const SHOP = 'shop.example.org';
+/** The addresses of the swarm's nodes. */
 export const NODES = ['192.0.2.1', '2001:db8::1'];
+/** The address of a web server outside the swarm. */
 export const STRANGER = '198.51.100.9';
 
 /** A leader with a proxy, the Internet around it, and a CA. */
@@ -105,7 +107,7 @@ export class CertificateWorld extends TestWorld {
     return this.store.view((tx) => certificateFindings(tx, this.clock.nowMs()));
   }
 
-  /** Lets time pass, and returns the findings, such as `warning host-elsewhere`. Long times pass in leaps of two hours. */
+  /** Lets time pass, and returns the findings, such as `warning host-elsewhere`. Long times pass in two-hour jumps. */
   async pass(ms: number): Promise<readonly string[]> {
     let leftMs = ms;
     for (; leftMs > 4 * HOUR_MS; leftMs -= 2 * HOUR_MS) {
@@ -117,7 +119,7 @@ export class CertificateWorld extends TestWorld {
   }
 }
 
-/** @param prepare runs before the leader sees the route to {@link SHOP}. */
+/** A world with an enabled proxy and a route to {@link SHOP}. `prepare` runs before the leader sees that route. */
 export async function withShop(
   prepare: (world: CertificateWorld) => unknown = () => undefined,
 ): Promise<CertificateWorld> {

@@ -38,7 +38,7 @@ const JOB_NAME = 'swarmkit-lego';
 /** The timeout of a job. lego waits up to an hour for its slowest providers. */
 const JOB_MINUTES_MAX = 90;
 const POLL_MS = 1_000;
-/** The longest sleep. Renewals are due by the wall clock, which may be set in the meantime. */
+/** The longest sleep. Renewals are due by the wall clock, which may be adjusted during a sleep. */
 const WAIT_MS_MAX = 5 * MINUTE_MS;
 /** The waits before each attempt to read a job's log. After an election, its node must first connect again. */
 const LOG_WAITS_MS = [0, 1_000, 4_000, 10_000, 15_000, 30_000];
@@ -52,8 +52,9 @@ interface DnsOrderDeps extends LeaderJobDeps {
 }
 
 /**
- * Orders and renews certificates by the DNS challenge, in jobs of lego. One runs at a time, because a name and its
- * wildcard share a TXT record. The order names its job, so any leader can take the result.
+ * Orders and renews certificates by the DNS challenge, in jobs that run the ACME client lego. One job runs at a time,
+ * because a name and its wildcard share a TXT record. The stored order has its job's id, so a new leader can collect
+ * the result.
  */
 export class DnsOrders implements Component {
   constructor(private readonly deps: DnsOrderDeps) {}
@@ -191,7 +192,7 @@ function jobFailure(task: Task): AcmeError {
   return new AcmeError(`lego's job has failed: ${whyNotComplete(task)}`, 'unusable');
 }
 
-/** The jobs and scripts that belong to no open order. */
+/** The jobs of lego, and the secrets with their scripts, that belong to no open order. */
 function leftovers(tx: ReadTransaction): readonly (readonly ['service' | 'secret', string])[] {
   const jobIds = new Set(DNS_RECORDS.all(tx).map(({ order }) => order?.jobId));
   return LEGO_SCRIPTS.all(tx).flatMap((id) => {

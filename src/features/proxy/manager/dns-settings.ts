@@ -21,7 +21,7 @@ import { enabledProxy, hostName } from '../model/index.js';
 import { withoutBackOff } from './certificate-rules.js';
 import { isLegoProvider, LEGO_IMAGE, LEGO_VERSION } from './lego-providers.js';
 
-/** The limit exists because the names are ordered one at a time. */
+/** The most names that can use the DNS challenge. The limit exists because they are ordered one at a time. */
 const NAMES_MAX = 100;
 const VARIABLES_BYTES_MAX = 32 * 1024;
 
@@ -29,7 +29,10 @@ const OFFICIAL_IMAGE = /(^|\/)goacme\/lego([:@]|$)/;
 const ASSIGNMENT = /^(?:export\s+)?([A-Z_][A-Z\d_]*|(?:https?|no)_proxy)\s*=(.*)$/;
 const QUOTED = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\.)*)")\s*(?:#.*)?$/;
 
-/** Stores how a name is ordered. Its certificate stays, but an order with other settings is given up. */
+/**
+ * Stores that a name is ordered by the DNS challenge, and with which provider. The name keeps its current certificate,
+ * but an open order with other settings is given up.
+ */
 export function orderByDns(
   tx: WriteTransaction,
   { name: given, dns = create(DnsChallengeSchema) }: OrderCertificateRequest,
@@ -67,7 +70,10 @@ export function orderByDns(
   return { id: name, warnings };
 }
 
-/** Reads a file by the rules of restic.env. An error never quotes a line, which may hold a key. */
+/**
+ * Parses the `--env-file` with the DNS provider's variables, which has the same syntax as a restic.env. Errors never
+ * show a line's text, because it may contain a key.
+ */
 export function providerVariables(text: string): readonly (readonly [name: string, value: string])[] {
   return text.split('\n').flatMap((line, at) => {
     if (/^\s*(#|$)/.test(line)) return [];
@@ -87,7 +93,7 @@ function checkChallenge({ provider, variables, resolvers, image }: DnsChallenge)
     throw invalid("--dns: write lego's code for the provider in lower case, such as cloudflare");
   if (provider === 'manual')
     throw invalid('--dns: nobody can answer the provider manual in a job; choose one with an API');
-  // A build of the user's own may have further providers.
+  // The provider is checked only for the official image, because a user's own build of lego may have further providers.
   if (!isLegoProvider(provider) && OFFICIAL_IMAGE.test(image || LEGO_IMAGE)) {
     throw invalid(
       `--dns: lego ${LEGO_VERSION} has no provider ${provider}, and the swarm cannot run lego 5. ` +

@@ -66,8 +66,8 @@ const PORT_MAX = 65_535;
 const IMAGE_DEFAULTS: ImageDefaults = { current: DEFAULT_SETTINGS.image, unmarked: 'traefik:v3.7' };
 
 /**
- * Starts the proxy, or changes it. Repeating it changes nothing.
- * @param image that of the settings, with its digest if that is known.
+ * Creates the proxy's network and service, or updates them. Repeating the same request changes nothing.
+ * @param image the image to run instead of the one in the settings, usually the same with its digest added.
  */
 export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, context: ChangeContext, image?: string) {
   const wanted = requestedSettings(storedSettings(tx), request);
@@ -97,7 +97,9 @@ export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, c
   };
 }
 
-/** Refuses new ports that a container or a program holds. Returns warnings. */
+/**
+ * Refuses ports that the proxy would newly publish if a container or a program on a node uses them. Returns warnings.
+ */
 export async function checkProxyPorts(
   store: Pick<Store, 'view'>,
   request: EnableProxyRequest,
@@ -115,6 +117,7 @@ export async function checkProxyPorts(
   );
 }
 
+/** Removes the proxy's service, and keeps its settings. Without `force`, it refuses while any route exists. */
 export function disableProxy(tx: WriteTransaction, force: boolean, context: ChangeContext): void {
   const service = tx.get('service', enabledProxy(tx)?.serviceId ?? '');
   if (service === undefined) return;
@@ -177,8 +180,8 @@ function trustWarnings({ proxyProtocol, trustedProxies }: ProxySettings): readon
 }
 
 /**
- * Refuses new constraints that no available node meets, because a global service leaves the excluded nodes at once.
- * Constraints that the proxy already has only get a warning.
+ * Refuses new constraints that no available node meets, because the proxy is a global service and would at once leave
+ * all nodes. Constraints that the proxy already has only get a warning.
  */
 function checkNodes(tx: WriteTransaction, { constraints }: ProxySettings, old: Service | undefined): readonly string[] {
   const parsed = parseConstraints(constraints);
@@ -204,8 +207,8 @@ function checkNodes(tx: WriteTransaction, { constraints }: ProxySettings, old: S
 }
 
 /**
- * Creates the proxy's network if it needs one. Networks cannot change, so it gets a new one for another subnet, or once
- * the swarm encrypts.
+ * Creates the proxy's network if it has none. A network cannot be changed, so a new one is also created for another
+ * subnet, or once the swarm encrypts networks by default.
  */
 function ensureNetwork(tx: WriteTransaction, settings: ProxySettings, context: ChangeContext): ProxySettings {
   const current = tx.get('network', settings.networkId);
@@ -249,8 +252,8 @@ function overlap(one: string, other: string): boolean {
 }
 
 /**
- * Makes a failed update roll back, unless the network or the ports change: the routes and the other services already
- * rely on the new ones.
+ * Makes a failed update of the proxy roll back, unless it changes the network or the ports. The routes and the other
+ * services already rely on the new network and ports, so a rollback would break them.
  */
 function withRollback(spec: ServiceSpec, old: Service | undefined): ServiceSpec {
   const keepsNetwork = serviceNetworks(old?.spec)[0]?.target === serviceNetworks(spec)[0]?.target;
@@ -265,7 +268,8 @@ function writeProxy(
   context: ChangeContext,
 ): Service {
   const isSame = sameTaskSpec(old?.spec?.task, spec.task) && sameEndpointSpec(old?.spec?.endpoint, spec.endpoint);
-  // Writing the same spec clears the status of a failed update.
+  // An unchanged spec is not written, except after an automatic rollback: writing it then clears the failed update's
+  // status.
   if (old && isSame && !hasRolledItselfBack(old)) return old;
   try {
     return write(tx, old?.id ?? '', spec, context);
@@ -279,7 +283,10 @@ function writeProxy(
   }
 }
 
-/** Attaches the services that got their label without this network. Returns a warning for each that cannot be. */
+/**
+ * Attaches the services that have a host label but are not yet in the proxy's network. Returns a warning for each
+ * service that cannot be attached.
+ */
 function attachAll(tx: WriteTransaction, { networkId }: ProxySettings, context: ChangeContext): readonly string[] {
   return labelledServices(tx).flatMap(({ id, spec }) => {
     if (spec === undefined || hostsOf(spec).length === 0) return [];

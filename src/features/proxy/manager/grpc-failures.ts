@@ -1,16 +1,21 @@
 // Makes failed gRPC calls countable. Traefik counts a call by its header Grpc-Status, which neither a successful call
-// nor Traefik's own 502 has. So an error page adds that header to 502, 503 and 504.
+// nor Traefik's own 502 has, so the two would look alike. Therefore an error page adds that header to 502, 503 and 504.
 import { Code } from '../../../base/index.js';
 import { STATUS_ADDRESS } from '../model/traefik.js';
 
 /**
- * The host of the error page. It reaches the loopback device, and no other request to the status entry point has it.
+ * The host name under which Traefik fetches the error page from itself. `0.0.0.0` reaches the loopback device, and no
+ * other request to the entry point `status` has that host, so a router can tell these requests apart.
  */
 const HOST = '0.0.0.0';
-/** Above the routers of URL checks, because the request for an error page has the client's headers. */
+/**
+ * The error page's router comes before those of URL checks. Its request carries the client's headers, which could
+ * otherwise match one of them.
+ */
 const PRIORITY = 2_000;
 const NAME = 'grpc-failure';
 
+/** The parts of Traefik's routes file that serve the error page. */
 export const GRPC_FAILURES = {
   routers: {
     [NAME]: {
@@ -32,6 +37,7 @@ export const GRPC_FAILURES = {
   },
 };
 
+/** A router in Traefik's routes file. */
 export interface Router {
   readonly rule: string;
   readonly priority: number;
@@ -41,8 +47,9 @@ export interface Router {
 }
 
 /**
- * A copy of a router that takes its gRPC calls, and has the error page. Its priority is higher by one. The router of a
- * nested path still comes first, because its path is at least two characters longer.
+ * A copy of a router that matches only gRPC calls, and adds the error page. Its priority is higher by one than the
+ * original's. The router of a nested path still comes first, because priorities grow with the path's length, and a
+ * nested path is at least two characters longer.
  */
 export function grpcRouter([name, router]: [string, Router]): [string, Router] {
   const { rule, priority, middlewares = [] } = router;

@@ -11,15 +11,18 @@ import {
 } from '../../../base/index.js';
 import type { OutsideWeb } from './outside-web.js';
 
-/** The proxies answer tokens that begin with this for every name, and other tokens only for names that are ordered. */
+/**
+ * The prefix of a probe's challenge token. The proxies answer such tokens for every name, and other tokens only for
+ * names whose certificates the swarm orders.
+ */
 export const PROBE_PREFIX = 'swarmkit-probe-';
 
 const TIMEOUT_MS = 5_000;
 const ADDRESSES_MAX = 32;
 
 /**
- * The addresses that are never probed, because users choose the names: the leader itself, and a cloud's metadata
- * service.
+ * The addresses that are never probed: loopback, link-local and multicast ones, and those of clouds' metadata services.
+ * Users choose the names, and must not be able to point the leader's requests at these.
  */
 const SKIPPED_SUBNETS =
   '0.0.0.0/8 127.0.0.0/8 169.254.0.0/16 100.100.100.200/32 224.0.0.0/3 ::/127 fe80::/10 fd00:ec2::/32 ff00::/8'
@@ -27,8 +30,9 @@ const SKIPPED_SUBNETS =
     .flatMap((text) => parseSubnet(text) ?? []);
 
 /**
- * `here`: no address that could be asked has failed. `unknown`: DNS has not answered. `elsewhere`: these addresses do
- * not answer as the proxy does, or the name has none; `partly` means that others do.
+ * The result of a probe. `here`: every address that could be asked has answered as the proxy does. `unknown`: the DNS
+ * lookup has failed. `elsewhere`: `addresses` do not answer as the proxy does, or the name has no address; `partly`
+ * means that its other addresses do.
  */
 export type ProbeResult =
   | { readonly kind: 'here' | 'unknown' }
@@ -41,8 +45,8 @@ interface ProbeDeps {
 }
 
 /**
- * Fetches a random challenge from every address of a name, as a CA would. The result does not tell a wrong answer from
- * none, so it reveals nothing about a stranger's server.
+ * Fetches a random challenge from every address of a name, as a CA would. A wrong answer and no answer give the same
+ * result, so a user cannot learn anything about a third party's server through the probe.
  */
 export async function probeHost(
   name: string,
@@ -86,7 +90,8 @@ async function answersAt(
     );
   try {
     const plain = await get('http');
-    // A proxy in front may redirect to HTTPS. The target that it names is never used.
+    // A proxy in front of the swarm may redirect to HTTPS. The same address is then asked by HTTPS; the redirect's
+    // target is never followed.
     const { body } = plain.status >= 300 && plain.status < 400 ? await get('https') : plain;
     return body.trim() === `${token}.${thumbprint}`;
   } catch (error) {

@@ -1,8 +1,10 @@
-/** The release in the default image. lego 5 has other flags and paths, so the job's script cannot run it. */
+/**
+ * The release of the ACME client lego in the default image. The job's script cannot run lego 5, which has other flags.
+ */
 export const LEGO_VERSION = '4.35.2';
 export const LEGO_IMAGE = `goacme/lego:v${LEGO_VERSION}`;
 
-/** The codes that this release takes for `--dns`, with their aliases. */
+/** The names of DNS providers that this release of lego accepts for `--dns`, including aliases. */
 const PROVIDERS = `
 acme-dns acmedns active24 alidns aliesa allinkl alwaysdata anexia artfiles arvancloud auroradns autodns axelname azion
 azure azuredns baiducloud beget binarylane bindman bluecat bluecatv2 bookmyname brandit bunny checkdomain civo

@@ -6,22 +6,23 @@ import { AcmeError } from './acme-client.js';
 import { providerVariables } from './dns-settings.js';
 import { LEGO_IMAGE } from './lego-providers.js';
 
-/** What lego calls an account without an address. */
+/** The name of lego's directory for an account without an email address. */
 const NO_EMAIL = 'noemail@example.com';
 /**
- * The shortest value that is hidden in the log. Shorter ones, such as `true` or `120`, are no keys, and occur in other
- * text.
+ * The provider's variables are masked in the log if their value has at least this length. Shorter values, such as
+ * `true` or `120`, are no keys, and would also match other text.
  */
 const HIDDEN_LENGTH_MIN = 6;
 const LOG_TIME = /^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d /m;
 /** The entry that lego logs before it sleeps and repeats a request. The duration is the CA's Retry-After. */
 const RETRY_ENTRY = /^\[DEBUG\] .*\(status: (?<status>\d+)\): retrying in (?<duration>\S+)/;
-/** The entry before that one, if the CA has given a reason. */
+/** The prefix of the log entry before a `RETRY_ENTRY`, which is there if the CA has given a reason. */
 const RETRY_REASON_PREFIX = '[WARN] retry: ';
 
 /**
- * Prints lego's log without the provider's keys. It ends the job where lego would sleep, which would hold up all other
- * names: at a rate limit, or at any Retry-After of a minute or more. sed runs once for each line, because it buffers.
+ * The shell code that prints lego's log with the provider's keys masked. It also ends the job if lego is about to sleep
+ * for a rate limit, or for any Retry-After of a minute or more, because the orders of all other names would wait. sed
+ * is started for each line, because it would otherwise buffer the output.
  */
 const FILTER_LOG = String.raw`while IFS= read -r line; do
   printf '%s\n' "$line" | sed -f hide.sed
@@ -35,7 +36,7 @@ interface LegoOrder {
   readonly accountKeyPem: string;
 }
 
-/** The task of lego's job. It runs the script in the secret, so its spec shows nothing about the order. */
+/** The task of lego's job. It runs a script from a secret, so that the task's spec reveals nothing about the order. */
 export function legoTask({ image }: DnsChallenge, secretId: string, secretName: string): TaskSpec {
   const target = { case: 'file', value: { name: 'lego', uid: '0', gid: '0', mode: 0o444 } } as const;
   const value = {
@@ -46,7 +47,10 @@ export function legoTask({ image }: DnsChallenge, secretId: string, secretName: 
   return create(TaskSpecSchema, { runtime: { case: 'container', value } });
 }
 
-/** The shell script of one order. It prints lego's log and then the chain, or fails. It keeps its files in memory. */
+/**
+ * The shell script for one order. It prints lego's log and then the certificate chain, or fails. Its files stay in
+ * memory.
+ */
 export function legoScript(
   { name, dns, csrPem, accountKeyPem }: LegoOrder,
   { acmeDirectory, acmeRoot, email }: ProxySettings,
@@ -56,7 +60,7 @@ export function legoScript(
   const user = email || NO_EMAIL;
   const keys = `accounts/${server.host.replaceAll(':', '_')}/${user}/keys`;
   const files = {
-    // With this key, lego gets the swarm's account from the CA. Older releases read only SEC 1.
+    // With this key, lego uses the swarm's ACME account. The key is in SEC 1 format, because older lego reads no other.
     [`${keys}/${user}.key`]: createPrivateKey(accountKeyPem).export({ type: 'sec1', format: 'pem' }).toString(),
     'csr.pem': csrPem,
     'root.pem': acmeRoot,
@@ -75,7 +79,7 @@ export function legoScript(
     ...Object.entries(files).map(([path, text]) => `printf %s ${shellQuoted(text)} >${shellQuoted(path)}`),
     ...variables.map(([key, value]) => `export ${key}=${shellQuoted(value)}`),
     ...(acmeRoot === '' ? [] : ['export LEGO_CA_CERTIFICATES=root.pem']),
-    // Only this log shows the CA's Retry-After.
+    // lego's debug log is turned on, because only that shows the CA's Retry-After.
     'export LEGO_DEBUG_ACME_HTTP_CLIENT=true',
     `lego --accept-tos --path=. --csr=csr.pem ${flags.map(shellQuoted).join(' ')} run 2>&1 | ${FILTER_LOG} & wait`,
     `cat ${shellQuoted(`certificates/${name.replace('*', '_')}.crt`)} 2>/dev/null`,
@@ -106,8 +110,8 @@ export function legoFailure(log: string): AcmeError | undefined {
 }
 
 /**
- * The sed commands that replace each value by its variable's name. Some providers quote their key in errors, for
- * example in a URL.
+ * The sed commands that replace the value of each of the provider's variables with its name. Some providers print their
+ * key in errors, for example in a URL.
  */
 function hidingCommands(variables: ReturnType<typeof providerVariables>): string {
   return variables
@@ -122,7 +126,7 @@ function hidingCommands(variables: ReturnType<typeof providerVariables>): string
     .join('');
 }
 
-/** As Go's url.QueryEscape does it. */
+/** Escapes a text for a URL's query, exactly as Go's url.QueryEscape does in lego. */
 function queryEscaped(text: string): string {
   return new URLSearchParams({ '': text }).toString().slice(1).replaceAll('*', '%2A').replaceAll('%7E', '~');
 }

@@ -18,11 +18,11 @@ import { runningTasks } from './routed-tasks.js';
 const LOG_LINES = 3n;
 const LOG_TIMEOUT_MS = 3_000;
 
-/** Knows the deployments and restores of the swarm. */
+/** Tells which deployment or restore came just before an outage, so that the finding can name it. */
 export interface RecentChanges {
-  /** Is called every few seconds, because the record of a restore is soon removed. */
+  /** Notes the current changes. It is called every few seconds, because the record of a restore is soon removed. */
   observe(tx: ReadTransaction): void;
-  /** The change of the service's stack that came just before this time, in words. Empty if there is none. */
+  /** Describes the change to the service's stack that came just before `atMs`. Empty if there was none. */
   before(tx: ReadTransaction, service: Service, atMs: number): string;
 }
 
@@ -33,6 +33,7 @@ export interface OutageDeps {
   readonly connectLogs: () => RpcClient<typeof Logs>;
 }
 
+/** A site that is down, with its HTTP status and the start of its outage. */
 export interface DownSite {
   readonly site: WatchedSite;
   readonly status: number;
@@ -40,8 +41,9 @@ export interface DownSite {
 }
 
 /**
- * One outage for each service with sites that are down. A stored outage keeps its start and its cause. It quotes the
- * log again when the status changes, or the quoted task has ended.
+ * One outage for each service with sites that are down. An outage that is already stored keeps its start time and the
+ * change that preceded it. Its excerpt of a task's log is read again when the HTTP status changes, or when that task
+ * has ended.
  */
 export function outagesOf(
   down: readonly DownSite[],
@@ -66,7 +68,10 @@ export function outagesOf(
   return Promise.all(outages);
 }
 
-/** The last lines of a task's log, with its variables masked. Empty if the log cannot be read, as with some drivers. */
+/**
+ * The last lines of a task's log, with the values of its variables masked. Empty if the log cannot be read, as with
+ * some log drivers.
+ */
 async function endOfLog(task: Task, { clock, connectLogs }: OutageDeps, signal: AbortSignal): Promise<string> {
   const request = { selector: { taskIds: [task.id] }, options: { follow: false, tail: -LOG_LINES - 1n } };
   const lines = new Set<string>();

@@ -26,9 +26,10 @@ export interface ResolvedImage {
 }
 
 /**
- * The image with the digest that its tag has now. Every node of the proxy must find one, because a node without the
- * registry could not run it. Otherwise the proxy keeps its image, unless the user has asked for another.
- * @param isGiven whether the request names an image, or the default.
+ * The proxy's image, pinned to the digest that its tag has now. That needs an answer from the registry on every node of
+ * the proxy, because a node without access could not pull the new digest. Otherwise the proxy keeps its current image,
+ * unless the user has asked for another.
+ * @param isGiven whether the request sets the image, to a name or back to the default.
  */
 export async function resolveImage(
   wanted: ProxySettings,

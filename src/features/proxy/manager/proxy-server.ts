@@ -56,23 +56,29 @@ import { tableOf, type Table } from './table.js';
 import { relabelled, runningTasks } from './routed-tasks.js';
 
 /**
- * How long a symptom lasts before it is stored, and so becomes a finding: a proxy that is behind the current table, or
- * a backend that refuses connections. The latter is then in two reports of each node.
+ * How long a symptom must last before it is stored, and so becomes a finding. `behind`: a node's proxy does not serve
+ * the current table. `refusing`: a backend refuses connections; in this time each node reports twice.
  */
 const GRACE_MS = { behind: 60_000, refusing: 20_000 };
 const SYMPTOM_POLL_MS = 5_000;
-/** The longest sleep. Certificates expire by the wall clock, which may be set in the meantime. */
+/** The longest sleep. Certificates expire by the wall clock, which may be adjusted during a sleep. */
 const EXPIRY_WAIT_MS_MAX = 60 * 60_000;
 
-/** The characters of the routes file in one message, well below gRPC's limit. */
+/** How many characters of the routes file go into one message. That is well below gRPC's limit. */
 const PART_LENGTH = 2 ** 20;
 
-/** The tasks to relabel in one transaction, well below its limit. Their events start the next pass. */
+/**
+ * The most tasks whose route labels are updated in one transaction, well below the store's limit. These updates trigger
+ * the next pass, which takes the next tasks.
+ */
 const RELABELLED_MAX = 20;
 
 type Symptom = keyof typeof GRACE_MS;
 
-/** Serves the proxy's calls. On the leader, it sends the table to the nodes and stores what they say about it. */
+/**
+ * Implements the RPC service `SwarmProxy`. On the leader, it computes the table of routes, sends it to the nodes, and
+ * stores what their reports say about it.
+ */
 export class ProxyServer implements Component {
   readonly sites: SiteWatch;
   #table: Table | undefined;
@@ -193,7 +199,8 @@ export class ProxyServer implements Component {
     const reports = nodeIds.flatMap((id) => this.#reports.get(id) ?? []);
     const isRefused = (backend: string): boolean =>
       reports.length === 0 ? backend in stored.refusing : reports.every(({ refused }) => refused.includes(backend));
-    // Tasks of an earlier version rightly refuse a new port.
+    // A backend is not reported while it has tasks of an earlier version with another port, as they cannot know the new
+    // one.
     const hasOtherPort = ({ backend, port }: Route): boolean =>
       balancers.some(({ name, tasks }) => name === serviceKey(backend) && tasks.some((task) => task.port !== port));
     const refusing = routes
@@ -213,7 +220,7 @@ export class ProxyServer implements Component {
   }
 
   /**
-   * Notes since when these nodes or backends have had the symptom, and returns those that are past its grace period.
+   * Records since when these nodes or backends have had the symptom, and returns those that are past its grace period.
    */
   #lasting(symptom: Symptom, keys: readonly string[], stored: ProxyState): ProxyState[Symptom] {
     const nowMs = this.deps.clock.nowMs();
@@ -307,8 +314,8 @@ function authProblem(tx: ReadTransaction, { service }: Route): string {
 }
 
 /**
- * Whether the event is a step of a probe or an order that brings no new certificate. These are frequent, and leave the
- * table as it is.
+ * Whether the event only records the progress of a probe or an order, without a new certificate. Such events are
+ * frequent and do not change the table, so they are ignored.
  */
 function isOrderProgress(event: ObjectEvent): boolean {
   if (event.table !== 'secret') return false;

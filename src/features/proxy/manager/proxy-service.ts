@@ -27,21 +27,23 @@ import {
 /** The ports in the container. They are above 1023, because Traefik does not run as root. */
 const PORTS = { http: 8080, https: 8443 };
 
-/** Traefik's own limit of 60 s for a whole request ends slow uploads. */
+/** The time for reading a whole request. Traefik's default of 60 s would end slow uploads. */
 const READ_TIMEOUT = '1h';
 
 /**
- * How long Traefik keeps accepting after its stop signal. Otherwise it drops a connection whose first request is still
- * on its way.
+ * How long Traefik keeps accepting requests after its stop signal. Without this, it would drop a new connection whose
+ * first request has not arrived yet.
  */
 const ACCEPT_GRACE = '2s';
 
 /** Covers ACCEPT_GRACE, and the 10 s for which Traefik then lets requests finish. */
 const STOP_GRACE_MS = 15_000;
 
+/** The spec of the proxy's global service. `hasOlderNodes`: some nodes would write the plugin of an earlier release. */
 export function proxyServiceSpec(settings: ProxySettings, hasOlderNodes = false): ServiceSpec {
-  // A node writes the plugin of its own release when it creates a task. This variable replaces the tasks when the
-  // plugin changes, and again once the last older node has been upgraded.
+  // A node writes the Traefik plugin of its own release when it creates a task. Nothing reads this variable: it only
+  // changes the spec, so that the tasks are replaced when the plugin changes, and again after the last older node is
+  // upgraded.
   const env = [`PLUGIN_VERSION=${hash('sha256', JSON.stringify([PLUGIN_FILES, hasOlderNodes])).slice(0, 12)}`];
   const update = { parallelism: 1n, order: UpdateConfig_UpdateOrder.START_FIRST, monitor: durationFromMs(1_000) };
   const port = (publishedPort: number, targetPort: number) => ({
@@ -70,7 +72,7 @@ function containerOf({ image, trustedProxies, proxyProtocol, keepsPaths }: Proxy
       `address=:${port}`,
       `transport.respondingtimeouts.readtimeout=${READ_TIMEOUT}`,
       `transport.lifecycle.requestacceptgracetimeout=${ACCEPT_GRACE}`,
-      // Traefik either encodes a semicolon in a query, or turns it into an ampersand.
+      // Semicolons in a query are encoded, because Traefik's only alternative is to turn them into ampersands.
       'http.encodequerysemicolons=true',
       ...(keepsPaths ? ['http.sanitizepath=false'] : []),
       `proxyprotocol.trustedips=${[RELAYED_SUBNET, ...proxyProtocol].join(',')}`,
@@ -94,7 +96,8 @@ function containerOf({ image, trustedProxies, proxyProtocol, keepsPaths }: Proxy
     user: '65534:65534',
     readOnly: true,
     capabilityDrop: ['ALL'],
-    // While a service changes, each request has a connection of its own.
+    // During an update of a routed service, each request opens a new connection. Reusing sockets in TIME_WAIT keeps the
+    // local ports from running out.
     sysctls: { 'net.ipv4.tcp_tw_reuse': '1' },
     stopGracePeriod: durationFromMs(STOP_GRACE_MS),
     healthcheck: {

@@ -18,7 +18,10 @@ import {
 
 const ENABLE = argv`swarmctl proxy enable`;
 
-/** The findings about routes that are not served, locked or refused, and about proxies that lack the current table. */
+/**
+ * The findings about routes that are not served, have an unusable auth secret, or lead to a port that refuses
+ * connections. Also those about nodes whose proxy lacks the current routes.
+ */
 export function routeFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   if (storedSettings(tx) === undefined) return [];
   if (enabledProxy(tx) === undefined) return labelledServices(tx).flatMap((service) => withoutProxy(service, nowMs));
@@ -27,7 +30,7 @@ export function routeFindings(tx: ReadTransaction, nowMs: number): readonly Find
     return node === undefined ? [] : [proxyBehind(nodeName(node), nodeId, msFromTimestamp(since))];
   });
   const ofRoutes = routesOf(tx).flatMap((route) => routeFinding(tx, route, nowMs) ?? []);
-  // Several routes of a service can have the same finding. The first one's is kept.
+  // Several routes of a service can have a finding with the same id. Only that of the first route is kept.
   const byId = new Map(ofRoutes.toReversed().map((finding) => [finding.id, finding]));
   return [...ofNodes, ...byId.values()];
 }

@@ -4,13 +4,16 @@ import { basicAuthOf } from '../model/basic-auth.js';
 import { Claims, urlOf, type Route } from '../model/index.js';
 
 /**
- * A user whose hash no password has. Without any user, Traefik would drop the router, and another could take its
- * requests.
+ * A placeholder user whose hash matches no password, for a site with an unusable auth secret. With no user at all,
+ * Traefik would drop the router, and another route could take its requests.
  */
 const NOBODY = 'nobody:{SHA}!';
 const NO_DOT_SEGMENT = '!PathRegexp(`/[.][.]?(/|$)`)';
 
-/** Which requests a route takes, and what Traefik does with them before they reach the service. */
+/**
+ * Builds each route's Traefik rule, which says what requests it takes, and its middlewares, which handle the requests
+ * before they reach the service.
+ */
 export class RouteHandling {
   /** The definitions of all middlewares that {@link middlewaresOf} has returned. */
   readonly middlewares: Record<string, object> = {};
@@ -28,7 +31,7 @@ export class RouteHandling {
     const { name, path } = route;
     const host = name.startsWith('*') ? `HostRegexp(\`^[^.]+${escaped(name.slice(1))}$\`)` : `Host(\`${name}\`)`;
     if (!this.#isRoutedByPath(route)) return host;
-    // The prefix /api alone would also take /apiary.
+    // A regular expression is used, because Traefik's `PathPrefix` for /api would also match /apiary.
     const prefix = path === '' ? [] : [`PathRegexp(\`^${escaped(path).replaceAll('/', '/+')}(/|$)\`)`];
     return [host, ...prefix, NO_DOT_SEGMENT].join(' && ');
   }
@@ -51,7 +54,8 @@ export class RouteHandling {
       };
     }
     const users = basicAuthOf(this.tx, service.spec)?.users;
-    // Applications such as WordPress and Gitea would take the header for a login of their own.
+    // The Authorization header is removed, because applications such as WordPress and Gitea would take it for their own
+    // login.
     const basicAuth = users && { users: users.length > 0 ? users : [NOBODY], realm: 'Restricted', removeHeader: true };
     return {
       ...(basicAuth && { [`auth-${service.id}`]: { basicAuth } }),
@@ -60,8 +64,8 @@ export class RouteHandling {
   }
 
   /**
-   * Whether any route of this name has a path. Traefik and the service must then read paths alike, or `/api/../admin`
-   * would get past `/api`.
+   * Whether any route for this name has a path. If so, requests with `.` or `..` segments are not routed, and double
+   * slashes are merged. Otherwise `/api/../admin` would match the route `/api`, while the service reads it as `/admin`.
    */
   #isRoutedByPath(route: Route): boolean {
     return this.#withPaths.overlapping(route).length > 0;

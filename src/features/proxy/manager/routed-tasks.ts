@@ -1,5 +1,6 @@
-// The tasks behind a route, and the port and protocol of each. These come from the labels of the task's own version of
-// the service. But a change of only the labels replaces no task, and so applies to the running ones.
+// Finds the tasks behind a route, and the port and protocol of each. During an update these can differ, so they come
+// from the labels of the task's own version of the service. A change of only the labels replaces no task, and so
+// applies to the running tasks too.
 import {
   NodeStatus_State,
   TaskState,
@@ -12,6 +13,7 @@ import { isOfCurrentVersion, sameProgram } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { HOST_LABEL, hostsOf, HTTP2_LABEL, REDIRECT_LABEL, routeKey, type Route } from '../model/index.js';
 
+/** The port on which a task serves a route, and whether it speaks HTTP/2 there. */
 export interface TaskPort {
   readonly port: number;
   readonly isHttp2: boolean;
@@ -25,7 +27,7 @@ export function runningTasks(tx: ReadTransaction, serviceId: string): readonly T
     .filter(({ nodeId }) => (tx.get('node', nodeId)?.status?.state ?? NodeStatus_State.DOWN) !== NodeStatus_State.DOWN);
 }
 
-/** False once the task has been told to stop. */
+/** Whether the task is meant to keep running. False once it has been told to stop. */
 export function isStaying({ desiredState }: Task): boolean {
   return desiredState <= TaskState.RUNNING;
 }
@@ -43,8 +45,8 @@ export function portOf(task: Task, service: Service, routes: readonly Route[]): 
 }
 
 /**
- * The task with the route labels that were changed while it ran, or undefined if none were. Stored in the task, they
- * outlast later versions of the service.
+ * A copy of the task with the route labels that its service has got while the task ran. Undefined if they are
+ * unchanged. The leader stores this copy, so that the task's port is still known after further updates of the service.
  */
 export function relabelled(task: Task, service: Service): Task | undefined {
   const stored = task.serviceAnnotations;
@@ -58,7 +60,7 @@ export function relabelled(task: Task, service: Service): Task | undefined {
   return { ...task, serviceAnnotations: { ...stored, labels } };
 }
 
-/** The service's current or previous spec, whichever is the newest that describes the task's program. */
+/** The newer of the service's current and previous spec that would run the same container as the task. */
 function lastSpecOf(task: Task, service: Service): ServiceSpec | undefined {
   if (isOfCurrentVersion(service, task)) return service.spec;
   return [service.spec, service.previousSpec].find((spec) => sameProgram(spec?.task, task.spec));

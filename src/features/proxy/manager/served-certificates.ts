@@ -7,7 +7,7 @@ import { bestFor, dnsRecordsFor, HOST_RECORDS, OWN_CERTIFICATES } from '../model
 import { coversName, enabledProxy, routesOf, wildcardOf, type Route } from '../model/index.js';
 import { isStaging, lastTenthMs } from './certificate-rules.js';
 
-/** How long before it expires a user's certificate needs a replacement. */
+/** How long before its expiry a certificate that a user has added needs a replacement, at most. */
 export const OWN_NOTICE_MS = 30 * DAY_MS;
 
 /** A routed name, with the state of its certificate. */
@@ -15,22 +15,23 @@ export interface RoutedHost {
   readonly name: string;
   readonly service: Service;
   readonly isHttps: boolean;
-  /** The certificate to serve. An expired one counts until there is another. */
+  /** The certificate to serve. An expired certificate is still served until there is another. */
   readonly certificate: SiteCertificate | undefined;
-  /** The same certificate, if the user has added it. */
+  /** The same as `certificate` if a user has added it, and otherwise undefined. */
   readonly own: SiteCertificate | undefined;
-  /** Only previews have routes for it. */
+  /** Whether only previews have routes for the name. */
   readonly isPreview: boolean;
-  /** The name or wildcard that covers it, if the swarm orders that by the DNS challenge. */
+  /** The name or wildcard that covers this name, if the swarm orders a certificate for it by the DNS challenge. */
   readonly dnsName: string | undefined;
-  /** The swarm orders its certificate by the HTTP challenge. */
+  /** Whether the swarm orders the name's certificate by the HTTP challenge. */
   readonly isOrdered: boolean;
-  /** The leader checks that its DNS records point to the swarm. */
+  /** Whether the leader probes that the name's DNS records point to the swarm. */
   readonly isProbed: boolean;
-  /** When time alone changes any of this, or expires the certificate. May be infinite. */
+  /** The next time at which these fields change by themselves, or the certificate expires. May be Infinity. */
   readonly changesAtMs: number;
 }
 
+/** Each name that has a served route, with its certificate and how the swarm obtains one. */
 export function routedHostsOf(
   tx: ReadTransaction,
   nowMs: number,
@@ -56,7 +57,7 @@ export function routedHostsOf(
     const certificate = own ?? ordered;
     const isByHttp = !name.startsWith('*') && dnsName === undefined;
     const isOrdered = isByHttp && isHttps && nowMs >= orderMs && settings.acmeDirectory !== '';
-    // A CA asks at port 80, wherever the proxy listens.
+    // A probe uses port 80, as a CA does. So a name without an order is probed only if the proxy listens on that port.
     const isProbed = isOrdered || (isByHttp && settings.httpPort === 80);
     const changesAtMs = Math.min(...[orderMs, switchMs, certificate?.notAfterMs ?? 0].filter((ms) => ms > nowMs));
     return { name, service, isHttps, certificate, own, isPreview, dnsName, isOrdered, isProbed, changesAtMs };
@@ -64,7 +65,8 @@ export function routedHostsOf(
 }
 
 /**
- * The best of the ordered certificates. One from a staging CA counts only if there is no valid one that browsers trust.
+ * The best of the ordered certificates for a name. One from a staging CA counts only if no other is valid, because
+ * browsers do not trust it.
  */
 function bestOrdered(
   records: readonly (HostRecord | undefined)[],
@@ -81,11 +83,14 @@ function bestOrdered(
   );
 }
 
+/** The earliest `changesAtMs` of these hosts. */
 export function nextChangeMs(hosts: readonly RoutedHost[]): number {
   return hosts.reduce((ms, { changesAtMs }) => Math.min(ms, changesAtMs), Infinity);
 }
 
-/** The time from which the swarm orders a replacement for a user's certificate, or warns. */
+/**
+ * The time from which a user's certificate needs a replacement: the swarm then orders one, or else reports a finding.
+ */
 export function noticeMs({ notBeforeMs, notAfterMs }: SiteCertificate): number {
   return notAfterMs - Math.min(OWN_NOTICE_MS, (notAfterMs - notBeforeMs) / 3);
 }
@@ -100,15 +105,16 @@ export function servedCertificates(hosts: readonly RoutedHost[], nowMs: number):
 }
 
 /**
- * The hosts to which Traefik may serve this certificate, although they have one that lasts longer. Traefik sorts
- * certificates by their names, and ignores dates. Its releases agree only that a wildcard comes last.
+ * The hosts for which Traefik may serve this certificate, although they have another that expires later. If several
+ * certificates match a name, Traefik chooses by their names and ignores their dates. The order differs between its
+ * releases; only a wildcard always comes last.
  */
 export function shadowedBy(
   { names, notAfterMs }: SiteCertificate,
   hosts: readonly RoutedHost[],
 ): readonly RoutedHost[] {
   const isWildcard = (name: string): boolean => name.startsWith('*');
-  // It is served only if it is the best one for its name.
+  // A certificate for one plain name shadows nothing, because Traefik gets it only if it is the best for that name.
   if (names.length === 1 && !names.some(isWildcard)) return [];
   return hosts.filter(({ name, certificate }) => {
     if (certificate === undefined || certificate.notAfterMs <= notAfterMs) return false;

@@ -18,6 +18,9 @@ import { answerText, statusText } from '../model/url-checks.js';
 
 const BAD_GATEWAY = 502;
 
+/**
+ * The findings about sites that are down, replicas that fail their URL checks, and a proxy that cannot monitor sites.
+ */
 export function siteFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   if (enabledProxy(tx) === undefined) return [];
   if (!isMonitored(tx)) return [outdated(nowMs)];
@@ -35,7 +38,7 @@ export function outageProblem(tx: ReadTransaction, route: Route): string {
   return outage?.routeIds.includes(routeId(route)) ? `it ${statusText(outage.status)}` : '';
 }
 
-/** Why requests are missing from the counts. Empty if none are. */
+/** A note for `proxy status` on why some requests are not counted. Empty if all are. */
 export function countersNote(
   tx: ReadTransaction,
   nodeIds: readonly string[],
@@ -58,7 +61,7 @@ function siteDown(tx: ReadTransaction, outage: Outage): Finding | undefined {
   const settings = enabledProxy(tx);
   const host = hostsOf(service?.spec).find((one) => routeId(one) === routeIds[0]);
   if (service === undefined || settings === undefined || host === undefined) return undefined;
-  // The finding host-refused says more.
+  // A 502 from a port that refuses connections is skipped here, because the finding `host-refused` explains it better.
   const isRefused = service.endpoint?.virtualIps.some(
     ({ addr }) => `${addr.split('/')[0]}:${host.port}` in proxyState(tx).refusing,
   );

@@ -17,16 +17,21 @@ import { WINDOW_MS } from './traffic.js';
 /** The statuses of a program that is still starting, from Traefik or from the program itself. */
 const STARTING_STATUSES = [502, 503, 504, NO_ANSWER, MAINTENANCE_STATUS];
 
-/** How long a URL may answer 5xx after a deployment or a restore, unless a label says otherwise. */
+/**
+ * How long a URL may answer 5xx after a deployment or a restore, unless the label check-timeout is set. `warning`
+ * applies if the failure would only be a warning, `starting` to `STARTING_STATUSES`, and `error` to other statuses.
+ */
 const TIMEOUT_MS = { warning: 30_000, error: 60_000, starting: START_TIMEOUT_MS };
 
-/** How long a deployment waits for a proxy that can send the request. */
+/** How long a deployment waits for a proxy that can send a URL check. After that, the check is skipped. */
 const UNCHECKED_MS = 30_000;
 
-/** Checks must have failed for this long before they count as an outage. A restart of a database is over sooner. */
+/**
+ * Checks must have failed for this long before they count as an outage. A mere restart of a database takes less time.
+ */
 const OUTAGE_MS = 15_000;
 
-/** Fewer requests than this say nothing about a site. */
+/** The fewest requests from which the counters may conclude that a site works or is down. */
 const REQUESTS_MIN = 10;
 
 /** A site has stopped working if its successful requests have fallen to this share of the usual number. */
@@ -42,9 +47,9 @@ export interface Answer {
 
 interface DeploymentWait {
   readonly spec: ServiceSpec | undefined;
-  /** Any check of the URL has been answered below 500. */
+  /** Whether any check of the URL has ever got a status below 500. */
   readonly hasWorked: boolean;
-  /** It has failed without a break since before the change. */
+  /** Whether the URL has failed without a break since before the deployment or restore. */
   readonly wasFailing: boolean;
   readonly startedMs: number;
   readonly nowMs: number;
@@ -52,7 +57,7 @@ interface DeploymentWait {
 
 /**
  * The state of a URL for which a deployment or a restore waits.
- * @param answer to a request that was sent after the wait had started.
+ * @param answer the last answer, if its request was sent after the wait had started.
  */
 export function checkState(answer: Answer | undefined, wait: DeploymentWait): UrlCheck_State {
   const { spec, startedMs, nowMs } = wait;
@@ -74,7 +79,10 @@ function failureState(answer: Answer | undefined, { hasWorked, wasFailing }: Dep
   return wasFailing ? UrlCheck_State.FAILED_BEFORE : UrlCheck_State.FAILED;
 }
 
-/** Sorts the failing routes into those in maintenance and the others. Without an answer, the stored result stays. */
+/**
+ * Splits the failing routes into those in maintenance and the others, with the time since which each of the others has
+ * failed. A route without an answer keeps its stored class.
+ */
 export function classifyFailures(stored: SiteStates, answers: ReadonlyMap<string, Answer | undefined>, nowMs: number) {
   const inMaintenance = [...answers].flatMap(([id, answer]) =>
     (answer ? answer.status === MAINTENANCE_STATUS : stored.inMaintenance.includes(id)) ? id : [],
@@ -84,22 +92,24 @@ export function classifyFailures(stored: SiteStates, answers: ReadonlyMap<string
   return { inMaintenance, failingSince };
 }
 
+/** What the leader knows about a site, to decide whether it is down. */
 export interface SiteFacts {
   readonly spec: ServiceSpec | undefined;
   readonly answer: Answer | undefined;
-  /** The requests of the last WINDOW_MS. */
+  /** The requests in the last 35 s (`WINDOW_MS` in traffic.ts). */
   readonly window: RequestCounts;
-  /** The last minutes before the current one. */
+  /** The requests in each of the last minutes before the current one. */
   readonly minutes: readonly RequestCounts[];
   /** The uptime of the service's oldest running task. */
   readonly uptimeMs: number;
-  /** An outage is stored for the site. It then takes less evidence to count as down. */
+  /** Whether an outage is stored for the site. Less evidence is then needed for it to count as down. */
   readonly wasDown: boolean;
 }
 
 /**
- * The status of a site that is down, or undefined if it is not. The counters alone cannot tell an outage from many
- * requests for one broken page. So either its check must fail too, or its usual successful requests must have stopped.
+ * The HTTP status of a site that is down, or undefined if it is not. The request counters alone cannot tell an outage
+ * from many requests for one broken page. So either the site's URL check must fail too, or its usual successful
+ * requests must have stopped.
  */
 export function outageStatus(facts: SiteFacts): number | undefined {
   const { spec, window, uptimeMs, wasDown } = facts;
@@ -130,13 +140,14 @@ interface Replica {
   readonly taskId: string;
   readonly routeId: string;
   readonly answer: Answer | undefined;
-  /** Set if it is already out of the rotation. */
+  /** Set if the task is already stored as failing, and so gets no requests. */
   readonly stored: FailingReplica | undefined;
 }
 
 /**
- * The replicas that get no requests. One leaves the rotation after two failed checks, if another has passed in the same
- * time. It returns after two good ones, or when no other works. Without answers, as under a new leader, nothing changes.
+ * The replicas that must get no requests. A replica is taken out after two failed checks, if another replica has passed
+ * a check in the same period. It gets requests again after two good checks, or when no other replica works. Without
+ * answers, as under a new leader, nothing changes.
  */
 export function failingAmong(replicas: readonly Replica[], nowMs: number): readonly FailingReplica[] {
   const working = replicas.filter(({ answer, stored }) => !stored && !isServerError(answer?.status ?? 0));

@@ -36,18 +36,18 @@ const POLL_MS = 2_500;
 export type SiteDeps = ReconcilerDeps & OutageDeps & Omit<CheckerDeps, 'nodeIds'>;
 
 /**
- * Sums up the proxies' counters on the leader, and stores which sites are down. It checks a URL until that has worked
- * once, and after that only while it fails or its clients get errors.
+ * Sums up the proxies' request counters on the leader, and stores which sites are down. It checks a URL until the URL
+ * has worked once, and after that only while it fails or its clients get errors.
  */
 export class SiteWatch implements Component {
   readonly checker: UrlChecker;
   readonly waits: UrlWaits;
   readonly #wakeUp = new WakeUp();
-  /** By route id. Undefined while the proxy is disabled. */
+  /** The watched sites, by route id. Undefined while the proxy is disabled. */
   #sites: ReadonlyMap<string, WatchedSite> | undefined;
-  /** By route id. */
+  /** The request counters, by route id. */
   readonly #traffic = new Map<string, Traffic>();
-  /** By route id: the checks of its single tasks, while one of them may be failing. */
+  /** By route id: the URL checks of the route's individual tasks, while one of those tasks may be failing. */
   #replicaChecks = new Map<string, readonly WatchedSite[]>();
   /** When this leader got its first counters, on the monotonic clock. */
   #firstReportMs = Infinity;
@@ -186,7 +186,7 @@ export class SiteWatch implements Component {
         uptimeMs: tasks.reduce((ms, task) => Math.max(ms, uptimeMs(task, nowMs)), 0),
         wasDown: outages.has(id) && (isFailing || !failing.has(id)),
       });
-      // A new leader keeps a stored outage until it has an answer or a full window of counters.
+      // A new leader keeps a stored outage until it has the answer to a check, or the counters of a full `WINDOW_MS`.
       const lacksEvidence = failing.has(id) ? isFailing && !answer : monotonicMs - this.#firstReportMs < WINDOW_MS;
       const status = observedStatus ?? (lacksEvidence ? outages.get(id) : undefined);
       const ageMs = isFailing && answer !== undefined ? monotonicMs - answer.sinceMs : WINDOW_MS;
@@ -197,7 +197,7 @@ export class SiteWatch implements Component {
     return { ...found, ...classifyFailures(stored, answers, nowMs) };
   }
 
-  /** Checks each task of the sites that show errors, and returns the tasks that must leave the rotation. */
+  /** Checks each task of the sites that show errors, and returns the tasks that must get no more requests. */
   #examineReplicas(tx: ReadTransaction, sites: readonly WatchedSite[], states: SiteStates): FailingReplica[] {
     const { clock } = this.deps;
     const before = this.#replicaChecks;

@@ -16,19 +16,22 @@ import { RouteHandling } from './route-handling.js';
 import { runningTasks } from './routed-tasks.js';
 import { servedCertificates, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
-/** A challenge comes before every route, a name before a wildcard, and a longer path before a shorter one. */
+/**
+ * The priorities of Traefik's routers. An ACME challenge comes before every route, and a name before a wildcard. The
+ * length of a route's path is added, so that a longer path comes before a shorter one.
+ */
 const PRIORITY = { challenge: 10_000, name: 1_000, wildcard: 1 };
 
-/** What all proxies serve. */
+/** The routing table, which is the same for the proxies on all nodes. */
 export interface Table {
   readonly routes: readonly Route[];
   /** The names of the served routes. */
   readonly hosts: readonly RoutedHost[];
-  /** Changes with the routes and the certificates, and is the same on every manager. */
+  /** A hash that changes with the routes and the certificates, and is the same on every manager. */
   readonly version: string;
-  /** Traefik's routes file. It has only virtual addresses, because older agents write it as it is. */
+  /** Traefik's routes file. It has only the services' virtual addresses, because older agents write it unchanged. */
   readonly text: string;
-  /** The tasks' own addresses, which current agents put into the file. */
+  /** The tasks' own addresses, which agents of current releases add to the file. */
   readonly balancers: Balancer[];
 }
 
@@ -91,7 +94,8 @@ function routersOf(route: Route, id: string, handling: RouteHandling): readonly 
     ...(middlewares.length > 0 && { middlewares }),
   };
   if (!isHttps) return [[`http-${id}`, { ...router, entryPoints: ['http'] }]];
-  // The redirect to HTTPS passes a request on if a trusted proxy has terminated TLS.
+  // The HTTP router also has the route's middlewares, because `secure` does not always redirect: it passes a request on
+  // if a trusted proxy has already terminated TLS.
   const overHttp = redirectTo === undefined ? ['secure', ...middlewares] : middlewares;
   return [
     [`http-${id}`, { ...router, entryPoints: ['http'], middlewares: overHttp }],
@@ -100,8 +104,8 @@ function routersOf(route: Route, id: string, handling: RouteHandling): readonly 
 }
 
 /**
- * The routers to the plugin: for the agent's questions, and for ACME challenges. Both ports answer challenges, because
- * a proxy in front may redirect the CA to HTTPS.
+ * The routers that lead to our Traefik plugin: for the agent's status requests, and for ACME challenges. Challenges are
+ * answered on both the HTTP and the HTTPS port, because a proxy in front of the swarm may redirect the CA to HTTPS.
  */
 function pluginRouters(thumbprint: string, hosts: readonly RoutedHost[]): readonly [string, object][] {
   const service = 'noop@internal';

@@ -4,9 +4,10 @@ import type { Reading } from '../../../manager/metrics/index.js';
 import { DURATION_BOUNDS, noRequests, sumOf } from '../model/request-counts.js';
 import type { WatchedSite } from './watched-site.js';
 
+/** For how many minutes a route's request counts are kept. */
 export const HISTORY_MINUTES = 60;
 
-/** The period whose requests decide whether a site is down. It holds two reports of each node. */
+/** The period whose requests decide whether a site is down. It is long enough for two reports of each node. */
 export const WINDOW_MS = 35_000;
 
 /** The requests of one route on all nodes, in the leader's memory. Times are monotonic. */
@@ -34,6 +35,7 @@ export class Traffic {
     return Array.from({ length }, (_, at) => this.#minutes.get(first + at) ?? none);
   }
 
+  /** The route's metrics for Prometheus. */
   readings({ url, service }: WatchedSite): readonly Reading[] {
     const { successes, redirects, clientErrors, serverErrors, durations, seconds } = this.#total;
     const labels = { url, service: nameOf(service) };
@@ -62,6 +64,7 @@ export class Traffic {
   }
 }
 
+/** The number of the minute in which a time lies. */
 export function minuteOf(ms: number): number {
   return Math.floor(ms / MINUTE_MS);
 }

@@ -6,7 +6,7 @@ import type { Answer } from './site-rules.js';
 import type { WatchedSite } from './watched-site.js';
 
 /**
- * The URLs in one batch. Each batch starts a process in a proxy's container, which sends its requests at the same time.
+ * The most URLs in one batch. Each batch is one exec in a proxy's container, which sends all its requests in parallel.
  */
 const BATCH_SIZE_MAX = 25;
 
@@ -29,7 +29,7 @@ interface Entry {
   askedMs: number;
   /** The node that sent the last check. */
   nodeId?: string;
-  /** Checks since the result last changed, or since the start of a wait. */
+  /** The number of checks since the result last changed, or since a deployment began to wait. It sets the back-off. */
   attempts: number;
 }
 
@@ -42,8 +42,8 @@ export interface CheckerDeps {
 }
 
 /**
- * Has the proxies check URLs, in batches, and remembers the last answers. Callers repeat {@link request} until they
- * have an answer.
+ * Asks the nodes' proxies to check URLs, in batches, and remembers the last answers. Callers repeat {@link request}
+ * until {@link answerOf} has an answer.
  */
 export class UrlChecker {
   readonly #entries = new Map<string, Entry>();
@@ -120,7 +120,7 @@ export class UrlChecker {
       .slice(0, BATCH_SIZE_MAX);
     if (entries.length === 0) return false;
     const listeners = nodeIds().flatMap((id) => agents.listener(id, 'checksUrls') ?? []);
-    // Nodes take turns, so that one with a broken network cannot fail a URL by itself.
+    // Nodes take turns, so that a single node with a broken network cannot make a URL count as failing.
     const previous = listeners.findIndex(({ nodeId }) => nodeId === entries[0]?.nodeId);
     const listener = listeners[(previous + 1) % listeners.length];
     if (listener === undefined) return false;
@@ -140,7 +140,9 @@ export class UrlChecker {
     return true;
   }
 
-  /** @param status 0 if the proxy could not send the request. The last answer then stays. */
+  /**
+   * Records the result of a check. A `status` of 0 means that the proxy could not send it; the last answer then stays.
+   */
   #recordStatus(entry: Entry, status: number): void {
     const { answer: before, askedMs } = entry;
     entry.isInProgress = false;

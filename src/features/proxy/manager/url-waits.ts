@@ -18,7 +18,7 @@ import { watchedSites } from './watched-site.js';
 import { runningTasks } from './routed-tasks.js';
 import type { UrlChecker } from './url-checker.js';
 
-/** A wait that nobody has asked about for this long is forgotten. */
+/** A wait for which `check` has not been called for this long is forgotten. */
 const KEPT_MS = 120_000;
 
 const UNAVAILABLE = 503;
@@ -26,15 +26,18 @@ const UNAVAILABLE = 503;
 const OUTDATED = 'the proxy was enabled by an older release: an admin can run swarmctl proxy enable';
 const UNABLE = 'no task of the proxy could send the requests: see swarmctl proxy status';
 
-/** The checks for which deployments and restores wait. A new leader starts them again. */
+/**
+ * Tracks the waits of deployments and restores for their URLs to answer. The waits are only in memory, so they start
+ * again under a new leader.
+ */
 export class UrlWaits {
   readonly #waits = new Map<string, { readonly startedMs: number; readonly askedMs: number }>();
 
   constructor(private readonly deps: { readonly clock: Clock; readonly checker: UrlChecker }) {}
 
   /**
-   * What the services' URLs have answered since the first call with this id. Call it until none is pending.
-   * @param changedMs by the wall clock. A failure that began earlier is only a warning.
+   * What the services' URLs have answered since the first call with this id. Call it again until no check is pending.
+   * @param changedMs when the services were changed, by the wall clock. A failure that began earlier is only a warning.
    */
   check(tx: ReadTransaction, id: string, services: readonly Service[], changedMs = 0): UrlCheck[] {
     const { clock, checker } = this.deps;

@@ -8,12 +8,15 @@ export interface WatchedSite {
   readonly id: string;
   readonly url: string;
   readonly service: Service;
-  /** Traefik's router that serves it. The one that only redirects to HTTPS is not counted. */
+  /**
+   * The name of the Traefik router whose requests are counted. For HTTPS, that is not the one that redirects from HTTP.
+   */
   readonly router: string;
   /** What a check requests. Undefined for a wildcard, for a redirect, and if the label turns the check off. */
   readonly target: { readonly url: string; readonly backend: string } | undefined;
 }
 
+/** One site for each of these routes that is served. */
 export function watchedSites(routes: readonly Route[], settings: ProxySettings): readonly WatchedSite[] {
   return routes.flatMap((route) => {
     const { name, service, backend, isHttps, problem } = route;

@@ -14,8 +14,8 @@ import { hasHostLabel } from './labels.js';
 import { PROXY_NAME, storedSettings } from './records.js';
 
 /**
- * Puts a service into the proxy's network if it has a host label, and takes it out otherwise. It gets no alias there,
- * or one stack's `api` could answer for another's.
+ * Attaches a service to the proxy's network if it has a host label, and detaches it otherwise. The service gets no
+ * alias on that network. Otherwise one stack's `api` could answer requests for another stack's `api`.
  */
 export function withProxyNetwork(tx: ReadTransaction, spec: ServiceSpec): ServiceSpec {
   const settings = storedSettings(tx);
@@ -29,8 +29,8 @@ export function withProxyNetwork(tx: ReadTransaction, spec: ServiceSpec): Servic
 }
 
 /**
- * Whether {@link withProxyNetwork} has given the task this network. It judges by the task alone, because nodes lack the
- * proxy's settings. The name is not enough, since a user's network may have it too.
+ * Whether {@link withProxyNetwork} has attached the task to this network. Only the task is consulted, because nodes do
+ * not know the proxy's settings. The network's name alone is not enough, since a user's network may have that name too.
  */
 export function isAddedNetwork({ spec, serviceAnnotations: annotations }: Task, network: Network): boolean {
   const isLast = spec?.networks.at(-1)?.target === network.id;

@@ -19,7 +19,10 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { AUTH_LABEL, hasHostLabel } from './labels.js';
 
 const USERS_MAX = 1_000;
-/** The hashes that Traefik reads. It computes one for every request, so the cost of bcrypt is limited to 12. */
+/**
+ * The password hashes that Traefik accepts. Traefik computes the hash for every request, so bcrypt's cost is at most
+ * 12.
+ */
 const HASH = /^(\$2[abxy]\$(0[4-9]|1[0-2])\$[\w./]{53}|\$(apr)?1\$[\w./]{1,8}\$[\w./]{22}|\{SHA\}[\w+/]{27}=)$/;
 const LIKE_A_HASH = /^(\$+\w+\$|\{\w+\})/;
 /** What a DES hash looks like. A random password can look the same, so such a line only gets a warning. */
@@ -31,14 +34,16 @@ const cachedUsersIn = cached(usersIn);
 export interface BasicAuth {
   /** Each as `NAME:HASH`. */
   readonly users: readonly string[];
-  /** Why the secret cannot be used, or empty. With a problem there are no users. It never quotes the secret. */
+  /**
+   * Why the secret cannot be used, or empty. With a problem there are no users. The text never shows the secret's data.
+   */
   readonly problem: string;
   readonly warning?: string | undefined;
 }
 
 /**
- * The secret that the auth label names, or empty. A label on the container counts too: an older leader may have stored
- * it there.
+ * The name of the secret that the auth label refers to, or empty. The label counts on the container too, because an
+ * older leader may have stored it there.
  */
 export function authSecretName(spec: ServiceSpec | undefined): string {
   if (!hasHostLabel(spec)) return '';
@@ -59,8 +64,8 @@ export function basicAuthOf(tx: ReadTransaction, spec: ServiceSpec | undefined):
 }
 
 /**
- * The names of the managers of release 0.11. As leaders, they would send routes without basic auth. Still older ones
- * send no routes.
+ * The names of the managers that run release 0.11. As leaders, they would send routes without basic auth. Managers of
+ * still older releases are harmless, because they send no routes at all.
  */
 export function managersWithOlderRoutes(nodes: readonly Node[]): readonly string[] {
   return managersWithout(nodes, SINCE_0_12)
@@ -68,7 +73,7 @@ export function managersWithOlderRoutes(nodes: readonly Node[]): readonly string
     .map(nodeName);
 }
 
-/** Why no service can get basic auth in this swarm. */
+/** Why no service may get basic auth with these managers. Undefined if nothing prevents it. */
 export function authObstacle(nodes: readonly Node[]): string | undefined {
   const older = managersWithOlderRoutes(nodes);
   if (older.length === 0) return undefined;
@@ -76,8 +81,8 @@ export function authObstacle(nodes: readonly Node[]): string | undefined {
 }
 
 /**
- * The mounted secret that has this file name or secret name. After a rollback, the name has a version, as in
- * `shop_users.v1`.
+ * The service's mounted secret that has this file name or secret name. After a rollback, the secret's name has a
+ * version, as in `shop_users.v1`.
  */
 function referenceTo(name: string, spec: ServiceSpec | undefined): SecretReference | undefined {
   const references = containerOfSpec(spec?.task)?.secrets ?? [];
@@ -92,7 +97,8 @@ function referenceTo(name: string, spec: ServiceSpec | undefined): SecretReferen
 function usersIn({ spec }: Secret): BasicAuth {
   if (spec?.driver?.name || spec?.templating?.name)
     return locked('the secret has a driver or a template: use a plain secret');
-  // Only a client's copy of the swarm has secrets without data.
+  // A secret has no data only in a client's copy of the swarm's state. It cannot be checked there, so no problem is
+  // reported.
   if (spec === undefined || spec.data.length === 0) return locked('');
   const text = unlessWrong(() => decodeText(spec.data, 'the secret'));
   if (text === undefined) return locked('the secret is not text: save it as UTF-8');

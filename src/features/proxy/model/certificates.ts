@@ -18,13 +18,13 @@ import { wildcardOf } from './labels.js';
 /** The names of all internal secrets about certificates begin with this. */
 export const CERTIFICATE_RECORDS = 'com.swarmkit.certificates/';
 
-/** The swarm's ACME account. There is only one, and its id is empty. */
+/** The swarm's ACME account. There is only one, and its id is the empty string. */
 export const ACCOUNTS = messageKind(
   'account',
   () => AcmeAccountSchema,
   () => '',
 );
-/** For each routed name: the result of its DNS check, and its order and certificate by the HTTP challenge. */
+/** For each routed name: the result of its last probe, and its order and certificate by the HTTP challenge. */
 export const HOST_RECORDS = messageKind(
   'host',
   () => HostRecordSchema,
@@ -37,15 +37,19 @@ export const OWN_CERTIFICATES = messageKind(
   ({ id }) => id,
 );
 
-/** The names that an admin has ordered by the DNS challenge. They need no route. */
+/**
+ * The names that an admin has ordered certificates for by the DNS challenge, each with its order and certificate. These
+ * names need no route.
+ */
 export const DNS_RECORDS = messageKind(
   'dns',
   () => HostRecordSchema,
   ({ name }) => name,
 );
 
+/** The name prefix of the secrets in {@link LEGO_SCRIPTS}. lego is the ACME client that solves DNS challenges. */
 export const LEGO_SCRIPT_PREFIX = `${CERTIFICATE_RECORDS}lego/`;
-/** The shell scripts of lego's jobs, with the keys that they need. Reading one gives the id of its secret. */
+/** The shell scripts of lego's jobs, which contain the keys that lego needs. `get` and `all` return only secret ids. */
 export const LEGO_SCRIPTS = secretKind(LEGO_SCRIPT_PREFIX, ({ id }) => id);
 
 /** The DNS-challenge records that cover a name: its own, and then that of its wildcard. */
@@ -53,19 +57,19 @@ export function dnsRecordsFor(tx: ReadTransaction, name: string): readonly HostR
   return [...new Set([name, wildcardOf(name)])].flatMap((key) => DNS_RECORDS.get(tx, key) ?? []);
 }
 
-/** The command that orders a name by the DNS challenge, for messages. It repeats the given settings. */
+/** The `certificate order` command for a name, to be shown in messages. Its flags repeat the settings in `dns`. */
 export function orderCommand(name: string, dns?: DnsChallenge) {
   const resolvers = dns?.resolvers.flatMap((resolver) => ['--resolver', resolver]) ?? [];
   const flags = [...resolvers, ...(dns?.image ? ['--image', dns.image] : [])];
   return argv`swarmctl certificate order ${name} --dns ${dns?.provider ?? 'PROVIDER'} --env-file FILE ${flags}`;
 }
 
-/** The user's certificate for a name, which may be a wildcard. */
+/** The best certificate that a user has added for a name. The name may be a wildcard. */
 export function ownCertificateFor(tx: ReadTransaction, name: string): SiteCertificate | undefined {
   return bestFor(OWN_CERTIFICATES.all(tx), name);
 }
 
-/** Of those that cover the name, the one that lasts longest. A wildcard stands for exactly one label. */
+/** Of the certificates that cover the name, the one that expires last. A wildcard stands for exactly one DNS label. */
 export function bestFor(certificates: readonly SiteCertificate[], name: string): SiteCertificate | undefined {
   const wildcard = name.replace(/^[^.]+/, '*');
   return certificates
@@ -73,7 +77,10 @@ export function bestFor(certificates: readonly SiteCertificate[], name: string):
     .sort((a, b) => b.notAfterMs - a.notAfterMs)[0];
 }
 
-/** Stores messages of one type as internal secrets. The schema is a function, so that only managers build it. */
+/**
+ * Defines a kind of internal secret that holds one protobuf message. The schema is passed as a function, so that it is
+ * built only on managers, which use it.
+ */
 function messageKind<Schema extends DescMessage>(
   kind: string,
   schema: () => Schema,

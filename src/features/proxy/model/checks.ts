@@ -17,14 +17,17 @@ import { Claims } from './routes.js';
 
 /** The remedy for a name that another stack has. */
 const FOR_STACKS = 'choose another name, or remove it there first';
-/** The same for a preview. The other stack is usually production, whose wildcard covers the preview's names. */
+/** The same remedy for a preview. The other stack is usually production, whose wildcard covers the preview's names. */
 const FOR_PREVIEWS =
   'give the preview another domain: write a variable such as ${DOMAIN} in the label, and set it for the preview';
 
 /** The spec that the same deployment gives to another service, if it changes that service. */
 type SuccessorOf = (service: Service) => ServiceSpec | undefined;
 
-/** Refuses a spec with routes that the service cannot get. Routes that its old spec has are not checked again. */
+/**
+ * Refuses a service spec with routes that the service cannot get, or with an unusable auth label. Routes that the `old`
+ * spec already has are not checked again.
+ */
 export function checkHosts(
   tx: ReadTransaction,
   { id, spec }: Pick<Service, 'id' | 'spec'>,
@@ -62,8 +65,8 @@ export function checkHosts(
 }
 
 /**
- * Why the auth label is refused. A secret that was already invalid is not, so that the service can still be scaled or
- * updated.
+ * Why the auth label is refused. A secret that was already invalid in the old spec is accepted, so that the service can
+ * still be scaled or updated.
  */
 function authProblem(
   tx: ReadTransaction,

@@ -10,20 +10,28 @@ import {
 import { cachedIfFrozen, HOUR_MS, readDurationMs } from '../../../base/index.js';
 import { networkModeOf } from '../../../specs/groups.js';
 
+/** The routes of a service, each as `NAME[:PORT][/PATH]`. */
 export const HOST_LABEL = 'com.swarmkit.host';
+/** `false` serves the routes over plain HTTP. */
 export const HTTPS_LABEL = 'com.swarmkit.host.https';
+/** Further names that redirect to the service's first name. */
 export const REDIRECT_LABEL = 'com.swarmkit.host.redirect';
+/** The secret with the users and passwords for basic auth. */
 export const AUTH_LABEL = 'com.swarmkit.host.auth';
+/** `true`, or the container's ports to which the proxy connects with HTTP/2. */
 export const HTTP2_LABEL = 'com.swarmkit.host.http2';
+/** `true` turns on sticky sessions: a cookie keeps a client with one task. */
 export const STICKY_LABEL = 'com.swarmkit.host.sticky';
+/** The path that URL checks request, or `false` for no checks. */
 export const CHECK_LABEL = 'com.swarmkit.host.check';
+/** How long the service may take to start before a failing check counts. */
 export const CHECK_TIMEOUT_LABEL = 'com.swarmkit.host.check-timeout';
 
 const EXAMPLE = 'shop.example.org:8080';
 const ENTRIES_MAX = 100;
 const PATH_LENGTH_MAX = 200;
 const PORT_MAX = 65_535;
-/** Source: RFC 1035. */
+/** The longest host name. Source: RFC 1035. */
 const NAME_LENGTH_MAX = 253;
 const NAME_PART = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
@@ -43,18 +51,21 @@ export interface Host {
   /** Empty, or such as `/api`. */
   readonly path: string;
   readonly isHttps: boolean;
-  /** The port speaks HTTP/2 without TLS. */
+  /** Whether the container speaks HTTP/2 without TLS on the port. */
   readonly isHttp2?: boolean;
   /** The name to which the proxy redirects. No request then reaches the service. */
   readonly redirectTo?: string;
 }
 
-/** Whether the host label has an entry. An empty value counts as no label, so that a variable can turn it off. */
+/**
+ * Whether the host label has an entry. An empty value counts as no label, so that a variable in a Compose file can turn
+ * the routes off.
+ */
 export function hasHostLabel(spec: Pick<ServiceSpec, 'annotations'> | undefined): boolean {
   return /[^\s,]/.test(spec?.annotations?.labels[HOST_LABEL] ?? '');
 }
 
-/** The entries of a service's host and redirect labels. Empty if a label is invalid, which a stock leader allows. */
+/** The entries of a service's host and redirect labels. Empty if a label is invalid, as a stock leader may store it. */
 export function hostsOf(spec: ServiceSpec | undefined): readonly Host[] {
   if (spec === undefined || !hasHostLabel(spec)) return [];
   return cachedHostsOf(spec);
@@ -80,8 +91,8 @@ export function checkedHosts(spec: ServiceSpec): readonly Host[] {
 }
 
 /**
- * Whether a label such as `com.swarmkit.host.auth` is in effect. An empty value of it or of the host label turns it
- * off.
+ * Whether a label that needs the host label, such as `com.swarmkit.host.auth`, is in effect. It is not if its own value
+ * or that of the host label is empty.
  * @throws SwarmError InvalidArgument if the service has no host label at all.
  */
 export function checkCompanionLabel(label: string, value: string, spec: ServiceSpec): boolean {
@@ -100,6 +111,7 @@ export function parseCheck(value = ''): string | boolean {
   throw wrongLabel(CHECK_LABEL, value, problem, '/health');
 }
 
+/** Parses the label `check-timeout`. Undefined for an empty value; throws for an invalid one. */
 export function parseCheckTimeoutMs(value = ''): number | undefined {
   if (value.trim() === '') return undefined;
   const ms = readDurationMs(value.trim()) ?? 0;
@@ -112,6 +124,7 @@ export function checkOf(spec: ServiceSpec | undefined): string | boolean {
   return unlessWrong(() => parseCheck(spec?.annotations?.labels[CHECK_LABEL])) ?? true;
 }
 
+/** The service's label `check-timeout`. Undefined if it is absent or invalid. */
 export function checkTimeoutMsOf(spec: ServiceSpec | undefined): number | undefined {
   return unlessWrong(() => parseCheckTimeoutMs(spec?.annotations?.labels[CHECK_TIMEOUT_LABEL]));
 }
@@ -126,7 +139,7 @@ export function labelOf({ redirectTo }: Host): string {
   return redirectTo === undefined ? HOST_LABEL : REDIRECT_LABEL;
 }
 
-/** The name and the path, such as `shop.example.org/api`. Only one service can have a key. */
+/** The route's name and path, such as `shop.example.org/api`. Only one service can hold a route with this key. */
 export function routeKey({ name, path }: Host): string {
   return name + path;
 }

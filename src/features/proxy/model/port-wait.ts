@@ -21,9 +21,9 @@ import { enabledProxy } from './records.js';
 import { routeId, siteStates } from './site-states.js';
 
 /**
- * Sets the task's `portWait`: the routed ports on which it must listen before it counts as running. A task waits only
- * while other tasks serve. Returns the same object if nothing changes. A task of an earlier version is never changed,
- * because the label may no longer name its ports.
+ * Sets the task's `portWait`: the routed ports on which it must listen before it counts as running. A task has to wait
+ * only while other tasks of its service serve requests. Returns the same object if nothing changes. A task of an
+ * earlier version of the service is never changed, because the host label may no longer name its ports.
  */
 export function withPortWait(tx: ReadTransaction, task: Task): Task {
   const service = tx.get('service', task.serviceId);
@@ -47,8 +47,8 @@ export function closedPortText(port: number, open: readonly string[]): string {
 }
 
 /**
- * The ports to wait for: those of routes that have worked, since only they have requests to lose. A wildcard is never
- * checked, so its port always counts.
+ * The ports to wait for: those of routes that have passed a URL check, since only such routes have requests to lose. A
+ * wildcard route gets no URL checks, so its port always counts.
  */
 function portWaitOf(tx: ReadTransaction, service: Service): PortWait | undefined {
   const { spec } = service;
@@ -71,8 +71,8 @@ function doOthersServe(tx: ReadTransaction, task: Task): boolean {
 }
 
 /**
- * Whether another service shares this one's network. The routed port may then be the sidecar's, which joins the new
- * task only when the old one has stopped.
+ * Whether the service has a sidecar: another service that shares its network namespace. No port is awaited then,
+ * because the routed port may be the sidecar's, and the sidecar joins a new task only after the old task has stopped.
  */
 function hasSidecar(tx: ReadTransaction, owner: Service): boolean {
   return tx.find('service', by.all()).some(({ spec }) => {

@@ -25,6 +25,7 @@ export const DEFAULT_SETTINGS = {
   httpsPort: 443,
 };
 
+/** The kind of resource for the proxy's two records: its settings and its state. */
 export const PROXY_KIND = { name: 'com.swarmkit.proxy', description: 'the settings and the state of the proxy' };
 
 const SETTINGS = resourceKind(PROXY_KIND, ProxySettingsSchema, () => 'settings');
@@ -33,25 +34,27 @@ const STATE = resourceKind(PROXY_KIND, ProxyStateSchema, () => 'state');
 export const PROXY_STATE_NAME = STATE.nameFor('state');
 export const putState = STATE.put;
 
-/** The settings, while the proxy is enabled. */
+/** The proxy's settings, or undefined unless the proxy is enabled. */
 export function enabledProxy(tx: ReadTransaction): ProxySettings | undefined {
   const settings = storedSettings(tx);
   return settings && tx.get('service', settings.serviceId) && settings;
 }
 
-/** The settings, also of a disabled proxy. They are kept so that `proxy enable` brings it back as it was. */
+/** The proxy's settings, even while it is disabled. They are kept so that `proxy enable` brings it back as it was. */
 export function storedSettings(tx: ReadTransaction): ProxySettings | undefined {
   const stored = SETTINGS.get(tx, 'settings');
   if (stored === undefined || stored.protectedServiceId === '') return stored;
-  // If both ids are stored, an older leader has enabled the proxy again.
+  // While the proxy is hidden from older leaders (see `putSettings`), only `protectedServiceId` is stored. If
+  // `serviceId` is stored too, an older leader has enabled the proxy again since, and its id counts.
   return stored.serviceId === ''
     ? { ...stored, serviceId: stored.protectedServiceId }
     : { ...stored, protectedServiceId: '' };
 }
 
 /**
- * Stores the settings. While a site has basic auth, the service's id is stored in `protectedServiceId` instead of
- * `serviceId`. An older leader then sees no proxy, and so cannot send routes that lack the password.
+ * Stores the proxy's settings. While a site has basic auth, the id of the proxy's service is stored in
+ * `protectedServiceId` instead of `serviceId`. An older leader then sees no proxy, and so cannot send routes that lack
+ * the password.
  */
 export function putSettings(tx: WriteTransaction, random: Random, settings: ProxySettings): void {
   const isProtected = settings.protectedServiceId !== '';
@@ -59,7 +62,9 @@ export function putSettings(tx: WriteTransaction, random: Random, settings: Prox
   SETTINGS.put(tx, random, stored);
 }
 
-/** Which service holds each route, which proxies are behind, and which backends refuse connections. */
+/**
+ * Which service holds each route, which nodes' proxies lack the current routes, and which backends refuse connections.
+ */
 export function proxyState(tx: ReadTransaction): ProxyState {
   return STATE.get(tx, 'state') ?? create(ProxyStateSchema);
 }

@@ -19,6 +19,7 @@ const SUMMED_FIELDS = [
   'seconds',
 ] as const;
 
+/** Request counts that are all zero. */
 export function noRequests(): RequestCounts {
   return create(RequestCountsSchema, { durations: [...DURATION_BOUNDS, Infinity].map(() => 0) });
 }
@@ -33,16 +34,18 @@ export function sumOf(parts: readonly RequestCounts[]): RequestCounts {
   return sum;
 }
 
+/** The total number of requests. */
 export function requestsIn({ successes, redirects, clientErrors, serverErrors }: RequestCounts): number {
   return successes + redirects + clientErrors + serverErrors;
 }
 
+/** The mean response time. Undefined without requests. */
 export function meanMs({ durations, seconds }: RequestCounts): number | undefined {
   const count = durations.at(-1) ?? 0;
   return count === 0 ? undefined : (1_000 * seconds) / count;
 }
 
-/** The bound within which 95 % of the requests were answered, such as `<250 ms`. Empty without requests. */
+/** The smallest bucket of response times that holds 95 % of the requests, such as `<250 ms`. Empty without requests. */
 export function p95Text({ durations }: RequestCounts): string {
   const count = durations.at(-1) ?? 0;
   if (count === 0) return '';

@@ -10,18 +10,21 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { hasHostLabel, hostsOf, routeKey, wildcardOf, type Host } from './labels.js';
 import { enabledProxy, proxyState } from './records.js';
 
-/** An entry of a service's label, and where its requests go. */
+/** An entry of a service's host or redirect label, and where its requests go. */
 export interface Route extends Host {
   readonly service: Service;
   /** The service's virtual address and the port. Empty if the route is not served, or has no address yet. */
   readonly backend: string;
-  /** Why the route is not served. Only a stock or older leader, or a rollback of its own, stores such a service. */
+  /**
+   * Why the route is not served, or empty. Current leaders refuse such a route, so it was stored by a stock or older
+   * leader, or by the automatic rollback of a service.
+   */
   readonly problem: string;
 }
 
 /**
- * The routes of all services, sorted by key. Empty unless the proxy is enabled. Of conflicting entries, the stored
- * holder of the route wins, and otherwise the oldest service.
+ * The routes of all services, sorted by name and path. Empty unless the proxy is enabled. If services ask for
+ * conflicting routes, the service that is stored as the route's holder wins, and otherwise the oldest service.
  */
 export function routesOf(tx: ReadTransaction): readonly Route[] {
   const networkId = enabledProxy(tx)?.networkId;
@@ -57,12 +60,12 @@ type Claim = Host & { readonly service: Service };
 type Granted = { readonly host: Host; readonly spec: ServiceSpec | undefined };
 
 /**
- * The routes that have been granted. A name belongs to one stack, with all its paths, and a path to one service.
- * Services without a stack count as one stack.
+ * The routes that services have been granted, against which further routes are checked. A name belongs to one stack,
+ * with all its paths, and a path to one service. Services without a stack count as one stack.
  */
 export class Claims {
   readonly #byName = new Map<string, Granted[]>();
-  /** By the wildcard that is or covers the name. */
+  /** The same routes, by the wildcard that equals or covers their name. */
   readonly #byWildcard = new Map<string, Granted[]>();
 
   add(host: Host, spec: ServiceSpec | undefined): void {
@@ -70,13 +73,13 @@ export class Claims {
     append(this.#byWildcard, wildcardOf(host.name), { host, spec });
   }
 
-  /** The routes that take requests for the same name. */
+  /** The granted routes that take requests for the same name, directly or through a wildcard. */
   overlapping({ name }: Host): readonly Granted[] {
     if (name.startsWith('*')) return this.#byWildcard.get(name) ?? [];
     return [name, wildcardOf(name)].flatMap((key) => this.#byName.get(key) ?? []);
   }
 
-  /** Why a service with this spec cannot have the route too. */
+  /** Why a service with the spec `wanting` cannot get this route. Undefined if it can. */
   conflict(wanted: Host, wanting: ServiceSpec | undefined): string | undefined {
     for (const { host, spec } of this.overlapping(wanted)) {
       const stack = stackOf(spec);

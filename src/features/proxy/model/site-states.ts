@@ -33,13 +33,18 @@ export function routeId(host: Host): string {
   return hash('sha256', routeKey(host)).slice(0, 12);
 }
 
-/** Whether the proxy counts requests and checks URLs. One that an older release has enabled does not. */
+/**
+ * Whether the proxy counts requests and checks URLs. A proxy that an older release has enabled lacks the flags for it.
+ */
 export function isMonitored(tx: ReadTransaction): boolean {
   const args = containerOfSpec(tx.get('service', enabledProxy(tx)?.serviceId ?? '')?.spec?.task)?.args ?? [];
   return MONITORING_FLAGS.every((flag) => args.includes(flag));
 }
 
-/** The worst result among the last checks of these services' URLs. Undefined if all work, or are in maintenance. */
+/**
+ * The worst result among the last checks of these services' URLs: `broken` if a failing URL has worked before.
+ * Undefined if all of them work, or are in maintenance.
+ */
 export function urlFailureOf(tx: ReadTransaction, services: readonly Service[]): 'broken' | 'never-worked' | undefined {
   const { failing, worked, inMaintenance } = siteStates(tx);
   if (failing.length === 0 || !isMonitored(tx)) return undefined;
@@ -50,7 +55,9 @@ export function urlFailureOf(tx: ReadTransaction, services: readonly Service[]):
   return ids.some((id) => worked.includes(id)) ? 'broken' : 'never-worked';
 }
 
-/** For a plan: the service's URLs that have worked, and fail now. */
+/**
+ * Warnings for a deployment's plan about the service's URLs that have worked, but already fail before the deployment.
+ */
 export function outageWarnings(tx: ReadTransaction, spec: ServiceSpec | undefined): readonly string[] {
   const settings = enabledProxy(tx);
   if (settings === undefined || hostsOf(spec).length === 0) return [];

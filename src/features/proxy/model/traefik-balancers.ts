@@ -1,13 +1,14 @@
-// The services in Traefik's routes file. The leader writes them with virtual addresses. An agent adds the tasks' own
-// addresses once its node guards them; see routes-file.ts.
+// Builds the section `services` of Traefik's routes file, where a service is a load balancer. The leader writes it with
+// virtual addresses. An agent adds the tasks' own addresses once its node guards them; see routes-file.ts.
 import { hash } from 'node:crypto';
 
 import type { Balancer, Balancer_Server } from '../../../api/index.js';
 import { checkRouter } from './traefik-monitoring.js';
 
 /**
- * The transport settings that keep connections to tasks. Idle ones end after a second. That is before servers close
- * them, and before the nodes notice a lost node, so no idle connection still leads to one then.
+ * Traefik's transport settings that reuse connections to tasks. Idle connections are closed after a second. That is
+ * sooner than applications close them, and sooner than a lost node is noticed. So by the time a node counts as lost, no
+ * idle connection leads to it.
  */
 const POOLED = { maxIdleConnsPerHost: 200, forwardingTimeouts: { idleConnTimeout: '1s' } };
 /** The transport settings that give each HTTP/1.1 request a new connection. HTTP/2 connections are kept anyway. */
@@ -15,14 +16,17 @@ const UNPOOLED = { maxIdleConnsPerHost: -1 };
 
 type Named = Readonly<Record<string, object>>;
 
+/** The section `http` of Traefik's routes file. */
 export interface HttpSection {
   readonly routers: Named;
   readonly services?: Named;
 }
 
-/** Replaces the services of these balancers, and adds a router for the check of each task. */
+/**
+ * Writes one Traefik service for each balancer into the section. Also adds routers for the URL checks of single tasks.
+ */
 export function withBalancers(http: HttpSection, balancers: readonly Balancer[]): object {
-  // Traefik refuses an empty section.
+  // Without balancers nothing is added, because Traefik refuses an empty section.
   if (balancers.length === 0) return http;
   const routers = { ...http.routers };
   const services = { ...http.services };
@@ -31,7 +35,8 @@ export function withBalancers(http: HttpSection, balancers: readonly Balancer[])
     const { name, serviceId, tasks, fallback, keepsConnections } = balancer;
     const serving = tasks.filter(({ isExcluded }) => !isExcluded);
     const servers = (serving.length === 0 && fallback ? [fallback] : serving).map(serverOf);
-    // Each set of servers gets its own connection pool, because the node may have diverted a connection of an older one.
+    // The transport's name depends on the servers, so each new set of servers gets a new connection pool. The old pool
+    // may hold a connection that the node's guard has diverted to another task.
     const serversTransport = hash('sha256', JSON.stringify([name, serviceId, servers])).slice(0, 16);
     serversTransports[serversTransport] = keepsConnections && serving.length > 0 ? POOLED : UNPOOLED;
     services[name] = {
@@ -68,8 +73,8 @@ function serverOf({ address, port, isHttp2 }: Balancer_Server): object {
 }
 
 /**
- * The settings for sticky sessions. The cookie holds a hash of the task's URL, so every proxy understands it. It grants
- * no access, so `sameSite` can be `none`.
+ * Traefik's settings for sticky sessions. The cookie holds a hash of the task's URL, so the proxies on all nodes
+ * understand it. The cookie grants no access, so `sameSite` can be `none`.
  */
 function stickyOf({ cookie: name, isHttps }: Balancer): object {
   return name === ''

@@ -6,6 +6,7 @@ import { ANSWER_TIMEOUT_MS, MAINTENANCE_STATUS, NO_ANSWER } from './url-checks.j
 const METRICS_ADDRESS = '127.0.0.1:8083';
 export const METRICS_URL = `http://${METRICS_ADDRESS}/metrics`;
 
+/** Traefik's flags for counting requests and for URL checks. */
 export const MONITORING_FLAGS = [
   `--entrypoints.metrics.address=${METRICS_ADDRESS}`,
   '--metrics.prometheus.entrypoint=metrics',
@@ -18,7 +19,10 @@ export const MONITORING_FLAGS = [
 
 const CHECK_HEADER = 'X-Swarm-Check';
 
-/** The priority of the checks' routers. It is above that of the plugin's router, which is the length of its rule. */
+/**
+ * The priority of the routers for URL checks. It exceeds that of the plugin's router on the same entry point, which has
+ * Traefik's default priority: the length of its rule.
+ */
 const CHECK_PRIORITY = 1_000;
 
 /**
@@ -31,15 +35,16 @@ export function checkRouter(backend: string, service: string): [string, object] 
 }
 
 /**
- * The path that makes the plugin check these targets. It answers with a line `INDEX STATUS` for each. The plugin of an
- * older release prints no such lines.
+ * The request path that makes our Traefik plugin check these targets. The plugin answers with a line `INDEX STATUS` for
+ * each target. The plugin of an older release prints no such lines.
  */
 export function checkPath(targets: readonly UrlOrder_Target[]): string {
   return `/check?${targets.map(({ url, backend }) => new URLSearchParams({ url, backend }).toString()).join('&')}`;
 }
 
 /**
- * The part of the plugin that sends URL checks. wget cannot send them, because it would follow redirects to any host.
+ * The Go source of the part of our Traefik plugin that sends URL checks. wget cannot be used for them, because it would
+ * follow redirects to any host.
  */
 export const CHECK_SOURCE = String.raw`package answers
 

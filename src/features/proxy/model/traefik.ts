@@ -3,17 +3,21 @@ import { create, ServiceSpecSchema, type ServiceSpec } from '../../../api/index.
 import { hasHostLabel, hostsOf } from './labels.js';
 import { CHECK_SOURCE } from './traefik-monitoring.js';
 
-/** The task's working directory, in the node's memory. Traefik watches it, and finds its plugin there. */
+/**
+ * The task's working directory, which is in the node's memory. Traefik reads its routes file and our plugin from there.
+ */
 export const PROXY_FOLDER = '/swarm-proxy';
 export const ROUTES_FILE = 'routes.yml';
 
 /**
- * The entry point of the plugin, which only the container itself reaches. It answers 404 until Traefik has read its
- * first routes.
+ * The Traefik entry point at which our plugin answers the agent. Only the container itself can reach it. It answers 404
+ * until Traefik has read its first routes file.
  */
 export const STATUS_ADDRESS = '127.0.0.1:8082';
 export const HEALTH_COMMAND = statusCommand('/version');
-/** Prints the version of the served routes, and then each backend that refuses connections, one on a line. */
+/**
+ * The command that prints the version of the served routes, and then a line for each backend that refuses connections.
+ */
 export const STATUS_COMMAND = statusCommand('/status');
 
 /** The command that fetches a path from the plugin, inside the proxy's container. */
@@ -21,15 +25,19 @@ export function statusCommand(path: string): string[] {
   return ['wget', '-q', '-Y', 'off', '-O', '-', `http://${STATUS_ADDRESS}${path}`];
 }
 
-/** How long a node may take to guard new addresses. After that, the proxy gets virtual addresses, which need no guard. */
+/**
+ * How long a node may take to set up the guards for new task addresses. After that, Traefik gets a file with only the
+ * services' virtual addresses, which need no guard.
+ */
 export const GUARD_TIMEOUT_MS = 5_000;
 
-/** Traefik reloads its routes and finishes short requests in this time. */
+/** The time in which Traefik reloads its routes, and finishes short requests to a task that has left them. */
 const UNPOOL_MS = 2_000;
 
 /**
- * How long a task keeps serving before its stop signal, so that the proxies can drop it. Nodes divert new connections
- * from it by themselves. But an HTTP/2 connection is used until the routes change, which may first wait for a guard.
+ * How long a routed task keeps serving before it gets its stop signal, so that the proxies can stop using it. The
+ * nodes' guards divert new connections from the task by themselves. But an open HTTP/2 connection is used until Traefik
+ * gets new routes, which may first wait for a guard, so the delay is longer for HTTP/2.
  */
 export function stopDelayMs(annotations: ServiceSpec['annotations']): number {
   if (!hasHostLabel({ annotations })) return 0;
@@ -37,13 +45,14 @@ export function stopDelayMs(annotations: ServiceSpec['annotations']): number {
   return isHttp2 ? GUARD_TIMEOUT_MS + UNPOOL_MS : UNPOOL_MS;
 }
 
+/** The name of our Traefik plugin; see {@link PLUGIN_FILES}. */
 export const PLUGIN_NAME = 'answers';
 export const PLUGIN_MODULE = `swarmkit/${PLUGIN_NAME}`;
 export const PLUGIN_FOLDER = `plugins-local/src/${PLUGIN_MODULE}`;
 
 /**
- * The source of our Traefik plugin, which answers ACME challenges and the agent's questions. It exists because Traefik
- * cannot write the body of a response. No request of an application passes through it.
+ * The source of our Traefik plugin, which answers ACME challenges and the agent's status requests. It exists because
+ * Traefik by itself cannot write the body of a response. No request to an application passes through it.
  */
 export const PLUGIN_FILES: Readonly<Record<string, string>> = {
   '.traefik.yml': JSON.stringify({

@@ -1,7 +1,9 @@
-// The statuses and limits of URL checks, and the texts about their results.
+// The statuses and limits of URL checks, which are the test requests that the proxy sends to a site. Also the messages
+// about their results.
 import { UrlCheck_State, type ListedRoute, type UrlCheck } from '../../../api/index.js';
 import { CHECK_LABEL, CHECK_TIMEOUT_LABEL } from './labels.js';
 
+/** How long a URL check waits for an answer. */
 export const ANSWER_TIMEOUT_MS = 10_000;
 
 /**
@@ -10,18 +12,20 @@ export const ANSWER_TIMEOUT_MS = 10_000;
  */
 export const BATCHES_MAX = { awaited: 4, background: 2 };
 
-/** Stands for a request that timed out. */
+/** The status that a URL check gets if its request has timed out. */
 export const NO_ANSWER = 599;
 
-/** Stands for a 503 with `Retry-After`, by which a site says that it is closed on purpose. */
+/** The status that a URL check gets for a 503 with `Retry-After`, by which a site says that it is closed on purpose. */
 export const MAINTENANCE_STATUS = 1_503;
 
+/** The advice that goes with a failed URL check. */
 export const CHECK_ADVICE = `If a URL needs longer to start, set the label ${CHECK_TIMEOUT_LABEL}. The label ${CHECK_LABEL} sets another path, or false.`;
 
 export function isServerError(status: number): boolean {
   return status >= 500;
 }
 
+/** Such as `https://shop.example.org answers 502`. */
 export function answerText({ url, status }: Pick<UrlCheck, 'url' | 'status'>): string {
   return `${url} ${statusText(status)}`;
 }
@@ -31,6 +35,7 @@ export function statusText(status: number): string {
   return status === NO_ANSWER ? `does not answer within ${ANSWER_TIMEOUT_MS / 1_000} s` : `answers ${status}`;
 }
 
+/** The checks of URLs that have worked before and fail now, optionally only those of one service. */
 export function failedUrls(urls: readonly UrlCheck[], service?: string): readonly UrlCheck[] {
   return urls.filter((one) => one.state === UrlCheck_State.FAILED && (service ?? one.service) === one.service);
 }
@@ -39,14 +44,17 @@ export function pendingUrls(urls: readonly UrlCheck[]): readonly UrlCheck[] {
   return urls.filter(({ state }) => state === UrlCheck_State.PENDING);
 }
 
+/** The message for a URL that has worked before a deployment or a restore, and fails after it. */
 export function failureText(check: UrlCheck): string {
   return `${answerText(check)}, but it worked before`;
 }
 
+/** The progress message for a URL that is still awaited. */
 export function waitText(check: UrlCheck): string {
   return `${answerText(check)}; waiting for it to start`;
 }
 
+/** The warnings for checks that have not passed, but do not fail a deployment. */
 export function urlWarnings(urls: readonly UrlCheck[]): readonly string[] {
   const warnings = urls.flatMap((check) => {
     if (check.state === UrlCheck_State.SKIPPED) return `URLs were not checked, because ${check.reason}`;
@@ -65,8 +73,8 @@ export function refusedPortText(port: number): string {
 }
 
 /**
- * The route's problem, or empty if that is a refused port and a URL check has been answered. The proxies try ports only
- * every 15 s, so the check is newer.
+ * The route's problem, or empty if it is outdated. "The port refuses connections" is outdated once a URL check has got
+ * an answer, because the proxies try the ports only every 15 s.
  */
 export function currentProblem({ url, port, problem }: ListedRoute, checks: readonly UrlCheck[]): string {
   const hasAnswered = checks.some(({ route, status }) => route === url && status > 0 && status < 500);
