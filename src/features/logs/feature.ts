@@ -8,6 +8,7 @@ import {
   UNREADABLE_LOGS_LABEL,
 } from './model/labels.js';
 
+/** Declares the labels and the RPC service of stored logs, and which role may use each of them. */
 export const logs: Feature = {
   labels: {
     [LOGS_LABEL]: { deploy: 'free', place: 'container', check: (value) => parseSwitch(LOGS_LABEL, value) },

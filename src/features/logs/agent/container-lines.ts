@@ -4,7 +4,10 @@ import { Code, isSwarmError } from '../../../base/index.js';
 import { afterCursorTest, afterStepTest, endOf, OVERLAP_MS, type Cursor, type StepBack } from '../model/cursor.js';
 import { tailOption } from '../model/search.js';
 
-/** The number of last lines among which the cursor is looked for first. To find a time, an engine reads its whole log. */
+/**
+ * The cursor is first looked for among this many last lines. That is fast, whereas for `since` the engine reads its
+ * whole log.
+ */
 const RECENT_LINES = 200;
 
 const ROTATED = "the container's log was rotated or emptied before the node had read it";
@@ -48,7 +51,8 @@ export async function* linesAfter(
     }
     return;
   }
-  // The cursor's own line must be among the last ones. Older times prove nothing: the clock may have been set back since.
+  // The last lines are enough only if the cursor's own line is among them. Older timestamps among them would not prove
+  // that, because the clock may have been set back since.
   const recent = { tail: RECENT_LINES };
   const isCursorRecent = await someLine(containerLines(controller, recent, signal), (_, atMs) => atMs === cursorMs);
   const attempts: readonly ReadOptions[] = isCursorRecent ? [recent, { sinceMs }] : [{ sinceMs }];
@@ -75,7 +79,10 @@ function hasStepBack(controller: Controller, stepBack: StepBack, signal: AbortSi
   return someLine(lines, afterStepTest(stepBack));
 }
 
-/** The lines after a step back of the clock. Earlier lines are left out, because their times would look like new ones. */
+/**
+ * The lines after the place at which the clock was set back. Earlier lines are left out, because their higher
+ * timestamps would make them look new.
+ */
 async function* linesAfterStep(
   controller: Controller,
   stepBack: StepBack,
@@ -85,7 +92,8 @@ async function* linesAfterStep(
   const isAfterStep = afterStepTest(stepBack);
   for await (const line of containerLines(controller, { ...options, sinceMs: stepBack.toMs - OVERLAP_MS }, signal)) {
     const atMs = msFromTimestamp(line.timestamp);
-    // The engine may have rotated the step away just now. A line that is newer than all before the step is after it too.
+    // The engine may just have rotated the step out of its log. A line that is newer than all lines before the step
+    // must come after it, and so counts too.
     if (isAfterStep(line.stream, atMs) || atMs > stepBack.peakMs) yield line;
   }
 }

@@ -29,16 +29,16 @@ import { NodeSearch, type LocalTask } from './node-search.js';
 import { Recorder } from './recorder.js';
 import { sendPages } from './send-pages.js';
 
-/** Period in which the lines of quiet tasks are stored, and old lines are deleted. */
+/** How often the unfinished blocks of quiet tasks are stored, and old lines are deleted. */
 const PERIOD_MS = MINUTE_MS;
 
-/** Searches that may run at a time. Each holds a block of each replica in memory. */
+/** The most searches that may run at a time. Each holds a block of each replica in memory. */
 const SEARCHES_MAX = 16;
 
 /** How long a change of the node's labels waits for running searches. */
 const SEARCH_GRACE_MS = 2 * MINUTE_MS;
 
-/** Unreadable logs that the node's label lists. Each makes the node's description larger. */
+/** The most tasks with unreadable logs that the node's label lists. Each makes the node's description larger. */
 const REPORTED_TASKS_MAX = 50;
 
 interface KeeperDeps {
@@ -56,7 +56,7 @@ export class LogKeeper {
   #labels: Readonly<Record<string, string>> = {};
   /** By task id. */
   readonly #recorders = new Map<string, Recorder>();
-  /** Undefined until a leader has announced them. */
+  /** The cluster's limits for stored logs. Undefined until a leader has announced them. */
   #limits: Limits | undefined;
   #steadyClock: SteadyClock | undefined;
   #searchCount = 0;
@@ -65,14 +65,18 @@ export class LogKeeper {
 
   constructor(private readonly deps: KeeperDeps) {}
 
-  /** How long a change that needs a new session should wait. A new session ends all searches. */
+  /**
+   * How long the agent should delay a change of the node's labels. Such a change needs a new session with the
+   * dispatcher, which ends all running searches.
+   */
   get graceMs(): number {
     return this.#searchCount > 0 ? SEARCH_GRACE_MS : 0;
   }
 
   /**
-   * Engine labels for the node's description.
-   * @param mayChange false while a new session, which a change needs, would interrupt something.
+   * The engine labels that report a damaged store and unreadable logs in the node's description.
+   * @param mayChange if false, the last labels are returned again. A change needs a new session with the dispatcher,
+   * which the caller may not want now.
    */
   labels(mayChange: boolean): Readonly<Record<string, string>> {
     if (!mayChange) return this.#labels;
@@ -89,7 +93,7 @@ export class LogKeeper {
     if (!this.#recorders.has(task.id)) this.#addRecorder(task, controller)?.start();
   }
 
-  /** Stops the task and stores its last lines, which the removal of its container would delete. */
+  /** Stops the task and stores its last lines, which the removal of its container would otherwise delete. */
   async beforeRemoval(task: Task, controller: Controller, signal: AbortSignal): Promise<void> {
     const recorder = this.#recorders.get(task.id) ?? this.#addRecorder(task, controller);
     if (recorder === undefined) return;
@@ -120,6 +124,7 @@ export class LogKeeper {
     await Promise.allSettled(recorders.map((recorder) => recorder.stop().then(() => recorder.flush())));
   }
 
+  /** Returns the agent's handlers for the leader's requests: searches, removals and new limits. */
   taker(channel: RpcChannel): RequestTaker {
     return {
       abilities: ['storesLogs'],
@@ -135,7 +140,10 @@ export class LogKeeper {
     };
   }
 
-  /** The current time, for the age of lines. It does not follow a clock that jumps ahead. */
+  /**
+   * The current time for computing the age of lines. It follows a forward jump of the clock only after a day, so that a
+   * wrong clock does not expire the lines.
+   */
   async #steadyMs(): Promise<number> {
     const { store, clock } = this.deps;
     this.#steadyClock ??= new SteadyClock(clock, await store.trimmedMs());
@@ -188,7 +196,10 @@ export class LogKeeper {
     });
   }
 
-  /** Deletes a stack's lines. Its tasks may still be stopping, and their last lines must not be stored afterwards. */
+  /**
+   * Deletes a stack's lines. Its tasks may still be stopping, so their recorders are discarded first. Otherwise they
+   * would store their last lines after the deletion.
+   */
   async #removeStack(stack: string): Promise<void> {
     const staying = this.deps.tasks().filter(({ task }) => !hasEnded(task) && task.desiredState < TaskState.SHUTDOWN);
     const stayingIds = new Set(staying.map(({ task }) => task.id));

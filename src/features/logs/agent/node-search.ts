@@ -23,30 +23,30 @@ import { filterOf, matchesEnd } from '../model/search.js';
 import { compareTimes, type Lines } from '../model/time-order.js';
 import { containerLines, keepsNoLog, linesAfter, type ContainerLines } from './container-lines.js';
 
-/** Lines of a container that are passed on together. */
+/** How many lines of a container are passed on in one batch. */
 const BATCH_LINES = 100;
 
-/** How long a search waits for a container's next line. The lines of all other tasks wait with it. */
+/** How long a search waits for a container's next line. All other lines wait too, because they are merged by time. */
 const CONTAINER_TIMEOUT_MS = 20_000;
 
-/** A task of the search whose container the node still has. */
+/** A task in the search's scope whose container the node still has. */
 export interface LocalTask {
   readonly task: Task;
   readonly controller: Controller;
-  /** Whether its newest line is stored. */
+  /** Whether the task's newest line is stored. */
   readonly isCaughtUp: boolean;
-  /** The time since which the engine cannot read its log, if so. */
+  /** Set while the engine cannot read the task's log: the period whose lines are missing. */
   readonly openGap: Gap | undefined;
 }
 
 type Stream = AsyncGenerator<Lines<TaskLine>, void, undefined>;
 
-/** One search on one node. Containers supply the lines before and after those that are stored. */
+/** One search on one node. It reads the store, and asks containers only for lines before and after the stored ones. */
 export class NodeSearch {
   readonly #filter: LineFilter;
-  /** Sentences about missing lines, for the next page. */
+  /** Messages about missing lines, for the next page. */
   readonly #gaps: string[] = [];
-  /** All such sentences so far. The same gap may be found both in the store and in the container. */
+  /** All such messages so far, to avoid repeats. The same gap may be found both in the store and in the container. */
   readonly #namedGaps = new Set<string>();
   readonly #runningIds: ReadonlySet<string>;
 
@@ -61,7 +61,7 @@ export class NodeSearch {
     this.#runningIds = new Set(localTasks.flatMap(({ task }) => (hasEnded(task) ? [] : task.id)));
   }
 
-  /** The first page has only the names of the services that have stored lines. */
+  /** Yields the search's answer. The first page has no lines, only the names of the services that have stored lines. */
   async *pages(): AsyncGenerator<LogPage, void, undefined> {
     const { stack, services } = this.search;
     const taskIds = this.localTasks.map(({ task }) => task.id);
@@ -75,7 +75,8 @@ export class NodeSearch {
   async *#fromStore(replica: Contents['replicas'][number], lastBlock: number): Stream {
     const whole = { ...this.#filter, replica: replica.key, lastBlock };
     const scan = this.search.tail === 0 ? whole : { ...whole, sinceMs: await this.#startOfTail(whole) };
-    // Lines wait here until no later block can have earlier ones. Two tasks overlap during a `start-first` update.
+    // Lines wait here until no later block can have earlier lines. Blocks of a replica can overlap in time, because two
+    // of its tasks run at once during a `start-first` update.
     const waiting: TaskLine[] = [];
     for await (const { blocks, next } of this.#scans(scan)) {
       for (const { taskId, name, data: block } of blocks) {
@@ -93,7 +94,7 @@ export class NodeSearch {
     for (const gap of await this.store.gaps(replica.key, scan)) this.#noteGap(replica, gap);
   }
 
-  /** The time from which the replica has as many matching lines as the search's tail asks for. */
+  /** The time at which the replica's last `tail` matching lines begin. */
   async #startOfTail(scan: Scan): Promise<number> {
     let missing = this.search.tail;
     let startMs = Infinity;
@@ -117,7 +118,7 @@ export class NodeSearch {
     } while (from !== undefined);
   }
 
-  /** The matching lines that only the container has. A failure is named as a gap, and does not end the search. */
+  /** The matching lines that only the container has. A failure is reported as a gap, and does not end the search. */
   async *#fromContainer(local: LocalTask, extent: Extent | undefined): Stream {
     const origin = originOf(local.task);
     const makeLine = this.#lineMaker(origin);
@@ -158,7 +159,7 @@ export class NodeSearch {
       if (msFromTimestamp(line.timestamp) >= firstMs) break;
       yield line;
     }
-    // It also has the newest lines, if the recorder is behind.
+    // The container also has the newest lines, if the recorder has not stored them yet.
     if (isCaughtUp || endOf(cursor) > untilMs) return;
     if (tail === 0 || cursor.stepBack !== undefined)
       return yield* linesAfter(controller, { cursor, follow: false, observer }, signal);
@@ -166,7 +167,10 @@ export class NodeSearch {
     for await (const line of read()) if (isNew(line.stream, msFromTimestamp(line.timestamp))) yield line;
   }
 
-  /** Returns a function that adds the task to each of its lines. It avoids `create`, which is slow for so many. */
+  /**
+   * Returns a function that adds the task to a line. It builds the message directly, as `create` is slow for many
+   * lines.
+   */
   #lineMaker({ id, name, service, slot }: TaskOrigin): (line: Omit<ControllerLogMessage, 'attrs'>) => TaskLine {
     const task = create(LoggedTaskSchema, { id, name, service, slot, hasEnded: !this.#runningIds.has(id) });
     const context = create(LogContextSchema, { taskId: id });

@@ -19,20 +19,27 @@ import type { Block, Gap, LogStore, TaskOrigin } from '../model/log-store.js';
 import { containerLines, keepsNoLog, linesAfter } from './container-lines.js';
 import { SkipDetector } from './skip-detector.js';
 
-/** What an engine stores with each line besides its text. */
+/** The bytes that the engine's log file takes for each line besides its text. */
 const LINE_OVERHEAD_BYTES = 70;
 
-/** The fastest that a log is read, so that a flood does not take the node's processor. It is about 20,000 usual lines. */
+/**
+ * The fastest that a log is read, so that a task that prints without pause does not use up the node's CPU. It is about
+ * 20,000 typical lines a second.
+ */
 const BYTES_PER_SECOND_MAX = 4_000_000;
 
-/** How long the removal of a container, and a search, wait for its last lines. */
+/** How long the removal of a container waits until its last lines are stored. */
 const REMOVAL_WAIT_MS = 5_000;
+/** How long a search waits until a task's newest lines are stored. */
 const SEARCH_WAIT_MS = 1_000;
 
 /** How often a search looks whether the recorder has caught up. */
 const POLL_MS = 20;
 
-/** How much longer a late removal waits for the store. The writes go on without it. */
+/**
+ * After `REMOVAL_WAIT_MS`, how much longer the removal waits for the last writes. They continue even if it stops
+ * waiting.
+ */
 const LAST_WRITES_WAIT_MS = 20;
 
 const UNREADABLE = "the container's log is damaged, and the engine cannot read it until the container stops";
@@ -40,6 +47,7 @@ const UNREADABLE = "the container's log is damaged, and the engine cannot read i
 const BACK_OFF = { factorMs: 1_000, maxMs: 60_000 };
 
 /**
+ * Which lines one read of the container's log copies.
  * - `backlog`: the lines after the cursor that the container has now.
  * - `stream`: all further lines, until the container ends or the engine may have skipped some.
  * - `rest`: the last lines of a stopped container, as fast as possible.
@@ -74,7 +82,7 @@ export class Recorder {
     private readonly deps: RecorderDeps,
   ) {}
 
-  /** The lines that are missing so far, if the engine delivers none of the running container's new lines. */
+  /** While the engine cannot read the running container's log: the period whose lines are missing so far. */
   get openGap(): Gap | undefined {
     if (!this.#isUnreadable || this.#isDone) return undefined;
     return { fromMs: endOf(this.#cursor ?? {}), toMs: this.deps.clock.nowMs(), reason: UNREADABLE };
@@ -89,7 +97,7 @@ export class Recorder {
     await this.#following;
   }
 
-  /** Stores nothing from now on. */
+  /** Stops the recorder, and drops the lines that it has not stored yet. */
   discard(): Promise<void> {
     this.#isDone = true;
     return this.stop();
@@ -124,7 +132,7 @@ export class Recorder {
     );
   }
 
-  /** Stores the last lines of a task that has stopped, or else a gap. It never fails. */
+  /** Stores the last lines of a task that has stopped. If that fails, it records a gap instead. It never throws. */
   async finish(signal: AbortSignal): Promise<void> {
     const { store, clock, log } = this.deps;
     try {
@@ -154,7 +162,8 @@ export class Recorder {
     let failures = 0;
     while (!this.#isDone && !signal.aborted) {
       try {
-        // A stream can pass over damage in the log's older part without a sign. A read to the end notices it.
+        // The backlog is read without `follow` first. A following read can pass over damage in the older part of the
+        // log without any sign, whereas a read that ends notices it.
         await this.#copy('backlog', signal);
         while (!this.#isDone) await this.#copy('stream', signal);
       } catch (error) {
@@ -177,7 +186,7 @@ export class Recorder {
     if (isFirstRead && mode === 'backlog') return;
     const follow = mode === 'stream';
     const observer: LogObserver = {
-      // A read begins before the cursor, and so may pass an earlier gap again.
+      // A read begins before the cursor, and so may meet an earlier gap again. Such a gap is not stored twice.
       addGap: async (gap) => (gap.toMs > endOf(cursor) ? store.addGap(this.origin, gap) : undefined),
       setUnreadable: (isUnreadable) => (this.#isUnreadable = isUnreadable),
     };

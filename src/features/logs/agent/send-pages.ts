@@ -2,10 +2,16 @@ import { StoredLogs, type LogPage } from '../../../api/index.js';
 import { errorText, reportBug, runTogether, sleep, type Clock, type FeatureLog } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
-/** The period of empty reports. They tell the leader that a slow search is alive, and the node whether it is still wanted. */
+/**
+ * How often an empty report is sent. It tells the leader that a slow search is still running, and the answer tells the
+ * node whether the search is still wanted.
+ */
 const KEEP_ALIVE_MS = 3_000;
 
-/** Sends the pages that answer a request of the leader. Each call returns only when the reader has taken its page. */
+/**
+ * Sends the pages that answer a request of the leader. The leader answers each report only when the client has taken
+ * the page, so a slow client slows the search down.
+ */
 export async function sendPages(
   orderId: string,
   pages: (signal: AbortSignal) => AsyncIterable<LogPage>,

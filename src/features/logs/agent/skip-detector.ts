@@ -1,13 +1,14 @@
-/** The amount of output over which a task's speed is measured. It is less than a log file of a usual size. */
+/** The amount of output over which a task's speed is measured. It is less than the usual size of one log file. */
 const WINDOW_BYTES = 2 ** 20;
 
-/** A follower is behind if a line takes this long to arrive. */
+/** The recorder counts as behind the task if a line arrives this long after it was printed. */
 const LATE_MS = 200;
 
 /**
- * Notices where a followed log may have a hole. If an engine rotates its files faster than a follower reads them, it
- * skips whole files in silence. The follower sees only a pause that was long enough for the task to fill a file. The
- * recorder then opens the log again at its cursor, which shows whether lines are missing.
+ * Notices where a followed log may have a hole. If the engine rotates its log files faster than the recorder reads
+ * them, it skips whole files without any sign. The recorder then sees only a jump in the timestamps that is long enough
+ * for the task to have filled a file. After such a jump it opens the log again at its cursor, which shows whether lines
+ * are missing.
  */
 export class SkipDetector {
   /** When the previous line was printed, and when it arrived. */
@@ -18,7 +19,7 @@ export class SkipDetector {
   /** How long the task has taken to print the last full window. */
   #windowMs = Infinity;
 
-  /** @param openedMs the start of the read. The engine skips none of the files that it had then. */
+  /** @param openedMs when the read began. The engine skips none of the files that it had at that time. */
   constructor(private readonly openedMs: number) {}
 
   /** Whether the engine may have skipped files before this line. Call it for each line, in order. */

@@ -7,14 +7,23 @@ import { inTimeOrder, merged, taskIdOf, type Lines, type LogMarks } from '../mod
 import type { LogAccess, LogEvent, LogQuery, LogSelection } from './query.js';
 import type { LogSources } from './sources.js';
 
-/** A history up to this size is sorted in memory. A line costs its length and the objects around it. */
+/**
+ * A history up to this size is sorted in memory. Each line counts with its length plus `BYTES_PER_LINE` for its
+ * objects.
+ */
 const SORTED_BYTES_MAX = 32 * 2 ** 20;
 const BYTES_PER_LINE = 600;
 
-/** The most streams that are opened for a larger history. Each may fill some megabytes of buffers on its way. */
+/**
+ * The most streams that are opened for a larger history. Each may fill some megabytes of buffers between node and
+ * client.
+ */
 const STREAMS_MAX = 64;
 
-/** What the existing containers have printed so far. Nodes send it in no order, except that of each task. */
+/**
+ * Reads what the existing containers have printed so far, through the log broker, and sorts it by time. Nodes send the
+ * lines of each task in order, but those of different tasks in any order.
+ */
 export class ContainerHistory {
   /** Why some lines are missing, such as a node that is down. */
   failure: Error | undefined;
@@ -28,7 +37,7 @@ export class ContainerHistory {
     private readonly report: Report<LogEvent>,
   ) {}
 
-  /** The lines in order of time. Notes in `marks` where each task has ended. */
+  /** Yields the lines in order of time. Records each task's newest line in `marks`. */
   async *read(marks: LogMarks): AsyncGenerator<Lines, void, undefined> {
     using life = new LinkedController(this.connection.signal);
     try {
@@ -44,7 +53,10 @@ export class ContainerHistory {
     }
   }
 
-  /** All lines, or undefined if they are too many. With a tail it still reads on, to count the lines of each task. */
+  /**
+   * Reads all lines, or returns undefined if they are too many to sort in memory. With a tail it reads to the end even
+   * then, to count the lines of each task.
+   */
   async #collect(signal: AbortSignal): Promise<Lines | undefined> {
     const all: LogMessage[] = [];
     let bytes = 0;
@@ -110,7 +122,7 @@ export class ContainerHistory {
   async *#stream(selector: LogSelection, signal: AbortSignal): AsyncGenerator<Lines, void, undefined> {
     const { tail, sinceMs } = this.query;
     const since = sinceMs === undefined ? undefined : timestampFromMs(sinceMs);
-    // A tail of 0 still asks for one line, which tells a follower where the new ones begin.
+    // A tail of 0 still asks for one line. It is not shown, but tells `--follow` where the new lines begin.
     const options = { follow: false, tail: tail === undefined ? 0n : tailOption(tail || 1n), ...(since && { since }) };
     try {
       for await (const { messages } of this.connection.logs.subscribeLogs({ selector, options }, { signal })) {

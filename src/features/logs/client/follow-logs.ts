@@ -13,14 +13,17 @@ import { DeliveredLines } from '../../../manager/log-broker/delivered-lines.js';
 import { isErrorOfKind } from '../../../rpc/index.js';
 import type { Lines } from '../model/time-order.js';
 
-/** Failed subscriptions in a row until a follower gives up. They take about a minute, which is several elections. */
+/**
+ * How many subscriptions in a row may fail before `--follow` gives up. They take about a minute, which covers several
+ * elections.
+ */
 const ATTEMPTS_MAX = 15;
 const BACK_OFF = { factorMs: 250, maxMs: 5_000 };
 
-/** A subscription that lasts this long has worked, even if the tasks were silent. */
+/** A subscription that lasts this long resets the count of failures, even if the tasks have printed nothing. */
 const LASTING_MS = 60_000;
 
-/** How far a new subscription reaches back before the newest line, because nodes lag and their clocks differ. */
+/** How far before the newest received line a new subscription begins, because nodes lag and their clocks differ. */
 const OVERLAP_MS = 600_000;
 
 /** SwarmKit's values of `tail`. */
@@ -29,7 +32,10 @@ const NO_LINES = -1n;
 
 const INTERRUPTIONS = [Code.UNAVAILABLE, Code.ABORTED, Code.CANCELED];
 
-/** The lines of a subscription. One that follows is renewed when the leader is lost, and repeats no line. */
+/**
+ * Yields the lines of a subscription to the log broker. With `follow`, it subscribes again when the leader is lost, and
+ * repeats no line.
+ */
 export async function* subscribedLines(
   subscribe: (request: SubscribeLogsRequest) => AsyncIterable<Pick<SubscribeLogsMessage, 'messages'>>,
   init: MessageInitShape<typeof SubscribeLogsRequestSchema>,
@@ -69,13 +75,17 @@ function isInterruption(error: unknown): boolean {
   return INTERRUPTIONS.some((code) => isSwarmError(error, code)) || isErrorOfKind(error, 'no-leader');
 }
 
-/** A request that includes all lines which the first one has not delivered, and none that its tail has left out. */
+/**
+ * The request for subscribing again. It covers all lines that may not have been delivered yet, but none of the old
+ * lines that the first request's tail has left out.
+ */
 function renewed(first: SubscribeLogsRequest, startMs: number, newestMs: number | undefined): SubscribeLogsRequest {
   const { options } = first;
   if (options === undefined || (newestMs === undefined && options.tail !== NO_LINES)) return first;
   const lastMs = newestMs ?? startMs;
   const afterTailMs = options.tail === ALL_LINES ? 0 : Math.min(startMs, lastMs);
-  // A young subscription may have broken off while some tasks were still sending their old lines.
+  // Soon after the start, some tasks may not have sent all their old lines yet. So only after `OVERLAP_MS` is it enough
+  // to go back from the newest line.
   const hasRunLong = lastMs - OVERLAP_MS > startMs;
   const sinceMs = Math.max(msFromTimestamp(options.since), hasRunLong ? lastMs - OVERLAP_MS : afterTailMs);
   const since = sinceMs > 0 ? timestampFromMs(Math.floor(sinceMs)) : undefined;

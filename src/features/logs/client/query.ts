@@ -12,11 +12,14 @@ export type LogSelection = { readonly serviceIds: string[] } | { readonly taskId
 /** Whose logs are read. */
 export interface LogTarget {
   readonly selector: LogSelection;
-  /** What to search among the stored logs. It includes the selected services. Absent: only containers are read. */
+  /**
+   * What to search for among the stored logs. The caller must make it cover the services in `selector`, by their stack
+   * or their names. If it is absent, only containers are read.
+   */
   readonly stored?: {
     readonly stack: string;
     readonly services: string[];
-    /** Is called with the services that have stored lines. It throws to refuse the query, as for an unknown name. */
+    /** Called with the services that have stored lines. It may throw to refuse the query, as for an unknown name. */
     readonly check?: (found: readonly string[]) => void;
   };
 }
@@ -32,6 +35,7 @@ export type LogEvent =
   | { readonly kind: 'gap'; readonly text: string }
   | { readonly kind: 'unordered'; readonly tasksMax: number };
 
+/** Whether the selector names no service or task. */
 export function isEmpty(selector: LogSelection): boolean {
   return ('taskIds' in selector ? selector.taskIds : selector.serviceIds).length === 0;
 }

@@ -8,13 +8,16 @@ import { isEmpty, type LogAccess, type LogEvent, type LogQuery } from './query.j
 import { SearchedHistory } from './searched-history.js';
 import type { LogSources } from './sources.js';
 
-/** How far a follower reaches back into the history. The nodes' clocks differ, and tasks print while it is read. */
+/**
+ * How far the live stream of `--follow` reaches back into the history, in time and, with a tail, in lines. The overlap
+ * is needed because the nodes' clocks differ, and because tasks keep printing while the history is read.
+ */
 const OVERLAP_MS = 60_000;
 const OVERLAP_LINES = 10_000n;
 
 /**
- * The history, which is all that was printed so far, in order of time. With `follow`, new lines come after it. If a node
- * has failed, a follower gets a warning, and any other reader an error after the last line.
+ * Yields the history, which is all that was printed so far, in order of time. With `follow`, new lines come after it.
+ * If a node has failed, that is reported as a warning with `follow`, and otherwise thrown after the last line.
  */
 export async function* readLogs(
   connection: LogAccess,
@@ -46,11 +49,12 @@ export async function* readLogs(
 /** The options of a subscription that begins somewhat before the end of the history. */
 function followOptions(query: LogQuery, marks: LogMarks, startMs: number) {
   const newest = marks.newest?.timestamp;
-  // The start alone is not enough, because the clock of this machine may be ahead of all nodes.
+  // The overlap is counted back from the command's start or from the history's newest line, whichever is earlier. The
+  // start alone could miss lines, because this machine's clock may be ahead of the nodes' clocks.
   const overlapStartMs = newest === undefined ? 0 : Math.min(startMs, msFromTimestamp(newest)) - OVERLAP_MS;
   const sinceMs = Math.max(overlapStartMs, query.sinceMs ?? 0);
   const since = sinceMs > 0 ? timestampFromMs(sinceMs) : undefined;
-  // With a tail, engines read only the end of a large file.
+  // If the user has asked for a tail, the subscription has one too, so that engines read only the end of a large log.
   const tail = query.tail === undefined ? 0n : tailOption(OVERLAP_LINES);
   return { follow: true, tail, ...(since && { since }) };
 }

@@ -16,11 +16,16 @@ const TAIL_MAX = 2 ** 32 - 1;
 const OLDER_MANAGER =
   'the logs of removed containers are missing, because a manager runs stock Docker or an older swarmd';
 
-/** The matching lines that nodes have stored, merged with those that only containers have. */
+/**
+ * Reads the history of a query: the matching lines that nodes have stored, merged with those that only containers have.
+ */
 export class SearchedHistory {
-  /** Why some lines are missing, such as a node that has broken off. */
+  /** Why some lines are missing, such as a node whose answer has broken off. */
   failure: Error | undefined;
-  /** The last lines to ask for; 0 for all. `--tail 0` asks for one, which tells a follower where the new ones begin. */
+  /**
+   * How many last lines to ask for; 0 for all. `--tail 0` asks for one, which tells `--follow` where the new lines
+   * begin.
+   */
   readonly #tailLines: number;
   readonly #tail: Tail | undefined;
 
@@ -38,7 +43,7 @@ export class SearchedHistory {
     );
   }
 
-  /** The lines in order of time. Notes in `marks` where each task has ended. */
+  /** Yields the lines in order of time. Records each task's newest line in `marks`. */
   async *read(marks: LogMarks): AsyncGenerator<Lines, void, undefined> {
     using life = new LinkedController(this.connection.signal);
     try {
@@ -53,19 +58,25 @@ export class SearchedHistory {
     }
   }
 
-  /** Applies the query to the lines that a follower gets, which overlap the history. */
+  /**
+   * Filters lines of the live stream of `--follow` by the query. That stream overlaps the history, so lines from before
+   * the tail are dropped too.
+   */
   async select(lines: Lines): Promise<Lines> {
     const found = matching(this.query, lines);
     return this.#tail?.withoutEarlier(found) ?? found;
   }
 
-  /** The streams to merge: the nodes' search, and the containers of the tasks that it does not cover. */
+  /**
+   * The streams to merge: the search of the stored logs, and the containers of the tasks that the search does not
+   * cover.
+   */
   async #open(signal: AbortSignal): Promise<AsyncIterable<Lines>[]> {
     const { stored, selector, sinceMs, untilMs, text } = this.query;
     if (stored === undefined) return [this.#fromContainers(selector)];
     const request = { stack: stored.stack, services: stored.services, sinceMs, untilMs, text, tail: this.#tailLines };
     const pages = this.#reportingGaps(this.connection.storedLogs.searchLogs(request, { signal }));
-    // A manager that does not know the call gives no first page.
+    // A stock or older manager does not know this RPC. `first` is undefined then, and only containers are read.
     const first = (await pages.next().catch(unlessUnknown))?.value;
     stored.check?.(first?.services ?? []);
     if (first !== undefined) return [this.#linesOf(pages), this.#fromContainers({ taskIds: first.liveTaskIds })];

@@ -4,7 +4,7 @@ import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { taskIdOf } from '../model/time-order.js';
 import type { LogAccess } from './query.js';
 
-/** Size limit of the cache. The cache is cleared when it is full. */
+/** The most entries in the cache of tasks. The cache is cleared when it is full. */
 const CACHED_MAX = 10_000;
 
 /** The task that has printed a line. */
@@ -15,20 +15,28 @@ export interface LogSource {
   readonly name: string;
   readonly slot: number;
   readonly hasEnded: boolean;
-  /** A key that is the same for all tasks that have followed each other in a slot or on a node, also across the runs of a cron job. */
+  /**
+   * Identifies the replica. It is the same for all tasks that have followed each other in a slot, or on a node for a
+   * global service, and also across the runs of a cron job.
+   */
   readonly replica: string;
 }
 
 /** Looks up the tasks of log lines, and caches them. */
 export class LogSources {
-  /** The manager's answers, by task and node. */
+  /** The tasks that were looked up at the manager, by task id and node id. */
   readonly #known = new Map<string, Promise<LogSource>>();
-  /** What searches have said. The key is a line's context object, so an entry lives as long as its lines. */
+  /**
+   * The tasks that the pages of a search have described. The key is a line's context object, so an entry lives as long
+   * as its lines.
+   */
   readonly #learned = new WeakMap<object, Promise<LogSource>>();
 
   constructor(private readonly connection: LogAccess) {}
 
-  /** Remembers the tasks that a page describes. The manager may have deleted them long ago. */
+  /**
+   * Remembers the tasks that a page describes. They could not be looked up, if the manager has deleted them long ago.
+   */
   learn({ lines, tasks }: LogPage): void {
     const byTask = Map.groupBy(lines, taskIdOf);
     for (const task of tasks) {

@@ -23,7 +23,7 @@ export class Tail {
       const key = await this.groupOf(line);
       const group = this.#groups.get(key) ?? [];
       group.push({ line, sequence: this.#added++ });
-      // A group is cut only when it has doubled, so that a line does not cost a copy of all others.
+      // A group is cut back only when it has twice `count` lines, so that not every new line copies the whole group.
       const isDue = group.length >= 2 * this.count;
       this.#groups.set(key, isDue ? group.slice(-this.count) : group);
     }

@@ -3,7 +3,7 @@ import { argv, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DAMAGED_LOGS_LABEL, UNREADABLE_LOGS_LABEL } from '../model/labels.js';
 
-/** What the nodes report about logs in their engine labels. */
+/** The findings about damaged log stores and unreadable container logs, which nodes report in their engine labels. */
 export function logFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const nodes = tx.find('node', by.all());
   return nodes.flatMap((node) => [...damagedStoreFindings(node, nowMs), ...unreadableLogFindings(tx, node, nowMs)]);

@@ -33,7 +33,10 @@ import { checkSearch, isNarrowed } from '../model/search.js';
 import { taskIdOf, type Lines } from '../model/time-order.js';
 import { NodeRequests, type NodeRequest } from './node-requests.js';
 
-/** How much older than the limit `--since` may be without a warning. `--since 14d` has aged by the time it arrives. */
+/**
+ * How far `--since` may reach beyond the maximum age of stored logs without a warning. The client turns `--since 14d`
+ * into a time, which is already slightly more than 14 days ago when the leader checks it.
+ */
 const AGE_TOLERANCE_MS = 60_000;
 
 interface LogServerDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'log'> {
@@ -44,13 +47,16 @@ interface LogServerDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'log'> 
 /** A node's answer to a search. */
 interface Answer {
   readonly node: Node;
-  /** From its first page: the services that have stored lines there. */
+  /** The services that have stored lines on the node, from the answer's first page. */
   readonly services: readonly string[];
   /** The remaining pages. */
   readonly pages: AsyncIterable<LogPage>;
 }
 
-/** Searches and deletes stored logs. It always asks all nodes, because the swarm forgets where removed tasks have run. */
+/**
+ * Implements the RPC service `StoredLogs`, which searches and deletes stored logs. It always asks all nodes, because
+ * the swarm forgets where removed tasks have run.
+ */
 export class LogServer implements Component {
   readonly #requests: NodeRequests;
 
@@ -76,7 +82,7 @@ export class LogServer implements Component {
     return runReconciler(() => ({ tables: ['cluster'], observe: () => undefined, act }), this.deps, signal);
   }
 
-  /** Returns the failures of nodes. */
+  /** Deletes a stack's stored logs on all nodes. Returns a message for each node that has failed. */
   async #remove(stack: string, signal: AbortSignal): Promise<string[]> {
     if (stack === '') throw invalid('stack: must not be empty');
     using life = new LinkedController(signal);
@@ -127,7 +133,10 @@ export class LogServer implements Component {
     return { answers: answers.flat(), failures: failures.sort() };
   }
 
-  /** The tasks that no node's answer covers. The client reads their containers through the log broker. */
+  /**
+   * The tasks that no node's answer covers, because their node has not answered or stores no logs, or because their log
+   * is restricted. The client reads their containers through the log broker, as `docker service logs` does.
+   */
   #liveTaskIds(tx: ReadTransaction, search: LogSearch, answeredIds: ReadonlySet<string>): string[] {
     return search.services
       .flatMap((name) => [...tx.find('service', by.name(name)), ...runsOf(tx, name)])
@@ -150,7 +159,10 @@ export class LogServer implements Component {
   }
 }
 
-/** A node's lines, with its id in their context. Adds the node's gaps to `gaps`, and to `errors` why it has broken off. */
+/**
+ * Yields a node's lines, with the node's id in their context. Appends the node's gaps to `gaps`. If the node's answer
+ * breaks off, appends the reason to `errors`.
+ */
 async function* linesOf({ node, pages }: Answer, gaps: string[], errors: string[]): AsyncIterable<Lines<TaskLine>> {
   try {
     for await (const page of pages) {

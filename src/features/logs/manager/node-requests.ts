@@ -22,13 +22,13 @@ import {
 import type { AgentRequests, Listener } from '../../../manager/agent-requests/index.js';
 import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 
-/** The wait for a node that has no session yet, as after an election. */
+/** How long to wait for a node that has no session with this leader yet, as after an election. */
 const SESSION_WAIT = { periodMs: 100, timeoutMs: 5_000 };
 
-/** How long a node may be silent. One that works sends several reports within this time. */
+/** How long a node may be silent before a request fails. A working node sends several reports within this time. */
 const SILENCE_MS = 15_000;
 
-/** A search, or the removal of a stack's logs. The protocol calls it an order. */
+/** A search, or the removal of a stack's logs. The protocol calls it an order (`LogOrder`). */
 export type NodeRequest = LogOrder['order'];
 
 /** Sends requests about stored logs to nodes, and passes on the pages that they report. */
@@ -45,7 +45,8 @@ export class NodeRequests {
   }
 
   /**
-   * The node's answer. It has no pages if the node stores no logs. Errors name the node.
+   * Sends a request to a node, and yields the pages of its answer. There are none if the node stores no logs. Errors
+   * contain the node's name.
    * @param signal must abort when the reader is done, which ends the request.
    */
   async *ask(node: Node, request: NodeRequest, signal: AbortSignal): AsyncGenerator<LogPage, void, undefined> {
@@ -74,20 +75,27 @@ export class NodeRequests {
     }
   }
 
-  /** Waits for the node's session, and throws if it has none. Stock Docker and older releases store no logs. */
+  /**
+   * Whether the node stores logs, which stock Docker and older releases do not. Waits for the session of a node that
+   * should, and throws if the node is down or does not connect.
+   */
   async #storesLogs(node: Node, signal: AbortSignal): Promise<boolean> {
     const { agents, clock } = this.deps;
     const logListener = () => agents.listener(node.id, 'storesLogs');
     if (logListener() === undefined && !hasAbility(node, SINCE_0_13)) return false;
     if (isDown(node)) throw failure(node, 'is down');
-    // A node that has no store for logs still listens for other requests.
+    // A node without a log store still listens for inventory requests. That shows that it is connected, and ends the
+    // wait.
     const anyListener = async () => logListener() ?? agents.listener(node.id, 'takesInventory');
     const listener = await pollUntil(anyListener, { clock, signal, ...SESSION_WAIT });
     if (listener === undefined) throw failure(node, 'does not answer');
     return logListener() !== undefined;
   }
 
-  /** Sends the request, and sends it again to each new session of the node, which starts one whenever its labels change. */
+  /**
+   * Sends the request, and sends it again to each new session of the node until the result is disposed. A node starts a
+   * new session whenever its labels change, and loses open requests then.
+   */
   #sendUntilAnswered(node: Node, order: LogOrder, signal: AbortSignal): Disposable {
     const { agents, clock } = this.deps;
     let asked: Listener | undefined;

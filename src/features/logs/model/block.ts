@@ -10,13 +10,17 @@ const HEADER_BYTES = 13;
 const STDOUT = 1;
 const STDERR = 2;
 
-/** Longer lines are cut. */
+/** The longest line that is stored. Longer lines are cut. */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/** The size at which a block is full. Larger ones are hardly faster to search, and each busy task holds one in memory. */
+/**
+ * The size at which a block is full. Larger blocks are hardly faster to search, and each busy task holds one in memory.
+ */
 export const BLOCK_BYTES = 128 * 1024;
 
-/** The longest time that a block covers. It tells a search how early the first relevant block can begin. */
+/**
+ * The longest time that a block covers. So a search need not read blocks that begin more than this before `--since`.
+ */
 export const BLOCK_SPAN_MS = 3_600_000;
 
 export interface BlockLine {
@@ -34,10 +38,12 @@ export interface LineFilter {
   readonly text: string;
 }
 
+/** The line's time, in milliseconds since the epoch. */
 export function timeOf({ seconds, nanos }: BlockLine): number {
   return seconds * 1000 + nanos / 1e6;
 }
 
+/** Whether a line with this time and text passes the filter. */
 export function matches({ sinceMs, untilMs, text }: LineFilter, atMs: number, data: Uint8Array): boolean {
   return atMs >= sinceMs && atMs <= untilMs && (text === '' || bufferOf(data).includes(text));
 }
@@ -50,11 +56,14 @@ export class BlockWriter {
   bytes = 0;
   #buffer = Buffer.alloc(0);
 
-  /** The block. It is a copy, because sending a view to the store's thread would copy the whole buffer. */
+  /**
+   * The encoded block. It is a copy, because sending a view to the store's worker thread would copy the whole buffer.
+   */
   get data(): Uint8Array {
     return new Uint8Array(this.#buffer.subarray(0, this.bytes));
   }
 
+  /** Whether a line with this time still fits into the block, by both the block's size and its time span. */
   hasRoom(atMs: number): boolean {
     const spanMs = Math.max(this.lastMs, atMs) - Math.min(this.firstMs, atMs);
     return this.bytes < BLOCK_BYTES && spanMs <= BLOCK_SPAN_MS;
@@ -75,6 +84,7 @@ export class BlockWriter {
   }
 }
 
+/** Decodes the lines of a block. */
 export function linesIn(block: Uint8Array): BlockLine[] {
   const buffer = bufferOf(block);
   const lines: BlockLine[] = [];

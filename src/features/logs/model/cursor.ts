@@ -1,6 +1,6 @@
 /**
- * How much earlier than its predecessor a line may be stamped. The engine stamps standard output and standard error
- * separately, so their lines overtake each other. A larger difference means that the clock was set back.
+ * How much earlier than the line before it a line's timestamp may be. The engine stamps standard output and standard
+ * error separately, so their lines can be slightly out of order. A larger difference means that the clock was set back.
  */
 export const OVERLAP_MS = 1_000;
 
@@ -14,20 +14,25 @@ export interface StepBack {
   readonly peakMs: number;
 }
 
-/** The time of a stream's last line, and how many lines have that time. */
+/** A position in one stream: the time of its last read line, and how many read lines have that time. */
 type Mark = readonly [atMs: number, count: number];
 
 /**
- * How far a task's log was read. It has a mark for each stream, because times are in order only within one stream, and
- * only between two steps of the clock. It is stored as JSON.
+ * How far a task's log was read. It has a mark for each stream (standard output and standard error), because timestamps
+ * are in order only within one stream, and only as long as the clock is not set back. It is stored as JSON.
  */
 export interface Cursor {
   [stream: number]: Mark;
-  /** The last step back. The marks count only lines after it. It is dropped once the clock has passed its peak. */
+  /**
+   * Where the clock was last set back. The marks then cover only later lines. It is dropped once lines are newer than
+   * its `peakMs`.
+   */
   stepBack?: StepBack | undefined;
 }
 
-/** A test that must be given each line of a read, in order, because it remembers the earlier ones. */
+/**
+ * A predicate with state. It must be called for each line of a read, in order, because it remembers the earlier lines.
+ */
 type LineTest = (stream: number, atMs: number) => boolean;
 
 /** Moves the cursor past the next line. */
@@ -44,19 +49,19 @@ export function advance(cursor: Cursor, stream: number, atMs: number): void {
   cursor[stream] = [atMs, mark?.[0] === atMs ? mark[1] + 1 : 1];
 }
 
-/** The time of the newest line since the last step back; 0 if there is none. */
+/** The time of the newest line that was read since the clock was last set back; 0 if there is none. */
 export function endOf(cursor: Cursor): number {
   let endMs = 0;
   for (const stream of streamsOf(cursor)) endMs = Math.max(endMs, lastTimeOf(cursor, stream));
   return endMs;
 }
 
-/** The time of a stream's last line since the last step back; 0 if there is none. */
+/** The time of a stream's last read line since the clock was last set back; 0 if there is none. */
 export function lastTimeOf(cursor: Cursor, stream: number): number {
   return cursor[stream]?.[0] ?? 0;
 }
 
-/** Returns a test of whether a line comes after this step back. */
+/** Returns a test of whether a line comes after the place at which the clock was set back. */
 export function afterStepTest(step: StepBack): LineTest {
   const replayed: Cursor = {};
   let hasPassed = false;
@@ -67,18 +72,22 @@ export function afterStepTest(step: StepBack): LineTest {
   };
 }
 
-/** Returns a test of whether a line comes after the cursor. If that has a step back, the read must begin after it. */
+/**
+ * Returns a test of whether a line comes after the cursor. If the cursor has a step back, the read must begin after
+ * that step.
+ */
 export function afterCursorTest(cursor: Cursor): LineTest {
   const unreachedMarks: Record<number, Mark | undefined> = { ...cursor };
   const endMs = endOf(cursor);
   let newestMs = 0;
   let isAfterLaterStep = false;
   return (stream, atMs) => {
-    // After the cursor, the clock may have been set back again. All lines from there on are new.
+    // The clock may have been set back again after the cursor's position. All lines from there on are new.
     isAfterLaterStep ||= newestMs >= endMs && atMs < newestMs - OVERLAP_MS;
     newestMs = Math.max(newestMs, atMs);
     if (isAfterLaterStep) return true;
-    // The marks cannot decide this: a step back has deleted those of streams that were silent since.
+    // Lines far before the cursor are old, whatever their stream's mark says. A stream that has been silent since a
+    // step back has no mark, so its old lines would otherwise count as new.
     const isFarBeforeCursor = newestMs < endMs - OVERLAP_MS;
     if (isFarBeforeCursor) return false;
     const mark = unreachedMarks[stream];

@@ -5,10 +5,10 @@ import { tailOption } from './search.js';
 
 const LOG_LINES = 20n;
 
-/** The time limit of the call. The node of a failed task may not answer. */
+/** The time limit for reading the log, because the node of a failed task may not answer. */
 const LOG_TIMEOUT_MS = 20_000;
 
-/** The last lines of a task's container, for the report of a failure. It returns an error instead of throwing it. */
+/** The last lines of a task's container, for the report of a failure. If reading fails, `logError` says why. */
 export async function endOfLog(
   logs: RpcClient<typeof Logs>,
   taskId: string,

@@ -8,9 +8,10 @@ const KEEP_MS_MIN = 60_000;
 /** The advice after a wrong value of `--keep-logs`. */
 export const KEEP_LOGS_ALLOWED = 'write a duration of at least 1m, such as 12h or 14d';
 
+/** The smallest allowed limit for the size of a node's stored logs. */
 export const LOG_BYTES_MIN = 2 ** 20;
 
-/** The maximum age in milliseconds; undefined if the value is not allowed. */
+/** Parses the maximum age of stored lines into milliseconds. Undefined if the value is not allowed. */
 export function parseKeepLogs(value = ''): number | undefined {
   const ms = readDurationMs(value) ?? 0;
   return ms >= KEEP_MS_MIN && ms <= Number.MAX_SAFE_INTEGER ? ms : undefined;
@@ -36,8 +37,8 @@ export function keepLogsText(spec: ClusterSpec | undefined): string {
 }
 
 /**
- * Checks the limits in an update of the cluster, and keeps those that it leaves out. Docker's clients replace all labels,
- * and know nothing of these.
+ * Validates the labels with the log limits in an update of the cluster, and keeps the old ones if the update leaves
+ * them out. Docker's clients replace all labels of the cluster, and would otherwise remove the limits unknowingly.
  */
 export function withLogLimits(spec: ClusterSpec, old: ClusterSpec | undefined): ClusterSpec {
   const rules = [

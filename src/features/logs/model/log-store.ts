@@ -9,7 +9,10 @@ export interface Limits {
 
 export const DEFAULT_LIMITS: Limits = { keepMs: 14 * 86_400_000, bytesMax: 2 ** 30 };
 
-/** The tasks that follow each other in a slot. All runs of a cron job have the job's name as `service`. */
+/**
+ * A replica: all tasks that follow each other in one slot of a service. All runs of a cron job have the job's name as
+ * `service`.
+ */
 export interface Replica {
   readonly stack: string;
   readonly service: string;
@@ -36,9 +39,9 @@ export interface Block {
   readonly data: Uint8Array;
 }
 
-/** A time in which lines of a replica may be missing. Users read the reason. */
+/** A period in which lines of a replica may be missing. The reason is shown to users. */
 export interface Gap {
-  /** 0 if all earlier lines are missing too. */
+  /** When the gap begins. 0 if all earlier lines are missing too. */
   readonly fromMs: number;
   readonly toMs: number;
   readonly reason: string;
@@ -50,11 +53,11 @@ export interface Extent {
   readonly cursor: Cursor;
 }
 
-/** What the store holds for a search, at the search's start. */
+/** What the store holds for a search, as of the moment when the search starts. */
 export interface Contents {
-  /** `key` is the replica's id in the store. */
+  /** The replicas that the search covers. `key` is the replica's id in the store. */
   readonly replicas: readonly (Replica & { readonly key: number })[];
-  /** By task id. */
+  /** The stored part of each requested task's log, by task id. */
   readonly extents: ReadonlyMap<string, Extent | undefined>;
   /** The id of the newest block. A search ignores later ones, and gets their lines from the containers. */
   readonly lastBlock: number;
@@ -62,14 +65,16 @@ export interface Contents {
 
 /** A request for the next blocks of a replica. */
 export interface Scan extends LineFilter {
-  /** Its key and the last block, from `Contents`. */
+  /** The replica's `key`, from `Contents`. */
   readonly replica: number;
+  /** The newest block to read, from `Contents`. */
   readonly lastBlock: number;
   readonly isBackward?: boolean;
   /** Where the previous scan has stopped. */
   readonly from?: Scanned['next'];
 }
 
+/** The result of one scan. */
 export interface Scanned {
   /** The blocks, reduced to their matching lines. */
   readonly blocks: readonly { readonly taskId: string; readonly name: string; readonly data: Uint8Array }[];
@@ -77,7 +82,7 @@ export interface Scanned {
   readonly next: { readonly firstMs: number; readonly id: number } | undefined;
 }
 
-/** The stored logs of one node. Calls take effect in their order. */
+/** The stored logs of one node. Calls take effect in the order in which they are made. */
 export interface LogStore {
   /** Stores the block with the cursor, or neither. Rejects while the disk is nearly full. */
   append(task: TaskOrigin, block: Block, cursor: Cursor): Promise<void>;
@@ -86,12 +91,12 @@ export interface LogStore {
   contents(scope: LogScope, taskIds: readonly string[]): Promise<Contents>;
   /** Reads some blocks of a replica, in the order of their first lines. */
   scan(scan: Scan): Promise<Scanned>;
-  /** The replica's gaps in this time. Those with the same reason are merged into one. */
+  /** The replica's gaps in this time range. Gaps with the same reason are merged into one. */
   gaps(replica: number, range: LineFilter): Promise<readonly Gap[]>;
   removeStack(stack: string): Promise<void>;
   /**
-   * Deletes what exceeds the limits. Without limits, it uses those of the last call. Returns the path of an earlier,
-   * damaged store for as long as that file exists.
+   * Deletes the lines that exceed the limits. Without `limits`, it uses those of the last call. If an earlier store was
+   * damaged and set aside, returns its path for as long as that file exists.
    */
   trim(nowMs: number, limits: Limits | undefined): Promise<string | undefined>;
   /** The time that was last given to `trim`. */

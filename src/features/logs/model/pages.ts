@@ -1,10 +1,13 @@
 import { create, LogPageSchema, type LoggedTask, type LogMessage, type LogPage } from '../../../api/index.js';
 import { merged, type Lines } from './time-order.js';
 
-/** The size of a page. It is small because pages share a connection with heartbeats, and the leader holds one of each node. */
+/**
+ * The size of a page, which is one message of a search's answer. It is small, because pages share a connection with the
+ * node's heartbeats, and because the leader holds one page of each node in memory.
+ */
 const PAGE_BYTES = 128 * 1024;
 
-/** What a line takes in a page besides its text. */
+/** The bytes that a line takes in a page besides its text. */
 const BYTES_PER_LINE = 100;
 
 /** A line with the description of its task. */
@@ -14,7 +17,7 @@ export interface TaskLine extends LogMessage {
 
 /**
  * Merges the streams in order of time, and cuts the result into pages.
- * @param gaps the streams add to this list while they are read. Each page empties it.
+ * @param gaps a list to which the streams add messages about missing lines. Each page takes those that are in it.
  */
 export async function* pagesOf(
   streams: readonly AsyncIterable<Lines<TaskLine>>[],

@@ -1,5 +1,6 @@
 import type { LogMessage } from '../../../api/index.js';
 
+/** A batch of log lines. */
 export type Lines<Line = LogMessage> = readonly Line[];
 
 const NO_DATA = new Uint8Array();
@@ -33,7 +34,9 @@ interface Input<Line = LogMessage> {
   index: number;
 }
 
-/** Merges streams that are each in order of time. It holds one batch of each, and the others wait meanwhile. */
+/**
+ * Merges streams that are each in order of time. It holds only one batch of each stream, and reads no further ahead.
+ */
 export async function* merged<Line extends LogMessage>(
   streams: readonly AsyncIterable<Lines<Line>>[],
 ): AsyncGenerator<Lines<Line>, void, undefined> {
@@ -64,7 +67,10 @@ async function refill(input: Input): Promise<boolean> {
   }
 }
 
-/** Remembers where the history of each task has ended, so that a follower can drop the lines that overlap it. */
+/**
+ * Remembers the newest line of each task in the history, which is the output from before a command began. With
+ * `--follow`, the live stream overlaps the history, and these marks tell which of its lines were already shown.
+ */
 export class LogMarks {
   /** By task: its newest line, and how many lines have that time. */
   readonly #marks = new Map<string, { line: LogMessage; count: number }>();
@@ -77,15 +83,16 @@ export class LogMarks {
       .at(-1);
   }
 
+  /** Records a line of the history. */
   note(line: LogMessage): void {
     const mark = this.#marks.get(taskIdOf(line));
     const order = mark === undefined ? 1 : compareTimes(line, mark.line);
-    // The mark has no text, which would keep the buffer of the line's whole batch in memory.
+    // The mark drops the line's text, because that would keep the buffer of the line's whole batch in memory.
     if (order > 0) this.#marks.set(taskIdOf(line), { line: { ...line, data: NO_DATA }, count: 1 });
     else if (order === 0 && mark !== undefined) mark.count++;
   }
 
-  /** Whether the history lacked this line. Call it for each of the follower's lines, in order. */
+  /** Whether a line of the live stream was not in the history. Call it for each such line, in order. */
   isNew(line: LogMessage): boolean {
     const mark = this.#marks.get(taskIdOf(line));
     if (mark === undefined) return true;
