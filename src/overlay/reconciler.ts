@@ -22,6 +22,8 @@ import { wantedState, type Wanted } from './wanted.js';
 
 /** The period of the checks while the node is not quiet. A container that has ended gets requests for this long. */
 const POLL_PERIOD_MS = 500;
+/** The first check comes sooner: an engine that shuts down has just signalled its containers, and most end at once. */
+const FIRST_POLL_MS = 150;
 
 export interface ReconcilerDeps {
   readonly machine: NetworkMachine;
@@ -157,8 +159,9 @@ export class Reconciler {
     const { clock } = this.deps;
     for (;;) {
       const gridMs = nextOnGrid(clock.monotonicMs(), GRID_MS);
-      if (!this.#needsPolling) await this.#pollingNeeded.waitUntil(clock, gridMs, signal);
-      if (this.#needsPolling) await sleep(clock, POLL_PERIOD_MS, signal);
+      const wasPolling = this.#needsPolling;
+      if (!wasPolling) await this.#pollingNeeded.waitUntil(clock, gridMs, signal);
+      if (this.#needsPolling) await sleep(clock, wasPolling ? POLL_PERIOD_MS : FIRST_POLL_MS, signal);
       this.#existing.clear();
       const isSteady = ({ container, containerExists }: LocalEndpoint): boolean =>
         containerExists === (container !== undefined && this.#has(container));

@@ -41,7 +41,7 @@ describe('the network process', () => {
         host.engine.kill(true);
       },
     ],
-  ])('notices within a second that a container has ended while %s away', async (_who, end) => {
+  ])('notices within 0.4 s that a container has ended while %s away', async (_who, end) => {
     const { world, manager, worker } = await quietSwarm();
     const checks = vi.spyOn(worker.kernel, 'hasContainer');
     // The next check on the grid is then seconds away.
@@ -50,7 +50,7 @@ describe('the network process', () => {
     await world.step(100);
     expect(backendsOn(manager)).toHaveLength(2);
     for (const container of worker.engine.containers.values()) worker.engine.exit(container);
-    await world.step(1_000);
+    await world.step(400);
     expect(backendsOn(manager)).toHaveLength(1);
   });
 });
