@@ -15,6 +15,7 @@ import {
   OLD_COPY_STACK_LABEL,
 } from './model/index.js';
 
+/** Declares the labels and RPC services of this feature. {@link Feature} explains the fields. */
 export const data: Feature = {
   labels: {
     [DATA_LABEL]: {

@@ -28,7 +28,10 @@ import { asksToKeepFiles } from '../model/index.js';
 /** Time between two rounds. Each measures at most one container. */
 const PERIOD_MS = 5_000;
 
-/** Time for the leader's change of a task to reach its node, which then begins the start again. */
+/**
+ * How long a starting task waits after its report for the leader's update of the task to reach this node. That update
+ * makes the node begin the task's start again.
+ */
 const UPDATE_MS = 5_000;
 
 interface FileReportsDeps {
@@ -38,18 +41,21 @@ interface FileReportsDeps {
   readonly log: FeatureLog;
 }
 
-/** Tells the leader where containers have files that their specs do not show: in an image's volumes, or outside any. */
+/**
+ * Tells the leader about files of containers that their specs do not show. Those are the anonymous volumes for an
+ * image's `VOLUME`, and data that a container collects outside any volume.
+ */
 export class FileReports {
   #channel: RpcChannel | undefined;
-  /** Ids of the tasks whose volumes need no further report. */
+  /** The ids of the tasks whose anonymous volumes have been reported, or that have none. */
   readonly #reported = new Set<string>();
   readonly #growths = new Map<string, Growth>();
 
   constructor(private readonly deps: FileReportsDeps) {}
 
   /**
-   * Reports periodically for as long as a session lasts. That also covers the tasks that have started under an older
-   * release or leader.
+   * Sends reports periodically for as long as the agent's session lasts. These also cover tasks that have started
+   * without a report, under an older release of the agent or the leader.
    */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
@@ -62,12 +68,16 @@ export class FileReports {
     }
   }
 
-  /** Holds the task's container back until the leader has stored its volumes, so that nothing it writes is unknown. */
+  /**
+   * Returns a step that runs before the task's container starts. It waits until the leader has stored the container's
+   * anonymous volumes, so that the container writes to no volume of which the swarm knows nothing.
+   */
   stepFor(task: Task): ((signal: AbortSignal) => Promise<void>) | undefined {
     if (!isWatched(task) || !asksToKeepFiles(task.serviceAnnotations)) return undefined;
     return async (signal) => {
       const failure = await this.#admit(task, signal).catch((error: unknown) => {
-        // Stock and older leaders keep nothing, and ours refuse a report of too many volumes.
+        // The task starts anyway if the leader does not know the call, as with stock Docker and older releases, or if
+        // it refuses the report for having too many volumes.
         if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.INVALID_ARGUMENT)) return '';
         throw new TemporaryError(`cannot record the volumes of its image yet: ${errorText(error)}`, error);
       });
@@ -76,8 +86,9 @@ export class FileReports {
   }
 
   /**
-   * Reports the anonymous volumes of a task that is about to start. Returns why it must never start, or an empty text
-   * if the leader has stored them. Otherwise it throws, so that the start begins again with the leader's change.
+   * Reports the anonymous volumes of a task that is about to start. Returns the reason if the task must never start,
+   * and an empty text if the leader has stored the volumes already. After a new report it throws a temporary error, so
+   * that the start is repeated with the task as the leader has updated it.
    */
   async #admit(task: Task, signal: AbortSignal): Promise<string> {
     const found = await this.deps.files.imageVolumes(taskName(task), signal);
@@ -94,7 +105,7 @@ export class FileReports {
     throw new TemporaryError('the leader has not updated the task');
   }
 
-  /** Returns whether the leader takes reports. */
+  /** Sends the reports that are due. Returns false if the leader does not know the call. */
   async #round(signal: AbortSignal): Promise<boolean> {
     const tasks = this.deps.tasks().filter(isWatched);
     const ids = new Set(tasks.map(({ id }) => id));
@@ -126,7 +137,10 @@ export class FileReports {
     this.#reported.add(task.id);
   }
 
-  /** Measures the own files of the first container that is due, and reports them if it collects data. */
+  /**
+   * Measures the files outside volumes for the first container that is due, and reports their size if the container
+   * seems to collect data there.
+   */
   async #measureOne(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
     const { clock, files } = this.deps;
     const running = tasks.filter((task) => taskState(task) === TaskState.RUNNING);
@@ -158,8 +172,9 @@ export class FileReports {
 }
 
 /**
- * Whether the task's files are reported. A task keeps the labels that its service had when it was created, so the first
- * replica of every stack's service is included: that service may ask to keep its files later.
+ * Whether the node reports the task's files to the leader. It does so if the service asks to keep its files, and also
+ * for the first replica of every service of a stack. That service may ask for it later, which the task would not show:
+ * a task keeps the labels that its service had when the task was created.
  */
 function isWatched({ slot, jobIteration, serviceAnnotations: annotations }: Task): boolean {
   if (slot === 0n || jobIteration !== undefined) return false;

@@ -1,7 +1,10 @@
 import type { LocalVolumes } from '../../../agent/exec/index.js';
 import type { DeletionFacts } from '../model/index.js';
 
-/** Whether the copy that a move has left on this node was written to since. It looks at every file. */
+/**
+ * Whether something has written to the outdated copy that a move has left on this node. It compares a fingerprint of
+ * all files with the fingerprint that was saved in the volume's stamp after the move.
+ */
 export async function otherWritesTo(
   name: string,
   volumes: Pick<LocalVolumes, 'fingerprint'> & { readonly stamps: Pick<LocalVolumes['stamps'], 'read'> },
@@ -15,8 +18,8 @@ export async function otherWritesTo(
 }
 
 /**
- * The fingerprint of a volume's files, for the stamp of one that has just moved away. Undefined if a container may be
- * writing to it.
+ * The fingerprint of the files of a volume that has just been moved to another node. It is saved in the volume's stamp
+ * to detect later writes. Undefined if a container may be writing to the volume.
  */
 export async function fingerprintAtRest(
   name: string,

@@ -9,12 +9,15 @@ import { unlessUnknown } from '../../leader-abilities.js';
 import { taskAsWriter } from '../model/index.js';
 import { PlainServerSearch } from './plain-servers.js';
 
-/** Leaves time for the finding and its alert within a minute. Events would miss a server that a shell starts. */
+/**
+ * The time between two searches. It is short enough for the finding and its alert to appear within a minute. The node
+ * polls, because the engine has no event for a database server that a shell starts inside a container.
+ */
 const PERIOD_MS = 5_000;
 
 /**
- * Servers on outdated copies are looked for less often: they corrupt nothing, and the search inspects every plain
- * container that writes.
+ * Database servers on outdated copies are searched for only in every sixth round. They corrupt nothing, and that search
+ * inspects every container outside the swarm that has a writable mount.
  */
 const ROUNDS_PER_OUTDATED_SEARCH = 6;
 
@@ -27,8 +30,8 @@ interface WatchDeps {
 }
 
 /**
- * Tells the leader of second servers, and of servers on outdated copies, that were started at the engine itself. Runs as
- * long as a session.
+ * Reports to the leader the containers outside the swarm that run a database server on the files of a task, or on an
+ * outdated copy of a moved volume. It runs for as long as the agent's session lasts.
  */
 export async function watchPlainServers(channel: RpcChannel, deps: WatchDeps, signal: AbortSignal): Promise<never> {
   const leader = createClient(VolumeChecks, channel);

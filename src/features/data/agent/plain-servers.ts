@@ -30,15 +30,16 @@ type Files = WrittenMount & { readonly path: string };
 type OutdatedCopy = Pick<NodeVolume, 'name' | 'movedTo'>;
 
 /**
- * One search for plain containers that serve the database files of a task, or an outdated copy. It compares paths on
- * the node, so the way in which a container mounts the files does not matter. It needs no manager.
+ * One search for plain containers, which are those outside the swarm, that run a database server on the files of a task
+ * or on an outdated copy of a moved volume. It compares paths on the node, so it does not matter how a container mounts
+ * the files. It needs no manager.
  */
 export class PlainServerSearch {
   readonly #paths = new Map<string, string>();
   readonly #inspected = new Map<string, NodeContainer | undefined>();
   #outdated: readonly OutdatedCopy[] | undefined;
 
-  /** @param tasks those of this node. */
+  /** @param tasks the tasks of this node. */
   constructor(
     private readonly containers: NodeContainers,
     private readonly tasks: readonly Task[],
@@ -46,8 +47,9 @@ export class PlainServerSearch {
   ) {}
 
   /**
-   * The second server that this container would be if it started; undefined if it would be none. A task that is about
-   * to start counts as having its files already.
+   * Describes the conflict that would arise if this container started: it would be a second database server on the
+   * files of a task. Undefined if there would be no conflict. A task that is about to start counts as using its files
+   * already.
    */
   async ifStarted(name: string): Promise<PlainServer | undefined> {
     const plain = await this.#inspect(name);
@@ -56,7 +58,7 @@ export class PlainServerSearch {
     return this.#secondServerBeside(plain, [...(await this.containers.writing(this.signal)), ...wanted]);
   }
 
-  /** The plain containers that are second servers now. */
+  /** The running plain containers that are a second database server on the files of a task. */
   async running(): Promise<PlainServer[]> {
     const all = await this.containers.writing(this.signal, { mayLag: true });
     const found: PlainServer[] = [];
@@ -67,7 +69,7 @@ export class PlainServerSearch {
     return found;
   }
 
-  /** The outdated copy that this container serves as a database, or would if it started. */
+  /** Describes the conflict if this container runs a database server on an outdated copy, or would if it started. */
   async onOutdatedCopy(name: string, volumes: Pick<LocalVolumes, 'list'>): Promise<PlainServer | undefined> {
     const plain = await this.#inspect(name);
     if (plain === undefined || plain.service !== undefined || sharesData(plain.spec)) return undefined;
@@ -89,6 +91,7 @@ export class PlainServerSearch {
     return undefined;
   }
 
+  /** The running plain containers that run a database server on an outdated copy. */
   async runningOnOutdatedCopies(volumes: Pick<LocalVolumes, 'list'>): Promise<PlainServer[]> {
     const found: PlainServer[] = [];
     for (const { name, service } of await this.containers.writing(this.signal, { mayLag: true })) {
@@ -98,7 +101,9 @@ export class PlainServerSearch {
     return found;
   }
 
-  /** The second server that this container is beside one of the others that belong to a service. */
+  /**
+   * Describes the conflict if the plain container is a second database server beside a task's container in `others`.
+   */
   async #secondServerBeside(summary: ContainerSummary, others: readonly (ContainerSummary | NodeContainer)[]) {
     for (const other of others) {
       if (other.service === undefined || other.name === summary.name || !(await this.#sharePaths(summary, other)))
@@ -133,7 +138,10 @@ export class PlainServerSearch {
     });
   }
 
-  /** Where the container has its files as a server. Two servers may share other mounts, such as one for dumps. */
+  /**
+   * The mounts in which the container keeps the files of this database. Other mounts are left out, because two servers
+   * may share them without harm, such as a directory for dumps.
+   */
   async #filesOf(container: NodeContainer, serves: Database): Promise<readonly Files[]> {
     const servers = container.processes.filter((line) => serverIn(line) === serves);
     const commandLine = [...servers, container.commandLine].join('\n');
@@ -189,8 +197,8 @@ function servedBy({ spec, commandLine, processes }: NodeContainer): Database | u
 }
 
 /**
- * The database that the paths of the mounts suggest. That counts only until processes show what the image's own script
- * starts.
+ * Guesses from the paths of its mounts which database a container serves. The guess is only for a container that runs
+ * the default command of its image and has no processes yet. Later, the processes show what it runs.
  */
 function likelyServedBy({ spec, processes }: NodeContainer): Database | undefined {
   if (processes.length > 0 || programOf(spec).commandLine !== '') return undefined;
@@ -198,8 +206,8 @@ function likelyServedBy({ spec, processes }: NodeContainer): Database | undefine
 }
 
 /**
- * The conflict between a plain container and a task's. The images are not compared, because Compose and the swarm give
- * different names to one that they build.
+ * The conflict between a plain container and the container of a task. The images are not compared, because Compose and
+ * the swarm give different names to an image that they build from the same files.
  */
 function rivalryWith(plain: NodeContainer, holder: NodeContainer, database: Database): Rivalry {
   if (servedBy(plain) === database) return Rivalry.SERVERS;

@@ -38,15 +38,16 @@ type DatabaseFiles = WrittenMount & { readonly database: Database };
 
 /** A task of this node that may write to a volume or a directory. */
 interface TrackedTask {
-  /** With its templates expanded. */
+  /** The task, with its templates expanded. */
   task: Task;
-  /** Set once the task may start. It counts as a writer from then on, although its container does not run yet. */
+  /** Set once the task may start. From then on it counts as writing to its files, even before its container runs. */
   admitted?: Writer;
 }
 
 /**
- * Lets only one server start on the files of a database. The node finds the files and the other writers, and decides
- * for one task at a time. The leader adds what only it knows: the current labels, and what was deployed together.
+ * Lets only one database server start on the same files. The node finds the database's files and the other containers
+ * that write to them, for one task at a time. It then asks the leader whether the task has to wait, because only the
+ * leader knows the services' current labels, and which services were deployed together.
  */
 export class ServerGate {
   /** The tasks with a mount that they may write to, until they have ended. */
@@ -58,7 +59,10 @@ export class ServerGate {
     private readonly channel: () => RpcChannel | undefined,
   ) {}
 
-  /** What has to succeed before the task's container starts. Call `release` when the task has ended. */
+  /**
+   * Returns the check that must succeed before the task's container starts, or undefined if the task needs none. Call
+   * `release` when the task has ended.
+   */
   stepFor(task: Task): ((signal: AbortSignal) => Promise<void>) | undefined {
     if (hasEnded(task) || taskAsWriter(task).mounts.length === 0) return undefined;
     const tracked: TrackedTask = { task };
@@ -71,7 +75,9 @@ export class ServerGate {
     };
   }
 
-  /** Takes note of the task's kept volumes, which the leader adds after the node has got the task. */
+  /**
+   * Adds the mounts of kept anonymous volumes to a tracked task. The leader adds them after the node has got the task.
+   */
   noteKeptMounts(task: Task): void {
     const kept = keptMountsOf(task.spec);
     if (kept.length === 0 || hasEnded(task)) return;
@@ -98,7 +104,8 @@ export class ServerGate {
     return this.#turns.run(async () => {
       for (const files of databases) {
         const running = await this.files.writersOf(files.source, signal);
-        // The task runs already: the agent has restarted while it waited for the container's health.
+        // The task's own container runs already, so nothing is checked. That happens if the agent has restarted while
+        // it waited for the container to become healthy.
         if (running.some((one) => one.isTask && taskIdIn(one.name) === task.id)) break;
         const wait = await this.#ask(task, files, this.#rivalsOf(task, writer, files, running), signal);
         if (wait !== undefined) return wait;
@@ -126,7 +133,7 @@ export class ServerGate {
   }
 
   /**
-   * Asks the leader whether the task has to wait. The node decides by itself if the leader does not know the question.
+   * Asks the leader whether the task has to wait. The node decides by itself if the leader does not implement the call.
    */
   async #ask(task: Task, files: DatabaseFiles, rivals: Rival[], signal: AbortSignal): Promise<ServerWait | undefined> {
     const { source, isVolume, directory } = files;
@@ -139,7 +146,8 @@ export class ServerGate {
     } catch (error) {
       if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
     }
-    // Under stock and older leaders, the node goes by the labels that the services had when the tasks were created.
+    // A leader with stock Docker or an older release cannot answer. The node then decides by the labels that the
+    // services had when the tasks were created.
     const isShared = (id: string): boolean => sharesData(this.#tasks.get(id)?.task.serviceAnnotations);
     const rival = isShared(task.id) ? undefined : rivals.find(({ taskId }) => !isShared(taskId));
     return (
@@ -166,8 +174,8 @@ function servedBy({ commandLine, processes }: WritingContainer): Database | unde
 }
 
 /**
- * The conflict with a container of no known task: a plain one, as from `docker compose up`, or that of a task which the
- * node no longer has and is about to remove.
+ * The conflict with a container that belongs to no known task. That is either a container outside the swarm, as from
+ * `docker compose up`, or the container of a task that the node no longer has, and is about to remove.
  */
 function rivalryWithUntracked({ program, isJob }: Writer, other: WritingContainer, database: Database): Rivalry {
   if (program.serves === database && servedBy(other) === database) return Rivalry.SERVERS;

@@ -20,8 +20,8 @@ import { removeLabel } from './volume-labels.js';
 import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
 
 /**
- * How many bytes are copied between two reports. It is small, because the leader takes a long silence for a stall, and
- * even this can be 2,048 small files.
+ * How many bytes are copied between two progress reports. The number is small, because the leader aborts a move that
+ * reports no progress for long, and even this much can be 2,048 small files.
  */
 const REPORT_BYTES = 2 ** 20;
 
@@ -33,7 +33,7 @@ interface RequestContext {
   readonly images: Executor['images'];
   readonly inspector: VolumeInspector;
   readonly fetching: FetchWatcher;
-  /** The volumes that this node has sent whole, until it learns that they have moved. */
+  /** The volumes that this node has completely sent to another node. A name stays here until the volume is stamped. */
   readonly sent: Set<string>;
   readonly input: AsyncIterable<TunnelPart>;
   readonly send: (part: SentPart) => Promise<void>;
@@ -41,8 +41,10 @@ interface RequestContext {
 }
 
 /**
- * Serves the tunnels of moves and restores. Those of one volume take turns: the clean-up must not overtake an aborted copy.
- * @param fetching enters an image that arrives in the list of those that the node may remove again.
+ * Serves the leader's requests about this node's volumes, such as the steps of moves and restores. Each request arrives
+ * in a tunnel. Requests for the same volume run one after the other, so that a clean-up cannot begin while an aborted
+ * copy still writes.
+ * @param fetching runs the loading of an image, and notes the image as one that the node may remove again.
  */
 export function volumeAccess(
   executor: Executor,
@@ -148,8 +150,9 @@ async function serve({ volume, action, image }: VolumeAccess, context: RequestCo
 }
 
 /**
- * Stamps the volume. The stamp gets a fingerprint only right after a move, when the files are known to be those that
- * the tasks have left. Later, anybody may have written.
+ * Writes the volume's stamp, which is the file that identifies the volume on this node. A fingerprint of the files is
+ * added only right after this node has sent the volume away. At that time the files are known to be as the tasks left
+ * them, and later anything may have written to them.
  */
 async function stamp(name: string, movedTo: string | undefined, context: RequestContext): Promise<void> {
   const { volumes, inspector, sent, signal } = context;
@@ -217,7 +220,9 @@ async function sendChanges(name: string, context: RequestContext): Promise<void>
   throw canceled('the input');
 }
 
-/** Finds what would fail the final pass, while the tasks still run. */
+/**
+ * Checks for problems that would fail the final pass of a copy, so that the move fails before its tasks are stopped.
+ */
 async function checkStoppable(volume: OpenVolume, name: string, { volumes, signal }: RequestContext): Promise<void> {
   // This throws if the engine was restarted.
   await volume.otherUser();
@@ -233,14 +238,14 @@ async function sendVolume(name: string, context: RequestContext): Promise<void> 
   await checkAlone(volume, name);
 }
 
-/** Loads an image from the tunnel. The name is empty under a leader of release 0.9.0, which does not send it. */
+/** Loads an image from the tunnel. `name` is empty if the leader runs release 0.9.0, which does not send it. */
 async function receiveImage(name: string, { images, fetching, input, signal }: RequestContext): Promise<void> {
   if (images === undefined) return;
   const load = (): Promise<void> => images.load(inputData(input), signal);
   await (name === '' ? load() : fetching(name, load, signal));
 }
 
-/** An executor without images of its own needs none. */
+/** Whether the node has the image. It is always true for an executor that runs tasks without images. */
 async function hasImage(name: string, { images, signal }: RequestContext): Promise<boolean> {
   return (await images?.has(name, signal)) ?? true;
 }

@@ -11,14 +11,18 @@ import {
 } from '../model/index.js';
 import { otherWritesTo } from './other-writes.js';
 
-/** Tells how many bytes a step has read. */
+/** Reports how many bytes a step of a copy has read so far. */
 export type Progress = (step: string, bytes: number) => Promise<void>;
 
 /**
- * One volume on the target of a move. Engines cannot rename volumes, so two others make the copy a transaction that
- * survives a crash at any point: the mark exists until the copy is kept or undone, and the spare holds what the copy
- * replaces. The spare is whole before the mark is made. If its files must not be deleted, an old copy stands ready for
- * them too, and so does one for a half copy that a container has used. All carry the id of the move.
+ * Receives one volume on the target node of a move. Engines cannot rename volumes, so two extra volumes make the copy a
+ * transaction that survives a crash at any point:
+ * - The mark, `NAME.swarmkit-incomplete`, exists until the copy is kept or undone.
+ * - The spare, `NAME.swarmkit-replaced`, holds the files that the copy replaces. It is complete before the mark exists.
+ *
+ * Files that must not be deleted end up in an old copy, which is created empty in advance. That applies to replaced
+ * files that others may have written to, and to a partial copy that a container has used. All these volumes have a
+ * label with the id of the move.
  */
 export class IncomingVolume {
   readonly #mark: string;
@@ -35,13 +39,13 @@ export class IncomingVolume {
     this.#spare = `${name}.swarmkit-replaced`;
   }
 
-  /** Returns the digest of the archive, once the copy has been read back and equals it. */
+  /** Writes the archive into the volume. Returns the digest of the files as they are read back from there. */
   async receive(copy: VolumeCopy, archive: AsyncIterable<Uint8Array>): Promise<string> {
     await this.prepare(copy);
     return this.#fill(this.name, archive);
   }
 
-  /** Applies the passes of a live copy, and reports on each. Call `prepare` first. */
+  /** Applies the passes of a copy that is made while the tasks run, and reports on each pass. Call `prepare` first. */
   async *receiveChanges(changes: AsyncIterable<Uint8Array>): AsyncGenerator<PassReport, void, undefined> {
     await using target = await this.volumes.open(this.name, this.signal);
     for await (const report of target.receiveChanges(changes)) {
@@ -51,7 +55,7 @@ export class IncomingVolume {
     await this.#checkTarget(target, this.name);
   }
 
-  /** Makes an empty volume, in a way that `settle` can undo. */
+  /** Creates the empty volume for the copy, and saves any volume that it replaces, so that `settle` can undo both. */
   async prepare(copy: VolumeCopy): Promise<void> {
     const { moveId, labels, replace } = copy;
     const { name, volumes, signal } = this;
@@ -62,7 +66,10 @@ export class IncomingVolume {
     await this.#create(name, withDirectoryOf(old, labels), moveId);
   }
 
-  /** Keeps the copy if this move made it. Otherwise removes it, and brings back what it has replaced. */
+  /**
+   * Ends an unfinished copy. If the move with the id `keptMoveId` has made the copy, it is kept. Otherwise it is
+   * removed, and the files that it has replaced are put back.
+   */
   async settle(keptMoveId: string): Promise<void> {
     const { volumes, signal } = this;
     const mark = await volumes.inspect(this.#mark, signal);
@@ -81,7 +88,7 @@ export class IncomingVolume {
     const { name, volumes, signal } = this;
     await this.#create(this.#spare, withDirectoryOf(old, old.labels), moveId);
     await this.#copy(name, this.#spare);
-    // An older leader names no old copy, and has told its user that the files are deleted.
+    // A leader of an older release sends no name for an old copy. It has told its user that the files are deleted.
     if (isAsideName(aside) && (await this.#mustKeep(old)))
       await this.#create(aside, oldCopyLabels(`the files of ${name} that a move has replaced`, stack), moveId);
     for (const user of old.users) if (user.isTask) await volumes.removeContainer(user.name, signal);
@@ -96,27 +103,30 @@ export class IncomingVolume {
     return judgeDeletion({ origin: 'given', otherWrites }).action !== 'delete';
   }
 
-  /** The old copy of a move that is kept gets the files of the spare. Any other is removed. */
+  /**
+   * Completes the old copy that was reserved for the replaced files. If the move is kept, the old copy gets the files
+   * of the spare. If the move is undone, the old copy is removed.
+   */
   async #settleOldCopy(moveId: string, isKept: boolean): Promise<void> {
     const { volumes, signal } = this;
     const aside = await this.#oldCopyOf(moveId);
     if (aside === undefined) return;
     const reachesFiles = await this.#hasDirectAccess(aside);
     if (isKept) return this.#setAside(this.#spare, aside, reachesFiles);
-    // An interrupted attempt to keep the move may have brought some files here.
+    // An earlier attempt to keep the move may have put some files into the old copy, so they go back to the spare.
     if (reachesFiles) await volumes.transfer(aside, this.#spare, signal);
     await this.#remove(aside);
   }
 
-  /** Removes the half copy, and brings back what the spare holds. */
+  /** Removes the partial copy, and recreates the volume with the files in the spare. */
   async #undo(moveId: string, isMarked: boolean, spare: LocalVolume | undefined): Promise<void> {
     const { name, volumes, signal } = this;
     const current = await volumes.inspect(name, signal);
-    // The restored files get another id, so that nobody takes them for the copy.
+    // The recreated volume gets another id in its label, so that it is not mistaken for the move's copy.
     const undoId = `${moveId}.undone`;
     const isNotFromMove = current !== undefined && moveOf(current) !== moveId && moveOf(current) !== undoId;
     if (isNotFromMove) {
-      // This is the original, or somebody has recreated the volume.
+      // The volume is not the move's copy. Either the move never replaced it, or somebody has recreated it since.
       if (!isMarked || spare === undefined || (await this.#digest(name)) === (await this.#digest(this.#spare))) return;
       throw refusal(`volume ${name} differs from ${this.#spare}, its content before a failed move: remove one of them`);
     }
@@ -142,8 +152,8 @@ export class IncomingVolume {
   }
 
   /**
-   * Creates an empty old copy for a half copy to which a container may have written. It remembers that fact after the
-   * container is gone.
+   * Creates an empty old copy for a partial copy to which a container may have written. The existence of that old copy
+   * tells `settle` to keep the files, even after the container is gone.
    */
   async #reserveOldCopy(container: string): Promise<void> {
     const moveId = moveOf(await this.volumes.inspect(this.#mark, this.signal));
@@ -152,14 +162,14 @@ export class IncomingVolume {
     await this.#create(asideName(this.name, this.clock.nowMs()), labels, usedId(moveId));
   }
 
-  /** Sets the half copy aside if an old copy was reserved for it. */
+  /** Moves the files of the partial copy into the old copy that was reserved for them, if there is one. */
   async #keepIfUsed(moveId: string): Promise<void> {
     const { name, volumes, signal } = this;
     const aside = await this.#oldCopyOf(usedId(moveId));
     if (aside === undefined) return;
     const reachesFiles = await this.#hasDirectAccess(aside);
     const current = await volumes.inspect(name, signal);
-    // After a crash, the name may already stand for the restored files.
+    // After a crash, the volume may already have its earlier files back. Those must stay where they are.
     if (moveOf(current) !== moveId) return;
     await this.#setAside(name, aside, reachesFiles);
   }
@@ -169,7 +179,10 @@ export class IncomingVolume {
     return (await this.volumes.stamps.read(name, this.signal)).stamp !== undefined;
   }
 
-  /** Gives an old copy the files of a volume. If a transfer leaves the old copy empty, it is removed. */
+  /**
+   * Gives an old copy the files of a volume. With direct access (`reachesFiles`), they are renamed, and an old copy
+   * that gets no files is removed. Otherwise they are copied.
+   */
   async #setAside(from: string, aside: string, reachesFiles: boolean): Promise<void> {
     if (!reachesFiles) return this.#copy(from, aside);
     const hasFiles = await this.volumes.transfer(from, aside, this.signal);
@@ -184,7 +197,7 @@ export class IncomingVolume {
 
   async #create(name: string, labels: LocalVolume['labels'], moveId: string): Promise<void> {
     const { volumes, signal } = this;
-    // An abort does not end the wait: the clean-up must not overtake a request that the engine still works on.
+    // An abort does not end this wait. Otherwise the clean-up could run while the engine still creates the volume.
     await volumes.turns.run(() => volumes.create(name, { ...labels, [DATA_MOVE_LABEL]: moveId }, signal));
     const made = await volumes.inspect(name, signal);
     if (made === undefined) throw refusal(`another program has removed volume ${name} during the move: try again`);
@@ -235,7 +248,7 @@ export class IncomingVolume {
   }
 }
 
-/** Passes the archive on piece by piece, and returns its digest. */
+/** Reads the volume as an archive, passes each chunk to `take`, and returns the archive's digest. */
 export async function readVolume(volume: OpenVolume, take: (data: Uint8Array) => Promise<void>): Promise<string> {
   const archive = volume.read();
   for (let next = await archive.next(); ; next = await archive.next()) {
@@ -244,7 +257,7 @@ export async function readVolume(volume: OpenVolume, take: (data: Uint8Array) =>
   }
 }
 
-/** Refuses if another container has used the open volume. */
+/** Throws if a container other than the move's own has used the volume while it was open. */
 export async function checkAlone(volume: OpenVolume, name: string): Promise<void> {
   const user = await volume.otherUser();
   if (user !== undefined) throw usedDuringMove(user, name);
@@ -255,22 +268,26 @@ function usedDuringMove(container: string, volume: string): SwarmError {
 }
 
 /**
- * The id in the label of the old copy for a used half copy. It differs from the id of the one for the replaced files.
+ * The value of the move label on the old copy for a partial copy that a container has used. The suffix tells that old
+ * copy from the one for the replaced files, which has the plain id of the move.
  */
 function usedId(moveId: string): string {
   return `${moveId}.used`;
 }
 
 /**
- * The labels with the directory of the volume that is replaced, which a return to Compose needs. A directory of another
- * node means nothing here, so it becomes `true`.
+ * Returns the labels for a new volume, with the host directory to which the replaced volume was bound. A handback to
+ * Compose needs that directory. If the labels name a directory of the source node, which means nothing on this node,
+ * the value becomes `true`.
  */
 function withDirectoryOf(old: LocalVolume | undefined, labels: LocalVolume['labels']): LocalVolume['labels'] {
   if (!old?.directory && !(DIRECTORY_LABEL in labels)) return labels;
   return { ...labels, [DIRECTORY_LABEL]: old?.directory || 'true' };
 }
 
-/** The files of such a volume stay in the directory when it is removed. */
+/**
+ * Whether the volume is bound to a host directory. The files then stay in that directory when the volume is removed.
+ */
 function isBoundToDirectory({ directory = '', labels }: LocalVolume): boolean {
   return directory !== '' && labels[DIRECTORY_LABEL] !== directory;
 }

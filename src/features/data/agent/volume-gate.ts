@@ -14,7 +14,10 @@ import { localVolumesOf } from '../model/index.js';
 import { ServerGate } from './server-gate.js';
 import type { VolumeInspector } from './volume-inspector.js';
 
-/** The delay after each refusal, which is added to the worker's own delay between attempts. */
+/**
+ * The delay before another check after the leader has refused a start. It adds to the agent's own delay between
+ * attempts to start a task.
+ */
 const BACK_OFF = { baseMs: -250, factorMs: 250, maxMs: 4_000 };
 
 type Step = (signal: AbortSignal) => Promise<void>;
@@ -25,7 +28,10 @@ interface VolumeGateDeps {
   readonly clock: Clock;
 }
 
-/** Holds a task back until the leader has agreed that it may use what this node has under the names of its volumes. */
+/**
+ * Delays the start of a task until the leader has confirmed that this node's volumes are the recorded ones, and that no
+ * other task must leave them first.
+ */
 export class VolumeGate {
   #channel: RpcChannel | undefined;
   readonly #servers: ServerGate | undefined;
@@ -39,7 +45,7 @@ export class VolumeGate {
     return this.#channel;
   }
 
-  /** Runs as long as a session. */
+  /** Uses this connection to a manager until the signal aborts at the end of the agent's session. */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
     this.#channel = channel;
     await aborted(signal);
@@ -48,8 +54,9 @@ export class VolumeGate {
   }
 
   /**
-   * What has to succeed before the task is prepared, which would create a missing volume, and again before it starts,
-   * when its container keeps the volume from being removed. Undefined for tasks without local volumes.
+   * Returns the check of the task's volumes, or undefined if the task has no local volumes. The check must succeed
+   * before the task is prepared, because preparing would create a missing volume. It must succeed again before the
+   * start, when the task's container exists and so keeps the volume from being removed.
    */
   stepFor(task: Task): Step | undefined {
     const { inspector, clock } = this.deps;
@@ -57,7 +64,7 @@ export class VolumeGate {
     if (inspector === undefined || volumes.length === 0) return undefined;
     return backingOff(clock, async (signal) => {
       const obstacle = await this.#obstacle(task, inspector, signal).catch((error: unknown) =>
-        // Stock and older leaders check nothing.
+        // A leader with stock Docker or an older release does not know the call, so the task starts unchecked.
         isSwarmError(error, Code.UNIMPLEMENTED) ? '' : `cannot check its volume ${volumes[0]} yet: ${errorText(error)}`,
       );
       if (obstacle !== '') throw new TemporaryError(obstacle);
@@ -65,15 +72,18 @@ export class VolumeGate {
   }
 
   /**
-   * What has to succeed last of all before the task starts: no other server has the files of its database.
-   * @param task with its templates expanded.
+   * Returns the last check before the task starts, which is that no other database server uses the task's files.
+   * @param task the task with its templates expanded.
    */
   serverStepFor(task: Task): Step | undefined {
     const step = this.#servers?.stepFor(task);
     return step && backingOff(this.deps.clock, step);
   }
 
-  /** Asks the leader about a volume that is filled from a project's folder. Undefined under a stock or older leader. */
+  /**
+   * Asks the leader about a volume that is filled from a project's folder. Undefined if the leader runs stock Docker or
+   * an older release.
+   */
   async checkFolder(
     request: Omit<CheckFolderRequest, '$typeName'>,
     signal: AbortSignal,
@@ -89,6 +99,9 @@ export class VolumeGate {
     }
   }
 
+  /**
+   * Updates the check for second database servers with the kept anonymous volumes that the leader has added to tasks.
+   */
   noteKeptMounts(tasks: Iterable<{ readonly task: Task }>): void {
     for (const { task } of tasks) if (task.files !== undefined) this.#servers?.noteKeptMounts(task);
   }
@@ -104,7 +117,8 @@ export class VolumeGate {
   }
 
   /**
-   * Why the task may not start; empty if it may. The leader first names the volumes that it wants the node to look at.
+   * Returns why the task may not start, or an empty text if it may. The leader first answers with the volumes that the
+   * node has to inspect, and the node then asks again with the results.
    */
   async #obstacle({ id: taskId }: Task, inspector: VolumeInspector, signal: AbortSignal): Promise<string> {
     const leader = createClient(VolumeChecks, this.#connected());

@@ -4,9 +4,12 @@ import { errorText, newId, OneAtATime, type Clock, type Logger, type Random } fr
 
 type StampChange = Readonly<Record<'movedTo' | 'fingerprint', string | undefined>>;
 
-/** Looks at this node's volumes for the leader, and gives each a stamp by which it can be known again. */
+/**
+ * Inspects this node's volumes for the leader, and gives each volume a stamp. The stamp is a file with a random id, by
+ * which the leader can tell the volume from a later one of the same name.
+ */
 export class VolumeInspector {
-  /** Two callers must not give one volume different stamps. */
+  /** Stamps are written one at a time, so that two callers cannot give one volume different ids. */
   readonly #turns = new OneAtATime();
 
   constructor(
@@ -19,9 +22,11 @@ export class VolumeInspector {
   }
 
   /**
-   * Says what this node has under the name, after it has given the volume a stamp if it had none.
-   * @param movedTo replaces what the stamp says about a newer copy.
-   * @param fingerprint is noted if the volume becomes outdated by this call, and stays for as long as it is outdated.
+   * Reports what this node has under the volume's name. A volume without a stamp gets one first.
+   * @param movedTo the name of the node that has the current files, which marks this copy as outdated. An empty text
+   * removes that mark, and undefined leaves the stamp as it is.
+   * @param fingerprint the fingerprint of the files. The stamp gets it only if this call marks the copy as outdated,
+   * and keeps it for as long as the copy is outdated.
    */
   async take(volume: string, signal: AbortSignal, movedTo?: string, fingerprint?: string): Promise<VolumeSight> {
     const { exists, stamp } = await this.#turns.run(() => this.#stamped(volume, { movedTo, fingerprint }, signal));
@@ -49,7 +54,7 @@ export class VolumeInspector {
     } catch (error) {
       const isFirstStamp = old.id === '' && stamp.movedTo === '';
       if (signal.aborted || !isFirstStamp) throw error;
-      // A full disk must not keep a task from starting.
+      // A failure to write the first stamp is only logged, because a full disk must not keep a task from starting.
       this.deps.log.warn({ volume, error: errorText(error) }, 'cannot stamp a volume, will retry at its next start');
       return found;
     }

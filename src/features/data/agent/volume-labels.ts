@@ -5,9 +5,11 @@ import { relabelingName } from '../model/index.js';
 import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
 
 /**
- * Removes a label from a volume. Engines cannot do that, so the files wait in a second volume while the first is made
- * anew. They are only renamed, the volume keeps its stamp, and a repetition continues after a crash at any point.
- * The label stays if the volume has options or no stamp, or if a container outside the swarm mounts it.
+ * Removes a label from a volume. Engines cannot change a volume's labels, so the files wait in a second volume, the
+ * holding volume, while the first is recreated. The files are only renamed, and the volume keeps its stamp. After a
+ * crash at any point, another call continues the work.
+ *
+ * The label stays if the volume has driver options or no stamp, or if a container outside the swarm mounts it.
  */
 export async function removeLabel(
   name: string,
@@ -24,14 +26,14 @@ export async function removeLabel(
   const labels = Object.fromEntries(Object.entries(volume.labels).filter(([key]) => key !== label));
   await volumes.turns.run(() => volumes.create(holding, labels, signal));
   await volumes.stamps.write(holding, stamp, signal);
-  // No task starts on a volume with another stamp than the recorded one.
+  // Changing the stamp keeps tasks from starting meanwhile: the leader accepts only the stamp in the volume's record.
   await volumes.stamps.write(name, { id: leavingId(stamp.id), movedTo: '' }, signal);
   await finishRelabeling(name, aside, volumes, signal);
 }
 
 /**
- * Finishes the removal of a label, from the point where the holding volume has the stamp. Without that volume, it does
- * nothing.
+ * Does the steps of a label's removal that follow once the holding volume has the stamp. It does nothing if there is no
+ * holding volume.
  */
 async function finishRelabeling(
   name: string,
@@ -57,8 +59,8 @@ async function finishRelabeling(
 }
 
 /**
- * Whether both volumes have a file of the same name. After a crash, a server may have found the volume empty, and
- * created its files again.
+ * Whether both volumes have a file of the same name. After a crash, a database server may have found the original
+ * volume empty, and created new files in it.
  */
 async function wouldOverwrite(from: string, to: string, { files }: LocalVolumes, signal: AbortSignal) {
   const [arriving = []] = await files.namesIn(from, '/', signal);
@@ -70,7 +72,7 @@ function canRecreate({ isPlain, directory, users }: LocalVolume): boolean {
   return isPlain && !directory && users.every(({ isTask, isRunning }) => isTask && !isRunning);
 }
 
-/** The stamp of a volume whose files are being moved to the holding volume. */
+/** The id in the stamp of a volume whose files are being moved to the holding volume. */
 function leavingId(stampId: string): string {
   return `${stampId}.relabeling`;
 }

@@ -11,9 +11,11 @@ import {
 } from '../model/index.js';
 
 /**
- * Gives a volume the files of another, and keeps its own in a third. Before each step, the volume's stamp notes that
- * step. So a repetition continues where a crash has ended the swap, and no leader lets a task start on a half-swapped
- * volume. Returns whether files were put aside.
+ * Gives the volume `name` the files of the volume `incoming`, and keeps its previous files in the volume `aside`.
+ * Returns whether there were files to keep.
+ *
+ * Before each step, the name of that step is written into the volume's stamp. So after a crash, another call continues
+ * at that step. The changed stamp also keeps the leader from starting a task on a half-swapped volume.
  */
 export async function swapFiles(
   name: string,
@@ -35,7 +37,8 @@ export async function swapFiles(
     [`${id}.leaving`, putAside],
     [`${id}.left`, () => volumes.clear(name, signal)],
     [`${id}.arriving`, () => volumes.transfer(incoming, name, signal)],
-    // The container of the job that has filled a scratch volume may still be there, and no task should wait for that.
+    // Only an old copy, as in an undo, is removed here. The temporary volume of a restore is removed later, because the
+    // container of the job that has filled it may still exist, and no task should wait for that.
     [id, async () => isAsideName(incoming) && removeWithTasks(incoming, volumes, signal)],
   ];
   const { stamp } = await volumes.stamps.read(name, signal);
@@ -57,7 +60,7 @@ export async function swapFiles(
   return (await volumes.inspect(aside, signal)) !== undefined;
 }
 
-/** Removes a volume that a restore has filled, and refuses any other. */
+/** Removes the temporary volume that a restore has filled. It refuses to remove any other volume. */
 export async function discardScratch(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
   if (!isScratchName(name)) throw invalid(`volume ${name} is not one that a restore has filled`);
   await removeWithTasks(name, volumes, signal);
@@ -78,8 +81,8 @@ async function checkUnused(names: readonly string[], volumes: LocalVolumes, sign
 }
 
 /**
- * Removes a volume that a record of the leader names, with the containers of tasks that mount it. It refuses if another
- * container mounts it, because that one may have written to it.
+ * Removes a volume that the leader has named, together with the containers of tasks that mount it. It refuses if a
+ * container outside the swarm mounts the volume, because that container may have written to it.
  */
 async function removeWithTasks(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
   const volume = await volumes.inspect(name, signal);

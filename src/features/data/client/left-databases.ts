@@ -3,10 +3,14 @@ import { errorText, isSwarmError } from '../../../base/index.js';
 import { withRetries, type Connection } from '../../connection.js';
 import { recordedVolumes } from './node-volumes.js';
 
-/** The stack or the service whose databases are meant. */
+/** The stack or the service about whose databases a command reports. */
 export type Subject = Pick<LeftDatabase, 'stack'> | Pick<LeftDatabase, 'service'>;
 
-/** A line for each database that the stack or service has left in a volume. Warnings come last. */
+/**
+ * A line for each volume with a database that the stack or service once served, and no longer uses. The line is a note
+ * if the user has probably intended that (`isMeant`), as by removing the stack, and otherwise a warning. Warnings come
+ * last.
+ */
 export function leftDatabaseNotes(volumes: readonly DataVolume[], subject: Subject): readonly string[] {
   return volumes
     .flatMap(({ left }) => left ?? [])
@@ -16,7 +20,8 @@ export function leftDatabaseNotes(volumes: readonly DataVolume[], subject: Subje
 }
 
 /**
- * Asks the leader for {@link leftDatabaseNotes}. An error becomes a note, because the change before it has succeeded.
+ * Asks the leader for the volumes, and returns their {@link leftDatabaseNotes}. Commands call this after a change that
+ * has succeeded, so an error does not fail the command, and is returned as a note.
  */
 export async function readLeftDatabaseNotes(connection: Connection, subject: Subject): Promise<readonly string[]> {
   try {

@@ -19,7 +19,10 @@ export function drainAdvice(volumes: NodeVolumes) {
   return { lines: [...unrecordedLines(volumes), ...lines], remedies: recorded.length > 0 ? remedies : [] };
 }
 
-/** The warning after a refused removal of a node, because the user may try `--force` next. */
+/**
+ * Warns that the node's volumes would be lost. It is shown after the removal of the node was refused, because the user
+ * may try `--force` next.
+ */
 export function refusedRemovalAdvice({ node, recorded }: NodeVolumes): readonly string[] {
   if (recorded.length === 0) return [];
   const name = shownNodeName(node);

@@ -3,9 +3,10 @@ import { Code, isSwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { localVolumesOf, sourcesWith } from '../model/index.js';
 
-/** The local volumes that a drain or a removal of a node strands. */
+/** The local volumes on a node, which become unusable if the node is drained or removed. */
 export interface NodeVolumes {
   readonly node: Node;
+  /** The volumes that have a data record. Their tasks wait for this node. */
   readonly recorded: readonly DataVolume[];
   /** The volumes without a record. Their replicas start elsewhere, without the files. */
   readonly unrecorded: readonly string[];
@@ -28,7 +29,7 @@ export async function volumesOn(connection: Connection, node: Node): Promise<Nod
   };
 }
 
-/** The volumes that have records. Empty under a stock leader, and for a role that may not read them. */
+/** The volumes that have data records. Empty if the leader runs stock Docker, or the user's role may not list them. */
 export async function recordedVolumes({ data, call }: Connection): Promise<readonly DataVolume[]> {
   try {
     return (await data.listData({}, call)).volumes;

@@ -4,8 +4,8 @@ import type { Connection } from '../../connection.js';
 import { DATA_LABEL } from '../model/index.js';
 
 /**
- * Whether the leader accepts `com.swarmkit.data` on a service whose volumes all have driver options, as earlier
- * releases do not. It finds out by planning such a service, which changes nothing.
+ * Whether the leader accepts the label `com.swarmkit.data` on a service whose volumes all have driver options. Earlier
+ * releases do not. To find out, the client asks for the plan of such a service, which changes nothing.
  */
 export async function leaderTiesVolumesWithOptions({
   explain,
@@ -22,7 +22,7 @@ export async function leaderTiesVolumesWithOptions({
     await explain.planService({ spec }, call);
     return true;
   } catch (error) {
-    // The role deploy may not use such volumes, which the plan of the stack will say.
+    // Users with the role `deploy` may not use such volumes at all. The plan of their stack will report that.
     if (isSwarmError(error, Code.PERMISSION_DENIED)) return true;
     if (isSwarmError(error, Code.INVALID_ARGUMENT) || isSwarmError(error, Code.UNIMPLEMENTED)) return false;
     throw error;

@@ -11,7 +11,7 @@ import {
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import type { Connection, Report } from '../../connection.js';
 
-/** What to tell the user if a move was interrupted, and its outcome is unknown. */
+/** What to tell the user if a move was interrupted, so that it is unknown whether the volume has switched nodes. */
 export const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
 
 const OLDER_LEADER = 'warning: the leader runs an earlier swarmd, so the tasks are stopped for the whole copy';
@@ -29,7 +29,10 @@ export type MoveEvent = {
   readonly totalBytes: bigint;
 };
 
-/** @param measures whether the nodes measure the sizes now. */
+/**
+ * Lists the volumes that have data records.
+ * @param measures whether the nodes are asked for the current sizes.
+ */
 export async function listVolumes({ data, call }: Connection, measures: boolean): Promise<readonly DataVolume[]> {
   return (await data.listData(measures ? { ageMsMax: 0 } : {}, call).catch(explain)).volumes;
 }
@@ -39,6 +42,7 @@ export function listVolumesAndCopies({ data, call }: Connection): Promise<ListDa
   return data.listData({ ageMsMax: 0, withOldCopies: true }, call).catch(explain);
 }
 
+/** The state of the volume's backups. It is `unknown` if the leader is too old to report it. */
 export function backupStateOf(volume: DataVolume): 'unknown' | 'no job' | 'no run yet' | 'failed' | 'good' {
   if (volume.backupJob === undefined) return 'unknown';
   if (volume.backupJob === '') return 'no job';
@@ -46,7 +50,9 @@ export function backupStateOf(volume: DataVolume): 'unknown' | 'no job' | 'no ru
   return volume.backedUpAt === undefined ? 'no run yet' : 'good';
 }
 
-/** Returns the moved volumes, and the services whose tasks now start again. */
+/**
+ * Moves volumes to a node, and reports each step. Returns the moved volumes, and the services whose tasks now restart.
+ */
 export async function moveVolumes(
   { data, stream }: Connection,
   request: Fields<MoveDataRequest>,
@@ -89,6 +95,7 @@ export async function assignVolumes(
   return (await data.assignData(request, stream).catch(explain)).consequences;
 }
 
+/** Makes the swarm forget on which node the volume is. The volume's files are not deleted. */
 export async function forgetVolume({ data, call }: Connection, volume: string): Promise<void> {
   await data.forgetData({ volume }, call).catch(explain);
 }

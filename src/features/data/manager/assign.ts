@@ -8,7 +8,10 @@ import { RemoteVolume } from './remote-volume.js';
 import { checkAssignment, checkNoStrayTask } from './rules.js';
 import { evict } from './users.js';
 
-/** Declares that volumes are on a node, and sends their tasks there. Returns the consequences. */
+/**
+ * Implements `swarmctl data assign`: records that the volumes are on a node, and moves their tasks there. No files are
+ * copied. Returns a sentence for each volume that says which files the tasks will get.
+ */
 export async function assign(request: AssignDataRequest, deps: DataDeps, signal: AbortSignal): Promise<string[]> {
   const { nodeId } = request;
   const volumes = [...new Set(request.volumes)];
@@ -35,8 +38,8 @@ export async function assign(request: AssignDataRequest, deps: DataDeps, signal:
         return sight === undefined ? accepted : withCheckResult(accepted, sight);
       });
     });
-    // The tasks are replaced before the records are written, so that their successors get the new pin. No scheduler
-    // decides in between.
+    // The tasks are replaced before the records are written, so that writing the records also gives the new tasks their
+    // constraint for the new node. The scheduler cannot run in between.
     evict(batch, volumes, nodeId, deps);
     writeRecords(batch, records, deps);
   });
@@ -45,8 +48,8 @@ export async function assign(request: AssignDataRequest, deps: DataDeps, signal:
 }
 
 /**
- * Says in a sentence which files the tasks will get on the target. It also has that node remove a half copy, of which
- * no record may know if the node has joined again.
+ * Says in a sentence which files the tasks will get on the target node. It also has that node remove any partial copy
+ * from an interrupted move. If the node has rejoined under a new id, no record knows of such a copy.
  */
 async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise<string> {
   const { volume, nodeId, nodeName } = target;

@@ -24,11 +24,14 @@ import { RemoteVolume } from './remote-volume.js';
 import { claimDatabase } from './server-claims.js';
 import { troubleText } from './troubles.js';
 
-/** Limits on what a node reports in a stamp: its id is stored, and users paste its host name into their shell. */
+/**
+ * Limits on the fields of a stamp that a node reports. The id is cut, because the record stores it. The host name is
+ * checked, because it appears in commands that users paste into their shell.
+ */
 const STAMP_ID_LENGTH_MAX = 64;
 const HOSTNAME = /^\w[\w.-]{0,252}$/;
 
-/** The VolumeChecks service. */
+/** The RPC service that agents call before they start a task on local volumes, and to report files and containers. */
 export function volumeChecksService(deps: DataDeps): BoundService {
   return bindService(VolumeChecks, {
     checkVolumes: async (request, { peer }) => {
@@ -64,8 +67,8 @@ export function volumeChecksService(deps: DataDeps): BoundService {
 }
 
 /**
- * The record with the result of a check: whether the node's volume is the recorded one, or is missing, outdated or
- * recreated. A record that knows no stamp yet adopts the volume that is there.
+ * Returns the record with the result of a check: the node has the recorded volume, or the volume is missing, outdated
+ * or recreated. A record that has no stamp id yet accepts the volume that the node has, and stores its stamp id.
  */
 export function withCheckResult(record: DataRecord, { exists, stamp }: VolumeSight): DataRecord {
   if (!exists && record.isNew) return record;
@@ -88,15 +91,15 @@ export function withCheckResult(record: DataRecord, { exists, stamp }: VolumeSig
   return before === undefined ? { ...adopted, untoldNodeIds: record.earlierNodeIds } : adopted;
 }
 
-/** Has the record's node look at the volume, and stores the result. Throws if the node cannot. */
+/** Has the recorded node inspect the volume, and stores the result in the record. Throws if the node cannot do that. */
 export async function checkHome(record: DataRecord, deps: DataDeps, signal: AbortSignal): Promise<DataRecord> {
   const sight = await new RemoteVolume(record.volume, record.nodeId, deps, signal).stamp();
   return (await recordInspection(record, sight, deps)) ?? record;
 }
 
 /**
- * Refuses to move a volume that is not the recorded one. On the target its copy would pass for the recorded one, and
- * might even replace it.
+ * Refuses a move if the source node's volume is missing, outdated or recreated. Its copy on the target would count as
+ * the recorded volume from then on, and might even replace the right files there.
  */
 export async function checkSourceOfMove(record: DataRecord, deps: DataDeps, signal: AbortSignal): Promise<void> {
   const current = await checkHome(record, deps, signal);
@@ -105,8 +108,8 @@ export async function checkSourceOfMove(record: DataRecord, deps: DataDeps, sign
 }
 
 /**
- * Whether the last check has found the volume missing or recreated. Without stamps, nothing else shows that it is
- * another one.
+ * Whether the last check has found the volume missing or recreated. On a node that cannot write stamps, this is the
+ * only sign that a volume of the same name is not the recorded one.
  */
 export function wasRemoved(record: DataRecord): boolean {
   const trouble = checkOf(record)?.trouble;
@@ -126,7 +129,8 @@ async function recordInspection(
   await deps.store.update((tx) => {
     const current = dataRecord(tx, record.volume);
     if (current === undefined || !isSamePlace(current, record)) return;
-    // An inspection from before the volume was made or accepted may arrive after a later one.
+    // The inspection is dropped if the record's check has changed meanwhile. It may be from before the volume was
+    // created or assigned, and must not overwrite a newer result.
     next = isDeepStrictEqual(current.check, record.check) ? withCheckResult(current, sight) : current;
     if (!isDeepStrictEqual(next, current)) putDataRecord(tx, deps.random, next);
   });
@@ -137,9 +141,10 @@ function isSamePlace(a: DataRecord, b: DataRecord): boolean {
   return a.nodeId === b.nodeId && a.moveId === b.moveId && !isMoving(a);
 }
 
-/** Why the task may not start on what its node has seen; undefined if it may. */
+/** Why the task may not start on the volume that its node has inspected; undefined if it may. */
 async function obstacleIn(task: Task, record: DataRecord, sight: VolumeSight, deps: DataDeps) {
-  // The task runs already: its agent has restarted while it waited for the container's health.
+  // The task's own container runs already, so nothing is checked. That happens if its agent has restarted while it
+  // waited for the container to become healthy.
   if (sight.runningTasks.some((name) => taskIdIn(name) === task.id)) return undefined;
   const current = await recordInspection(record, sight, deps);
   if (current === undefined) return `its volume ${record.volume} is being moved`;
@@ -147,8 +152,8 @@ async function obstacleIn(task: Task, record: DataRecord, sight: VolumeSight, de
 }
 
 /**
- * Says which container on the node has to leave the volume first. The scheduler waits for tasks that stop, but knows
- * nothing of those that the leader has given up or forgotten.
+ * Says which container on the node has to stop before the task may use the volume. The scheduler already waits for
+ * tasks that are stopping, but it cannot see containers whose tasks the leader has given up or deleted.
  */
 function holderText(tx: ReadTransaction, next: Task, { volume, runningTasks }: VolumeSight): string | undefined {
   for (const name of runningTasks) {

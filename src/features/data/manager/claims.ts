@@ -1,18 +1,21 @@
 import { LinkedController, refusal, WakeUp, type SwarmError } from '../../../base/index.js';
 
-/** Locks volumes: one command at a time has a volume, and the leader's background work on it is aborted meanwhile. */
+/**
+ * Locks volumes on the leader, so that only one command at a time works on a volume. A lock is called a claim. While a
+ * volume is claimed, the leader's background work on it is aborted.
+ */
 export class VolumeClaims {
   /** Notified when a claim ends. */
   readonly released = new WakeUp();
   readonly #claimed = new Set<string>();
-  /** The volume of each piece of work that is in progress. */
+  /** The background work that is in progress: the controller that aborts it, and its volume. */
   readonly #working = new Map<LinkedController, string>();
 
   has(volume: string): boolean {
     return this.#claimed.has(volume);
   }
 
-  /** Locks the volumes until the result is disposed. Throws if a command has one of them. */
+  /** Locks the volumes until the result is disposed. Throws if another command has locked one of them. */
   claim(volumes: readonly string[]): Disposable {
     const taken = volumes.find((volume) => this.has(volume));
     if (taken !== undefined) throw beingClaimed(taken);

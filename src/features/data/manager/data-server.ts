@@ -35,13 +35,13 @@ import { listStackVolumes, removeStackVolume } from './stack-volumes.js';
 import { Stamper } from './stamper.js';
 import { servicesRestartedWith } from './users.js';
 
-/** Time between two messages about the same step. */
+/** The time between two progress messages about the same step of a move. */
 const PROGRESS_PERIOD_MS = 500;
 
-/** Time for the target to find a new leader. */
+/** How long a move waits for its target node to reconnect, as after a change of the leader. */
 const CONNECT_MS = 15_000;
 
-/** The Data service, and the keeper of its records. */
+/** The leader's entry point to this feature. It serves the Data RPCs, and runs the background work on volumes. */
 export class DataServer implements Component {
   /** Replaces the files of volumes, for the restores of backups. */
   readonly replacer: Replacer;
@@ -122,8 +122,8 @@ export class DataServer implements Component {
   }
 
   /**
-   * Runs a move and streams its progress. The move does not wait for a caller who stops reading, because its services
-   * are down meanwhile.
+   * Runs a move and streams its progress. The move does not pause if the caller stops reading, because the services of
+   * its volumes may be down.
    */
   async *#streamMove(request: MoveDataRequest, signal: AbortSignal): AsyncGenerator<MoveDataResponse, void, undefined> {
     const { clock, store } = this.#deps;

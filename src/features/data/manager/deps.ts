@@ -4,7 +4,7 @@ import type { TunnelOpener } from '../../../rpc/index.js';
 import type { ReadTransaction, Store, WriteTransaction } from '../../../store/index.js';
 import type { BackupOf } from '../model/last-backup.js';
 
-/** A scheduler on a copy of the cluster. */
+/** A scheduler that works on a copy of the cluster's state, so that placements can be tried without any effect. */
 export interface TrialScheduler {
   obstacleOn(nodeId: string, task: Task): string | undefined;
   change(task: Task): void;
@@ -13,9 +13,14 @@ export interface TrialScheduler {
 
 /** The volumes that stacks have taken over from Compose, and that count as their own. */
 export interface AdoptedVolumes {
-  /** The node of the project, if the stack has taken a volume like this one over. Other nodes may have one too. */
+  /**
+   * The id of the Compose project's node, if the stack has taken over a volume with this name or these labels. Other
+   * nodes may have an unrelated volume of the same name.
+   */
   nodeOf(tx: ReadTransaction, stack: string, volume: NodeVolume): string | undefined;
-  /** Refuses to take a volume to another node while a takeover may still start Compose on its files. */
+  /**
+   * Refuses to move a volume to another node while a takeover may still be reverted, and so start Compose on its files.
+   */
   checkMayLeave(tx: ReadTransaction, volume: string, nodeId: string): void;
   /** Drops what the takeover has stored about a volume, after the volume was deleted. */
   forget(tx: WriteTransaction, random: Random, stack: string, volume: string): void;
@@ -28,13 +33,16 @@ export interface DataDeps {
   readonly random: Random;
   readonly log: FeatureLog;
   readonly tunnels: TunnelOpener;
-  /** Why the node would refuse the task even if it had its volumes. */
+  /** Why the scheduler would not put the task on the node even if the task's volumes were there. */
   readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
+  /** Returns a function that looks up the last backup of a volume. */
   readonly lastBackups: (tx: ReadTransaction) => BackupOf;
   readonly adopted?: AdoptedVolumes;
   /** Makes a scheduler on which a drain's moves can be tried out. */
   readonly trial: (signal: AbortSignal) => Promise<TrialScheduler>;
-  /** Frees the disk space that the leader's own work takes. */
+  /**
+   * Called before each move. It aborts a running restore test, whose volumes take disk space that the move may need.
+   */
   readonly beforeMove?: (signal: AbortSignal) => Promise<void>;
   /** The `X-Registry-Auth` header from the swarm's login for an image, if it has one. */
   readonly loginFor: (image: string, signal: AbortSignal) => Promise<string | undefined>;

@@ -34,12 +34,15 @@ import {
   withCurrentPlacement,
 } from './users.js';
 
-/** How long a plan waits for nodes to reconnect, and for the clean-up after an interrupted move. */
+/** How a drain's plan waits for nodes to reconnect, and for the clean-up after an interrupted move. */
 const SETTLING = { periodMs: 250, timeoutMs: 20_000 };
 
 type Source = Pick<CopyPair, 'from' | 'source'>;
 
-/** Chooses a node for each volume of a node, by the checks of a move. It changes nothing. */
+/**
+ * Plans the moves for `swarmctl node drain --move-data`. For each volume of the node, it chooses a target that passes
+ * the checks of a move. It changes nothing.
+ */
 export async function planDrain(
   request: PlanDrainRequest,
   deps: DataDeps,
@@ -56,7 +59,7 @@ export async function planDrain(
     groups.push(await Promise.all(remotes.map(async (from) => ({ from, source: await examine(from) }))));
   }
   const plan = new DrainPlan(request, await deps.trial(signal), deps, signal);
-  // Small volumes fit into the gaps that large ones leave.
+  // The largest volumes are placed first, because small ones still fit into the space that remains.
   const largestFirst = groups.sort((a, b) => Number((sizeOf(b) ?? 0n) - (sizeOf(a) ?? 0n)));
   for (const group of largestFirst) await plan.add(group);
   const movedServiceIds = store.view((tx) => {
@@ -66,7 +69,7 @@ export async function planDrain(
   return create(PlanDrainResponseSchema, { moves: plan.moves, movedServiceIds });
 }
 
-/** The moves of a drain, as they are chosen. Each counts the disk space and the reservations of those before it. */
+/** Collects the moves of a drain. Each choice accounts for the disk space and reservations of the earlier moves. */
 class DrainPlan {
   readonly moves: VolumeMove[] = [];
   readonly #pairs: CopyPair[] = [];
@@ -98,7 +101,10 @@ class DrainPlan {
     this.moves.push({ ...move, refusals: [...refusals] });
   }
 
-  /** The possible targets, the best first. Replicas with volumes of their own are kept apart. */
+  /**
+   * The possible target nodes, the best first. Nodes with few replicas of the same services are preferred, then nodes
+   * with few volumes, and then nodes with few tasks.
+   */
   #candidates(tx: ReadTransaction, { services }: VolumeMove) {
     const { nodeId: sourceId, targetIds } = this.request;
     const records = dataRecords(tx);
@@ -126,7 +132,7 @@ class DrainPlan {
 
   /**
    * Reserves the node's disk space and resources for the volumes and their tasks.
-   * @throws why the node does not fit.
+   * @throws a SwarmError that says why they do not fit on the node.
    */
   async #reserve(sources: readonly Source[], nodeId: string, hostname: string): Promise<void> {
     const { store } = this.deps;
@@ -156,7 +162,8 @@ class DrainPlan {
 
   #placeTasks(tx: ReadTransaction, volumes: readonly string[], nodeId: string): void {
     const running = tasksTiedTo(tx, volumes).filter(isRunnable);
-    // A stopped service or a cron job must be able to start there later.
+    // Services without a task are checked too: a stopped service or a cron job must be able to start on that node
+    // later.
     const futureTasks = servicesTiedTo(tx, volumes)
       .filter(({ id }) => !running.some(({ serviceId }) => serviceId === id))
       .map(({ id, spec }) => ({
@@ -208,8 +215,8 @@ function groupsOn(tx: ReadTransaction, nodeId: string): readonly (readonly strin
 }
 
 /**
- * The volumes that move with `first`, and those that a service once mounted together with them. A rollback, or a stack
- * that is deployed again, needs them on one node.
+ * The volumes that move with `first`, and those that a service once mounted together with them. They must stay on one
+ * node too, because a rollback or another deployment of the stack would mount them together again.
  */
 function withFormerCompanions(tx: ReadTransaction, first: string, records: readonly DataRecord[]): readonly string[] {
   const isUnused = ({ volume }: DataRecord): boolean => servicesOf(tx, [volume]).length === 0;
@@ -231,8 +238,8 @@ function mayHaveSharedTask(a: DataRecord, b: DataRecord): boolean {
 }
 
 /**
- * Refuses volumes that are mounted together with a directory of the host. Only the user knows which node has a copy of
- * it.
+ * Refuses to move volumes that a task mounts together with a volume that is bound to a host directory. That directory
+ * is not copied, and only the user knows which other node has its files.
  */
 function checkNoHostDirectory(tx: ReadTransaction, volumes: readonly string[]): void {
   const bound = withCompanions(tx, volumes).find(

@@ -45,12 +45,15 @@ import { troubleFinding } from './troubles.js';
 import { isDeclaredAs } from './users.js';
 
 /**
- * How long a pin may be missing before that is reported. Our leader restores it at once, so after this time the leader
- * is a stock or older one.
+ * How long a service may lack its pin, the constraint for the node of its volumes, before that is reported. A leader of
+ * this release restores the pin at once. So after this time, the leader must run stock Docker or an older release.
  */
 const UNPINNED_MS = 10_000;
 
-/** What is wrong with local volumes. A service that waits for the node of its volume has its usual finding. */
+/**
+ * The findings about local volumes, as `swarmctl cluster doctor` lists them. A service that waits for the node of its
+ * volume is not reported here, because the general finding for waiting services covers it.
+ */
 export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: BackupOf): readonly Finding[] {
   const services = tx.find('service', by.all()).filter(mountsLocalVolumes);
   const records = dataRecords(tx);
@@ -101,7 +104,7 @@ function elsewhereFinding(tx: ReadTransaction, service: Service, tasks: readonly
   return undefined;
 }
 
-/** Finds that the service lacks the pin that its records ask for. */
+/** Finds that the service lacks the constraint that keeps it on the node of its volumes. */
 function unpinnedFinding(tx: ReadTransaction, service: Service, nowMs: number): ServiceFinding {
   const nodeId = pinFor(tx, service);
   const sinceMs = updatedMs(service);
@@ -117,8 +120,8 @@ function unpinnedFinding(tx: ReadTransaction, service: Service, nowMs: number): 
 }
 
 /**
- * Finds a single replica that has changed its node without its volumes. The finding lasts for as long as the history
- * has a task on the earlier node.
+ * Finds a single replica that has changed its node without its volumes. The finding lasts for as long as the store
+ * keeps one of the replica's old tasks on the earlier node.
  */
 function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonly Task[]): ServiceFinding {
   const mode = service.spec?.mode;
@@ -147,10 +150,10 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
 
 function overlapFinding(tx: ReadTransaction, service: Service): ServiceFinding {
   const why = overlapOf(service.spec);
-  // The old server of a database is stopped first.
+  // A database needs no finding, because its old task is always stopped before the new one starts.
   if (why === undefined || volumePatterns(service).some((volume) => dataRecord(tx, volume)?.database)) return undefined;
   return {
-    // Most programs can share their files, and the plan has warned of this.
+    // This is only a note, because most programs can share their files, and the deployment's plan has warned of it.
     severity: 'note',
     code: 'data-overlap',
     what: `two tasks of service ${nameOf(service)} share its files during an update`,
@@ -180,8 +183,8 @@ function unsettledFinding(tx: ReadTransaction, record: DataRecord, nowMs: number
 }
 
 /**
- * A note for each single replica that collects files in the container itself. Compose would keep those through a
- * reboot, and the swarm does not.
+ * A note for each service with one replica whose container collects files outside its volumes. Compose would keep such
+ * files through a reboot, but the swarm creates a new container for each task.
  */
 function collectedFindings(tx: ReadTransaction): readonly Finding[] {
   const services = tx.find('service', by.all()).filter(({ spec }) => keepsImageVolumes(spec));
@@ -209,7 +212,10 @@ function collectedFindings(tx: ReadTransaction): readonly Finding[] {
   });
 }
 
-/** A second copy of a project that got the volume under a stock or older leader. */
+/**
+ * Finds a stack that is a second deployment of another stack's project, and uses that stack's volume. Only a leader
+ * with stock Docker or an older release accepts such a stack.
+ */
 function copyFinding(record: DataRecord, users: VolumeUsers): Finding | undefined {
   const [first] = copiesOn(record, users);
   if (first === undefined) return undefined;
@@ -229,8 +235,8 @@ function copyFinding(record: DataRecord, users: VolumeUsers): Finding | undefine
 }
 
 /**
- * A finding for each node that is drained or down and has volumes. It is a warning only if a drain keeps tasks waiting.
- * Otherwise the node's own finding and those of the waiting services raise the alerts.
+ * A finding for each node that is drained or down and has volumes. It is a warning only if tasks wait for a drained
+ * node. Otherwise it is a note, because the findings about the node and the waiting services already raise alerts.
  */
 function strandedFindings(
   tx: ReadTransaction,
@@ -247,7 +253,8 @@ function strandedFindings(
     const home = homeName(first, node);
     const volumes = own.map(({ volume }) => volume);
     const isNeeded = volumes.some((volume) => users.declaring(volume).length > 0);
-    // This wait cannot end by itself, and the finding of the service comes only after some seconds.
+    // Tasks that wait for a drained node get a warning at once. Their wait cannot end by itself, and the service's own
+    // finding comes only after some seconds.
     const stopsTasks =
       trouble === 'drained' &&
       volumes.some((volume) =>

@@ -37,11 +37,11 @@ import type { DataDeps } from './deps.js';
 /** The most volumes that a task may report, because their records must fit into one transaction. */
 const VOLUMES_MAX = 64;
 
-/** Source: PATH_MAX of Linux. */
+/** An absolute path in a container. The limit on its length is PATH_MAX of Linux. */
 const TARGET = /^\/[^\0]{1,4095}$/;
 
 /**
- * Stores what a node has found in the container of its task.
+ * Stores a node's report of the anonymous volumes and other files in the container of its task.
  * @returns why the task must never start; empty if it may.
  */
 export function noteFiles(
@@ -70,8 +70,8 @@ export function noteFiles(
 }
 
 /**
- * The reconciler that keeps anonymous volumes which were reported before their service asked to keep them, or before it
- * was scaled down to one replica.
+ * The reconciler that records the anonymous volumes of services that start to keep them. Their nodes have reported the
+ * volumes earlier: before the service asked to keep them, or before it was scaled down to one replica.
  */
 export function imageVolumeKeeper(
   tx: ReadTransaction,
@@ -102,7 +102,10 @@ function concerns(event: ObjectEvent): boolean {
   return event.table === 'task' && event.object.files !== undefined;
 }
 
-/** Records the anonymous volumes of the service's last task, and mounts them in its specs, which keep their versions. */
+/**
+ * Records the anonymous volumes of the service's last task, and adds their mounts to the service's specs. The versions
+ * of the specs do not change, so no task is replaced.
+ */
 function keepImageVolumes(tx: WriteTransaction, serviceId: string, random: Random): void {
   const service = tx.get('service', serviceId);
   if (service === undefined || !keepsImageVolumes(service.spec)) return;
@@ -113,7 +116,7 @@ function keepImageVolumes(tx: WriteTransaction, serviceId: string, random: Rando
   if (records.length === 0) return;
   mountInSpecs(tx, service);
   for (const task of tasks) {
-    // A task that has a node may have its container, so its spec gets only what that container has.
+    // A task that has a node may already have its container, so its spec gets only the mounts of that container.
     const inContainer = [
       ...Object.values(task.files?.imageVolumes ?? {}),
       ...keptMountsOf(task.spec).map(({ source }) => source),
@@ -126,21 +129,22 @@ function keepImageVolumes(tx: WriteTransaction, serviceId: string, random: Rando
   }
 }
 
-/** The task whose anonymous volumes have the newest files. Undefined while the service is still being scaled down. */
+/** The task whose anonymous volumes have the newest files. Undefined while the service still has several replicas. */
 function lastToRun(tasks: readonly Task[]): Task | undefined {
   if (new Set(tasks.filter(isRunnable).map(({ slot }) => slot)).size > 1) return undefined;
   return byLastUse(tasks).find(hasRunContainer);
 }
 
-/** The node's report decides. Without one, the task's status has to tell. */
+/** Whether the task's container has ever run. The node's report tells that, or else the task's status. */
 function hasRunContainer(task: Task): boolean {
   if (task.files !== undefined) return !task.files.isUnused;
   return taskState(task) >= TaskState.RUNNING && Boolean(task.status?.runtimeStatus.value?.containerId);
 }
 
 /**
- * Records the task's anonymous volumes. If a path has a kept volume already, only a task that runs on other files
- * replaces it. The replaced volume keeps its record, and so its files.
+ * Records the task's anonymous volumes as kept by the service. If the service already keeps another volume for a path,
+ * the task's volume replaces that one only while the task is running. The replaced volume keeps its record, so its
+ * files are not deleted.
  */
 function recordVolumes(tx: WriteTransaction, service: Service, task: Task, random: Random): void {
   const stack = stackOf(service.spec) ?? '';

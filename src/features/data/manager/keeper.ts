@@ -39,12 +39,13 @@ import { RemoteVolume } from './remote-volume.js';
 import { hasLocalVolumes, keepsRecords, repin } from './users.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
 
-/** The retries for a node that cannot clean up, such as while a container mounts the half copy. */
+/** The retries for a node that cannot clean up after a move, such as while a container mounts the partial copy. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
 
 /**
- * Records the volumes that services stay with, with their stacks and uses, keeps the pins, and cleans up after moves that no
- * command drives any more.
+ * Keeps the data records up to date on the leader. It records the volumes that services stay with, notes which stacks
+ * and services mount them, and updates the pins, which are the constraints that tie services to their volumes' nodes.
+ * It also cleans up after moves whose command has ended before they were finished.
  */
 export class DataKeeper implements Component {
   constructor(
@@ -96,7 +97,7 @@ export class DataKeeper implements Component {
     };
   }
 
-  /** One round: abandons the moves that no command drives, and updates the records and pins of these services. */
+  /** One round: abandons the moves whose command has ended, and updates the records and pins of these services. */
   async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace, isolation: Isolation): Promise<void> {
     const { random, log } = this.deps;
     for (const record of batch.update(dataRecords)) {
@@ -132,13 +133,13 @@ export class DataKeeper implements Component {
     }
   }
 
-  /** Has a node keep or undo the copy of a move, and notes the outcome in the record. */
+  /** Has a node keep or undo the copy that a move has made there, and notes the outcome in the record. */
   async #settle(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
     const { store, random } = this.deps;
     const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
     if (record?.unsettledNodeIds.includes(nodeId) !== true) return;
     if (node !== undefined && node.status?.state !== NodeStatus_State.READY) return;
-    // If the record has changed meanwhile, nothing is written. That change leads to another attempt.
+    // If the record has changed meanwhile, nothing is written. That change itself queues another attempt.
     const write = (next: typeof record): Promise<void> =>
       store.update((tx) => {
         if (isDeepStrictEqual(dataRecord(tx, volume), record)) putDataRecord(tx, random, next);
@@ -173,7 +174,10 @@ function stayingVolumes(tx: ReadTransaction, serviceId: string): ReadonlySet<str
   return new Set(mounted.filter((volume) => asksForRecord(service, volume)));
 }
 
-/** Removes the records that the service got for a single replica, once it has replicas for several nodes. */
+/**
+ * Removes the records that a service without the label `com.swarmkit.data` got while it had one replica. That happens
+ * once it spreads several replicas over nodes, because each node then needs its own volume.
+ */
 function releaseScaledVolumes(tx: WriteTransaction, serviceId: string): void {
   const service = tx.get('service', serviceId);
   for (const volume of service === undefined ? [] : volumePatterns(service)) {

@@ -33,17 +33,19 @@ import {
 } from '../model/index.js';
 
 /**
- * The texts about an unused database. `isMeant` says that the user has probably intended it, so that it is only a note.
+ * The texts about a database that no server uses any more. `isMeant` says that the user has probably intended this, as
+ * by removing the stack. The finding is then a note instead of a warning.
  */
 type Description = Pick<Finding, 'what' | 'why' | keyof Remedy> & { readonly isMeant: boolean };
 
 /** A database that no server uses any more, and what has become of the service that last did. */
 interface UnusedDatabase {
   readonly record: DataRecord;
+  /** The mount by which the database was last served, with the name of that service. */
   readonly server: VolumeUse;
   /** That service as it is now; undefined if it was removed. */
   readonly service: Service | undefined;
-  /** The volume that it has at the same path now. */
+  /** The volume that the service now mounts at the path where it had the database. */
   readonly successor: string | undefined;
   readonly users: VolumeUsers;
 }
@@ -68,7 +70,7 @@ export function leftFinding(
   };
 }
 
-/** The same as {@link leftFinding}, in the form that listings and plans show. */
+/** The same information as in {@link leftFinding}, in the form that listings and plans show. */
 export function leftDatabase(tx: ReadTransaction, record: DataRecord, users: VolumeUsers): LeftDatabase | undefined {
   const unused = unusedDatabaseIn(tx, record, users);
   if (unused === undefined) return undefined;
@@ -77,7 +79,9 @@ export function leftDatabase(tx: ReadTransaction, record: DataRecord, users: Vol
   return create(LeftDatabaseSchema, { service, stack, isMeant, text: `${what}: ${why}. ${capitalized(action)}` });
 }
 
-/** The databases that a service leaves unused with this spec, which the store need not have yet. */
+/**
+ * The databases that the service has served, and would no longer use with this spec. The spec need not be stored yet.
+ */
 export function databasesLeftBy(tx: ReadTransaction, service: Service): readonly LeftDatabase[] {
   const users = new VolumeUsers([...tx.find('service', by.all()).filter(({ id }) => id !== service.id), service]);
   return dataRecords(tx)
@@ -86,8 +90,8 @@ export function databasesLeftBy(tx: ReadTransaction, service: Service): readonly
 }
 
 /**
- * Undefined if the database is in use. It is also undefined if the volume was removed, which leaves no files to go back
- * to, or if its node was removed, which has its own finding.
+ * Describes the volume's database if no server uses it any more. Returns undefined if the volume was removed, because
+ * there are then no files to go back to, and if its node was removed, which has its own finding.
  */
 function unusedDatabaseIn(tx: ReadTransaction, stored: DataRecord, users: VolumeUsers): UnusedDatabase | undefined {
   const server = lastServer(stored);
@@ -143,8 +147,8 @@ function reasonOf({ record, server, service, successor }: UnusedDatabase): strin
 }
 
 /**
- * The advice on how to use the database again. For a stack it names the file first, because a rollback alone would last
- * only until the next deployment.
+ * The advice on how to use the database again. For a service of a stack, it first advises to correct the Compose file,
+ * because a rollback alone would last only until the next deployment.
  */
 function goBackAdvice(tx: ReadTransaction, unused: UnusedDatabase, aim: string): Remedy {
   const { record, server } = unused;
@@ -171,7 +175,7 @@ function rollbackCommand(tx: ReadTransaction, { record, server, service }: Unuse
 
 /**
  * The volume that the service now mounts at a path.
- * @param sibling a volume of the slot that is meant, if each slot has its own.
+ * @param sibling the volume that the replica had before. If each slot has its own volume, this name tells the slot.
  */
 function volumeAt(service: Service, path: string, sibling: string): string | undefined {
   const { id, spec, previousSpec } = service;

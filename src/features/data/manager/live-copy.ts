@@ -4,15 +4,18 @@ import type { Tunnel } from '../../../rpc/index.js';
 import type { CopyPair } from './readiness.js';
 import type { StallWatch } from './stall-watch.js';
 
-/** A pass that takes less than this adds little to the outage, so no further one is needed. */
+/** If a pass takes less than this, no further pass is made while the tasks run: the final pass will be short too. */
 const SHORT_PASS_MS = 500;
 
-/** Another pass is worthwhile while each takes at most this share of the time of the one before. */
+/** Another pass is worthwhile only if the last pass took at most this share of the time of the pass before it. */
 const SHRINKING = 0.7;
 
 const PASSES_MAX = 10;
 
-/** Whether one more pass beside the running tasks would shorten their outage. */
+/**
+ * Whether one more pass of copying, while the tasks still run, would shorten the time for which they must stop.
+ * @param durationsMs how long each pass so far has taken.
+ */
 export function needsAnotherPass(durationsMs: readonly number[]): boolean {
   const [beforeMs, lastMs] = durationsMs.slice(-2);
   if (beforeMs === undefined || lastMs === undefined) return true;
@@ -46,7 +49,8 @@ export class LiveCopy implements Disposable {
         const part = await from.next(source);
         if (part === undefined) throw endedEarly(from.nodeName);
         watch.noteProgress();
-        // If the target takes no more data, its own output has the error.
+        // The target has closed its input, which means that it has failed. `#untilTargetWaits` reads the error from the
+        // target and throws it, so this loop only stops.
         if (part.case === 'data' && !(await target.write(part.value))) return '';
         if (part.case !== 'volumeReport') continue;
         watch.reportProgress(step, part.value.bytes, part.value.totalBytes);
@@ -56,7 +60,10 @@ export class LiveCopy implements Disposable {
     return Promise.all([send(), this.#untilTargetWaits(target, watch)]);
   }
 
-  /** Fails if a container has used the source since the final pass began, or the copy at any time. */
+  /**
+   * Ends the copy. It fails if a container has used the source volume since the final pass began, or has used the
+   * target's copy at any time.
+   */
   async finish(): Promise<void> {
     const { from, to } = this.pair;
     await Promise.all([this.#source && from.finish(this.#source), this.#target && to.finish(this.#target)]);

@@ -15,11 +15,15 @@ import { withOnlyTag } from '../../images/manager/image-archive.js';
 import { RemoteVolume, type ReportProgress } from './remote-volume.js';
 import { servicesTiedTo, tasksTiedTo } from './users.js';
 
+/** What {@link supplyImage} needs from the manager. */
 export type SupplyDeps = Pick<DataDeps, 'store' | 'tunnels' | 'loginFor'>;
 
 type Deps = SupplyDeps & { readonly reportProgress: ReportProgress };
 
-/** The two nodes of a volume, and whether the target knows how to pull. */
+/**
+ * The source and the target of a volume's move. `canCheck` is false if the target's release is too old to pull an image
+ * on request.
+ */
 interface ImagePair {
   readonly from: RemoteVolume;
   readonly to: RemoteVolume;
@@ -29,9 +33,9 @@ interface ImagePair {
 /** An image that the target of a move needs. */
 interface RequiredImage {
   readonly image: string;
-  /** The login that came with the spec. */
+  /** The registry login from the spec, as an `X-Registry-Auth` header. */
   readonly registryAuth: string;
-  /** Whether a task has the image now. Otherwise the move makes nothing worse if the target lacks it. */
+  /** Whether a task uses the image now. If none does, the move goes on even if the target cannot get the image. */
   readonly isInUse: boolean;
 }
 
@@ -39,13 +43,13 @@ interface RequiredImage {
 interface SupplyFailure {
   readonly reason: string;
   readonly remedy: string;
-  /** Whether the target may yet pull it for its task. */
+  /** Whether no pull was tried on the target, so that the pull for its task may still succeed. */
   readonly isUntried?: boolean;
 }
 
 /**
- * Gives the target the images of the volumes' tasks, and refuses the move if a task that works now could not start
- * there. Returns whether the target lacked any.
+ * Gives the target the images of the tasks that move with the volumes. It refuses the move if a task that runs now
+ * could not start there. Returns whether the target lacked any of the images.
  */
 export async function bringImages(pairs: readonly ImagePair[], deps: Deps, signal: AbortSignal): Promise<boolean> {
   const missed = new Set<string>();
@@ -53,7 +57,7 @@ export async function bringImages(pairs: readonly ImagePair[], deps: Deps, signa
   let hasLacked = false;
   for (const pair of pairs) {
     for (const required of deps.store.view((tx) => requiredImages(tx, pair.from.volume))) {
-      // All volumes of a group have the same needs.
+      // Volumes that move together are tied to the same tasks, so each image is handled only once.
       const key = `${required.isInUse} ${required.image}`;
       if (seen.has(key)) continue;
       seen.add(key);
@@ -78,11 +82,11 @@ export async function supplyImage(
   deps: SupplyDeps,
   signal: AbortSignal,
 ): Promise<void> {
-  // Requests about images need the name of a volume, which they do not touch.
+  // A tunnel request must name a volume. Requests about images ignore that name, so any name will do.
   const from = new RemoteVolume('images', sourceId, deps, signal);
   const to = new RemoteVolume('images', nodeId, deps, signal);
   const needsNothing = await hasImage(to, image).catch((error: unknown) => {
-    // A stock node pulls when it gets its task.
+    // A node with stock Docker cannot be asked. It pulls the image when it gets its task.
     if (isNodeFailure(error, 'unsupported')) return true;
     throw error;
   });
@@ -99,8 +103,8 @@ export async function supplyImage(
 }
 
 /**
- * Gets one image to the target, from the most trusted source that has it. An image that the target has is never
- * replaced.
+ * Gets one image to the target. An image that the swarm has built comes from a manager. Any other is pulled from its
+ * registry, or else copied from the source node. An image that the target has is never replaced.
  */
 class ImageSupplier {
   constructor(
@@ -122,8 +126,8 @@ class ImageSupplier {
   }
 
   /**
-   * Copies an image that the swarm has built. Managers pass such images on to every node, so a worker is never their
-   * source.
+   * Copies an image that the swarm has built from a manager that has it. Managers pass such images on to every node, so
+   * they are never taken from a worker, which is less trusted.
    */
   async #fromManagers(): Promise<SupplyFailure | undefined> {
     const { to } = this.pair;
@@ -137,14 +141,17 @@ class ImageSupplier {
     return { reason: 'no manager has it', remedy: 'run swarmctl stack deploy again' };
   }
 
-  /** Copies the image from the source of the move, after the target could not pull it for this reason. */
+  /**
+   * Copies the image from the source node of the move.
+   * @param reason why the target could not pull it, for the message if the copy is impossible too.
+   */
   async #fromSource(reason: string): Promise<SupplyFailure | undefined> {
     const { image } = this.required;
     const { from, to, target } = this.pair;
     const [source, targetNode] = this.deps.store.view((tx) => [from, to].map(({ nodeId }) => tx.get('node', nodeId)));
     const pull = `pull it on ${to.nodeName}, or store a login with swarmctl registry login`;
     const remedy = `${pull}, or send your own with ${commandLine(argv`swarmctl image push ${image}`)}`;
-    // An archive loses the digest of its image.
+    // An image that is named by its digest cannot be copied, because `docker save` loses that digest.
     if (image.includes('@')) return { reason, remedy: pull, isUntried: !target.canCheck };
     const [sourceArchitecture, targetArchitecture] = [source, targetNode].map(
       (node) => node?.description?.platform?.architecture,

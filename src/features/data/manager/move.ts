@@ -31,25 +31,26 @@ import { checkSourceAndTarget, checkReplacement, jobUsing, planMove, withCompani
 import { StallWatch } from './stall-watch.js';
 import { evict, isDeclaredAs, liveTasksOf } from './users.js';
 
-/** Time between two checks of the tasks that stop. It adds to the outage. */
+/** The time between two checks of whether the tasks have stopped. It is short, because it adds to their downtime. */
 const POLL_PERIOD_MS = 25;
 
 /**
- * How a move waits for a job, such as a backup, that has begun during the copy. Waiting costs no outage, and failing
- * would waste the copy.
+ * How a move waits for a job, such as a backup, that has begun during the copy. The move waits instead of failing,
+ * because the tasks still run meanwhile, and a failure would waste the copy.
  */
 const JOB_WAIT = { periodMs: 1_000, limitMs: HOUR_MS };
 
 export interface MoveResult {
   /** The monotonic time at which the move has stopped the tasks, if any ran. */
   readonly stoppedAtMs: number | undefined;
-  /** The old copies in which the target keeps the files that were replaced. */
+  /** The names of the volumes in which the target node keeps the files that the move has replaced. */
   readonly asides: readonly string[];
 }
 
 /**
- * One move, from the checks to the switch of all its records. It only ever reads the sources. If it fails, it leaves its
- * marks in the records, as a lost leader would, and the keeper cleans up.
+ * Runs one move, from the checks until the records of all its volumes name the target node. It only ever reads the
+ * source volumes. If it fails, it leaves `copyingTo` or `movingTo` set in the records, as a leader that crashes would.
+ * `DataKeeper` then finds those fields and cleans up.
  */
 export class Move {
   readonly #id: string;
@@ -102,7 +103,9 @@ export class Move {
     return { stoppedAtMs: this.#stoppedAtMs, asides };
   }
 
-  /** Has both nodes clean up after earlier moves, and refuses if what they have does not allow this one. */
+  /**
+   * Has both nodes clean up after earlier moves of the volume, and refuses this move if their volumes do not allow it.
+   */
   async #check(record: DataRecord): Promise<CopyPair> {
     const { volume } = record;
     const from = new RemoteVolume(volume, record.nodeId, this.deps, this.signal);
@@ -234,8 +237,9 @@ export class Move {
   }
 
   /**
-   * Makes the final copy, and compares the digests. Each source watches for other containers until the last volume is
-   * compared.
+   * Makes the final copy of each volume, and compares the digests of source and target. The tunnels to the sources stay
+   * open until the last volume is compared. Closing them makes the move fail if any container has used a source volume
+   * meanwhile, because the copy would lack its writes.
    */
   async #copyWhileStopped(pairs: readonly CopyPair[]): Promise<void> {
     const sources = new Map<RemoteVolume, Tunnel>();
@@ -269,8 +273,8 @@ export class Move {
   }
 
   /**
-   * Changes all records of the move in one transaction. It fails unless they are still this move's, because users can
-   * remove and overwrite resources.
+   * Changes the records of all moved volumes in one transaction. It fails unless `isOwn` confirms that each record
+   * still belongs to this move, because users can remove and overwrite the resources that hold the records.
    */
   async #changeRecords(
     isOwn: (record: DataRecord) => boolean,

@@ -24,20 +24,23 @@ import { askNodes } from './stack-volumes.js';
 interface ListingTimeouts {
   readonly listMs: number;
   readonly detailsMs: number;
-  /** Whether recent sizes, users and changes will do. */
+  /** Whether the listing may reuse recent answers about a copy's size, its containers, and changes to its files. */
   readonly reusesDetails: boolean;
 }
 
 /**
- * The timeouts of `data ls`, which must stay quick, above all while a node is failing. Sizes that come later serve the
- * next listing.
+ * The timeouts of `data ls`, which must stay quick, above all while a node is failing. A size that arrives too late is
+ * kept for the next listing.
  */
 export const QUICK_LISTING: ListingTimeouts = { listMs: 3_000, detailsMs: 2_000, reusesDetails: true };
 
-/** The timeouts of a listing before a deletion, which depends on a look at every file. */
+/** The timeouts of the listing before a deletion. They are long, because the nodes have to look at every file. */
 export const FULL_LISTING: ListingTimeouts = { listMs: 30_000, detailsMs: 30 * MINUTE_MS, reusesDetails: false };
 
-/** Finds the old copies on all nodes, and deletes them. The nodes are the only record of them. */
+/**
+ * Finds the old copies on all nodes, and deletes them on request. An old copy is a volume with files that the swarm has
+ * set aside, or that a move has left behind. The store has no list of them, so the nodes are asked.
+ */
 export class OldCopyService {
   readonly #survey: OldCopySurvey;
 
@@ -52,7 +55,11 @@ export class OldCopyService {
     return this.#survey.run(signal);
   }
 
-  /** @param onlyNodeId empty for all nodes. The others are asked anyway, because they have the current volumes. */
+  /**
+   * Lists the old copies.
+   * @param onlyNodeId limits the list to one node, unless it is empty. The other nodes are still asked, to find out
+   * whether the current volume exists on one of them.
+   */
   async list(onlyNodeId: string, timeouts: ListingTimeouts, signal: AbortSignal): Promise<OldCopies> {
     const { store } = this.deps;
     const isWanted = ({ nodeId }: { readonly nodeId: string }): boolean => onlyNodeId === '' || nodeId === onlyNodeId;
@@ -77,7 +84,7 @@ export class OldCopyService {
     });
   }
 
-  /** Deletes an old copy. It checks the copy again, because anything may have happened while the user read the list. */
+  /** Deletes an old copy. All checks are repeated, because anything may have changed while the user read the list. */
   async delete({ volume, nodeId, acceptedWarning }: PruneDataRequest, signal: AbortSignal): Promise<void> {
     const { store, log } = this.deps;
     if (!isVolumeName(volume)) throw invalid('volume: must be a name, not a path');
@@ -86,7 +93,7 @@ export class OldCopyService {
     if (failure !== undefined) throw refusal(failure.reason);
     const copy = volumes.find((one) => one.name === volume && one.nodeId === nodeId);
     if (copy === undefined) throw new SwarmError(Code.NOT_FOUND, 'its node has no such volume');
-    // No move or restore may begin to use the copy from here on.
+    // Locks the copy and the volume that it came from, so that no move or restore can begin to use the copy.
     using _ = this.claims.claim([...new Set([volume, baseName(copy)])]);
     const details = await askForDetails(copy, this.deps, signal);
     store.view((tx) => {

@@ -36,19 +36,23 @@ export interface CopyDetails {
   readonly otherWrites: DeletionFacts['otherWrites'];
 }
 
-/** Whether the swarm has set the volume aside, or has continued with a copy on another node. */
+/**
+ * Whether the volume is an old copy: it holds files that the swarm has set aside, or its tasks now use a copy on
+ * another node.
+ */
 export function isOldCopy(tx: ReadTransaction, volume: VolumeInstance): boolean {
   const record = dataRecord(tx, volume.name);
   if (record !== undefined && mayBeCurrentOn(record, volume.nodeId)) return false;
   if (isSetAside(volume) || volume.movedTo !== '') return true;
-  // A node with stamps marks its outdated copies, so any other volume of that name is somebody else's.
+  // A node that can write stamps marks its outdated copies, so an unmarked volume there is somebody else's. On any
+  // other node, a volume counts as outdated if the record lists that node as an earlier one.
   const hasStamps = volume.stampId !== undefined;
   return !hasStamps && record?.earlierNodeIds.includes(volume.nodeId) === true;
 }
 
 /**
- * Whether the volume holds files that the swarm has put out of the way, as opposed to an outdated copy under its old
- * name.
+ * Whether the volume was created to hold files that the swarm has set aside. The other kind of old copy is the outdated
+ * volume that a move leaves behind, which keeps its name.
  */
 export function isSetAside({ name, labels }: VolumeInstance): boolean {
   return OLD_COPY_LABEL in labels || isAsideName(name);
@@ -100,7 +104,8 @@ function keepReasonOf(
 ): string | undefined {
   if (copy.hasDriver)
     return copy.directory === '' ? 'it has a driver or driver options' : `it is the host's folder ${copy.directory}`;
-  // A record keeps the tasks of a service away from the copy. Without one, they may start on it.
+  // If the name has a record, tasks run only on the recorded node, and never on this copy. Without a record, a task of
+  // a service that mounts the name may start on the copy.
   const [service] = dataRecord(tx, copy.name) === undefined ? servicesOf(tx, [copy.name]) : [];
   if (service !== undefined) return `service ${nameOf(service)} mounts it`;
   const user = users.find(({ isTask, isRunning }) => isRunning || !isTask);
@@ -112,7 +117,7 @@ function keepReasonOf(
   return isRecordOutdated ? `the swarm does not know which node has the current ${record.volume}` : undefined;
 }
 
-/** Why the copy may be all that is left of its volume. */
+/** Warns if the copy may be the last one of its volume, because the current volume cannot be found on its node. */
 function lastCopyWarning(
   tx: ReadTransaction,
   copy: VolumeInstance,
@@ -131,7 +136,7 @@ function lastCopyWarning(
   return `it may be the last copy, because ${homeName(record, home)} ${why}`;
 }
 
-/** What {@link judgeDeletion} has against deleting the copy. The user may accept that warning. */
+/** The reason why {@link judgeDeletion} would not delete the copy. The user may accept this warning, and delete it. */
 function ruleWarning(
   copy: VolumeInstance,
   record: DataRecord | undefined,
@@ -142,7 +147,10 @@ function ruleWarning(
   return verdict.action === 'delete' ? undefined : verdict.reason;
 }
 
-/** An outdated copy keeps the name under which Compose or a plain container finds it, so it counts as given. */
+/**
+ * How the swarm has come by the copy, for {@link judgeDeletion}. An outdated copy counts as `given` and not as `made`,
+ * because it keeps its name, under which Compose or a container outside the swarm may use it.
+ */
 function originOf(copy: VolumeInstance, record: DataRecord | undefined): DeletionFacts['origin'] {
   if (!isSetAside(copy)) return 'given';
   const isRecorded = record?.replaced?.volume === copy.name && record.replaced.nodeId === copy.nodeId;

@@ -8,15 +8,18 @@ import { MEASURE_TIMEOUT_MS, REST_FACTOR, SurveyQueues, waitForAnswers } from '.
 
 interface Entry {
   details?: CopyDetails | undefined;
-  /** On the monotonic clock. */
+  /** The time on the monotonic clock until which the answer is reused, and the node is not asked again. */
   restsUntilMs: number;
   asking?: Promise<void> | undefined;
 }
 
-/** Has nodes look at the files of their old copies, one copy at a time, and remembers the answers. */
+/**
+ * Asks nodes for the details of their old copies, such as the size, and caches the answers. A node is asked about one
+ * copy at a time.
+ */
 export class OldCopySurvey {
   readonly #entries = new Map<string, Entry>();
-  /** One for each node. */
+  /** Each node has one queue, so it looks at one copy at a time. */
   readonly #queues = new SurveyQueues();
 
   constructor(private readonly deps: DataDeps) {}
@@ -30,7 +33,7 @@ export class OldCopySurvey {
     return this.#entries.get(keyOf(copy))?.details;
   }
 
-  /** Forgets the answers about all other copies. */
+  /** Drops the cached answers about all copies other than these. */
   keepOnly(copies: readonly VolumeInstance[]): void {
     const keys = new Set(copies.map(keyOf));
     for (const key of this.#entries.keys()) if (!keys.has(key)) this.#entries.delete(key);

@@ -18,9 +18,9 @@ import { withCompanions } from './rules.js';
 import { evict, isDeclaredAs, movesWithoutCopy } from './users.js';
 
 /**
- * Updates the records of a service's volumes with driver options. One that turns out to be meant for each node loses
- * its record. A tmpfs or a bound directory is reassigned to the node of the volumes that are mounted with it, and its
- * other tasks move there too.
+ * Updates the records of a service's volumes that have driver options. If it turns out that each node is meant to have
+ * its own instance of such a volume, the record is removed. A tmpfs or a volume that is bound to a host directory is
+ * reassigned to the node of the volumes that are mounted with it, and the other tasks that mount it move there too.
  */
 export function keepOptionVolumes(batch: Batch, serviceId: string, deps: Pick<DataDeps, 'random' | 'clock'>): void {
   for (const volume of batch.update((tx) => recordedWithOptions(tx, serviceId))) {
@@ -57,8 +57,9 @@ function nodeToFollow(tx: ReadTransaction, volume: string): string | undefined {
 }
 
 /**
- * Whether the volume goes where the volumes of its services' groups are. A bound directory does so only if the group
- * has moved away from its node: merely adding the group's label must not hide its files.
+ * Whether a tmpfs or bound directory is reassigned to the node that has the volumes of its services' groups. A group is
+ * a set of services that the label `com.swarmkit.group` keeps on one node. A bound directory follows only if the group
+ * has moved away from the directory's node: merely adding the label must not take a service away from its files.
  */
 function followsGroup(tx: ReadTransaction, volume: string): boolean {
   const { nodeId } = dataRecord(tx, volume) ?? {};

@@ -3,7 +3,10 @@ import { isNodeFailure } from '../../../rpc/index.js';
 import type { DeletionFacts } from '../model/index.js';
 import type { RemoteVolume } from './remote-volume.js';
 
-/** Asks a node whether the copy that a move has left there was written to since. An older node cannot tell. */
+/**
+ * Asks a node whether something has written to the outdated copy that a move has left there. The result is `unknown` if
+ * the node runs an older release.
+ */
 export async function askForOtherWrites(copy: RemoteVolume): Promise<DeletionFacts['otherWrites']> {
   try {
     const { isChanged } = await copy.ask({ case: 'findChanges', value: true });

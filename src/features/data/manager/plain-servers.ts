@@ -16,14 +16,18 @@ import { nodeName } from './rules.js';
 const KIND = { name: 'com.swarmkit.plain-servers', description: "Plain containers that serve a task's database files" };
 const REPORTS = resourceKind(KIND, PlainServersSchema, ({ nodeId }) => nodeId);
 
-/** Limits on a node's report. It is stored, and users paste the container's name into their shell. */
+/**
+ * Limits on a node's report. The number of entries and their length are limited, because the report is stored. The
+ * container's name is checked, because it appears in commands that users paste into their shell.
+ */
 const SERVERS_MAX = 32;
 const TEXT_LENGTH_MAX = 4096;
 const CONTAINER_NAME = /^\w[\w.-]*$/;
 
 /**
- * Stores a node's report of database servers outside the swarm, in place of its last one. It is in the store because
- * every manager makes its own findings.
+ * Stores a node's report of the containers outside the swarm that run a database server on a task's files or on an
+ * outdated copy. It replaces that node's last report. The report is kept in the store, because every manager computes
+ * its own findings from the store.
  */
 export function notePlainServers(
   tx: WriteTransaction,
@@ -38,6 +42,7 @@ export function notePlainServers(
   else REPORTS.put(tx, random, create(PlainServersSchema, { nodeId, servers }));
 }
 
+/** A finding for each container that a node has reported with {@link notePlainServers}, unless that node is down. */
 export function plainServerFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   return REPORTS.all(tx)
     .filter(({ nodeId }) => (tx.get('node', nodeId)?.status?.state ?? NodeStatus_State.DOWN) !== NodeStatus_State.DOWN)
@@ -59,7 +64,8 @@ function findingOf(tx: ReadTransaction, nodeId: string, server: PlainServer, now
     subject: printable(server.source),
     what: `container ${container} on ${node} and service ${server.service} both write to ${printable(filesText(server))}`,
     why: `${TWO_SERVERS}; that container is not a task, so the swarm does not stop it`,
-    // A server that shuts down in order writes a checkpoint, which hides what the other one has committed.
+    // The advice is to kill the container, and not to stop it. A database server that shuts down cleanly writes a
+    // checkpoint, which hides what the other server has committed.
     ...remedy(
       `kill and remove the container on ${node} at once, so that it writes nothing more:`,
       argv`docker rm --force ${container}`,

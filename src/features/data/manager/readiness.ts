@@ -4,7 +4,10 @@ import type { DataDeps } from './deps.js';
 import { bringImages } from './move-images.js';
 import type { RemoteVolume, ReportProgress } from './remote-volume.js';
 
-/** Space beyond the files: a twentieth for the file system's own records, and some for the tasks to start with. */
+/**
+ * The margin that the target needs beyond the size of the files. It is a twentieth of that size for the file system's
+ * metadata, plus a fixed amount so that the tasks can start.
+ */
 const MARGIN_DIVISOR = 20n;
 const MARGIN = { bytes: 32n << 20n, inodes: 100n };
 
@@ -16,7 +19,10 @@ export interface CopyPair {
   readonly target: VolumeReport;
 }
 
-/** Refuses a move that would fail, and brings the images to the target. Returns the pairs with their measurements. */
+/**
+ * Measures the volumes on both nodes, refuses the move if they cannot be copied or do not fit on the target's disk, and
+ * brings the tasks' images to the target. Returns the pairs with their measurements.
+ */
 export async function checkReadiness(
   found: readonly CopyPair[],
   { ignoreRoom }: Pick<MoveDataRequest, 'ignoreRoom'>,
@@ -36,7 +42,7 @@ export async function checkReadiness(
   if (last === undefined) return pairs;
   if (!ignoreRoom) checkFreeSpace(pairs, last);
   const hasBrought = await bringImages(pairs, deps, signal);
-  // Images mostly lie on the same disk.
+  // The free space is checked again, because the new images are usually on the same disk as the volumes.
   if (hasBrought && !ignoreRoom) checkFreeSpace(pairs, { to: last.to, target: await measured(last.to, last.target) });
   return pairs;
 }
@@ -55,12 +61,15 @@ function outageWarning({ nodeName }: RemoteVolume, report: VolumeReport): readon
   return [`${reason}, so the tasks are stopped for the whole copy`];
 }
 
-/** The report with sizes and free space. A node that cannot measure keeps the report that it gave. */
+/**
+ * Asks the node for the volume's size and the free disk space. For a node whose release is too old to measure, it
+ * returns `state`, the node's earlier report.
+ */
 export async function measured(remote: RemoteVolume, state: VolumeReport): Promise<VolumeReport> {
   return state.canCheck ? { ...(await remote.ask({ case: 'measure', value: true })), canCheck: true } : state;
 }
 
-/** Refuses a volume whose files cannot be copied faithfully, or whose old copy on the target cannot be put aside. */
+/** Refuses a volume whose files cannot be copied exactly, or if the target's existing volume cannot be set aside. */
 export function checkCopying({ from, to, source, target }: CopyPair): void {
   const { volume } = from;
   const byHand = `copy the files yourself, then use ${commandLine(argv`swarmctl data assign ${volume} --node ${to.nodeName}`)}`;
@@ -118,15 +127,16 @@ export function checkFreeSpace(
 }
 
 /**
- * The space that the copy takes. Only a live copy keeps the holes of sparse files: the archives of engines have none.
+ * The space that the copy takes on the target. A copy in passes keeps the holes of sparse files, so they take no space.
+ * A copy through the engines' archives fills them.
  */
 function arrivingBytes(pair: CopyPair): bigint {
   return (pair.source.copyBytes ?? 0n) - (canCopyLive(pair) ? pair.source.holeBytes : 0n);
 }
 
 /**
- * The most extra space that the target needs at a time. It copies the old volume aside, removes it, and then takes the
- * new one.
+ * The most extra space that the target needs at any moment. The target first copies its existing volume aside, which
+ * takes `oldCopied`. It then removes that volume, which frees `oldNow`, and receives the new one, which takes `fresh`.
  */
 function peak(fresh = 0n, oldCopied = 0n, oldNow = 0n): bigint {
   return oldCopied + (fresh > oldNow ? fresh - oldNow : 0n);

@@ -7,7 +7,10 @@ import { hasLocalVolumes, repin } from './users.js';
 /** Number of earlier nodes that a record remembers. */
 const EARLIER_MAX = 8;
 
-/** Writes records in one transaction, and the pins with them as far as it has space. */
+/**
+ * Writes the records in one transaction, and then updates the services' constraints for the nodes of their volumes.
+ * Those updates join the same transaction as far as its size limit allows.
+ */
 export function writeRecords(batch: Batch, records: readonly DataRecord[], { random }: Pick<DataDeps, 'random'>): void {
   const services = batch.update((tx) => {
     for (const record of records) putDataRecord(tx, random, record);
@@ -17,8 +20,8 @@ export function writeRecords(batch: Batch, records: readonly DataRecord[], { ran
 }
 
 /**
- * The record while a node gets a copy and the tasks still run. That node is unsettled from now on, so that any later
- * leader has it clean up.
+ * Returns the record for the phase of a move in which this node receives a copy while the tasks still run. The node is
+ * added to `unsettledNodeIds`, so that any later leader has it remove the partial copy.
  */
 export function copying(record: DataRecord, nodeId: string): DataRecord {
   const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, nodeId])];
@@ -27,16 +30,21 @@ export function copying(record: DataRecord, nodeId: string): DataRecord {
 }
 
 /**
- * The record after a move that has failed. The volume stays on its node, and both nodes may have something to clean up.
+ * Returns the record for the time after a failed move. The volume stays on its node, and both nodes are added to
+ * `unsettledNodeIds`, because they may have something to clean up.
  */
 export function abandoned(record: DataRecord): DataRecord {
   const { nodeId, earlierNodeIds } = record;
   const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, moveTarget(record), nodeId])];
-  // An outdated copy that the target brings back has lost its stamp.
+  // The earlier nodes are told again that their copies are outdated. If the target is one of them, the copy that it
+  // puts back has lost that mark together with its stamp.
   return { ...record, movingTo: '', copyingTo: '', unsettledNodeIds, untoldNodeIds: earlierNodeIds };
 }
 
-/** The record after a complete copy. The target has the volume from now on, and has yet to confirm that. */
+/**
+ * Returns the record for the moment when a move's copy is complete. It names the target as the volume's node, and has
+ * `arriving` set until the target confirms that it keeps the copy.
+ */
 export function switched(record: DataRecord, moveId: string): DataRecord {
   const { movingTo } = record;
   const moved = assigned(record, movingTo);
@@ -44,9 +52,9 @@ export function switched(record: DataRecord, moveId: string): DataRecord {
 }
 
 /**
- * The record with another node. The previous one becomes an earlier node, which has yet to learn that its copy is
- * outdated.
- * @param others more nodes whose volume of this name no longer counts.
+ * Returns the record with another node. The previous node is added to `earlierNodeIds`, and to the nodes that have yet
+ * to be told that their copy is outdated.
+ * @param others further nodes whose volume of this name is outdated from now on.
  */
 export function assigned(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
   const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
@@ -55,13 +63,13 @@ export function assigned(record: DataRecord, nodeId: string, others: readonly st
   return settled({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '', earlierNodeIds }, nodeId);
 }
 
-/** The record after this node has kept or undone its copy. */
+/** Returns the record for the time after this node has kept or undone the copy of a move. */
 export function settled(record: DataRecord, nodeId: string): DataRecord {
   const unsettledNodeIds = record.unsettledNodeIds.filter((id) => id !== nodeId);
   return { ...record, unsettledNodeIds, settleError: '', arriving: record.arriving && nodeId !== record.nodeId };
 }
 
-/** The other nodes that may have a half copy. */
+/** The nodes that may have a partial copy from a failed move. The volume's node and a current target are left out. */
 export function nodesWithLeftovers({ unsettledNodeIds, nodeId, copyingTo }: DataRecord): readonly string[] {
   return unsettledNodeIds.filter((id) => id !== nodeId && id !== copyingTo);
 }

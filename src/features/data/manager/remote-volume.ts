@@ -29,7 +29,7 @@ interface CopyDestination {
   readonly filter?: ((archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>) | undefined;
 }
 
-/** A volume on a node, as the leader reaches it. Errors name the node. */
+/** The leader's handle for a volume on a node. It sends each request through a tunnel, and its errors name the node. */
 export class RemoteVolume {
   readonly nodeName: string;
 
@@ -42,14 +42,17 @@ export class RemoteVolume {
     this.nodeName = deps.store.view((tx) => nodeName(tx, nodeId));
   }
 
-  /** The state of the volume, after the node has cleaned up as the record says. */
+  /**
+   * Has the node finish any interrupted move of the volume, and returns the volume's state. The node keeps the copy of
+   * the move that the record names, and undoes any other.
+   */
   settle(record: DataRecord | undefined): Promise<VolumeReport> {
-    // Nothing is ever undone where tasks may have written.
+    // The recorded node is only inspected. Tasks may have written there, so nothing may be undone.
     const isInUse = record?.nodeId === this.nodeId && !record.arriving;
     return this.ask(isInUse ? { case: 'inspect', value: true } : { case: 'settle', value: record?.moveId ?? '' });
   }
 
-  /** Settles, and fails if the copy that the record waits for is not there. */
+  /** Calls `settle`. It fails if a move has made this node the volume's node, and the copy of that move is gone. */
   async confirm(record: DataRecord): Promise<void> {
     const { labels } = await this.settle(record);
     if (!record.arriving || record.nodeId !== this.nodeId || labels[DATA_MOVE_LABEL] === record.moveId) return;
@@ -58,8 +61,9 @@ export class RemoteVolume {
   }
 
   /**
-   * What the node has, after it has given the volume a stamp.
-   * @param movedTo the name of the node whose copy counts; empty if this one does.
+   * Has the node give the volume a stamp, which is a file that identifies it, and returns what the node has.
+   * @param movedTo the name of the node that has the current files, which marks this copy as outdated. An empty text
+   * removes that mark, and undefined leaves it as it is.
    */
   async stamp(movedTo?: string): Promise<VolumeSight> {
     const { sight } = await this.ask({ case: 'stamp', value: movedTo === undefined ? {} : { movedTo } });
@@ -110,12 +114,15 @@ export class RemoteVolume {
     return next.done === true ? undefined : next.value;
   }
 
-  /** Ends the input, and waits for the node's last checks. */
+  /** Ends the tunnel's input, and waits until the node has made its last checks, which may fail. */
   async finish(tunnel: Tunnel): Promise<void> {
     await Promise.all([tunnel.endInput(), this.result(tunnel)]);
   }
 
-  /** Sends the output of one tunnel into one to another node, up to its end or its report. Returns both digests. */
+  /**
+   * Streams an archive from the tunnel `source` to another node, until the source ends or sends its report. Returns the
+   * digests that the source and the destination have computed.
+   */
   async streamTo(
     source: Tunnel,
     destination: CopyDestination,

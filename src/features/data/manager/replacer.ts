@@ -44,11 +44,11 @@ const NO_ANSWER = {
   waitMsMax: MINUTE_MS,
 };
 
-/** A volume that a restore gives other files, and where those come from. */
+/** One volume whose files a restore replaces, and the origin of the new files. */
 export interface Arrival extends Replacement {
   /**
-   * `files` come from a backup. A `dump` was loaded through the database's current mount. An `undo` brings back what
-   * the last restore has replaced.
+   * With `files`, they come straight from a backup. With `dump`, a dump was loaded through the database's current
+   * mount. With `undo`, they are the files that the last restore has replaced.
    */
   readonly origin: 'files' | 'dump' | 'undo';
 }
@@ -60,8 +60,9 @@ interface SwapResult {
 }
 
 /**
- * Gives volumes other files under their own names, for a restore. Its caller stores how far it is, and may repeat each
- * step: `check`, `hold`, `stop` until no task is left, and then `replace` or `release`.
+ * Replaces the files of volumes for a restore, while the volumes keep their names. The steps are `check`, `hold`,
+ * `stop` until no task is left, and then `replace` or `release`. The caller stores which step it has reached, and may
+ * repeat any step.
  */
 export class Replacer {
   constructor(
@@ -87,7 +88,7 @@ export class Replacer {
         signal.throwIfAborted();
         const isSilent =
           isNodeFailure(error, 'unavailable') || NO_ANSWER.codes.some((code) => isSwarmError(error, code));
-        // Stock and older nodes cannot look.
+        // Any other error comes from a node that cannot inspect volumes, as with stock Docker, so the record decides.
         if (!isSilent) return wasRemoved(record);
         if (clock.monotonicMs() >= endMs) throw error;
       }
@@ -96,7 +97,7 @@ export class Replacer {
     return true;
   }
 
-  /** Why services that go where the volumes go could not run on the node. */
+  /** Why the services that would move with the volumes could not run on the node. */
   obstaclesOn(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): readonly string[] {
     const found = tasksTiedTo(tx, volumes)
       .filter((task) => isRunnable(task) && task.nodeId !== nodeId && task.slot !== 0n)
@@ -107,7 +108,10 @@ export class Replacer {
     return [...new Set(found)];
   }
 
-  /** Refuses what would stop the swap, while the tasks still run. Returns what the node has under the name. */
+  /**
+   * Checks for anything that would make the replacement fail, while the tasks still run. Returns the node's report on
+   * the volume.
+   */
   async check({ volume, nodeId, incoming }: Replacement, signal: AbortSignal): Promise<VolumeReport> {
     const record = this.deps.store.view((tx) => dataRecord(tx, volume));
     if (record !== undefined && isMoving(record)) throw beingChanged(record);
@@ -137,7 +141,10 @@ export class Replacer {
     }
   }
 
-  /** Stops the tasks of held volumes. Returns the services of those that may still run on a node that is not lost. */
+  /**
+   * Stops the tasks of the volumes after `hold`. Returns the names of the services whose tasks may still run, except on
+   * nodes that are down or removed.
+   */
   async stop(volumes: readonly string[]): Promise<readonly string[]> {
     const { store } = this.deps;
     const tasksOnNodes = (tx: ReadTransaction) => liveTasksOf(tx, volumes).filter(isOnNode);
@@ -148,7 +155,8 @@ export class Replacer {
 
   /**
    * Has the nodes swap the files, and lets the tasks start there.
-   * @param note is part of the transaction that changes the records. It learns for which volumes files were put aside.
+   * @param note is called in the transaction that changes the records. It gets the volumes whose previous files were
+   * kept in an old copy.
    */
   async replace(
     restoreId: string,
@@ -172,8 +180,8 @@ export class Replacer {
   }
 
   /**
-   * Ends the hold of a restore that is given up, and leaves the records as they were before it. If a swap has begun,
-   * the volume's stamp keeps tasks from starting on it.
+   * Undoes `hold` for a restore that is given up, and leaves the records as they were before the restore. If a swap has
+   * begun, the volume's changed stamp keeps tasks from starting on it.
    */
   release(tx: WriteTransaction, restoreId: string, replacements: readonly Replacement[]): void {
     for (const { volume, homeId } of replacements) {
@@ -184,7 +192,7 @@ export class Replacer {
     }
   }
 
-  /** Records a new volume that has been filled from the backup of another. */
+  /** Records the node of a new volume that a restore has filled from the backup of the volume `restoredFrom`. */
   async adopt(volume: string, nodeId: string, restoredFrom: string, signal: AbortSignal): Promise<void> {
     using _ = this.claims.claim([volume]);
     const request = create(AssignDataRequestSchema, { volumes: [volume], nodeId, restoredFrom });
@@ -211,12 +219,15 @@ export function isFinalRefusal(error: unknown): error is SwarmError {
   return isSwarmError(error) && error.details['kind'] === 'final';
 }
 
+/** Whether the node is down or removed. */
 export function isNodeLost(tx: ReadTransaction, nodeId: string): boolean {
   const trouble = nodeTrouble(tx.get('node', nodeId));
   return trouble === 'down' || trouble === 'removed';
 }
 
-/** The record after a restore. It remembers where the replaced files are, for an undo. */
+/**
+ * Returns the record for the time after a restore. It notes where the replaced files are, so that an undo finds them.
+ */
 function replaced(
   tx: ReadTransaction,
   restoreId: string,
@@ -241,7 +252,8 @@ function replaced(
   };
   const checked = sight === undefined ? next : withCheckResult(next, sight);
   const earlier = record.replaced?.server;
-  // Files from a backup keep the uses. After a dump or an undo, they are worked out again from these.
+  // Files from a backup leave the record's `uses` unchanged. After a dump they are computed from scratch, and after an
+  // undo from the database server's mount before the last restore.
   const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[arrival.origin];
   return uses === undefined ? checked : withUses(tx, { ...checked, uses }, volumeUsers(tx));
 }

@@ -45,7 +45,7 @@ import { movesWithoutCopy, keepsRecords, liveTasksOf, tasksTiedTo, withCurrentPl
 /** The most volumes in one move. Each keeps a tunnel open until all are copied, and a node allows 32 tunnels. */
 const VOLUMES_MAX = 24;
 
-/** Added to a refusal if a constraint ties the service to its node. */
+/** The hint that is added to the refusal of a move if a constraint ties the service to its node. */
 const CONSTRAINT_HINT =
   '. In a Compose project, a bind mount or a port with an address adds that constraint: remove it, and deploy again';
 
@@ -54,7 +54,7 @@ interface VolumeRequest {
   readonly nodeId: string;
 }
 
-/** A node of a move, and what it has. */
+/** The name of the source or target node of a move, and its report on the volume. */
 interface NodeReport {
   readonly name: string;
   readonly state: VolumeReport;
@@ -87,6 +87,7 @@ export function planMove(
     checkOtherMembers(tx, task);
     const obstacle = obstacleOn(request.nodeId, withCurrentPlacement(tx, task));
     if (obstacle === undefined) continue;
+    // A task that mounts none of the volumes is in a group (`com.swarmkit.group`) with a task that does.
     const who = localVolumesOf(task).some((own) => volumes.includes(own)) ? '' : ' moves with its group, and';
     const hint = obstacle.includes('node.id==') ? CONSTRAINT_HINT : '';
     throw refusal(`service ${serviceNameOf(task)}${who} could not run on ${to}: ${obstacle}${hint}`);
@@ -95,8 +96,8 @@ export function planMove(
 }
 
 /**
- * Checks an assignment. It refuses to separate volumes that a task mounts together: the user must name each one whose
- * files are given up.
+ * Checks a request of `swarmctl data assign`, which records volumes on another node without copying them. It refuses to
+ * separate volumes that a task mounts together. The user must name all of them, because each loses its current files.
  */
 export function checkAssignment(tx: ReadTransaction, request: VolumeRequest): void {
   const to = checkRequest(tx, request);
@@ -114,8 +115,9 @@ export function checkAssignment(tx: ReadTransaction, request: VolumeRequest): vo
 }
 
 /**
- * Refuses while the container of a task that the node does not have uses the volume. After a restore of the swarm or a
- * rejoin, a machine may still run the tasks of the node that it was, and nothing would stop them.
+ * Refuses if a running container of a task uses the volume, although the store has no such task on this node. That
+ * happens after a machine has rejoined under a new node id, or after the swarm was restored from a backup. The machine
+ * may then still run its earlier tasks, and nothing would stop them.
  */
 export function checkNoStrayTask(
   tx: ReadTransaction,
@@ -132,8 +134,12 @@ export function checkNoStrayTask(
 }
 
 /**
- * Refuses to forget a volume that is still needed. Otherwise returns undefined if the record can be removed, or the
- * record without its uses if a service that has left a database in the volume still mounts it.
+ * Checks `swarmctl data forget`, and returns what remains of the volume's record afterwards. Usually nothing remains:
+ * the result is undefined, and the caller removes the record.
+ *
+ * The record remains if a service still mounts the volume, but no longer uses the database in it. The result is then
+ * the record without its list of mounts (`uses`), which ends the warning about the unused database.
+ * @throws if a service still needs the volume, or if a move or a restore of it is unfinished.
  */
 export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord | undefined {
   const record = requiredRecord(tx, volume);
@@ -162,7 +168,10 @@ export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord
   );
 }
 
-/** Refuses a move because of what the engines of its source and its target have. */
+/**
+ * Refuses a move if the source lacks the volume, if the volume has a driver or options on either node, or if a
+ * container is in the way on either node.
+ */
 export function checkSourceAndTarget(volume: string, from: NodeReport, to: NodeReport): void {
   const assign = commandLine(argv`swarmctl data assign ${volume} --node ${to.name}`);
   if (!from.state.exists)
@@ -203,11 +212,12 @@ function beingMoved(volume: string): SwarmError {
   return refusal(`volume ${volume} is being moved: wait until that has ended (swarmctl data ls)`);
 }
 
-/** The error for a volume that a move or a restore is at work on. */
+/** Makes the error that refuses a command because the volume is being moved or restored. */
 export function beingChanged({ volume, restoreId }: DataRecord): SwarmError {
   return restoreId === '' ? beingMoved(volume) : beingRestored(volume);
 }
 
+/** Makes the error that refuses a command because the volume is being restored. */
 export function beingRestored(volume: string): SwarmError {
   const cancel = commandLine(argv`swarmctl data restore ${volume} --cancel`);
   return refusal(`volume ${volume} is being restored: wait until that has ended, or run ${cancel}`);
@@ -239,16 +249,19 @@ function requiredRecord(tx: ReadTransaction, volume: string): DataRecord {
 }
 
 /**
- * The volumes that a move of these has to copy: they and their companions. A tmpfs or a bound directory is left out
- * unless the user has named it, because the keeper reassigns it without a copy.
+ * The volumes that a move has to copy: the given ones, and those that are mounted together with them. A tmpfs or a
+ * volume that is bound to a host directory is left out unless it is given, because `DataKeeper` reassigns it without a
+ * copy.
  */
 export function whatMovesWith(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
   return withCompanions(tx, volumes).filter((volume) => volumes.includes(volume) || !movesWithoutCopy(tx, volume));
 }
 
 /**
- * The volumes and their companions: all that one task or one group mounts together with one of them, directly or
- * through others.
+ * The given volumes and their companions, which are the volumes that must be on the same node as they are. That
+ * includes the companions of companions.
+ * @param ties with `tasks`, companions are volumes that one task mounts together. With `groups`, they are also the
+ * volumes of services that the label `com.swarmkit.group` keeps on one node.
  */
 export function withCompanions(
   tx: ReadTransaction,
@@ -258,7 +271,7 @@ export function withCompanions(
   const group = new Set(volumes);
   const recorded = dataRecords(tx).map(({ volume }) => volume);
   for (const volume of group) {
-    // A task that has yet to get a node may mount volumes that do not exist.
+    // Only tasks on a node count, because a task that has yet to get a node may mount volumes that do not exist.
     const ofTasks = liveTasksOf(tx, [volume]).filter(isRunnable).filter(isOnNode).flatMap(localVolumesOf);
     const users = servicesOf(tx, [volume]);
     const ofServices = users.flatMap((service) => companionsIn(service, volume, recorded));
@@ -280,11 +293,14 @@ function companionsIn(service: Service, volume: string, recorded: readonly strin
     if (typeof slot === 'bigint') return volumeInSlot(pattern, slot);
     return recorded.filter((other) => slotOfVolume(pattern, other) !== undefined);
   });
-  // With the label, a volume without a record has never been used.
+  // For a service with the label `com.swarmkit.data=stay`, every volume that was ever used has a record. So a name
+  // without a record has no files, and is left out.
   return staysWithData(service.spec) ? names.filter((name) => recorded.includes(name)) : names;
 }
 
-/** Whether the service still needs the volume. It does not need that of a slot which was scaled away. */
+/**
+ * Whether the service still needs the volume. It does not need the volume of a replica that scaling down has removed.
+ */
 function needs(tx: ReadTransaction, service: Service, volume: string): boolean {
   return volumePatterns(service).includes(volume) || liveTasksOf(tx, [volume]).length > 0;
 }
@@ -318,7 +334,10 @@ function isRunningJob(task: Task): boolean {
   return task.jobIteration !== undefined && isOnNode(task) && task.desiredState === TaskState.COMPLETE;
 }
 
-/** Refuses to stop a member of a replicated group while that group lacks another one. */
+/**
+ * Refuses to stop a member of a replicated group while another member of that group is unhealthy. A replicated group is
+ * a set of tasks with the label `com.swarmkit.member-of` that replicate data among themselves, such as etcd's.
+ */
 function checkOtherMembers(tx: ReadTransaction, task: Task): void {
   const service = tx.get('service', task.serviceId);
   const missing = service && missingBeside(task, membersWith(service, objectsIn(tx)));

@@ -34,7 +34,10 @@ import {
   type SharingContext,
 } from '../model/index.js';
 
-/** Answers a node that is about to start a task on the files of a database. Returns why the task has to wait. */
+/**
+ * Answers a node that is about to start a task on the files of a database. Returns what the task has to wait for, or
+ * undefined if it may start. It also notes in the volume's record which service serves those files.
+ */
 export function claimDatabase(
   tx: WriteTransaction,
   request: ClaimDatabaseRequest,
@@ -58,7 +61,7 @@ export function claimDatabase(
   return wait;
 }
 
-/** Reads from the store what decides whether two services may share files. */
+/** Reads from the store the facts that decide whether two services may share the files of a database. */
 export function sharingContextIn(tx: ReadTransaction): SharingContext {
   return {
     services: () => tx.find('service', by.all()),
@@ -71,7 +74,10 @@ export function sharingContextIn(tx: ReadTransaction): SharingContext {
   };
 }
 
-/** The wait for the first of the conflicting containers that the node has found, unless it may share the files. */
+/**
+ * Finds the first of the conflicting containers in the node's request with which the task may not share the files, and
+ * describes the wait for it.
+ */
 function runningRival(tx: ReadTransaction, task: Task, request: ClaimDatabaseRequest): ServerWait | undefined {
   for (const { taskId, name, rivalry } of request.rivals) {
     const holder = tx.get('task', taskId);
@@ -83,8 +89,9 @@ function runningRival(tx: ReadTransaction, task: Task, request: ClaimDatabaseReq
 }
 
 /**
- * The wait for a recorded writer of the volume, even if it has no container now. A service keeps its files while its
- * task is replaced, or a waiting task would take them in that gap.
+ * Finds a service that the record lists as the database's server and that conflicts with the task, even if it has no
+ * container now. A service keeps its files while its task is replaced. Otherwise a waiting task would take them in that
+ * gap.
  */
 function absentRival(
   tx: ReadTransaction,
@@ -107,8 +114,8 @@ function absentRival(
 }
 
 /**
- * The conflict that the node has found with the other service's last task. The node knows more than the specs, such as
- * the processes.
+ * The conflict that the node has found between the waiting task and the other service's last task, as the waiting
+ * task's status has it. It takes precedence over the specs, because the node also sees the containers' processes.
  */
 function seenRivalry(tx: ReadTransaction, { status }: Task, other: Service): Rivalry {
   const runsAgain = tx
@@ -122,8 +129,8 @@ function seenRivalry(tx: ReadTransaction, { status }: Task, other: Service): Riv
 }
 
 /**
- * Stops the holder if `next` replaces it in its slot. Otherwise a start-first update would wait forever where only the
- * files have shown that this is a database.
+ * Stops `holder`, the task that has the files, if `next` replaces it in its slot. A start-first update would otherwise
+ * wait forever. That happens if the spec does not show that the service is a database, and only the node has found it.
  */
 function stopIfReplaced(tx: WriteTransaction, holder: Task | undefined, next: Task): void {
   if (holder === undefined || !isRunnable(holder) || !isRunnable(next) || next.jobIteration !== undefined) return;
@@ -139,7 +146,7 @@ function noteWriter(tx: WriteTransaction, random: Random, record: DataRecord, { 
   putDataRecord(tx, random, { ...record, database: name, writerServiceIds });
 }
 
-/** The record's writers that still mean to keep a task running on the volume. */
+/** The services in the record's `writerServiceIds` that still have replicas and still write to the volume. */
 function currentWriters(tx: ReadTransaction, { volume, writerServiceIds }: DataRecord): readonly Service[] {
   return writerServiceIds
     .flatMap((id) => tx.get('service', id) ?? [])

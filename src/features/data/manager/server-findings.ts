@@ -37,8 +37,8 @@ interface Running {
 }
 
 /**
- * The findings about second servers on a database's files: those that their node holds back, and those that run because
- * their node does not check.
+ * The findings about a second database server on the same files. Either its node keeps the task from starting, or both
+ * servers run because their node does not check for this.
  */
 export function serverFindings(tx: ReadTransaction): readonly Finding[] {
   const findings = new Map<string, Finding>();
@@ -54,7 +54,7 @@ export function serverFindings(tx: ReadTransaction): readonly Finding[] {
         const key = `${task.nodeId} ${mount.source}`;
         const running = bySource.get(key) ?? [];
         bySource.set(key, running);
-        // Two tasks of a service are enough to show a conflict.
+        // Two tasks of a service are enough to show a conflict, so further replicas are skipped.
         if (running.at(-2)?.service !== service) running.push({ service, task, writer, mount });
       }
     }
@@ -94,8 +94,8 @@ function waitingFinding(tx: ReadTransaction, service: Service, task: Task): Find
 }
 
 /**
- * Finds two running servers on the same files. Stock and older nodes start a second server, and one that ran before an
- * upgrade is not stopped.
+ * Finds two running database servers on the same files. A node with stock Docker or an older release starts a second
+ * server without a check, and an upgrade of that node does not stop it.
  */
 function twoWritersFinding(tx: ReadTransaction, unsorted: readonly Running[]): Finding | undefined {
   const running = unsorted.toSorted((a, b) => createdMs(a.service) - createdMs(b.service));

@@ -21,39 +21,48 @@ export interface VolumeRecords {
   readonly projectNodeId: string | undefined;
 }
 
-/** How the stack has come by what one node has under the name of a volume, or of one of its leftovers. */
+/**
+ * Whether the stack has created this instance of a volume on a node, was given it, or neither as far as the records
+ * show. The instance may also be a leftover, which is a volume that a restore or a move has created beside the real
+ * one.
+ */
 export function originOf(copy: VolumeInstance, records: VolumeRecords): Origin {
   const { stack, record, projectNodeId } = records;
   const isAdopted = copy.nodeId === projectNodeId;
   if (copy.name !== baseName(copy)) return isOwnLeftover(copy, records) ? 'made' : 'unknown';
-  // An engine gives a volume the labels of its first mount.
+  // The label shows that a task of the stack has created the volume: an engine gives a volume the labels of the mount
+  // that creates it.
   const isMadeByTask = copy.labels[NAMESPACE_LABEL] === stack;
   if (isMadeByTask && PREVIEW_LABEL in copy.labels) return 'made';
   if (record === undefined) {
     if (isAdopted) return 'given';
     return isMadeByTask ? 'made' : 'unknown';
   }
-  // On another node, even the stack's label may be from an earlier stack that has gone back to Compose.
+  // On a node that the record does not know, even the stack's label proves nothing. It may be from an earlier stack of
+  // the same name, whose volumes were handed back to Compose.
   if (copy.nodeId !== record.nodeId && !record.earlierNodeIds.includes(copy.nodeId)) return 'unknown';
   if (isMadeByTask) return 'made';
   if (isReplaced(copy, record)) return 'unknown';
   if (isAdopted && !isMadeByMove(copy)) return 'given';
   if (record.keptFor?.stack === stack) return 'made';
-  // A recorded volume with a name of its own may only be lent to the stack.
+  // A volume counts as the stack's only if it was taken over, or is named after the stack. Any other may be external.
   const isHandedOver = projectNodeId !== undefined || (record.stack === stack && copy.name.startsWith(`${stack}_`));
   if (!isHandedOver) return 'unknown';
   return isMadeByMove(copy) ? 'made' : 'given';
 }
 
 /**
- * Whether a move has created the volume. One that a failed move has brought back does not count: its label ends in
- * `.undone`.
+ * Whether a move has created the volume. A volume that a failed move has put back does not count. The move's id in its
+ * label ends in `.undone`.
  */
 function isMadeByMove({ labels }: VolumeInstance): boolean {
   return labels[DATA_MOVE_LABEL]?.endsWith('.undone') === false;
 }
 
-/** Whether the tasks have gone on to another node's copy, so that this one has been open to others since. */
+/**
+ * Whether this copy is on another node than the record names. The tasks have moved on, so anything may have written to
+ * it since.
+ */
 export function isLeftBehind(copy: VolumeInstance, record: DataRecord | undefined): boolean {
   return record?.volume === copy.name && record.nodeId !== copy.nodeId;
 }
@@ -66,8 +75,8 @@ function isReplaced({ nodeId, stampId }: VolumeInstance, record: DataRecord): bo
 }
 
 /**
- * Whether a restore for this stack has set the volume aside. Other old copies exist because somebody else had written
- * to them.
+ * Whether a restore for this stack has set the volume aside. Other old copies do not count as the stack's, because they
+ * were kept precisely since something else had written to them.
  */
 function isOwnLeftover({ name, nodeId, labels }: VolumeInstance, { stack, record }: VolumeRecords): boolean {
   if (record?.replaced?.volume === name && record.replaced.nodeId === nodeId) return true;

@@ -21,27 +21,32 @@ import {
   withServiceValues,
 } from '../model/index.js';
 
-/** The endings of the volumes that restores and moves create beside a volume. */
+/** The suffixes in the names of leftovers, which are the volumes that restores and moves create beside a volume. */
 const LEFTOVER = /\.swarmkit-(old-[\d-]+|restore-\w+|incomplete|replaced)$/;
 
 /** A volume on one node. */
 export type VolumeInstance = NodeVolume & { readonly nodeId: string };
 
-/** A volume, and what the nodes have of it and of its leftovers. */
+/**
+ * A volume, with its instances on the nodes. They include the leftovers that restores and moves have created beside it.
+ */
 export interface FoundVolume {
   readonly name: string;
   readonly instances: readonly VolumeInstance[];
 }
 
 /**
- * The name of the volume beside which a restore or a move has created this one. For any other volume, it is its own
- * name.
+ * The volume's name without the suffix that restores and moves give to their extra volumes. For example, it is
+ * `shop_pg` for both `shop_pg` and `shop_pg.swarmkit-incomplete`.
  */
 export function baseName({ name }: NodeVolume): string {
   return name.replace(LEFTOVER, '');
 }
 
-/** Why a volume outlasts the stack. Empty if it need not, and undefined if it has nothing to do with the stack. */
+/**
+ * Why a volume must stay when the stack is removed together with its volumes. The result is empty if the volume may be
+ * deleted, and undefined if it has nothing to do with the stack.
+ */
 export function keepReason(
   tx: ReadTransaction,
   stack: string,
@@ -63,7 +68,10 @@ export function keepReason(
   return 'no service of the stack mounts it, so it may have been external; to delete it, run docker volume rm there';
 }
 
-/** The reasons to keep a volume that can be checked again when the stack's services are gone. */
+/**
+ * Why the volume must not be deleted with the stack; undefined if there is no reason. Unlike {@link keepReason}, it
+ * does not need the stack's services, so it can be called again after they are removed.
+ */
 export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolume): string | undefined {
   const { name, instances } = found;
   const record = dataRecord(tx, name);
@@ -90,13 +98,17 @@ export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolum
 }
 
 /**
- * The stacks whose tasks have created the volume on some node. An engine gives a volume the labels of its first mount.
+ * The stacks whose tasks have created the volume on some node. The volume's stack label tells that, because an engine
+ * gives a volume the labels of the mount that creates it.
  */
 function creatorsOf({ name, instances }: FoundVolume): readonly (string | undefined)[] {
   return instances.filter((one) => one.name === name).map(({ labels }) => labels[NAMESPACE_LABEL]);
 }
 
-/** @param matchesAnyTemplate whether a template such as `{{.Node.ID}}` stands for any text. */
+/**
+ * The mounts by which the service may use the volume.
+ * @param matchesAnyTemplate whether a template such as `{{.Node.ID}}` matches any text in the volume's name.
+ */
 function mountsOf(
   { id, spec }: Pick<Service, 'id' | 'spec'>,
   volume: string,

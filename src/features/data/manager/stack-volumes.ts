@@ -33,12 +33,12 @@ import { baseName, keepReason, obstacleTo, type FoundVolume, type VolumeInstance
 const LIST_TIMEOUT_MS = 20_000;
 const NODES_AT_ONCE = 32;
 
-/** A volume on one node, and why it stays. The reason is empty if the rule for deleting lets it go with the stack. */
+/** A volume on one node, and why it must stay. The reason is empty if the volume may be deleted with the stack. */
 type JudgedCopy = VolumeInstance & { readonly keepReason: string };
 
 /**
- * The local volumes of a stack on all nodes, and which of them may be removed with it. If only some copies of a volume
- * may, each of the others has an entry of its own.
+ * Lists the local volumes of a stack on all nodes, and says which of them may be deleted with the stack. If a volume
+ * may be deleted on some nodes only, each copy that stays gets an entry of its own.
  */
 export async function listStackVolumes(stack: string, deps: DataDeps, signal: AbortSignal) {
   if (stack === '') throw invalid('stack: must not be empty');
@@ -82,8 +82,8 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
 }
 
 /**
- * Deletes the copies that the rule allows, and returns the others. The current files and the record go last, so that a
- * repetition finds what a failure has left.
+ * Deletes the copies of a stack's volume that {@link judgeDeletion} allows, and returns the others. The current files
+ * and the record are deleted last, so that after a failure another call still finds the remaining copies.
  */
 export async function removeStackVolume(
   { stack, volume, nodeIds }: RemoveStackDataRequest,
@@ -107,7 +107,7 @@ export async function removeStackVolume(
   if (home?.keepReason) throw refusal(home.keepReason);
   // Leftovers are deleted first, then the copies on other nodes, and the current files last.
   const deletionRank = (copy: JudgedCopy): number => Number(copy.name === volume) + Number(copy === home);
-  // If the listing told the user that an old copy stays, it stays, even if its node can now tell that it is unchanged.
+  // An outdated copy stays if the listing has told the user so, even if its node can now tell that it is unchanged.
   const wasListedAsKept = (copy: JudgedCopy): boolean =>
     isLeftBehind(copy, record) && nodeIds.length > 0 && !nodeIds.includes(copy.nodeId);
   const deletable = copies.filter((copy) => copy.keepReason === '' && !wasListedAsKept(copy));
@@ -132,7 +132,7 @@ async function judgeCopies(stack: string, found: FoundVolume, deps: DataDeps, si
   for (const copy of found.instances) {
     const projectNodeId = store.view((tx) => adopted?.nodeOf(tx, stack, copy));
     const origin = originOf(copy, { stack, record, projectNodeId });
-    // The copy that the tasks use is the stack's data, whoever has put them there.
+    // Writes by others do not protect the copy that the tasks use: its files are the stack's data, whoever wrote them.
     let otherWrites: DeletionFacts['otherWrites'] = copy.name === found.name ? 'none' : 'unknown';
     if (origin !== 'unknown' && isLeftBehind(copy, record))
       otherWrites = await askForOtherWrites(new RemoteVolume(copy.name, copy.nodeId, deps, signal));
@@ -144,7 +144,9 @@ async function judgeCopies(stack: string, found: FoundVolume, deps: DataDeps, si
   return withCheckResult;
 }
 
-/** Whether it is the copy that the record means. If it stays, so do the record and all other copies. */
+/**
+ * Whether this is the current copy, on the node that the record names. If it stays, so do the record and other copies.
+ */
 function isHome({ name, nodeId }: VolumeInstance, record: DataRecord | undefined): boolean {
   return name === record?.volume && nodeId === record.nodeId;
 }
@@ -154,8 +156,8 @@ function entryOf({ name, nodeId, keepReason: reason }: JudgedCopy): StackVolume 
 }
 
 /**
- * Asks nodes for their volumes. Returns them by base name, and the failures by node id. Nodes that were removed, or
- * that run processes, have no volumes.
+ * Asks nodes for their volumes. Returns the volumes by {@link baseName}, and the failures by node id. A node that was
+ * removed, or that runs tasks as processes instead of containers, has no volumes.
  */
 export async function askNodes(
   nodeIds: readonly string[],
@@ -189,6 +191,7 @@ export function nodesIn(record: DataRecord | undefined): readonly string[] {
   return record === undefined ? [] : [record.nodeId, ...record.earlierNodeIds];
 }
 
+/** The services of the stack, without the runs of cron jobs and one-off commands. */
 export function servicesIn(tx: ReadTransaction, stack: string): readonly Service[] {
   return tx.find('service', by.all()).filter((service) => isDeclared(service) && stackOf(service.spec) === stack);
 }

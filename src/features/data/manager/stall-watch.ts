@@ -11,8 +11,8 @@ import {
 import type { ReportProgress } from './remote-volume.js';
 
 /**
- * The default limit. It is long, because a node reports no progress while it flushes its disk, or removes a volume that
- * it replaces.
+ * How long a copy may make no progress, by default. The time is long, because a node reports no progress while it
+ * flushes its disk, or removes a volume that it replaces.
  */
 const STALL_MS = 5 * MINUTE_MS;
 
@@ -36,12 +36,13 @@ export class StallWatch implements Disposable {
     this.#check();
   }
 
-  /** Passes progress on, and takes note of it. */
+  /** Reports progress to the user, and restarts the time limit. */
   readonly reportProgress: ReportProgress = (step, ...progress) => {
     this.#last = { step, atMs: this.deps.clock.monotonicMs() };
     this.deps.reportProgress(step, ...progress);
   };
 
+  /** Restarts the time limit without a report to the user. */
   noteProgress(): void {
     this.#last = { ...this.#last, atMs: this.deps.clock.monotonicMs() };
   }

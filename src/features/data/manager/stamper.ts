@@ -18,15 +18,17 @@ import { RemoteVolume } from './remote-volume.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
 
 /**
- * The retries slow down a lot, because stock and older nodes refuse until they are upgraded. Then they connect again,
- * which starts an attempt.
+ * The delay between retries grows to ten minutes, because a node with stock Docker or an older release refuses until it
+ * is upgraded. After an upgrade the node reconnects, which triggers an attempt at once.
  */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 10 * MINUTE_MS, perLaneMax: 4 };
 
 /**
- * Has nodes stamp their volumes in the background. A new record so adopts its volume without waiting for the next task,
- * before which the volume might be removed. And the earlier nodes of a volume learn that their copy is outdated, which
- * they remember even if the swarm is restored from a backup.
+ * Has nodes write the stamps of their volumes in the background. A stamp is a file that identifies a volume on a node.
+ *
+ * A new record so learns the stamp of its volume at once. If it waited for the next task, the volume might be removed
+ * and recreated unnoticed before that. The earlier nodes of a moved volume mark their copies as outdated, and so
+ * remember the move even if the swarm is restored from an older backup.
  */
 export class Stamper implements Component {
   constructor(
@@ -92,8 +94,8 @@ export class Stamper implements Component {
 }
 
 /**
- * The nodes that have yet to stamp the volume. The target of a move is left out until it has cleaned up, because it
- * makes and removes volumes until then.
+ * The nodes that have yet to write the volume's stamp. The target of a move is left out until it has cleaned up,
+ * because until then it creates and removes volumes of this name.
  */
 function nodesToReconcile(record: DataRecord): readonly string[] {
   const { nodeId, untoldNodeIds, unsettledNodeIds, movingTo } = record;

@@ -1,13 +1,16 @@
 import { aborted, Code, isSwarmError, MINUTE_MS, within, type Clock } from '../../../base/index.js';
 
-/** Time for a node to look at all files of a volume. */
+/** The timeout for a node to look at all files of a volume. */
 export const MEASURE_TIMEOUT_MS = 15 * MINUTE_MS;
-/** A measurement is reused for this many times as long as it took, so that listings keep no disk busy. */
+/**
+ * After a measurement of a volume, the next one waits this many times the duration of that measurement. For example, a
+ * result that took 3 seconds is reused for a minute. So frequent listings cannot keep a node's disk busy.
+ */
 export const REST_FACTOR = 20;
 
 /**
- * The questions that listings ask nodes. Those in one queue are asked one after the other. A question outlasts the call
- * that has caused it, so that a slow answer serves the next listing.
+ * Queues the requests that listings send to nodes. The requests in one queue run one after the other. A request
+ * continues after the listing that has caused it has returned, so that the next listing can use a slow answer.
  */
 export class SurveyQueues {
   /** The last piece of work in each queue. */

@@ -6,13 +6,13 @@ import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 import { MEASURE_TIMEOUT_MS, REST_FACTOR, SurveyQueues, waitForAnswers } from './survey-queues.js';
 
-/** How long a listing waits for the nodes. Later answers serve the next one. */
+/** How long a listing waits for the nodes. Answers that arrive later are kept for the next listing. */
 const WAIT_MS = 2_000;
 
 /** Asking whether a volume exists costs little, so it is repeated after this time at the latest. */
 const PRESENCE_AGE_MS_MAX = 30_000;
 
-/** Time for a node to say whether it has a volume, and to look at all its files. */
+/** The timeouts for a node to say whether it has a volume (`inspect`), and to look at all its files (`measure`). */
 const ANSWER_MS = { inspect: 15_000, measure: MEASURE_TIMEOUT_MS };
 
 /** What the node of a volume has last said about it. */
@@ -24,7 +24,9 @@ export interface LastReport {
   readonly note: string;
 }
 
-/** Times are on the monotonic clock. An `error` is empty if the node has answered. */
+/**
+ * The cached answers about one volume. Times are on the monotonic clock. An `error` is empty if the node has answered.
+ */
 interface Entry {
   presence?: { readonly atMs: number; readonly exists: boolean | undefined; readonly error: string };
   measurement?:
@@ -34,7 +36,10 @@ interface Entry {
   measuring?: Promise<void> | undefined;
 }
 
-/** Asks nodes about their volumes when somebody lists them. A node gets one quick and one slow question at a time. */
+/**
+ * Asks nodes whether their volumes exist and how large they are, when somebody lists them, and caches the answers. A
+ * node gets at most one inspection and one measurement at a time.
+ */
 export class VolumeSurvey {
   #entries = new Map<string, Entry>();
   readonly #queues = new SurveyQueues();
@@ -52,7 +57,10 @@ export class VolumeSurvey {
     return { exists: entry.presence?.exists, size: entry.measurement?.size, note };
   }
 
-  /** Renews what is older than `ageMsMax`, and waits briefly for that. `records` must be all of them. */
+  /**
+   * Asks again for the answers that are older than `ageMsMax`, and waits briefly for them. `records` must be all
+   * records, because the cached answers about any other volume are dropped.
+   */
   async refresh(records: readonly DataRecord[], ageMsMax: number, signal: AbortSignal): Promise<void> {
     const known = this.#entries;
     const listed = records.map((record) => [record, known.get(keyOf(record)) ?? {}] as const);
@@ -97,7 +105,7 @@ export class VolumeSurvey {
     const { report, error } = await this.#ask(record, 'measure', lifetime);
     const atMs = clock.monotonicMs();
     const bytes = report?.sizeBytes;
-    // The report may name a file that it could not read, which is not for the eyes of every viewer.
+    // The node's own error is not passed on. It may name a file, and not every user who may list volumes may see that.
     const outcome =
       bytes === undefined
         ? { size: entry.measurement?.size, error: error || 'its node cannot read all of its files' }
@@ -113,7 +121,7 @@ export class VolumeSurvey {
     const ask = async (signal: AbortSignal): Promise<VolumeReport> => {
       const home = new RemoteVolume(record.volume, record.nodeId, this.deps, signal);
       const report = await home.ask({ case: question, value: true });
-      // Without a task that starts, nothing else would notice that this is not the recorded volume.
+      // The listing also checks that this is the recorded volume. Otherwise that is checked only when a task starts.
       if (question === 'inspect' && report.canCheck) await checkHome(record, this.deps, signal);
       return report;
     };
@@ -139,7 +147,10 @@ function noteOf({ presence, measurement, inspecting, measuring }: Entry): string
   return measuring !== undefined || measurement === undefined ? 'it is being measured' : measurement.error;
 }
 
-/** What was seen no longer counts after a move, an assignment, or the first task. */
+/**
+ * The key of a volume's cached answers. It changes with a move, a `data assign`, a restore and the volume's first task,
+ * so that older answers are dropped.
+ */
 function keyOf({ volume, nodeId, moveId, isNew, replaced }: DataRecord): string {
   return [volume, nodeId, moveId, isNew, replaced?.restoreId].join(' ');
 }

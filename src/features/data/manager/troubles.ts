@@ -62,7 +62,7 @@ function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean)
   };
 }
 
-/** What to do for a task that waits because of one of its volumes. Correcting its service would not help. */
+/** The advice for a task that waits because of one of its volumes. Undefined if its volumes are not the cause. */
 export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: BackupOf): Remedy | undefined {
   for (const record of dataOfTask(tx, task)) {
     const found =
@@ -103,8 +103,8 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: Backup
 }
 
 /**
- * The advice to restore a backup. A job that has not run yet counts too: a restored volume has the snapshots of the one
- * that it came from.
+ * The advice to restore a backup. It is also given if the volume's backup job has not run yet, because a volume that
+ * was restored from another volume can use that volume's snapshots.
  */
 function backupAdvice(volume: string, last: LastBackup | undefined): Remedy | undefined {
   if (last === undefined) return undefined;
@@ -165,7 +165,10 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf)
   );
 }
 
-/** Whether a member of a replicated group mounts the volume, and a majority of that group is healthy. */
+/**
+ * Whether a member of a replicated group mounts the volume, and a majority of the members is running. Such a group,
+ * declared by the label `com.swarmkit.member-of`, replicates its data among its members.
+ */
 function hasOtherCopies(tx: ReadTransaction, volume: string): boolean {
   return servicesOf(tx, [volume]).some((service) => hasMajority(membersWith(service, objectsIn(tx))));
 }

@@ -35,7 +35,10 @@ import {
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 
-/** Whether the service needs records of its volumes. A run needs them only until its tasks have ended. */
+/**
+ * Whether the service needs records of its volumes. The run of a cron job and a one-off command need them only until
+ * their tasks have ended.
+ */
 export function keepsRecords(tx: ReadTransaction, service: Service): boolean {
   if (!staysWithData(service.spec)) return unlabelledPatterns(service).length > 0;
   return isDeclared(service) || tx.find('task', by.service(service.id)).some((task) => !hasEnded(task));
@@ -62,13 +65,16 @@ export function liveTasksOf(tx: ReadTransaction, volumes: readonly string[]): re
     .filter((task) => !hasEnded(task) && localVolumesOf(task).some((own) => volumes.includes(own)));
 }
 
-/** The services that mount one of the volumes, and the other members of their groups. */
+/**
+ * The services that move with the volumes: those that mount one, and those that the label `com.swarmkit.group` keeps on
+ * the same node.
+ */
 export function servicesTiedTo(tx: ReadTransaction, volumes: readonly string[]): readonly Service[] {
   const users = servicesOf(tx, volumes);
   return [...new Set([...users, ...membersOfGroups(tx, users)])];
 }
 
-/** The ids of the services that a client waits for after a move. */
+/** The ids of the services that restart after a move of the volumes, and for which the client therefore waits. */
 export function servicesRestartedWith(tx: ReadTransaction, volumes: readonly string[]): string[] {
   return servicesTiedTo(tx, volumes)
     .filter((service) => service.spec?.mode.case === 'replicated' && !isPaused(service))
@@ -76,8 +82,8 @@ export function servicesRestartedWith(tx: ReadTransaction, volumes: readonly str
 }
 
 /**
- * The live tasks that go where the volumes go: those that mount one, and the other tasks of their groups that have no
- * files of their own on a node.
+ * The tasks that move with the volumes and have not ended. They are the tasks that mount one of the volumes, and the
+ * other tasks of their groups of services, unless those have volumes with files of their own.
  */
 export function tasksTiedTo(tx: ReadTransaction, volumes: readonly string[]): readonly Task[] {
   const ofGroups = membersOfGroups(tx, servicesOf(tx, volumes))
@@ -87,8 +93,8 @@ export function tasksTiedTo(tx: ReadTransaction, volumes: readonly string[]): re
 }
 
 /**
- * Stops the tasks of the volumes and of their groups, except on `nodeId`; if that is empty, everywhere. Each gets a
- * successor, whatever its restart policy.
+ * Stops the tasks that move with the volumes, except those on the node `nodeId`. If `nodeId` is empty, all are stopped.
+ * Each stopped task gets a replacement, whatever its restart policy.
  */
 export function evict(
   batch: Batch,
@@ -111,9 +117,9 @@ export function evict(
 }
 
 /**
- * The tasks that `evict` considers. Of two in a slot, the one that is listed later gets the successor: the new task
- * while an update is under way, and the old one once the update has failed. If the update is paused, the task that
- * stands by is shut down here.
+ * The tasks that `evict` considers. During an update, a slot may have two tasks: the old one, and a new one that stands
+ * by to replace it. `evict` copies the spec of whichever is listed last. So the new task is listed last while the
+ * update is under way. If the update is paused, the new task is shut down here, and the old spec is used.
  */
 function tasksToEvict(batch: Batch, volumes: readonly string[]): readonly Task[] {
   return batch.update((tx) => {
@@ -129,8 +135,8 @@ function tasksToEvict(batch: Batch, volumes: readonly string[]): readonly Task[]
 }
 
 /**
- * The task with its service's current placement. A change of the constraints leaves a task alone if its node still
- * fits, but the next node must fit the new ones.
+ * Returns the task with its service's current placement. A change of the constraints does not replace a task whose node
+ * still fits, so the task may have old constraints. The node that it moves to must fit the new ones.
  */
 export function withCurrentPlacement(tx: ReadTransaction, task: Task): Task {
   const placement = tx.get('service', task.serviceId)?.spec?.task?.placement;
@@ -138,12 +144,12 @@ export function withCurrentPlacement(tx: ReadTransaction, task: Task): Task {
 }
 
 /**
- * A new task for the slot, which its orchestrator starts. It has the same spec, so that a move continues no paused or
- * waiting update.
+ * Makes the task that replaces an evicted one, which the orchestrator then starts. It has the spec of the old task, and
+ * not the service's, so that a move does not apply an update that is paused or waiting.
  */
 function successorOf(old: Task, { random, clock }: Pick<DataDeps, 'random' | 'clock'>): Task {
   const { serviceId, slot, spec, specVersion, serviceAnnotations, logDriver, jobIteration } = old;
-  // Labels may say that the task waits for another service.
+  // The old task's labels are kept, because they may say that the task waits for another service.
   const { [MOVE_LABEL]: _, ...labels } = old.annotations?.labels ?? {};
   const status = { state: TaskState.NEW, timestamp: timestampFromMs(clock.nowMs()), message: 'created' };
   return {
@@ -159,12 +165,16 @@ function successorOf(old: Task, { random, clock }: Pick<DataDeps, 'random' | 'cl
   };
 }
 
-/** Whether records may concern the service, now or after a rollback. */
+/** Whether the service's current or previous spec has local volumes, or a constraint for the node of such volumes. */
 export function hasLocalVolumes({ spec, previousSpec }: Service): boolean {
   return [spec, previousSpec].some((each) => localVolumeSources(each?.task).length > 0 || pinOf(each?.task) !== '');
 }
 
-/** Brings the pins of a service in line with the records. A stock scheduler reads those of the waiting tasks. */
+/**
+ * Updates the pin, which is the constraint that names the node of the service's volumes, from the data records. The
+ * service's tasks that still wait for a node are updated too, because a scheduler of stock Docker reads their
+ * constraints.
+ */
 export function repin(batch: Batch, serviceId: string): void {
   const service = batch.update((tx) => repinSpecs(tx, serviceId));
   if (service?.spec === undefined) return;
@@ -179,7 +189,9 @@ export function repin(batch: Batch, serviceId: string): void {
   }
 }
 
-/** The specs keep their versions, so no task is replaced and no job runs again. */
+/**
+ * Updates the pins in the service's specs. The specs keep their versions, so no task is replaced and no job runs again.
+ */
 function repinSpecs(tx: WriteTransaction, id: string): Service | undefined {
   const service = tx.get('service', id);
   if (service?.spec === undefined) return undefined;

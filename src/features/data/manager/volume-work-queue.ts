@@ -10,8 +10,8 @@ export interface VolumeWorkDeps extends Pick<DataDeps, 'clock' | 'log'> {
 }
 
 /**
- * The leader's background work on the volumes of nodes. It is retried, it is aborted when a command claims the volume,
- * and no node holds up another.
+ * The queue for the leader's background work on the volumes of nodes. Work that fails is retried, and work on a volume
+ * is aborted when a command locks that volume. A slow node does not delay the work for other nodes.
  */
 export class VolumeWorkQueue {
   /** A key is a node's id and a volume. */
@@ -30,6 +30,7 @@ export class VolumeWorkQueue {
     });
   }
 
+  /** Queues the work for this volume on this node. */
   plan(nodeId: string, volume: string): void {
     this.#queue.push(`${nodeId} ${volume}`);
   }

@@ -25,6 +25,7 @@ export function checkDataLabel(value: string, spec: ServiceSpec): void {
   if (problem !== undefined) throw wrongLabel(DATA_LABEL, value, problem, '');
 }
 
+/** Checks the label `com.swarmkit.folders`, which lists the volumes that hold folders of a Compose project. */
 export function checkFoldersLabel(value: string): void {
   if (value.split(',').every(isVolumeName)) return;
   throw wrongLabel(FOLDERS_LABEL, value, 'must be a comma-separated list of volume names', 'shop_folder.data');
@@ -34,8 +35,9 @@ export function checkFoldersLabel(value: string): void {
 export const OVERLAP_REMEDY = `use stop-first; or, if the program can share its files, put ${DATA_SHARED_LABEL}: "true" under deploy.labels`;
 
 /**
- * Describes how a start-first update or rollback would give a volume two writers that otherwise has one. Undefined if
- * it would not, or if the service is a database, whose old task always stops first.
+ * Describes how a start-first update or rollback would let the old and the new task write to a volume that normally has
+ * only one writer. Returns undefined if there is no such overlap, or if the service is a database, whose old task
+ * always stops first.
  */
 export function overlapOf(spec: ServiceSpec | undefined): string | undefined {
   const startFirstIndex = [spec?.update?.order, spec?.rollback?.order].indexOf(UpdateConfig_UpdateOrder.START_FIRST);
@@ -63,7 +65,7 @@ export function dataWarning(spec: ServiceSpec | undefined): string | undefined {
   return overlap && `${overlap}: ${OVERLAP_REMEDY}`;
 }
 
-/** Why the tasks of this service cannot stay with their volumes; undefined if they can. */
+/** Why the service cannot have the label `com.swarmkit.data=stay`; undefined if it can. */
 function problemOf({ mode, task, annotations }: ServiceSpec): string | undefined {
   if (mode.case === 'global' || mode.case === 'globalJob') {
     return 'the tasks of a global service never change their node: remove the label';

@@ -17,7 +17,7 @@ import { localVolumesOf, mountsLocalVolumes, volumePatterns } from './local-volu
 import { hasCopyOnEachNode } from './unlabelled-volumes.js';
 import { mustHandOver } from './volume-handover.js';
 
-/** Where its local volumes allow a task to run. */
+/** The node on which a task has to run because its local volumes are there. */
 export interface DataPlace {
   /** The only node that may run the task. Undefined if none may at the moment. */
   readonly nodeId: string | undefined;
@@ -30,9 +30,12 @@ interface NodeInfo {
   tasks(): Iterable<Task>;
 }
 
-/** The scheduler's view of the records of local volumes. */
+/** The scheduler's view of the data records. It tells on which node a task must run because of its local volumes. */
 export class DataPlaces {
-  /** Set for plans, which look ahead: a stopping task will release its volumes, so it blocks no other task. */
+  /**
+   * Set when the scheduler only simulates a change for a plan. A task that is stopping then blocks no other task,
+   * because it will have released its volumes by the time the change takes effect.
+   */
   ignoresStoppingTasks = false;
   readonly #records = new Map<string, DataRecord>();
   /** The services that have local volumes, by id. */
@@ -51,6 +54,7 @@ export class DataPlaces {
     return this.#records.get(volume);
   }
 
+  /** Applies a change of a resource in the store. Resources that are not data records are ignored. */
   update(resource: Resource, isGone: boolean): void {
     if (resource.kind !== DATA_KIND) return;
     const record = dataRecordIn(resource);
@@ -58,12 +62,16 @@ export class DataPlaces {
     else this.#records.set(record.volume, record);
   }
 
-  /** For plans: acts as if a volume without a record had got one. */
+  /** Pretends that the volume is recorded on this node, unless it has a record. Only simulations for plans use this. */
   assume(volume: string, nodeId: string): void {
     if (!this.#records.has(volume)) this.#records.set(volume, create(DataRecordSchema, { volume, nodeId }));
   }
 
-  /** For plans: acts as if the records that the service has got for a single replica were removed already. */
+  /**
+   * Drops the records that the leader would remove if it stored this spec. Those are the records that a service without
+   * the label `com.swarmkit.data` got while it had one replica, if the spec spreads several replicas over nodes. Only
+   * simulations for plans use this.
+   */
   foresee(service: Service): void {
     for (const volume of volumePatterns(service)) {
       const isReleased = this.#records.get(volume)?.isUnlabelled === true && hasCopyOnEachNode(service, volume);
@@ -71,7 +79,7 @@ export class DataPlaces {
     }
   }
 
-  /** Returns whether the service has or had local volumes. */
+  /** Applies a change of a service in the store. Returns whether the service has or had local volumes. */
   updateService(service: Service, isGone: boolean): boolean {
     if (isGone || !mountsLocalVolumes(service)) return this.#services.delete(service.id);
     this.#services.set(service.id, service);
@@ -88,7 +96,7 @@ export class DataPlaces {
     return { nodeId: obstacle === undefined ? first.nodeId : undefined, why: obstacle ?? this.#where(first) };
   }
 
-  /** Why the task cannot start even on the node of its first record; undefined if it can. */
+  /** Why the task cannot start even on the node that has its first volume; undefined if it can. */
   #obstacle(task: Task, first: DataRecord, records: readonly DataRecord[]): string | undefined {
     const { volume, nodeId } = first;
     const home = this.nodeOf(nodeId);
@@ -112,8 +120,9 @@ export class DataPlaces {
   }
 
   /**
-   * A volume that a stopping task still has open. Orchestrators wait neither for the tasks of other services nor for one
-   * whose node was down, and two databases must not share their files.
+   * Finds a volume of the task that another task still has open while it is stopping. The scheduler has to check this,
+   * because an orchestrator waits neither for the tasks of other services nor for a task whose node was down, and two
+   * database servers must not share their files.
    */
   #stillInUse(task: Task, home: NodeInfo, records: readonly DataRecord[]): DataRecord | undefined {
     const stopping = [...home.tasks()].filter(({ desiredState }) => desiredState > TaskState.COMPLETE);
@@ -128,12 +137,15 @@ export class DataPlaces {
   }
 }
 
-/** Records the volumes of a task that stays with its data. Returns whether the records allow it on this node. */
+/**
+ * Checks whether the records of its volumes allow the task on this node. If they do, the volumes that need a record and
+ * have none yet are recorded on this node.
+ */
 export function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
   const service = tx.get('service', task.serviceId);
   const toRecord = localVolumesOf(task).filter((volume) => service !== undefined && asksForRecord(service, volume));
-  // Volumes that earlier tasks have used get their records first, so that a new volume cannot end up on another node
-  // than they are on.
+  // Volumes that earlier tasks have used are recorded first, on the node of those tasks. If that is another node, the
+  // task is refused below, before its new volumes are recorded on this node.
   for (const volume of toRecord) recordVolume(tx, random, volume);
   const records = dataOfTask(tx, task);
   const forbidsTask = (record: DataRecord): boolean =>
@@ -144,7 +156,7 @@ export function claimData(tx: WriteTransaction, task: Task, nodeId: string, rand
 }
 
 /**
- * Whether another task must end before `next` may use the volume. This includes the task of a service that was just
+ * Whether another task must end before `next` may use the volume. That includes the task of a service that was just
  * removed, which may not have been told to stop yet.
  */
 function isHeld(tx: WriteTransaction, { volume, nodeId }: DataRecord, next: Task): boolean {

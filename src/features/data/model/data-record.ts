@@ -21,13 +21,14 @@ export function dataResourceName(volume: string): string {
   return `${DATA_KIND}/${withCaseKept(volume)}`;
 }
 
+/** `dataResource` wraps a data record in the resource that stores it. */
 export const { resourceOf: dataResource } = recordKind(DATA_KIND, DataRecordSchema, ({ volume }) => ({
   name: dataResourceName(volume),
 }));
 
 /**
- * The record in a resource. Users can overwrite resources: one that is unreadable gives a record without a node, so the
- * volume's tasks wait until it is assigned.
+ * Reads the data record from a resource. Users can overwrite resources, so the content may be unreadable. The result is
+ * then a record without a node, and the volume's tasks wait until a user runs `swarmctl data assign`.
  */
 export function dataRecordIn(resource: Resource): DataRecord {
   const volume = (resource.annotations?.name ?? '').slice(DATA_KIND.length + 1).replaceAll('^', '');
@@ -44,14 +45,14 @@ export function moveTarget({ movingTo, copyingTo }: DataRecord): string {
   return movingTo || copyingTo;
 }
 
-/** The word that completes "is being" for a volume that {@link isMoving}. */
+/** The word for a message such as "volume pg is being moved", for a volume for which {@link isMoving} is true. */
 export function movingWord({ restoreId }: DataRecord): 'moved' | 'restored' {
   return restoreId === '' ? 'moved' : 'restored';
 }
 
 /**
- * The result of the last check of the volume on its recorded node. Undefined if there was none since the volume came
- * there.
+ * The result of the last check of whether the recorded node still has the right volume. Undefined if there was no check
+ * since the volume came to that node.
  */
 export function checkOf({ check, nodeId, moveId }: DataRecord): VolumeCheck | undefined {
   return check?.nodeId === nodeId && check.moveId === moveId ? check : undefined;

@@ -28,6 +28,7 @@ import { hasCopyOnEachNode, isSpread, unlabelledPatterns } from './unlabelled-vo
 
 const KIND = { name: DATA_KIND, description: 'The nodes of local volumes, for swarmctl data' };
 
+/** The record that says on which node the volume is. Undefined if the volume has none. */
 export function dataRecord(tx: ReadTransaction, volume: string): DataRecord | undefined {
   const [resource] = tx.find('resource', by.name(dataResourceName(volume)));
   return resource && dataRecordIn(resource);
@@ -39,7 +40,7 @@ export function dataRecords(tx: ReadTransaction): readonly DataRecord[] {
   return records.sort((a, b) => (a.volume < b.volume ? -1 : 1));
 }
 
-/** The records that bind a task to a node. */
+/** The records of the task's local volumes. They decide on which node the task may run. */
 export function dataOfTask(tx: ReadTransaction, task: Task): readonly DataRecord[] {
   return localVolumesOf(task).flatMap((volume) => dataRecord(tx, volume) ?? []);
 }
@@ -51,15 +52,17 @@ export function putDataRecord(tx: WriteTransaction, random: Random, record: Data
 }
 
 /**
- * Gives a volume its first record, with the node of its last task, or else `firstNodeId`. Does nothing without either,
- * or if each node is meant to have its own volume of this name.
+ * Creates the first record of a volume. It names the node of the volume's last task, or `firstNodeId` if no task has
+ * used the volume. No record is created if neither node is known, or if each node is meant to have its own volume of
+ * this name.
  */
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
   if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
   const isUnlabelled = !servicesOf(tx, [volume]).some(({ spec }) => staysWithData(spec));
   const hasSeveralCopies = isUnlabelled && (needsCopyOnEachNode(tx, volume) || nodesUsing(tx, volume).size > 1);
   if (hasSeveralCopies) return;
-  // The finished runs of a job must not tie a forgotten volume to its lost node again.
+  // The finished tasks of a job do not count if their node was removed. They would otherwise record a volume on that
+  // node again after `swarmctl data forget`.
   const isEvidence = (task: Task): boolean =>
     task.jobIteration === undefined || tx.get('node', task.nodeId) !== undefined;
   const nodeId = byLastUse(tasksOfVolume(tx, volume)).find(isEvidence)?.nodeId ?? firstNodeId;
@@ -67,7 +70,10 @@ export function recordVolume(tx: WriteTransaction, random: Random, volume: strin
   putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true, isUnlabelled }));
 }
 
-/** Whether the service asks for a record of this volume, with the label or without. */
+/**
+ * Whether the service wants the volume's node to be recorded. It does if it has the label `com.swarmkit.data=stay`, and
+ * for the volumes that {@link unlabelledPatterns} finds.
+ */
 export function asksForRecord(service: Service, volume: string): boolean {
   return staysWithData(service.spec) || isUnlabelledVolumeOf(service, volume);
 }
@@ -76,7 +82,10 @@ function isUnlabelledVolumeOf(service: Service, volume: string): boolean {
   return unlabelledPatterns(service).some((pattern) => slotOfVolume(pattern, volume) !== undefined);
 }
 
-/** Whether a service mounts the volume on several nodes, and none has the label that would prevent that. */
+/**
+ * Whether each node needs its own volume of this name: a service that is spread over nodes mounts it, and no service
+ * that mounts it has the label `com.swarmkit.data=stay`.
+ */
 export function needsCopyOnEachNode(tx: ReadTransaction, volume: string): boolean {
   const users = servicesOf(tx, [volume]);
   return users.some((service) => hasCopyOnEachNode(service, volume)) && !users.some(({ spec }) => staysWithData(spec));
@@ -104,8 +113,9 @@ export function unplacedVolumes(tx: ReadTransaction, service: Service): readonly
 }
 
 /**
- * Whether a volume with driver options is used as one per node, such as a cache in a tmpfs, or a directory on which each
- * node mounts a NAS. It then gets no record, unless a service has nothing else to stay with.
+ * Whether each node has its own instance of a volume with driver options, such as a cache in a tmpfs, or a directory on
+ * which every node mounts a NAS. Such a volume gets no record. The result is false if a service with the label
+ * `com.swarmkit.data=stay` mounts only volumes with options, because that service needs their records.
  */
 export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
   const users = servicesOf(tx, [volume]);
@@ -116,7 +126,7 @@ export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
   return new Set([...nodesUsing(tx, volume), ...otherRecords.map(({ nodeId }) => nodeId)]).size > 1;
 }
 
-/** Whether the service needs the volume to be on one node, even if other services treat it as one per node. */
+/** Whether the service needs the volume to be on a single node, even if other services expect one on each node. */
 function needsRecord(service: Service, volume: string): boolean {
   const hasOnlyOptionVolumes = staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0;
   return hasOnlyOptionVolumes || storageIn(service, volume) === 'plain' || isUnlabelledVolumeOf(service, volume);
@@ -128,7 +138,7 @@ export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): rea
   return candidates.filter((service) => volumes.some((volume) => mountsVolume(service, volume)));
 }
 
-/** The tasks in any state that mount the volume, of the services that still do. */
+/** The tasks that mount the volume, in any state. Only tasks of services that still mount the volume are found. */
 export function tasksOfVolume(tx: ReadTransaction, volume: string): readonly Task[] {
   return servicesOf(tx, [volume])
     .flatMap(({ id }) => tx.find('task', by.service(id)))
@@ -136,8 +146,8 @@ export function tasksOfVolume(tx: ReadTransaction, volume: string): readonly Tas
 }
 
 /**
- * The tasks that may have written on their node or are about to. Those that should be running come first, and then the
- * newest.
+ * Sorts tasks by how recently they have used their volumes: first the tasks that should be running, and then the
+ * others, the newest first. Tasks that cannot have written anything, such as those without a node, are left out.
  */
 export function byLastUse(tasks: readonly Task[]): readonly Task[] {
   const rank = (task: Task): number => Number(isOnNode(task) && isRunnable(task));
@@ -147,13 +157,14 @@ export function byLastUse(tasks: readonly Task[]): readonly Task[] {
 function mayHaveRun(task: Task): boolean {
   if (task.nodeId === '' || taskState(task) < TaskState.ASSIGNED) return false;
   const { runtimeStatus } = task.status ?? {};
-  // The constraint enforcer also rejects tasks that run.
+  // A rejected task counts if it had a container, because the constraint enforcer also rejects running tasks.
   return taskState(task) !== TaskState.REJECTED || (runtimeStatus?.value?.containerId ?? '') !== '';
 }
 
 /**
- * The id of the node to which the service is to be pinned, because it has the data of all its tasks. Empty if no single
- * node has, and for global services and cron jobs, which get no pin.
+ * The id of the node that has the volumes of all tasks of the service. The leader adds a constraint for that node to
+ * the spec, which is called the pin. The result is empty if the volumes have no records or are on several nodes. It is
+ * also empty for global services and cron jobs, which get no pin.
  */
 export function pinFor(tx: ReadTransaction, service: Pick<Service, 'id' | 'spec'>): string {
   const { mode, annotations } = service.spec ?? {};

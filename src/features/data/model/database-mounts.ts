@@ -9,11 +9,14 @@ export interface WrittenMount {
   readonly source: string;
   readonly isVolume: boolean;
   readonly target: string;
-  /** Whether a variable or flag tells a database to keep its files here. */
+  /** Whether a variable or a flag, such as `PGDATA`, tells a database to keep its files in this mount. */
   readonly isChosen: boolean;
-  /** The directory within it where a database would have its files, with a slash at both ends. */
+  /**
+   * The directory inside the volume or host directory where a database would have its files, such as `/` or `/pgdata/`.
+   * It starts and ends with a slash.
+   */
   readonly directory: string;
-  /** The database that its path is meant for. */
+  /** The kind of database that usually keeps its files at `target`, or that a variable or flag directs there. */
   readonly database: Database | undefined;
 }
 
@@ -52,8 +55,8 @@ export function databaseIn(service: Pick<Service, 'id' | 'spec'>, volume: string
 }
 
 /**
- * The data directory that a variable or a flag gives a database. A flag counts only if the program is that database's
- * server, and a variable for any program.
+ * The data directory that a variable or a flag gives a database. A variable counts for any program, and a flag only if
+ * the program is that database's server.
  */
 function chosenDirectory({ env }: ContainerSpec, { commandLine, serves }: Program) {
   const words = serves === undefined ? [] : commandLine.split(/[\s'"=]+/);

@@ -2,22 +2,25 @@ import type { DataRecord } from '../../../api/index.js';
 
 /** A kind of database whose files must have only one server. */
 export interface Database {
-  /** Records store it, so it never changes. */
+  /** The name that users see. Data records store this name, so it must never change. */
   readonly name: string;
   /** The files by which its data directory is recognized: the directory has all names of one of these lists. */
   readonly marks: readonly (readonly string[])[];
   /**
-   * All names that the volume may have, for a database that is recognized by a single file. Beside other names, that
-   * file is only an upload or a copy.
+   * A pattern that every file name in the volume must match. It is set for a database that is recognized by a single
+   * file such as `dump.rdb`: among unrelated files, that file is only an upload or a copy.
    */
   readonly onlyFiles?: RegExp;
-  /** Where its images and packages keep the files. */
+  /** The paths in a container at which the usual images and packages keep the database's files. */
   readonly paths: RegExp;
-  /** A usual path of the files that other programs use too. It counts only if the program is this database's server. */
+  /**
+   * A usual path of the database's files that other programs use too, such as `/data`. It counts only if the program is
+   * this database's server.
+   */
   readonly commonPath?: string;
   /** The programs that open the files as a server. */
   readonly programs: readonly string[];
-  /** The last part of the names of images that start such a program. */
+  /** Matches the last part of the name of an image that starts such a program, without the tag. */
   readonly images: RegExp;
   /** The variables and flags that give the server another directory. */
   readonly directorySettings: readonly string[];
@@ -25,6 +28,7 @@ export interface Database {
   readonly firstStartVariables?: RegExp;
 }
 
+/** The kinds of databases that the swarm recognizes, and protects from a second server on the same files. */
 export const DATABASES: readonly Database[] = [
   {
     name: 'PostgreSQL',
@@ -81,8 +85,8 @@ export function databaseNamed(name: string): Database | undefined {
 }
 
 /**
- * Recognizes a database by its files. The first list has the names in a directory, and each further list those in one
- * of its subdirectories.
+ * Recognizes a database by its files. The first list has the file names in a directory, and each further list has the
+ * names in one of its subdirectories.
  */
 export function databaseWith(directories: readonly (readonly string[])[]): Database | undefined {
   const isMarked = ({ marks, onlyFiles }: Database, names: readonly string[], at: number): boolean =>
@@ -97,7 +101,10 @@ export function databaseAt(target: string): Database | undefined {
   return DATABASES.find(({ paths }) => paths.test(path));
 }
 
-/** The database whose server has started on the volume. Unknown until one has started under a leader that notes it. */
+/**
+ * The kind of database whose server has started on the volume. Undefined until a server has started there under a
+ * leader that stores this in the record, which stock Docker and older releases do not.
+ */
 export function databaseOf(record: DataRecord): Database | undefined {
   return databaseNamed(record.database);
 }

@@ -17,14 +17,14 @@ import {
 /** What {@link foreseenSecondServer} needs to know about the swarm as it will be after a change. */
 export interface ForeseenSwarm extends SharingContext {
   readonly recordOf: (volume: string) => DataRecord | undefined;
-  /** The advice on how a renamed service can take the place of the old one. */
+  /** Returns the advice on how a renamed service can replace the service `old`. */
   readonly handOver?: (old: DeclaredService) => string | undefined;
 }
 
 /**
- * Predicts from the specs that the service would be a second server on a database's files, so that its task would wait
- * forever. Returns the explanation, or undefined if the specs do not show that.
- * @param before the service as it is stored. One that has served the files so far is not the second server.
+ * Predicts from the specs that the service would be a second database server on files that already have a server, so
+ * that its task would wait forever. Returns the explanation, or undefined if the specs show no such conflict.
+ * @param before the service as it is stored. A service that has served the files so far keeps them.
  */
 export function foreseenSecondServer(
   service: DeclaredService,
@@ -39,7 +39,8 @@ export function foreseenSecondServer(
     if (database === undefined) continue;
     const files = filesText({ ...mount, database: database.name });
     const rivalryWith = (other: DeclaredService): Rivalry => {
-      // Unless a record or a pin ties them to a node, each node has its own volume, and the tasks may never meet.
+      // The tasks conflict only if a data record or a constraint ties them to one node. Otherwise each node has its own
+      // volume, and the tasks may never meet.
       const isOnOneNode = record !== undefined || [service, other].some(isBoundToNode);
       const rival = serviceAsWriter(other);
       const rivalry = isOnOneNode && writesTo(rival, mount) ? rivalryOf(writer, rival, database) : Rivalry.NONE;

@@ -1,23 +1,29 @@
 import { HOUR_MS } from '../../../base/index.js';
 
-/** The time between two measurements of a container. It grows each time, because the engine has to visit every file. */
+/**
+ * The pause between two measurements of the files that a container has outside its volumes. The pause grows each time,
+ * because for each measurement the engine has to visit every file.
+ */
 const REST = { firstMs: 30_000, factor: 4, maxMs: 6 * HOUR_MS };
 
 /**
- * From this size on, a container counts as collecting files. It is more than the settings and caches that most programs
- * write when they start.
+ * A container with at least this many bytes outside its volumes counts as collecting data there. The limit is above the
+ * configuration files and caches that most programs write when they start.
  */
 const MANY_BYTES = 32 * 2 ** 20;
 
-/** A smaller container counts too, once this many measurements have each found more than all before. */
+/** A smaller container also counts as collecting data once this many measurements have each found a new maximum. */
 const INCREASES_MIN = 3;
 
-/** What the measurements of a container's own files have shown. */
+/** What the measurements have shown about the files that a container has outside its volumes. */
 export interface Growth {
   /** The largest size so far. */
   readonly bytes?: number | undefined;
+  /** How many measurements have found a new maximum. */
   readonly increases: number;
+  /** The pause before the next measurement. */
   readonly restMs: number;
+  /** When the next measurement is due, on the monotonic clock. */
   readonly dueMs: number;
 }
 

@@ -19,7 +19,10 @@ import { CRON_LABEL, DATA_KEEP_LABEL, DEFAULTS_LABEL } from '../../../specs/labe
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn } from './data-record.js';
 
-/** Whether a service of a stack expects its files to outlast a task, as those of Compose projects do by default. */
+/**
+ * Whether a service of a stack wants the anonymous volumes of its image's `VOLUME` to outlast a task. The label
+ * `com.swarmkit.data.keep` decides. Without it, the services of Compose projects do, and other services do not.
+ */
 export function asksToKeepFiles(annotations: Annotations | undefined): boolean {
   const labels = annotations?.labels ?? {};
   if (labels[NAMESPACE_LABEL] === undefined || labels[CRON_LABEL] !== undefined) return false;
@@ -28,10 +31,11 @@ export function asksToKeepFiles(annotations: Annotations | undefined): boolean {
   return unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
 }
 
-/** Whether each task of the service gets the anonymous volumes of the one before. */
+/** Whether each task of the service gets the anonymous volumes of the task that it replaces. */
 export function keepsImageVolumes(spec: ServiceSpec | undefined): boolean {
   if (spec?.mode.case !== 'replicated' || spec.mode.value.replicas > 1n) return false;
-  // A rollback may lead to a spec from before the service asked for it.
+  // A spec that already mounts kept volumes keeps them, unless a label says otherwise. A rollback may restore a spec
+  // from a time when the service did not yet ask to keep its files.
   const keepsAlready = spec.annotations?.labels[DATA_KEEP_LABEL] === undefined && keptMountsOf(spec.task).length > 0;
   return keepsAlready || asksToKeepFiles(spec.annotations);
 }
@@ -48,11 +52,11 @@ export function keptRecords(tx: ReadTransaction, spec: ServiceSpec | undefined):
 }
 
 /**
- * The spec with a mount for each anonymous volume that the service keeps, in place of any such mounts that it came
- * with. Returns the same object if nothing changes.
+ * Returns the spec with a mount for each anonymous volume that the service keeps from task to task. These replace any
+ * such mounts that the spec came with. Returns the same object if nothing changes.
  */
 export function withKeptVolumes(tx: ReadTransaction, spec: ServiceSpec, current: ServiceSpec | undefined): ServiceSpec {
-  // A job only borrows such a mount, to work on the files of a service.
+  // A job's spec stays as it is. A job mounts a kept volume only to work on the files of another service.
   if (spec.task === undefined || spec.mode.case !== 'replicated') return spec;
   const continued = { ...spec, task: withKeptMounts(spec.task, keptMountsOf(current?.task)) };
   const task = withRecordedMounts(spec.task, keptRecords(tx, continued));

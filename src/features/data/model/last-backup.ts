@@ -1,5 +1,6 @@
 import type { BackupTestStatus } from '../../../api/index.js';
 
+/** The state of the backups of one volume, as listings and findings show it. */
 export interface LastBackup {
   /** The name of the backup job. */
   readonly job: string;
@@ -7,6 +8,7 @@ export interface LastBackup {
   readonly succeededMs: number | undefined;
   /** Whether the last run that has ended has failed, or was stopped. */
   readonly hasFailed: boolean;
+  /** The result of the backup's restore test, if there was one. */
   readonly test: BackupTestStatus | undefined;
 }
 

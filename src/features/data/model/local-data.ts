@@ -15,23 +15,30 @@ import {
   volumePatterns,
 } from './local-volumes.js';
 
-/** The spec with the pin that the records ask for, in place of any pin that it came with. */
+/**
+ * Returns the spec with its pin, which is the constraint that names the node of the service's volumes. The pin is taken
+ * from the data records, and replaces any pin that the spec came with.
+ */
 export function withDataPin(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
   const nodeId = pinFor(tx, { id: old?.id ?? '', spec });
-  // It gets a placement even without a pin, so that a later pin is the only difference.
+  // A spec with the label `com.swarmkit.data` gets the field `placement` even while it has no pin. A pin that is added
+  // later is then the only change in the spec.
   return staysWithData(spec) && spec.task !== undefined
     ? { ...spec, task: pinnedTask(spec.task, nodeId) }
     : pinned(spec, nodeId);
 }
 
-/** Refuses the label while several nodes have a volume of that name in use: only the user knows which one counts. */
+/**
+ * Refuses the label `com.swarmkit.data=stay` while tasks on several nodes use volumes with the same name as one of the
+ * service's. Each node has different files, and only the user knows which are the right ones.
+ */
 export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): void {
   if (!staysWithData(spec)) return;
   const service = { id: old?.id ?? '', spec };
   const ofTasks = old === undefined ? [] : tx.find('task', by.service(old.id)).flatMap(localVolumesOf);
   for (const volume of new Set([...volumePatterns(service), ...ofTasks])) {
     if (!mountsVolume(service, volume) || dataRecord(tx, volume) !== undefined) continue;
-    // A service that stays with other volumes may also mount one with options that each node has.
+    // A volume with driver options may exist on every node, as long as plain volumes decide the service's node.
     if (storageIn(service, volume) !== 'plain' && sourcesWith(spec.task, 'plain').length > 0) continue;
     const nodeIds = nodesUsing(tx, volume);
     if (nodeIds.size < 2) continue;
@@ -45,6 +52,7 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
 
 /**
  * Refuses to begin a safe drain that could never end, because tasks that must leave the node have their volumes on it.
+ * A safe drain stops a task only when its replacement can run on another node.
  */
 export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void {
   if (!isDrainingSafely(node) || isDrainingSafely(old)) return;

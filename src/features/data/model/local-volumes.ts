@@ -8,7 +8,7 @@ import {
 } from '../../../api/index.js';
 import { COPY_LABEL, DATA_LABEL } from './labels.js';
 
-/** Stands for the slot in a volume pattern. */
+/** The template for the task's slot, which is the only template that a volume pattern keeps. */
 const SLOT = '{{.Task.Slot}}';
 
 const ACTION = /\{\{-?\s*(.*?)\s*-?\}\}/g;
@@ -20,7 +20,7 @@ const ANY_SERVICE = { name: 'service', labels: {} };
 const NETWORK_TYPE =
   /^(nfs4?|cifs|smb3|smbfs|ceph|glusterfs|lustre|beegfs|gpfs|gfs2|ocfs2|afs|9p|virtiofs|davfs|fuse\..+)$/;
 
-/** Whether the service asks that its tasks stay with their local volumes. */
+/** Whether the service has the label `com.swarmkit.data=stay`, which keeps its tasks on the node of their volumes. */
 export function staysWithData(spec: ServiceSpec | undefined): boolean {
   return spec?.annotations?.labels[DATA_LABEL]?.trim().toLowerCase() === 'stay';
 }
@@ -40,6 +40,7 @@ export function isVolumeName(name: string): boolean {
  */
 export type VolumeStorage = 'plain' | 'memory' | 'fixed' | 'bound' | 'shared';
 
+/** The kind of storage of a volume with this driver and these driver options. */
 export function volumeStorage(driver = '', options: Readonly<Record<string, string>> = {}): VolumeStorage {
   if (driver !== '' && driver !== 'local') return 'shared';
   if (Object.keys(options).length === 0) return 'plain';
@@ -49,12 +50,12 @@ export function volumeStorage(driver = '', options: Readonly<Record<string, stri
   return type === 'tmpfs' || type === 'ramfs' ? 'memory' : 'fixed';
 }
 
-/** The names, as written, of the mounted volumes whose files lie on the node. */
+/** The `source` of each mounted volume whose files are on the task's node. Templates in it are not expanded. */
 export function localVolumeSources(spec: TaskSpec | undefined): readonly string[] {
   if (spec?.runtime.case !== 'container' || spec.runtime.value.mounts.length === 0) return NONE;
   const plain = sourcesWith(spec, 'plain');
-  // Replicas with a volume for each slot are meant for several nodes. So a volume with options that they all mount by
-  // one name exists on each node, and ties them to none.
+  // If each replica has its own volume, the replicas are meant to run on several nodes. A volume with driver options
+  // that they all mount under one name then exists on each node, so it is left out.
   const isSpread = plain.some(isPerSlot);
   const others = sourcesWithOptions(spec).filter(
     (source) => volumePattern(source, 'id', ANY_SERVICE) !== undefined && (isPerSlot(source) || !isSpread),
@@ -62,12 +63,12 @@ export function localVolumeSources(spec: TaskSpec | undefined): readonly string[
   return [...plain, ...others];
 }
 
-/** The names, as written, of the mounted volumes that have driver options and whose files lie on the node. */
+/** The unexpanded `source` of each mounted volume that has driver options and whose files are on the task's node. */
 export function sourcesWithOptions(spec: TaskSpec | undefined): readonly string[] {
   return (['memory', 'fixed', 'bound'] as const).flatMap((storage) => sourcesWith(spec, storage));
 }
 
-/** The names, as written, of the mounted volumes of one kind. */
+/** The unexpanded `source` of each mounted volume that has this kind of storage. */
 export function sourcesWith(spec: TaskSpec | undefined, storage: VolumeStorage): readonly string[] {
   if (spec?.runtime.case !== 'container') return NONE;
   return spec.runtime.value.mounts.flatMap(({ type, source, volumeOptions }) => {
@@ -77,7 +78,10 @@ export function sourcesWith(spec: TaskSpec | undefined, storage: VolumeStorage):
   });
 }
 
-/** How a service declares a volume; undefined if it does not mount it, or as shared storage. */
+/**
+ * The kind of storage that the service's mount declares for the volume. Undefined if the service does not mount the
+ * volume, or mounts it as `shared` storage.
+ */
 export function storageIn({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string): VolumeStorage | undefined {
   return (['plain', 'fixed', 'bound', 'memory'] as const).find((storage) =>
     sourcesWith(spec?.task, storage).some((source) => {
@@ -126,18 +130,19 @@ export function volumePatterns({ id, spec }: Pick<Service, 'id' | 'spec'>): read
   return localVolumeSources(spec?.task).flatMap((source) => volumePattern(source, id, spec?.annotations) ?? []);
 }
 
-/** Whether each slot gets a volume of its own from this name. */
+/** Whether the name contains the template for the task's slot, so that each replica gets a volume of its own. */
 export function isPerSlot(sourceOrPattern: string): boolean {
   return sourceOrPattern.includes('.Task.Slot');
 }
 
+/** The name of the volume that the replica in this slot gets from the pattern. */
 export function volumeInSlot(pattern: string, slot: bigint): string {
   return pattern.replaceAll(SLOT, `${slot}`);
 }
 
 /**
- * The slot for which the pattern expands to this volume: `all` if the pattern is just its name, and undefined if it
- * does not match.
+ * The slot whose replica gets this volume from the pattern. The result is `all` if the pattern has no template and
+ * equals the volume's name, and undefined if the pattern does not match the name.
  */
 export function slotOfVolume(pattern: string, volume: string): bigint | 'all' | undefined {
   if (!isPerSlot(pattern)) return pattern === volume ? 'all' : undefined;
@@ -157,7 +162,7 @@ export function localVolumesOf({ spec, serviceId, serviceAnnotations, slot }: Ta
   if (sources.length === 0) return NONE;
   const names = sources.flatMap((source) => {
     const pattern = volumePattern(source, serviceId, serviceAnnotations);
-    // Agents expand slot 0 to the node's id.
+    // A task of a global service has slot 0, which its agent expands to the node's id. Such a name is left out.
     return pattern === undefined || (slot === 0n && isPerSlot(pattern)) ? [] : volumeInSlot(pattern, slot);
   });
   return [...new Set(names)];

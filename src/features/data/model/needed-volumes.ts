@@ -4,7 +4,10 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord } from './data-records.js';
 import { usersOfVolume } from './volume-users.js';
 
-/** The name of a service that needs what this node has in the volume, even while it has no task. Empty if none does. */
+/**
+ * The name of a service that needs the files which this node has in the volume, even while that service has no task.
+ * Empty if no service does.
+ */
 export function serviceNeeding(tx: ReadTransaction, volume: string, nodeId: string): string {
   const record = dataRecord(tx, volume);
   const isUnrelatedCopy =

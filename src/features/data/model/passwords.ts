@@ -4,14 +4,14 @@ import { servedFiles } from './servers.js';
 
 const PASSWORD_VARIABLE = /(PASSWORD|PASSWD|PASSPHRASE|(^|_)(PASS|SECRET|TOKEN)|_PWD|_KEY(_BASE)?)$/i;
 
-/** In a URL, and after a flag or key such as `--requirepass` or `password=`. */
+/** Finds a password in a URL, or after a flag or key such as `--requirepass` or `password=`. */
 const EMBEDDED_PASSWORD =
   /:\/\/[^:/@\s]{0,99}:([^@\s]{1,256})@|(?:--requirepass[ =]|password=)["']?([^\s"';&]{1,256})/gi;
 
-/** The values of switches such as `ALLOW_EMPTY_PASSWORD`, and references that a shell resolves. */
+/** Values that are not passwords: those of switches such as `ALLOW_EMPTY_PASSWORD`, and shell references like `$X`. */
 const NO_PASSWORD = /^(|[01]|yes|no|true|false|\$\w+|\$[{(].*)$/i;
 
-/** Stands in for the name of a variable if the password is in the command. */
+/** The name under which a password is listed if it is in the command, and not in a variable. */
 const COMMAND = 'command';
 
 /** Whether the name says that a variable is for a database, as `DB_PASSWORD` and `DATABASE_URL` do. */
@@ -23,7 +23,10 @@ export function isPasswordVariable(name: string): boolean {
   return PASSWORD_VARIABLE.test(name);
 }
 
-/** The passwords and keys in a spec, by the name of their variable. A secret's name stands for its content. */
+/**
+ * The passwords and keys in a spec, by the name of their variable. If a variable points to the file of a secret, the
+ * value is `secret NAME`, and not the secret's content.
+ */
 export function passwordsOf(spec: ServiceSpec | undefined): ReadonlyMap<string, string> {
   const container = containerOfSpec(spec?.task);
   const command = [...(container?.command ?? []), ...(container?.args ?? [])].join(' ');
@@ -38,8 +41,8 @@ export function passwordsOf(spec: ServiceSpec | undefined): ReadonlyMap<string, 
 }
 
 /**
- * The variables that the image of a database reads only while its directory is empty. The value of one that names a
- * secret's file is the id of that secret.
+ * The service's variables that a database image reads only when it creates the database, such as `POSTGRES_PASSWORD`.
+ * If a variable points to the file of a secret, its value here is the id of that secret.
  */
 export function firstStartVariablesOf(spec: ServiceSpec | undefined): ReadonlyMap<string, string> {
   const pattern = servedFiles(spec)?.database?.firstStartVariables;

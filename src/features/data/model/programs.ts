@@ -4,18 +4,24 @@ import { DATABASES, type Database } from './databases.js';
 
 /** What a container runs. */
 export interface Program {
-  /** The image without its tag. Empty for a built one, which is named after its service. */
+  /** The image without its tag. Empty for an image that the swarm has built, whose name only repeats the service's. */
   readonly repository: string;
-  /** The command and its arguments, in one line. Empty if the image decides, and only a node knows that. */
+  /**
+   * The command and its arguments, in one line. Empty if the spec leaves the command to the image, because only a node
+   * knows the image's command.
+   */
   readonly commandLine: string;
-  /** The database whose server it is known to be. */
+  /** The kind of database that the program serves. Undefined if it is not known to be a database server. */
   readonly serves: Database | undefined;
 }
 
 /** Words that may stand before the program in a command: shells and other starters, their flags, and variables. */
 const STARTER = /^((ba|a|da)?sh|exec|env|tini|dumb-init|nice|then|do|else|.*entrypoint.*|-.*|\w+=.*|)$/;
 
-/** Starters that take the name of a user. That word is skipped, because it is often the server's name too. */
+/**
+ * Starters that are followed by the name of a user, as in `gosu postgres psql`. The user's name is skipped, because it
+ * often equals the name of the server's program.
+ */
 const USER_SWITCHES = ['gosu', 'su-exec', 'su', 'setuidgid'];
 
 /** Flags with which a server only prints something, and opens no files. */
@@ -34,7 +40,7 @@ const declaredProgram = cachedIfFrozen(readProgram);
 function readProgram({ image, command, args }: ContainerSpec, commandLine = ''): Program {
   const repository = isSwarmImage(image) ? '' : image.replace(/@.*/, '').replace(/:[^/]*$/, '');
   const line = commandLine || [...command, ...args].join(' ');
-  // The images of databases pass flags and the name of a settings file on to their server.
+  // A database image starts its server if the arguments are empty, or begin with a flag or a configuration file.
   const isDefault = command.length === 0 && /^(-|$)|\.conf$/.test(args[0] ?? '') && !INFO_FLAG.test(line);
   const name = repository.slice(repository.lastIndexOf('/') + 1);
   const byImage = isDefault ? DATABASES.find(({ images }) => images.test(name)) : undefined;
@@ -43,7 +49,8 @@ function readProgram({ image, command, args }: ContainerSpec, commandLine = ''):
 
 /** The database whose server this command line, which may be a script, starts. */
 export function serverIn(commandLine: string): Database | undefined {
-  // The scripts of backup jobs have hundreds of commands, and few of them name a server.
+  // Only commands that contain the name of a database server are parsed. That saves time on the scripts of backup jobs,
+  // which have hundreds of commands.
   const named = DATABASES.flatMap(({ programs }) => programs).filter((program) => commandLine.includes(program));
   const commands = commandLine
     .split(/[;&|\n]/)
@@ -52,7 +59,7 @@ export function serverIn(commandLine: string): Database | undefined {
   return DATABASES.find(({ programs }) => programs.some((program) => started.includes(program)));
 }
 
-/** Whether two programs differ at most in the image's tag, and in flags that one of them adds. */
+/** Whether two programs are the same, apart from the image's tag and from flags that one of them adds. */
 export function isSameProgram(one: Program, other: Program): boolean {
   const addsFlagsTo = (longer: Program, { commandLine }: Program): boolean =>
     `${longer.commandLine} `.startsWith(`${commandLine} -`.trimStart());

@@ -1,23 +1,31 @@
-/** The volume that a restore fills, until its files take the place of the current ones, or its test has ended. */
+/**
+ * The name of the temporary volume that a restore fills. It exists until its files replace those of `volume`, or until
+ * the restore test has ended.
+ */
 export function scratchName(volume: string, restoreId: string): string {
   return `${volume}.swarmkit-restore-${restoreId.slice(0, 8)}`;
 }
 
+/** Whether the name has the form that {@link scratchName} gives to temporary volumes. */
 export function isScratchName(name: string): boolean {
   return /\.swarmkit-restore-\w+$/.test(name);
 }
 
-/** The volume that holds the files of another while that one is recreated with other labels. */
+/** The name of the temporary volume that holds the files of `volume` while `volume` is recreated with other labels. */
 export function relabelingName(volume: string): string {
   return scratchName(volume, 'labels');
 }
 
-/** The volume that keeps the files which a restore has replaced, such as `shop_pg.swarmkit-old-20261220-030000`. */
+/**
+ * The name of the old copy that keeps the files which a restore or a move has replaced in `volume`, such as
+ * `shop_pg.swarmkit-old-20261220-030000`.
+ */
 export function asideName(volume: string, nowMs: number): string {
   const time = new Date(nowMs).toISOString().slice(0, 19).replace(/[-:]/g, '').replace('T', '-');
   return `${volume}.swarmkit-old-${time}`;
 }
 
+/** Whether the name has the form that {@link asideName} gives to old copies. */
 export function isAsideName(name: string): boolean {
   return /\.swarmkit-old-[\d-]+$/.test(name);
 }

@@ -12,7 +12,10 @@ import {
 import { invalid } from '../../../base/index.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 
-/** The most that an archive may hold, because a node unpacks it in memory. */
+/**
+ * The limit on the size of the files that a deployment sends from a project's folder to one volume. They travel as one
+ * archive, which the node unpacks in memory.
+ */
 export const SENT_BYTES_MAX = 256 * 2 ** 20;
 
 /** An archive up to this size is unpacked on the main thread, which takes less than a millisecond. */
@@ -20,12 +23,18 @@ const SMALL_BYTES_MAX = 2 ** 16;
 
 const DIGEST_BYTES = 32;
 
-/** How much more than the limit is read before the first attempt to compress it. */
+/**
+ * When the files that were read exceed the archive's limit by this factor, `packed` compresses them as a test, and
+ * gives up early if they do not fit.
+ */
 const PROBE_FACTOR = 1.25;
 
 const PART_TARGET = /^\/\.swarmkit\/([^/]+)\/(once|always)\.(\d+)$/;
 
-/** When files are written: `once` fills a new volume, and the files of `always` are renewed whenever they change. */
+/**
+ * When a node writes an archive into its volume. It writes a `once` archive only into a new volume, and an `always`
+ * archive again whenever the archive has changed.
+ */
 export type Sending = 'once' | 'always';
 
 /** A file, folder or link of a project's folder that a deployment sends to a volume. */
@@ -34,15 +43,16 @@ export interface SentFile {
   readonly path: string;
   readonly kind: 'file' | 'folder' | 'link';
   readonly mode: number;
-  /** For a link, what it points to. */
+  /** The bytes of a file, or the path to which a link points. */
   readonly content: Uint8Array;
-  /** Without them, a file gets the owner of its folder and the current time. */
+  /** The owner. Without `uid` and `gid`, a file gets the owner of its folder. */
   readonly uid?: number;
   readonly gid?: number;
+  /** The modification time. Without it, a file gets the current time. */
   readonly changedMs?: number;
-  /** Whether git tracks it. Release 0.11.0 did not say. */
+  /** Whether git tracks the file. Archives from release 0.11.0 lack this field. */
   readonly isTracked?: boolean;
-  /** Whether `send: always` covers it. */
+  /** Whether the user has asked with `send: always` that every deployment sends this file. */
   readonly isForced?: boolean;
 }
 
@@ -55,11 +65,14 @@ export interface UnreadFile extends Omit<SentFile, 'content'> {
 /** The files that a deployment sends to one volume. */
 export interface Archive {
   readonly files: readonly SentFile[];
-  /** Makes the archive differ from an earlier one with the same files, so that tasks take it for a change. */
+  /** A number that makes the archive differ from an earlier one with the same files, so that it counts as a change. */
   readonly revision?: number;
-  /** Files and folders that are in the project, but are no settings any more. */
+  /** Paths that the archive lacks, but that still exist in the project. A node must not take them for deleted. */
   readonly spared?: readonly string[];
-  /** Deleted files of which a node does not know that they may be removed. */
+  /**
+   * Paths that were deleted from the project, and that git did not track. A node takes a tracked file for deleted when
+   * the archive lacks it, but has to be told about the others.
+   */
   readonly removed?: readonly string[];
 }
 
@@ -78,16 +91,19 @@ export function indexOfPacked(archive: Uint8Array, bytesMax: number): ReturnType
 }
 
 /**
- * The target of the secret that carries one part of an archive. The node unpacks such secrets, and does not mount them.
+ * The target path of the secret that carries part number `at` of an archive. An archive travels to the node in secrets,
+ * which the node unpacks into the volume instead of mounting them.
  */
 export function partTarget(volume: string, sending: Sending, at: number): string {
   return `/.swarmkit/${volume}/${sending}.${at}`;
 }
 
+/** Whether the target path of a secret is a {@link partTarget} for one of the container's volumes. */
 export function isPartTarget(container: ContainerSpec, target: string): boolean {
   return folderVolumesOf(container).includes(volumeOfPart(target) ?? '');
 }
 
+/** The volume in a path from {@link partTarget}. Undefined for any other path. */
 export function volumeOfPart(target: string): string | undefined {
   return PART_TARGET.exec(target)?.[1];
 }
@@ -104,9 +120,10 @@ export function partsOf({ secrets }: ContainerSpec, volume: string, sending: Sen
 }
 
 /**
- * Packs an archive. The result is a SHA-256 digest, followed by the Brotli compression of what it covers: a line of
- * JSON that lists the files, their contents, and the archive's other fields as JSON, if it has any. Returns undefined
- * as soon as it exceeds `bytesMax`.
+ * Packs files into an archive. Returns undefined as soon as the archive would exceed `bytesMax`.
+ *
+ * The archive is a SHA-256 digest of the uncompressed data, followed by the data in Brotli compression. The data are a
+ * line of JSON that lists the files, then the files' contents, and last the fields of `more` as JSON, if given.
  */
 export function packed(
   files: readonly UnreadFile[],
@@ -122,7 +139,8 @@ export function packed(
     if (content.length !== size) throw invalid(`${path} has changed while it was read: stop what writes to it`);
     plain.set(content, end);
     end += size;
-    // A folder of photos is refused before most of them are read.
+    // One early test compression refuses a folder that is far too large, such as one of photos, before most of its
+    // files are read.
     const isProbed = end > bytesMax * PROBE_FACTOR && end - size <= bytesMax * PROBE_FACTOR;
     if (isProbed && compressed(plain.subarray(0, end), bytesMax) === undefined) return undefined;
   }
@@ -141,21 +159,25 @@ function compressed(plain: Uint8Array, bytesMax: number): Uint8Array | undefined
   }
 }
 
+/** A short digest of a file's content, by which two versions of the file are compared. */
 export function digestOfContent(content: string | Uint8Array): string {
   return hash('sha256', content, 'base64url').slice(0, 22);
 }
 
+/** Whether a file counts as text, which it does if it has no zero byte. */
 export function isText(content: Uint8Array): boolean {
   return !Buffer.from(content.buffer, content.byteOffset, content.length).includes(0);
 }
 
+/** Describes a sent file by its size and digest, without its content. */
 export function listedFile({ content, ...facts }: SentFile): ListedFile {
   return create(ListedFileSchema, { ...facts, digest: digestOfContent(content), size: content.length });
 }
 
 /**
- * The id under which an archive is shown; empty without a digest. It is hashed again, because any secret may be given
- * as an archive, and the id must not reveal its first bytes.
+ * The id under which an archive is shown to users; empty if there is no digest. The digest is hashed again, because it
+ * is simply the first bytes of a secret. A spec may name any secret as an archive, and the id must not reveal its
+ * bytes.
  */
 export function archiveIdOf(digest: string | undefined): string {
   return digest === undefined ? '' : digestOfContent(digest);
@@ -166,11 +188,15 @@ export function isBelowRoot(path: string): boolean {
   return path.split('/').every((step) => !['', '.', '..'].includes(step));
 }
 
+/** The digest at the start of a packed archive, in hexadecimal. */
 export function digestOfPacked(archive: Uint8Array): string {
   return Buffer.from(archive.subarray(0, DIGEST_BYTES)).toString('hex');
 }
 
-/** @throws InvalidArgument unless the archive is whole, and all its paths stay below the root. */
+/**
+ * Unpacks an archive that {@link packed} has made.
+ * @throws InvalidArgument if the archive is incomplete, or if one of its paths leads out of the volume.
+ */
 export async function unpacked(archive: Uint8Array): Promise<Archive> {
   const plain = await decompressed(archive.subarray(DIGEST_BYTES)).catch(() => Buffer.alloc(0));
   if (createHash('sha256').update(plain).digest('hex') !== digestOfPacked(archive)) {
@@ -189,8 +215,8 @@ export async function unpacked(archive: Uint8Array): Promise<Archive> {
 }
 
 /**
- * Only a large archive is decompressed on another thread. So the simulator, whose clock does not wait for threads, can
- * read small ones.
+ * Decompresses a small archive synchronously, and a large one on another thread. The simulator's clock does not wait
+ * for threads, so simulations depend on the synchronous path.
  */
 async function decompressed(body: Uint8Array): Promise<Buffer> {
   try {

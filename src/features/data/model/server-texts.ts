@@ -3,7 +3,7 @@ import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { DATA_SHARED_LABEL } from './labels.js';
 import type { DeclaredService } from './servers.js';
 
-/** The reason that every message about a second server gives. */
+/** The reason that every message gives for refusing a second database server on the same files. */
 export const TWO_SERVERS = 'two servers on the same files corrupt them';
 
 /** Names the files of a database in a message, such as "the PostgreSQL files in volume shop_pg". */
@@ -15,7 +15,7 @@ export function filesText({
   return `the ${database} files in ${isVolume ? 'volume' : 'directory'} ${source}`;
 }
 
-/** The status message of a task that waits for another server to leave its files. */
+/** The status message of a task that waits until another database server has stopped using its files. */
 export function waitText(wait: ServerWait): string {
   return `waits until ${wait.holder} has left ${filesText(wait)}, because ${TWO_SERVERS}`;
 }
@@ -45,8 +45,10 @@ export function outdatedCopyRefusal(server: PlainServer): string {
 }
 
 /**
- * The advice for a service that would be a second server. It is safe to follow even if both services are meant to run.
- * @param handOver how to let `second` take the place of `first`; empty if it cannot be its new name.
+ * The advice for the service `second`, which would be a second database server on the files of `first`. The advice is
+ * safe to follow even if both services are meant to run.
+ * @param handOver the advice on how `second` can replace `first`. It is empty if `second` cannot be the new name of
+ * `first`. If it is undefined, the advice is to remove `first`.
  */
 export function secondServerRemedy(
   second: DeclaredService,
@@ -69,8 +71,8 @@ export function secondServerRemedy(
 }
 
 /**
- * The last step of such advice, which offers the label for shared files. A known server does not get it, because the
- * label would let it corrupt them.
+ * The advice to give the service the label `com.swarmkit.data.shared`, which lets it run beside the database server.
+ * Undefined if the service is known to be a database server too, because the label would let it corrupt the files.
  */
 export function sharedLabelAdvice(service: DeclaredService, rivalry: Rivalry): string | undefined {
   if (rivalry === Rivalry.SERVERS) return undefined;

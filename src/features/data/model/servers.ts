@@ -20,7 +20,10 @@ import { isSameProgram, programOf, type Program } from './programs.js';
 /** A service that is stored, or is only planned so far. */
 export type DeclaredService = Pick<Service, 'id' | 'spec'>;
 
-/** What a task, or each task of a service, runs and may write to. Two writers are compared to find a second server. */
+/**
+ * The program that a task or service runs, and the mounts that it may write to. Two writers are compared to find out
+ * whether both would be database servers on the same files.
+ */
 export interface Writer {
   readonly serviceId: string;
   readonly isJob: boolean;
@@ -32,12 +35,16 @@ type Place = Pick<WrittenMount, 'source' | 'isVolume' | 'directory'>;
 
 const NO_CONTAINER = create(ContainerSpecSchema);
 
-/** @param commandLine that of its container, if a node asks. */
+/**
+ * Describes the program and the writable mounts of a task.
+ * @param commandLine the command line of the task's container. Only the task's node knows it.
+ */
 export function taskAsWriter(task: Task, commandLine = ''): Writer {
   const { serviceId, serviceAnnotations, spec, jobIteration } = task;
   return { isJob: jobIteration !== undefined, ...writerOf(serviceId, serviceAnnotations, spec, commandLine) };
 }
 
+/** Describes the program and the writable mounts that each task of the service has. */
 export function serviceAsWriter({ id, spec }: DeclaredService): Writer {
   return { isJob: isJob({ spec }), ...writerOf(id, spec?.annotations, spec?.task, '') };
 }
@@ -53,21 +60,23 @@ export function rivalryOf(one: Writer, other: Writer, database: Database): Rival
   return isSame ? Rivalry.SAME_PROGRAM : Rivalry.NONE;
 }
 
-/** Whether the writer can reach the files of that mount. */
+/** Whether one of the writer's mounts contains that directory, or lies inside it. */
 export function writesTo({ mounts }: Writer, files: Place): boolean {
   return mounts.some((mount) => overlap(mount, files));
 }
 
-/** What only a manager knows about services, and `mayShareFiles` needs. */
+/** The facts about services that `mayShareFiles` needs. Only a manager knows them. */
 export interface SharingContext {
   readonly services: () => readonly DeclaredService[];
-  /** Whether the last deployment of their stack has declared both. */
+  /** Whether the last deployment of their stack has contained both services. */
   readonly wereDeclaredTogether: (one: DeclaredService, other: DeclaredService) => boolean;
 }
 
 /**
- * Whether the tasks of two services, or two tasks of one, may write to the files in spite of their conflict. The label
- * for shared files always allows it. Unless both are known servers, so does a sign that the user means both to run.
+ * Whether the tasks of two services, or two tasks of one service, may write to a database's files in spite of their
+ * conflict. The label `com.swarmkit.data.shared` on either service always allows it. Two known database servers need
+ * that label. Other services may also share the files if they were deployed together, or if a third service looks more
+ * like the database server than both.
  */
 export function mayShareFiles(
   [one, other]: readonly [DeclaredService | undefined, DeclaredService | undefined],
@@ -78,17 +87,17 @@ export function mayShareFiles(
   if (sharesData(one?.spec?.annotations) || sharesData(other?.spec?.annotations)) return true;
   if (rivalry === Rivalry.SERVERS || one === undefined || other === undefined) return false;
   if (one.id !== other.id && wereDeclaredTogether(one, other)) return true;
-  // Both are sidecars if a third service looks more like the server.
+  // If a third service looks more like the database server, these two are only its helpers, such as for backups.
   const likeness = Math.max(likenessToServer(one, files), likenessToServer(other, files));
   return services().some((third) => likenessToServer(third, files) > likeness);
 }
 
-/** Whether the labels of a service allow other tasks beside its own. */
+/** Whether the label `com.swarmkit.data.shared` says that the service may use its files together with other writers. */
 export function sharesData(annotations: Pick<Annotations, 'labels'> | undefined): boolean {
   return unlessWrong(() => parseSwitch(DATA_SHARED_LABEL, annotations?.labels[DATA_SHARED_LABEL])) === true;
 }
 
-/** The files that a service serves, if its spec alone shows that it is a database. */
+/** The mount that has the database's files, if the spec alone shows that the service is a database server. */
 export function servedFiles(spec: Service['spec']): WrittenMount | undefined {
   if (sharesData(spec?.annotations)) return undefined;
   const { program, mounts } = serviceAsWriter({ id: 'id', spec });
@@ -96,14 +105,14 @@ export function servedFiles(spec: Service['spec']): WrittenMount | undefined {
   return mounts.find((mount) => mount.database !== undefined && isServer(mount) && !isNewInEachTask(mount));
 }
 
-/** Whether the next task of a slot gets other files. */
+/** Whether the mount's name or directory contains the task's id or name, so that each task gets different files. */
 function isNewInEachTask({ source, directory }: WrittenMount): boolean {
   return /\.Task\.(ID|Name)/.test(source + directory);
 }
 
 /**
- * How much the service looks like the server of the files: 0 not at all, 1 by the path of its mount, 2 by its program
- * too.
+ * How much the service looks like the database server of the files. The result is 0 for not at all, 1 if it mounts them
+ * at a database's usual path, and 2 if it also runs a database server's program.
  */
 function likenessToServer(service: DeclaredService, files: Pick<WrittenMount, 'source' | 'isVolume'>): number {
   const writer = serviceAsWriter(service);

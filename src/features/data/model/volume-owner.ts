@@ -29,17 +29,22 @@ type Declared = Pick<Service, 'id' | 'spec'>;
 /** A volume that belongs to one stack, and that a service of another stack declares as its own. */
 export interface ForeignVolume {
   readonly volume: string;
+  /** The stack that owns the volume. */
   readonly owner: string;
-  /** The stack of the service. */
+  /** The other stack, whose service declares the volume. */
   readonly stack: string;
-  /** Whether the owner has or had a service of the same name that mounts the volume at the same path. */
+  /**
+   * Whether the other stack looks like a second deployment of the owner's project: the owner has or had a service of
+   * the same name that mounts the volume at the same path.
+   */
   readonly isCopy: boolean;
   readonly hasDatabase: boolean;
 }
 
 /**
- * Refuses a volume of another stack to a second copy of that stack's project. A copy that has it already keeps it.
- * @param before the services of its stack before the change, if the store has the change already.
+ * Refuses a service that mounts a volume of another stack, if both stacks are deployments of the same project. A stack
+ * that already mounts the volume is not refused.
+ * @param before the services of the service's stack before the change. Pass them if the store already has the change.
  */
 export function checkVolumeOwners(tx: ReadTransaction, service: Declared, before?: readonly Service[]): void {
   for (const [foreign, users] of foreignVolumes(tx, service)) {
@@ -64,8 +69,8 @@ export function ownerWarnings(tx: ReadTransaction, service: Declared): readonly 
 }
 
 /**
- * The services that use the volume beside its owner, and belong to a second copy of the owner's project. A stock or
- * older leader has let them in.
+ * The services that use the volume beside its owner, and whose stack is a second deployment of the owner's project.
+ * They exist only if a leader with stock Docker or an older release has accepted them.
  */
 export function copiesOn(record: DataRecord, users: VolumeUsers): readonly (readonly [Service, ForeignVolume])[] {
   const others = users.declaring(record.volume).filter(({ spec }) => stackOf(spec) !== record.stack);
@@ -76,8 +81,8 @@ export function copiesOn(record: DataRecord, users: VolumeUsers): readonly (read
 }
 
 /**
- * The advice to give the second stack its own volume. It asks for a separate Compose file: both stacks often share one,
- * and a new name in it would take the owner off its data.
+ * The advice to give the second stack its own volume. It asks for a separate Compose file, because both stacks are
+ * often deployed from the same file. A new volume name in that file would give the owner an empty volume too.
  */
 export function ownVolumeAdvice({ volume, owner, stack, hasDatabase }: ForeignVolume): string {
   const prefix = [`${owner}_`, `${stack}_`].find((one) => volume.startsWith(one)) ?? '';
@@ -88,13 +93,14 @@ export function ownVolumeAdvice({ volume, owner, stack, hasDatabase }: ForeignVo
 }
 
 /**
- * The stack that owns a volume: the one that the record names, while it exists. Otherwise it is one that declares the
- * volume: the one after which the volume is named, or else the oldest.
+ * The stack that owns a volume. That is the stack in the volume's record, as long as that stack exists. Otherwise it is
+ * one of the stacks that declare the volume: the stack after which the volume is named, or else the oldest.
  */
 export function ownerOf(volume: string, record: DataRecord | undefined, users: VolumeUsers): string | undefined {
   if (record !== undefined && record.stack !== '' && users.hasStack(record.stack)) return record.stack;
   const services = users.declaring(volume);
-  // Without a record, a volume has an owner only if it is about to get one. Of any other, each node has its own.
+  // A volume without a record has an owner only if it is about to get a record. Otherwise each node has its own volume
+  // of this name.
   if (record === undefined && !services.some(({ spec }) => staysWithData(spec))) return undefined;
   const [first] = services
     .filter((service) => claimedPaths(service, volume).length > 0)
@@ -104,7 +110,11 @@ export function ownerOf(volume: string, record: DataRecord | undefined, users: V
   return first?.stack;
 }
 
-/** The stacks that declare the volume as external. One that no longer mounts it stays listed if the record lists it. */
+/**
+ * The stacks that declare the volume as external. A stack that no longer mounts the volume stays in the result if the
+ * record lists it.
+ * @param services the services that mount the volume.
+ */
 export function externalStacks({ volume, externalIn }: DataRecord, services: readonly Service[]): string[] {
   const gone = externalIn.filter((stack) => !services.some(({ spec }) => stackOf(spec) === stack));
   const current = services.flatMap((service) =>
@@ -113,14 +123,14 @@ export function externalStacks({ volume, externalIn }: DataRecord, services: rea
   return [...new Set([...gone, ...current])];
 }
 
-/** An entry for the record's `uses` for each path at which the service mounts the volume. */
+/** Describes how the service mounts the volume, for the record's field `uses`. There is one entry for each path. */
 export function usesOf(service: Declared, volume: string): readonly VolumeUse[] {
   return mountsOf(service, volume).map(({ target }) =>
     create(VolumeUseSchema, { ...userOf(service), target: cleanPath(target) }),
   );
 }
 
-/** The fields of a use that identify the service. */
+/** The fields that identify the service in an entry of a record's `uses`. */
 export function userOf(service: Declared): Pick<VolumeUse, 'service' | 'stack' | 'image'> {
   const image = withoutTag(containerOfSpec(service.spec?.task)?.image ?? '');
   return { service: nameOf(service), stack: stackOf(service.spec) ?? '', image };
@@ -131,8 +141,8 @@ export function withoutTag(image: string): string {
 }
 
 /**
- * The service's volumes that belong to other stacks. It reads other services only for a volume whose record does not
- * name this stack.
+ * The service's volumes that belong to other stacks. To save time, it looks at other services only for a volume whose
+ * record does not name the service's own stack.
  */
 function foreignVolumes(tx: ReadTransaction, service: Declared): readonly (readonly [ForeignVolume, VolumeUsers])[] {
   const stack = stackOf(service.spec);
@@ -178,16 +188,16 @@ function isUsedByOwner({ volume, owner }: ForeignVolume, users: VolumeUsers): bo
   return users.declaring(volume).some(({ spec }) => stackOf(spec) === owner);
 }
 
-/** Where the service of a stack mounts the volume, unless as an external one. */
+/** The paths at which a service of a stack mounts the volume as its stack's own. External mounts are left out. */
 function claimedPaths(service: Declared, volume: string): readonly string[] {
   if (stackOf(service.spec) === undefined) return [];
   return mountsOf(service, volume).flatMap((mount) => (isExternal(mount) ? [] : cleanPath(mount.target)));
 }
 
 /**
- * Whether a stack declares the mount's volume as external.
- * `docker stack` gives every named volume options, and all but the external ones the label of the stack. A mount from
- * the flags of `service update` has no options.
+ * Whether a stack declares the mount's volume as external. `docker stack deploy` gives the mount of every named volume
+ * `volumeOptions`, and puts the stack's label there unless the volume is external. A mount from the flags of
+ * `docker service update` has no `volumeOptions`, and does not count as external.
  */
 export function isExternal({ volumeOptions }: Mount): boolean {
   return volumeOptions !== undefined && volumeOptions.labels[NAMESPACE_LABEL] === undefined;

@@ -13,11 +13,11 @@ const STATES = {
   removed: 'whose node was removed',
 };
 
-/** A change by which a service mounts another volume in the place of one that it had. */
+/** A change of a spec by which a service mounts another volume instead of a volume that it has used so far. */
 export interface VolumeSwitch {
   /** One sentence for the user. */
   readonly text: string;
-  /** The other volume. */
+  /** The volume that the service mounts after the change. */
   readonly volume: string;
   /** Whether the node of that volume was removed, so that no task could start. */
   readonly isLost: boolean;
@@ -26,8 +26,8 @@ export interface VolumeSwitch {
 type Swarm = Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
 
 /**
- * The volumes that a new spec would exchange for others. Those with driver options are left out, because they can have
- * the same files under any name.
+ * Finds the volumes that a new spec would replace by other volumes. Volumes with driver options are left out, because
+ * their options can lead to the same files under any name.
  */
 export function volumeSwitches(current: Service, spec: Service['spec'], swarm: Swarm): readonly VolumeSwitch[] {
   const before = plainMounts(current);
@@ -35,7 +35,7 @@ export function volumeSwitches(current: Service, spec: Service['spec'], swarm: S
   const dropped = before.filter((old) => !after.some(({ volume }) => volume === old.volume));
   return after.flatMap(({ volume, target }) => {
     const isAdded = !before.some((old) => old.volume === volume);
-    // The path may change together with the name.
+    // The new volume replaces the one at the same path. If the path has changed too, it replaces a dropped volume.
     const old = before.find((one) => one.target === target) ?? (isAdded ? dropped[0] : undefined);
     if (old === undefined || old.volume === volume) return [];
     const state = stateOf(volume, current.id, swarm);
@@ -45,8 +45,8 @@ export function volumeSwitches(current: Service, spec: Service['spec'], swarm: S
 }
 
 /**
- * The warning for a spec that binds a host directory in the place of a folder's volume, if that volume has since moved
- * to another node.
+ * Warns if the new spec binds a host directory where the service now has the volume of a project's folder, and that
+ * volume has been moved to another node. The directory then has outdated files.
  */
 export function outdatedFolder(current: Service, spec: Service['spec'], { resources }: Swarm): string | undefined {
   const container = containerOfSpec(current.spec?.task);

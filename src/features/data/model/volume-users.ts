@@ -5,15 +5,15 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { isPerSlot, mountsVolume, volumePatterns } from './local-volumes.js';
 
 /**
- * The patterns of a stored service. They are cached, because every round of findings and every change of a service
- * reads those of all services.
+ * The patterns of the names of a stored service's local volumes. They are cached, because every search for findings and
+ * every change of a service reads the patterns of all services.
  */
 const patternsOf = cached((service: Service) => volumePatterns(service));
 
-/** Which services mount which local volume. Build it once for a round over many volumes. */
+/** An index of the services that mount each local volume. Build it once to look up many volumes. */
 export class VolumeUsers {
   readonly #byVolume = new Map<string, Service[]>();
-  /** Services with a volume for each slot, by the part of its name that stands before the slot. */
+  /** The services with a volume for each slot, by the part of the volume's name that comes before the slot. */
   readonly #byStem = new Map<string, Service[]>();
   readonly #byName = new Map<string, Service>();
   readonly #stacks = new Set<string | undefined>();
@@ -52,13 +52,14 @@ export class VolumeUsers {
   }
 }
 
+/** Builds the index of volumes from all services in the store. */
 export function volumeUsers(tx: ReadTransaction): VolumeUsers {
   return new VolumeUsers(tx.find('service', by.all()));
 }
 
 /**
- * A cheaper {@link VolumeUsers} that can answer only for this volume, and whether `stack` exists. It reads all services
- * only if that stack no longer mounts the volume.
+ * Builds a {@link VolumeUsers} that is cheaper than a full one, and can answer only two questions: which services mount
+ * this volume, and whether `stack` exists. It reads all services only if `stack` no longer mounts the volume.
  */
 export function usersOfVolume(tx: ReadTransaction, volume: string, stack = ''): VolumeUsers {
   const users = new VolumeUsers(tx.find('service', by.or(by.mountSource(volume), by.mountSource('{{'))));

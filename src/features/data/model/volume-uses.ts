@@ -21,12 +21,17 @@ import { serviceAsWriter } from './servers.js';
 import { externalStacks, ownerOf, userOf, usesOf } from './volume-owner.js';
 import type { VolumeUsers } from './volume-users.js';
 
-/** The most uses that a record lists, so that it stays small however many services mount its volume. */
+/**
+ * The limit on the entries in a record's `uses`, so that the record stays small however many services mount its volume.
+ */
 const USES_MAX = 64;
 
 /**
- * The record with its stack, its uses and `isLeft` brought up to date with the services. The keeper stores the result.
- * Code that reads a record right after a change of a service calls this too, because the keeper may not have run yet.
+ * Returns the record with these fields brought up to date with the services: `stack` is the volume's owner, `uses`
+ * lists which service mounts it at which path, and `isLeft` says that it has a database which no server uses any more.
+ *
+ * `DataKeeper` stores the result. Code that reads a record right after a change of a service calls this function too,
+ * because the keeper may not have run yet.
  */
 export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeUsers): DataRecord {
   const { volume } = record;
@@ -57,15 +62,15 @@ export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeU
   return { ...record, stack, externalIn, uses: [...servers, ...rest].slice(0, USES_MAX), isLeft: false };
 }
 
-/** The mount by which the volume's database is served, or last was. */
+/** The entry in `uses` for the service that serves the volume's database, or that was the last to serve it. */
 export function lastServer({ uses }: DataRecord): VolumeUse | undefined {
   return uses.find(({ serverDirectory }) => serverDirectory !== '');
 }
 
 /**
- * Whether the service continues the database that `last` served. One that mounted the volume beside the server, such as
- * to archive its log, does not. Nor does a second server of another stack that has waited for the files, while the
- * first one's service still exists.
+ * Whether the service serves the same database files that the mount `last` has served. Two kinds of services do not
+ * count. One mounted the volume beside the database server, such as to archive its log. The other is a second server
+ * from another stack, as long as the service of the first server still exists.
  */
 function continuesDatabase(service: Service, last: VolumeUse, record: DataRecord, users: VolumeUsers): boolean {
   const earlier = record.uses.find((use) => use.service === nameOf(service));
@@ -77,8 +82,9 @@ function continuesDatabase(service: Service, last: VolumeUse, record: DataRecord
 }
 
 /**
- * The mount of the database's server, and then those of services that run the same program, as during a rename. A
- * service of the volume's own stack counts first, so that a copy which gets its own volume leaves nothing behind.
+ * The entries in `uses` for the service that looks most like the database server, and for the services that run the
+ * same program, as during a rename. A service of the stack that owns the volume ranks highest. So if a second
+ * deployment of the project switches to a volume of its own, the database is not reported as unused.
  */
 function serversAmong(
   services: readonly Service[],
@@ -91,7 +97,7 @@ function serversAmong(
     const continuesServing = continuingServers.includes(service);
     const hasWritten = writerServiceIds.includes(service.id);
     const mount = atUsualPath ?? (continuesServing || hasWritten ? mounts[0] : undefined);
-    // Each sign outweighs all that follow it.
+    // The signs are ordered by weight: each one outweighs all the following ones together.
     const signs = [
       stackOf(service.spec) === stack,
       isKnownServer(service),
@@ -120,8 +126,8 @@ function serversAmong(
 }
 
 /**
- * The mounts by which a long-running service writes to a plain volume. A volume with driver options has none here: it
- * can have the same files under any name, so nobody can tell that they were left.
+ * The mounts by which a long-running service writes to a volume without driver options. For a volume with options the
+ * result is empty: options can lead to the same files under any name, so nobody can tell that the files are unused.
  */
 function lastingMounts(service: Service, volume: string): ReturnType<typeof mountsOfVolume> {
   const runsOnce = isJob(service) || service.spec?.annotations?.labels[CRON_LABEL] !== undefined;
@@ -133,8 +139,8 @@ function isKnownServer(service: Service): boolean {
 }
 
 /**
- * Whether the volume may have been written to. The tasks count too, because a record from an earlier release, or for a
- * stock node, may know nothing of the files.
+ * Whether the volume may have been written to. The tasks on its node are checked too, because the record may not show
+ * it if it is from an earlier release, or if the node runs stock Docker.
  */
 function hasFiles(tx: ReadTransaction, record: DataRecord): boolean {
   if (record.isLeft || !record.isNew || databaseOf(record) !== undefined) return true;
