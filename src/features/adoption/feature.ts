@@ -1,6 +1,7 @@
 import { Adoptions, Handbacks } from '../../api/index.js';
 import type { Feature } from '../feature.js';
 
+/** Declares the RPC services of this feature, and how a follower may forward their calls to the leader. */
 export const adoption: Omit<Feature, 'labels'> = {
   services: () => {
     const { inspectProject, compareProject, readEnvFiles, getTakeover, prepareTakeover, reportProject } =

@@ -27,11 +27,14 @@ import { asideName } from '../../data/model/index.js';
 import { containerCopyLabels } from '../model/own-files.js';
 import { watchStartedContainers } from './staying-up.js';
 
-/** How long a container waits for the health of one that it depends on. Then it starts anyway. */
+/**
+ * How long the start of a container waits for the health check of a container that it depends on. After this time, it
+ * starts anyway.
+ */
 const HEALTH_WAIT_MS = MINUTE_MS;
 const HEALTH_POLL_MS = 250;
 
-/** The most paths of one folder that a report names, because it is kept in the store. */
+/** The limit on the paths that a report names for one folder, because the report is kept in the store. */
 const PATHS_MAX = 20;
 
 type Container = SavedProject_Container;
@@ -40,14 +43,17 @@ type Result = Partial<
   Pick<ProjectReport, 'containers' | 'differences' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles'>
 >;
 
-/** Runs the leader's requests about Compose projects on this node, such as to stop, resume or remove one. */
+/**
+ * Runs the leader's requests about the Compose projects on this node, such as to stop, resume or remove a project. The
+ * protocol calls such a request an order.
+ */
 export class ProjectOrders {
   /**
-   * Stops and resumes run in turn. One continues after its session has ended, and the next leader's request must not
-   * overtake it.
+   * Stops and resumes run one after the other. Each continues after the agent's session has ended, so a request from
+   * the next leader has to wait for it.
    */
   readonly #stopsAndResumes = new OneAtATime();
-  /** Removals have a queue of their own. They copy files, and a project that is down must not wait for that. */
+  /** Removals have their own queue. They copy files, and a stopped project must not wait for that before it resumes. */
   readonly #removals = new OneAtATime();
 
   constructor(
@@ -55,6 +61,9 @@ export class ProjectOrders {
     private readonly deps: { readonly clock: Clock; readonly log: FeatureLog },
   ) {}
 
+  /**
+   * Returns the handler for one session with a manager. It runs each request, and sends the result through `channel`.
+   */
   taker(channel: RpcChannel): RequestTaker {
     const { clock, log } = this.deps;
     const projectOrder = async (request: ProjectOrder, signal: AbortSignal): Promise<void> => {
@@ -97,8 +106,8 @@ export class ProjectOrders {
   }
 
   /**
-   * Describes the project, and names its old copies. The leader stores these names, so that every attempt at the
-   * removal uses the same.
+   * Describes the project's containers, and chooses the name of the volume that will keep each container's files and
+   * log. The leader stores these names, so that every attempt to remove the project uses the same volumes.
    */
   async #save(project: string, signal: AbortSignal): Promise<SavedProject> {
     const saved = await this.projects.save(project, signal);
@@ -107,8 +116,9 @@ export class ProjectOrders {
   }
 
   /**
-   * Removes the project, and returns the names of its old copies. A container whose files cannot be set aside stays,
-   * and holds up no other.
+   * Removes the project's containers and networks. Each container's files and log are first saved in a volume, called
+   * an old copy, and the names of these volumes are returned. If that fails for a container, it stays, and the others
+   * are still removed.
    */
   async #remove(saved: SavedProject, stack: string, signal: AbortSignal): Promise<string[]> {
     const { projects } = this;
@@ -116,10 +126,11 @@ export class ProjectOrders {
     const oldCopies: string[] = [];
     const remove = async (container: Container): Promise<void> => {
       const { id, name, discardsFiles, discardsLog } = container;
-      // A takeover that an older swarmd has begun has no such names.
+      // If an older release has begun the takeover, the saved project has no names for the old copies.
       const volume = container.oldCopy || asideName(name, this.deps.clock.nowMs());
       const runsAgain = Boolean((await projects.stateOf(id, signal))?.startedAt);
-      // While the removal was stuck, the user has gone back to Compose.
+      // The container runs and the stack has no tasks here, so the user has gone back to Compose while the removal was
+      // stuck. The container stays, and gets its restart policy back.
       if (runsAgain && !(await projects.runsTasksOf(stack, signal)))
         return projects.setRestartPolicy(id, container.restartPolicy, container.restartAttempts, signal);
       if (runsAgain) await projects.stop(id, signal);
@@ -127,7 +138,8 @@ export class ProjectOrders {
       if (await projects.setAside(aside, signal)) oldCopies.push(volume);
       await projects.remove(id, signal);
     };
-    // One at a time, so that each copy sees the free space that the others have left.
+    // The containers are removed one at a time, so that each copy of files sees how much free space the others have
+    // left.
     const { containers } = saved;
     await inDependencyOrder(containers, (one, other) => containers.indexOf(other) < containers.indexOf(one), remove);
     for (const id of saved.networkIds) await projects.removeNetwork(id, signal);
@@ -136,7 +148,8 @@ export class ProjectOrders {
 
   async #stop({ containers, folderVolumes }: SavedProject): Promise<void> {
     for (const volume of folderVolumes) await this.projects.trackFolder(volume, NEVER);
-    // After a reboot, the engine would start even a stopped container that has `restart: always`.
+    // The restart policy is set to `no`, because after a reboot the engine would start even a stopped container that
+    // has `restart: always`.
     for (const { id } of containers) await this.projects.setRestartPolicy(id, 'no', 0, NEVER);
     await inDependencyOrder(
       containers,
@@ -159,8 +172,8 @@ export class ProjectOrders {
   }
 
   /**
-   * Restores the project's folders. Errors are only reported, because the application is down and Compose must start in
-   * any case.
+   * Undoes the takeover's changes to the project's folders. Errors are reported and not thrown, because the application
+   * is down, and Compose's containers must start in any case.
    */
   async #restoreFolders(volumes: readonly string[]): Promise<Pick<Resumption, 'writtenPaths' | 'folderErrors'>> {
     const writtenPaths: string[] = [];
@@ -176,7 +189,8 @@ export class ProjectOrders {
   }
 
   /**
-   * Starts the containers that ran, with their restart policies. Returns the names of those that somebody has removed.
+   * Gives the containers their restart policies back, and starts those that ran before the takeover. Returns the names
+   * of the containers that should start, but that somebody has removed.
    */
   async #start(containers: readonly Container[]): Promise<string[]> {
     const { projects } = this;
@@ -186,7 +200,8 @@ export class ProjectOrders {
       if (startedAt === '') return;
       const state = await projects.stateOf(id, NEVER);
       if (state === undefined) return void missing.push(name);
-      // The engine may still be stopping it for a swarmd that has ended since, and would then ignore the start.
+      // The container has not stopped since the takeover began. The engine may still be stopping it for an earlier
+      // swarmd process, and would then ignore the start. So the stop is completed first.
       if (state.startedAt === startedAt) await projects.stop(id, NEVER);
       await projects.start(id, NEVER);
       if (containers.some(({ dependsOn }) => dependsOn[service] === 'service_healthy'))
@@ -202,7 +217,10 @@ export class ProjectOrders {
   }
 }
 
-/** Acts on each container once those that it waits for are done. A failure holds up no other, and is thrown at the end. */
+/**
+ * Calls `act` for each container once all containers that it waits for are done. If `act` fails, the other containers
+ * still get their turn, and all errors are thrown together at the end.
+ */
 async function inDependencyOrder(
   containers: readonly Container[],
   waitsFor: (one: Container, other: Container) => boolean,
@@ -213,7 +231,7 @@ async function inDependencyOrder(
   const begin = (one: Container): Promise<void> => {
     const known = begun.get(one);
     if (known !== undefined) return known;
-    // Containers from different versions of a file can depend on each other.
+    // This placeholder breaks cycles: containers from different versions of a Compose file can depend on each other.
     begun.set(one, Promise.resolve());
     const done = Promise.all(containers.filter((other) => waitsFor(one, other)).map(begin))
       .then(() => act(one))

@@ -24,8 +24,8 @@ interface Run {
 }
 
 /**
- * Watches containers that have just been started, until all that still run are up at the same time. Returns the others
- * by their names, each with what is wrong.
+ * Watches containers that have just been started, until all those that have not exited are up at the same time, or
+ * until the time limit. Returns a text about what is wrong for each container that is not up, by the container's name.
  */
 export async function watchStartedContainers(
   containers: readonly { readonly id: string; readonly name: string }[],

@@ -2,15 +2,15 @@ import { containerOfSpec, stackOf, type AdoptedProject } from '../../../api/inde
 import type { Connection } from '../../connection.js';
 import { ADOPTED_KIND, adoptedProjects } from '../model/adopted-projects.js';
 
-/** Reads what a stack keeps of its Compose project. Undefined if it has taken over none. */
+/** Reads the record of what a stack has taken over from its Compose project. Undefined if there was no takeover. */
 export async function readAdopted({ control, call }: Connection, stack: string): Promise<AdoptedProject | undefined> {
   const { resources } = await control.listResources({ filters: { kind: ADOPTED_KIND } }, call);
   return resources.map(adoptedProjects.recordIn).find((record) => record?.stack === stack);
 }
 
 /**
- * The host paths that a stack still binds since its takeover, because their files differed from those in the user's
- * checkout.
+ * The host paths that a stack still bind-mounts since its takeover. The takeover kept these mounts, because the files
+ * on the node differed from those in the user's local copy of the project.
  */
 export async function keptNodePaths(connection: Connection, stack: string): Promise<readonly string[]> {
   const { binds = [] } = (await readAdopted(connection, stack)) ?? {};

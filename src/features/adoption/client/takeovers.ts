@@ -10,7 +10,10 @@ const POLL_MS = 250;
 /** How long the command waits while the node fails to remove or start Compose's containers. */
 const TROUBLE_MS_MAX = MINUTE_MS;
 
-/** The last takeover of the stack. Undefined also under a stock or older leader, and for users who are no admins. */
+/**
+ * Reads the record of the stack's last takeover of a Compose project. Undefined if there is none, if the leader runs
+ * stock Docker or an older release, or if the user is not an admin.
+ */
 export async function readTakeover(connection: Connection, stack: string): Promise<Takeover | undefined> {
   const { adoptions, call } = connection;
   const answer = await withRetries(connection, () => adoptions.getTakeover({ stack }, call)).catch((error: unknown) =>
@@ -19,7 +22,10 @@ export async function readTakeover(connection: Connection, stack: string): Promi
   return answer?.takeover;
 }
 
-/** Reports the record after each check, and returns it when the takeover has ended or is stuck. */
+/**
+ * Polls the record of the stack's takeover, and passes each result to `report`. Returns the record when the takeover
+ * has ended, or when one of its steps has kept failing for a minute.
+ */
 export async function followTakeover(
   connection: Connection,
   stack: string,
@@ -40,8 +46,8 @@ export async function followTakeover(
 }
 
 /**
- * Returns a function that masks the values of variables in a takeover's record. A failed takeover removes its services,
- * so their values are read as soon as they exist.
+ * Returns a function that hides the values of the stack's variables in the texts of a takeover's record. The values are
+ * read from the services as soon as those exist, because a failed takeover removes its services.
  */
 function withoutValues(connection: Connection, stack: string): (takeover: Takeover) => Promise<Takeover> {
   const hidden = new HiddenValues(stack);

@@ -9,8 +9,8 @@ import { projectOf, takeovers } from '../model/takeovers.js';
 const { SWITCHING, REVERTING } = Takeover_State;
 
 /**
- * What the data feature needs to know about volumes that came from a Compose project: where they are, and that they
- * must not move while Compose may start again.
+ * Answers the data feature's questions about volumes that a stack has taken over from a Compose project. It tells on
+ * which node they came from Compose, and refuses to move them while a revert may still start Compose on them.
  */
 export const adoptedVolumes: AdoptedVolumes = {
   nodeOf: (tx, stack, { name, labels }) => {

@@ -10,7 +10,11 @@ import { storedVariables } from '../../variables/model/records.js';
 import { DOT_ENV } from '../../variables/model/variables.js';
 import { variableWarnings } from '../model/handback-variables.js';
 
-/** Adds to a plan what will become of the copies that its moves replace. The node decides again during the move. */
+/**
+ * Adds to the plan of a handback what will happen to the outdated copies on the project's node that its moves replace.
+ * An unchanged copy will be deleted, and the plan gets a note for a copy that was written to. The node decides again
+ * during the move.
+ */
 export async function withCopiesChecked(
   plan: HandbackPlan,
   deps: DataDeps,
@@ -30,7 +34,10 @@ export async function withCopiesChecked(
   return { ...plan, moves, notes: [...notes, ...plan.notes] };
 }
 
-/** Compares the stack's stored variables with the env files on the project's node, which are all that Compose reads. */
+/**
+ * Compares the variables that the swarm stores for the stack with the env files on the project's node, and returns
+ * warnings about the differences. After the handback, Compose reads only those files.
+ */
 export async function compareVariables(
   stack: string,
   { nodeId, hostname, directory }: HandbackPlan,

@@ -39,7 +39,9 @@ import {
   type StackData,
 } from '../model/handback-places.js';
 
-/** What the nodes have by the name of a volume, and by node id why some have not answered. */
+/**
+ * The volumes that the nodes have listed, by base name, and the errors of the nodes that have not answered, by node id.
+ */
 export interface NodeAnswers {
   readonly byName: ReadonlyMap<string, readonly VolumeInstance[]>;
   readonly failures: ReadonlyMap<string, string>;
@@ -48,13 +50,13 @@ export interface NodeAnswers {
 type PlanDeps = Pick<DataDeps, 'obstacleOn' | 'lastBackups'>;
 
 /**
- * Plans the return of a stack's data to Compose: which volumes move to the project's node, where their files go, and
- * what prevents it.
+ * Plans a handback, which returns a stack's data to Compose. The plan says which volumes move to the project's node,
+ * where their files go there, and what prevents the handback.
  */
 export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAnswers, deps: PlanDeps): HandbackPlan {
   const data = stackData(tx, stack, answers, deps);
   const location = locateProject(data);
-  // A volume on a node that has not answered may well exist.
+  // A volume counts as existing if its node has it, or has not answered and so may have it.
   const existing = data.volumes.filter(
     ({ record, copies }) => copies.has(record.nodeId) || answers.failures.has(record.nodeId),
   );
@@ -75,7 +77,7 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
     hostname: nodeName(tx, location.nodeId),
     isAdopted: data.adopted !== undefined,
     moves: typeof moves === 'string' ? [] : moves,
-    // An outer folder comes first, because its delivery puts the inner one aside.
+    // A folder is delivered before the folders inside it, because its delivery sets aside everything that it contains.
     deliveries: deliveries.sort((a, b) => (a.to.value?.length ?? 0) - (b.to.value?.length ?? 0)),
     placeholders,
     volumes: released,
@@ -96,7 +98,7 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
   });
 }
 
-/** The records of the volumes that the stack mounts, or has mounted last. */
+/** The data records of the volumes that the stack mounts, or that it mounted before its services were removed. */
 export function recordsOfStack(tx: ReadTransaction, stack: string): readonly DataRecord[] {
   const services = servicesIn(tx, stack);
   const users = volumeUsers(tx);
@@ -118,7 +120,8 @@ function stackData(tx: ReadTransaction, stack: string, { byName }: NodeAnswers, 
     });
     const found = byName.get(volume) ?? [];
     const copies = new Map(found.filter(({ name }) => name === volume).map((one) => [one.nodeId, one]));
-    // An interrupted attempt has left the files there, and the next one brings them back.
+    // A handback that was interrupted while it removed a label has left the files in a temporary volume. That volume
+    // counts as the copy, because the next attempt brings the files back.
     const interruptedCopy = found.find(
       ({ name, nodeId }) => name === relabelingName(volume) && nodeId === record.nodeId,
     );
@@ -143,7 +146,7 @@ function locationRefusals(
 ): string[] {
   const records = data.volumes.map(({ record }) => record);
   if (records.length === 0) return [];
-  // Without a takeover, any earlier node may be the one that has the project.
+  // If the project's node is unknown, it may be any node that had a volume before, so those must answer too.
   const isPlaceKnown = data.adopted !== undefined || location.directory !== '';
   const needed = records.flatMap(({ nodeId, earlierNodeIds }) => [nodeId, ...(isPlaceKnown ? [] : earlierNodeIds)]);
   const unanswered = [...failures].filter(([id]) => id === location.nodeId || needed.includes(id));
@@ -178,7 +181,10 @@ function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }
   return `${node} runs an earlier swarmd, which would delete its copy of ${volume} even if that has changed: upgrade it, or first run ${move} --replace`;
 }
 
-/** Whether the node sets changed copies aside, removes labels, and reads env files. */
+/**
+ * Whether the node runs release 0.14 or later. Only such a node keeps a replaced copy that was written to, removes
+ * labels from volumes, and reads env files.
+ */
 export function isCurrentRelease(tx: ReadTransaction, nodeId: string): boolean {
   const node = tx.get('node', nodeId);
   return node !== undefined && hasAbility(node, SINCE_0_14);
@@ -215,8 +221,8 @@ function movesOf(
 }
 
 /**
- * Warns of local volumes without a data record. Global and spread services have a volume on each node, and no copy is
- * the current one.
+ * Warns of local volumes without a data record, which a handback leaves where they are. A service that runs on several
+ * nodes has such a volume on each node, and none of them is the one current copy.
  */
 function unrecordedVolumeWarnings(tx: ReadTransaction, { services }: StackData): readonly string[] {
   const uses = services
@@ -230,8 +236,8 @@ function unrecordedVolumeWarnings(tx: ReadTransaction, { services }: StackData):
 }
 
 /**
- * Warns if a removed service's name may differ in the Compose file. Only the spec of a service tells whether a hyphen
- * in its name stands for a dot.
+ * Warns that a service with a hyphen in its name may have a dot there in the Compose file, because the swarm replaces
+ * dots by hyphens. Only the service's spec tells the original name, so the warning is for stacks that are removed.
  */
 function ambiguousNameWarning({ service, volumes }: Placeholder): readonly string[] {
   if (!service.includes('-')) return [];

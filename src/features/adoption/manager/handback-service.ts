@@ -24,7 +24,7 @@ import { isCurrentRelease, planHandback, recordsOfStack, type NodeAnswers } from
 
 type SharedData = DataServer['shared'];
 
-/** Compose compares this label of a volume with its file, and offers to delete the volume if they differ. */
+/** Compose compares this label of a volume with the Compose file, and offers to delete the volume if they differ. */
 const CONFIG_HASH_LABEL = 'com.docker.compose.config-hash';
 const PROJECT_LABEL = 'com.docker.compose.project';
 
@@ -59,7 +59,8 @@ async function askNodesAndPlan(stack: string, { deps }: SharedData, signal: Abor
     adoptedProjects.get(tx, stack)?.nodeId ?? '',
   ]);
   const answers = await askNodes([...new Set(nodeIds)], deps, signal);
-  // A list has only those anonymous volumes that have a stamp, which one that has just arrived lacks.
+  // A node's list has only those anonymous volumes that have a stamp, the file that identifies a volume. A volume that
+  // was just moved has no stamp yet, so the node is asked for each missing one by name.
   for (const { volume: name, nodeId } of deps.store.view((tx) => recordsOfStack(tx, stack))) {
     const listed = answers.byName.get(name) ?? [];
     const canAnswer = !answers.failures.has(nodeId) && deps.store.view((tx) => tx.get('node', nodeId)) !== undefined;
@@ -72,7 +73,8 @@ async function askNodesAndPlan(stack: string, { deps }: SharedData, signal: Abor
 }
 
 /**
- * Delivers the files to where Compose expects them, and forgets the volumes. It can be repeated after an interruption.
+ * The last step of a handback: delivers the files to where Compose expects them, and removes the data records of the
+ * volumes. It can be repeated after an interruption.
  */
 async function finish(request: FinishHandbackRequest, data: SharedData, signal: AbortSignal) {
   const { stack, placeholders, delivered } = request;
@@ -98,7 +100,8 @@ async function finish(request: FinishHandbackRequest, data: SharedData, signal: 
   const lines = containerCopies.map((aside) => `the files and the log of a replaced container are in volume ${aside}`);
   for (const delivery of plan.deliveries.filter(({ volume }) => delivered.includes(volume))) {
     const [aside] = await requestHandback(plan, { stack, deliveries: [delivery] }, data, signal);
-    // Compose may write from now on, so no repetition must deliver it again.
+    // The record is removed at once. Compose may write to the delivered files from now on, so a repetition of the
+    // handback must not deliver them again.
     await forget(delivery.volume);
     if (!delivery.isInPlace) lines.push(deliveredLine(delivery, aside));
   }
@@ -112,8 +115,9 @@ async function finish(request: FinishHandbackRequest, data: SharedData, signal: 
 }
 
 /**
- * Removes Compose's hash label from the volumes, and returns those that keep it. A label for backups is enough to
- * change the hash that Compose expects, but it accepts a volume without one.
+ * Removes Compose's label `config-hash` from the volumes, and returns the names of the volumes that still have it. If
+ * the hash does not match the Compose file, Compose offers to delete the volume, and a label for backups added to the
+ * file is enough to change the hash. Compose accepts a volume that has no hash.
  */
 async function removeHashes(plan: HandbackPlan, { deps }: SharedData, signal: AbortSignal): Promise<string[]> {
   const { nodeId, project } = plan;
@@ -122,7 +126,7 @@ async function removeHashes(plan: HandbackPlan, { deps }: SharedData, signal: Ab
   const isThere = (volume: string): boolean => deps.store.view((tx) => dataRecord(tx, volume))?.nodeId === nodeId;
   for (const volume of canRemove ? plan.volumes.filter(isThere) : []) {
     const remote = new RemoteVolume(volume, nodeId, deps, signal);
-    // The removal needs a stamp, which a volume that has just arrived lacks.
+    // The node removes a label only from a volume with a stamp, and a volume that was just moved has none yet.
     await remote.stamp();
     const value = { label: CONFIG_HASH_LABEL, aside: asideName(volume, deps.clock.nowMs()) };
     await remote.ask({ case: 'removeLabel', value });
@@ -136,7 +140,9 @@ async function removeHashes(plan: HandbackPlan, { deps }: SharedData, signal: Ab
 }
 
 /**
- * Has the project's node deliver files and create placeholders. Returns the volumes in which it has set files aside.
+ * Has the project's node deliver files to where Compose expects them, and create placeholders. A placeholder is a
+ * container that never starts, and from which Compose inherits anonymous volumes. Returns the names of the volumes in
+ * which the node has kept the files that it replaced.
  */
 async function requestHandback(
   { project, directory, nodeId }: HandbackPlan,
@@ -151,8 +157,8 @@ async function requestHandback(
 }
 
 /**
- * Stamps the copies on earlier nodes as outdated: without a record, nothing else tells a later deployment. Returns a
- * line for each node.
+ * Marks the copies on the volumes' earlier nodes as outdated. The handback removes the records, so only these marks can
+ * tell a later deployment not to use those copies. Returns a line for the user about each node.
  */
 async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps }: SharedData, signal: AbortSignal) {
   const copies = plan.volumes.flatMap((volume) => {

@@ -6,7 +6,10 @@ import { AwaitedReports, type AgentRequests } from '../../../manager/agent-reque
 import type { Store } from '../../../store/index.js';
 import { nodeName } from '../../data/manager/index.js';
 
-/** How long a node may take to answer. Containers stop one after the other, each with its grace period. */
+/**
+ * How long a node may take to answer. It is long, because containers stop one after the other, and each may use its
+ * whole grace period.
+ */
 const REQUEST_TIMEOUT_MS = 15 * MINUTE_MS;
 
 export interface ProjectNodeDeps {

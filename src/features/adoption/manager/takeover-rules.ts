@@ -25,12 +25,15 @@ const { FINISHING, REVERTING } = Takeover_State;
  * How long the stack may take to come up. Other deployments have no limit, but here the application is down meanwhile.
  */
 const DEFAULT_TIMEOUT_MS = 10 * MINUTE_MS;
+/**
+ * How long a service of the deployment may be stalled before the takeover is reverted, unless the user set a timeout.
+ */
 const STALL_MS_MAX = MINUTE_MS;
 
-/** The state that follows `SWITCHING`, and why. */
+/** The state to which a takeover goes from `SWITCHING`, and the reason if it is reverted. */
 export type Verdict = Pick<Takeover, 'state' | 'reason'>;
 
-/** Decides whether a takeover is finished or reverted. Undefined while the stack may still come up. */
+/** Decides whether a takeover succeeds, or is reverted to Compose. Undefined while the stack may still come up. */
 export function verdictOn(
   { request, reason }: Takeover,
   deployment: Deployment | undefined,
@@ -53,17 +56,19 @@ export function verdictOn(
   };
 }
 
+/** Whether any service of the deployment is in the state `STALLED`. */
 export function isStalled(deployment: Deployment | undefined): boolean {
   return deployment?.services.some(({ state }) => state === STALLED) === true;
 }
 
+/** The deployment that the takeover has started. Undefined if it has not begun, or its record is gone. */
 export function deploymentOf(tx: ReadTransaction, takeover: Takeover): Deployment | undefined {
   return deploymentsOf(tx, projectOf(takeover).stack).find(({ order }) => order?.id === takeover.orderId);
 }
 
 /**
- * The jobs of the deployment that have completed or begun, whose effects a revert does not undo. A job counts as begun
- * once a node may have started it, because its report can be late.
+ * The jobs of the deployment that have completed or begun. A revert cannot undo their effects, so users are told of
+ * them. A job counts as begun once a node may have started it, because the node's report can be late.
  */
 export function jobsOf(tx: ReadTransaction, deployment?: Deployment): Pick<Takeover, 'completedJobs' | 'begunJobs'> {
   const mayHaveRun = (task: Task): boolean =>
@@ -78,7 +83,10 @@ export function jobsOf(tx: ReadTransaction, deployment?: Deployment): Pick<Takeo
   return { completedJobs, begunJobs };
 }
 
-/** The containers of the plan. Refuses if Compose has replaced one since, or has started another. */
+/**
+ * Returns the saved project with only the containers that the user has seen in the plan, whose ids are `ids`. It
+ * refuses if Compose has since removed or replaced one of them, or has started another.
+ */
 export function plannedContainers(saved: SavedProject, ids: readonly string[]): SavedProject {
   const containers = saved.containers.filter(({ id }) => ids.includes(id));
   const others = saved.containers.flatMap(({ id, name, startedAt }) => (ids.includes(id) || !startedAt ? [] : name));

@@ -27,10 +27,13 @@ const RETRIES = { firstDelayMs: 250, maxDelayMs: 15_000, perLaneMax: 1 };
 
 type Deploy = () => Promise<Acceptance['outcome']>;
 
-/** The Adoptions service, and the component that finishes or reverts takeovers. */
+/** Serves the Adoptions RPCs on the leader, begins takeovers of Compose projects, and finishes or reverts them. */
 export class TakeoverServer implements Component {
   readonly #nodes: ProjectNodes;
-  /** The stacks for which a call is stopping Compose and has not deployed yet. Their takeovers must not be judged. */
+  /**
+   * The stacks whose takeover is still stopping Compose's containers. They have no deployment yet, so `TakeoverSteps`
+   * must not run for them: it would take the missing deployment for a failure.
+   */
   readonly #stoppingCompose = new Set<string>();
   #queue: RetryByKey | undefined;
 
@@ -82,7 +85,10 @@ export class TakeoverServer implements Component {
     });
   }
 
-  /** Every deployment that has passed its checks comes through here. Compose stops first if the request says so. */
+  /**
+   * Wraps every deployment that has passed its checks, and calls `deploy` to run it. If the request asks for a
+   * takeover, it first stores the takeover's record and stops Compose's containers.
+   */
   async around(request: DeployStackRequest, deploy: Deploy, signal: AbortSignal): ReturnType<Deploy> {
     const { store, random } = this.deps;
     const { stack } = request;
@@ -112,7 +118,7 @@ export class TakeoverServer implements Component {
     }
   }
 
-  /** Stores all that any leader needs to start Compose again. */
+  /** Stores the record of a new takeover. It has everything that any later leader needs to start Compose again. */
   async #begin(deployment: DeployStackRequest, signal: AbortSignal): Promise<Takeover> {
     const { store, clock, random } = this.deps;
     const { stack, order, adoption: request } = deployment;
@@ -133,7 +139,7 @@ export class TakeoverServer implements Component {
   }
 }
 
-/** A task gets the swarm's log driver unless its service names one. */
+/** Gives the swarm's default log driver to each spec that names none, because its tasks would get that driver. */
 function withLogDrivers(tx: ReadTransaction, request: CompareProjectRequest): CompareProjectRequest {
   const logDriver = tx.find('cluster', by.all())[0]?.spec?.taskDefaults?.logDriver;
   const replacements = Object.entries(request.replacements).map(([id, spec]) => {

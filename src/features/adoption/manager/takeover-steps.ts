@@ -30,10 +30,10 @@ const { SWITCHING, FINISHING, REVERTING, ADOPTED, REVERTED } = Takeover_State;
 
 const POLL_MS = 100;
 
-/** How long reading a log may take. It is short, because the application is down meanwhile. */
+/** The timeout for reading a log before a revert. It is short, because the application is down meanwhile. */
 const LOG_TIMEOUT_MS = 5 * SECOND_MS;
 
-/** Limits on the logs of failed services that a takeover keeps, because its record is in the Raft log. */
+/** Limits on the logs of failed services that a takeover's record keeps, because that record is in the Raft log. */
 const LOGS_MAX = 5;
 const LINE_LENGTH_MAX = 1_000;
 
@@ -43,7 +43,7 @@ export interface StepDeps extends ProjectNodeDeps {
   readonly connect: () => RpcChannel;
 }
 
-/** Brings a takeover to its end, from whichever state an earlier attempt or leader has left. */
+/** Finishes or reverts one takeover, starting from the state in which an earlier attempt or leader has left it. */
 export class TakeoverSteps {
   constructor(
     private readonly stack: string,
@@ -53,7 +53,8 @@ export class TakeoverSteps {
   ) {}
 
   async run(): Promise<void> {
-    // Unlike a view, this waits for a deployment that is still being committed.
+    // The record is read in `update` and not in `view`, because `update` waits for a deployment that is still being
+    // committed.
     let takeover = await this.deps.store.update((tx) => takeovers.get(tx, this.stack));
     if (takeover === undefined || !isUnderWay(takeover)) return;
     if (takeover.state === SWITCHING) takeover = await this.#awaitVerdict(takeover);
@@ -87,8 +88,8 @@ export class TakeoverSteps {
   }
 
   /**
-   * Reads the ends of the logs of services that have not come up, before they are removed with their tasks. One service
-   * often fails because of another, so one log is not enough.
+   * Reads the last log lines of the services that have not come up, before the revert removes them with their tasks. It
+   * reads several logs, because one service often fails because of another.
    */
   #logs(deployment: Deployment | undefined): Promise<Takeover_Log[]> {
     const { FAILED, STALLED, WORKING } = DeployedService_State;
@@ -122,14 +123,15 @@ export class TakeoverSteps {
     const options = {
       stack,
       isWanted: (tx: ReadTransaction) => takeovers.get(tx, stack)?.state === REVERTING,
-      // A task on that node may write to the project's volumes even while the node counts as down.
+      // The revert waits for this node even while it is down, because a task there may still write to the project's
+      // volumes.
       awaitedNodeId: projectOf(takeover).nodeId,
       keptIds: takeover.earlierIds,
     };
     const removal = new StackRemoval(options, this.deps, signal);
     await removal.removeServices();
     const { missing, resumption } = await this.#askNode(takeover, 'resume');
-    // What somebody else uses by now stays, so the problems of these steps do not count.
+    // Failures of the following removals are ignored: an object that something else uses by now may stay.
     await removal.removeOtherObjects();
     const data = createClient(Data, removal.channel);
     for (const volume of takeover.request?.claims ?? [])
@@ -140,8 +142,8 @@ export class TakeoverSteps {
   }
 
   /**
-   * Has the project's node resume or remove the project. If that node has left the swarm, all containers count as
-   * missing.
+   * Has the project's node start Compose's containers again (`resume`), or remove them. If that node has left the
+   * swarm, all containers are reported as missing.
    */
   async #askNode(takeover: Takeover, action: 'resume' | 'remove'): Promise<ProjectReport> {
     const project = projectOf(takeover);

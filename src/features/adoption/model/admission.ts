@@ -3,7 +3,7 @@ import { argv, commandLine, refusal } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { projectOf, takeovers } from './takeovers.js';
 
-/** Refuses a service that joins a stack while the leader removes that stack, because it would be removed too. */
+/** Refuses to add a service to a stack whose takeover is being reverted, because the revert would remove it too. */
 export function checkTakeovers(tx: ReadTransaction, service: Service, before: Service | undefined): void {
   const stack = stackOf(service.spec);
   if (stack === undefined || stack === stackOf(before?.spec)) return;
@@ -11,7 +11,7 @@ export function checkTakeovers(tx: ReadTransaction, service: Service, before: Se
   if (takeover?.state === Takeover_State.REVERTING) throw stillTakingOver(stack, takeover);
 }
 
-/** The refusal of a change that must wait for the end of a takeover. */
+/** Makes the error that refuses a change until the stack's takeover has ended. */
 export function stillTakingOver(stack: string, takeover?: Takeover): Error {
   const follow = commandLine(argv`swarmctl stack follow ${stack}`);
   const text = `stack ${stack} is still taking over a Compose project: wait for the end with ${follow}`;

@@ -1,9 +1,10 @@
-// A node describes variables and files by digests, so that a plan can compare them without showing them.
+// For the plan of a takeover, a node sends digests of a container's variables and files. So the client can compare them
+// with its own, and their values never leave the node.
 import { createHash } from 'node:crypto';
 
 import { compareTexts } from '../../../base/index.js';
 
-/** Limits for the files of a mount that are compared, because a node reads them in one turn of its event loop. */
+/** Limits on the files of a mount that get a digest. They are low, because the node reads them synchronously. */
 const ENTRIES_MAX = 2_000;
 const BYTES_MAX = 32 * 2 ** 20;
 
@@ -14,11 +15,16 @@ interface Entry {
   read(): Uint8Array;
 }
 
+/** The SHA-256 digest of a value, in hexadecimal. */
 export function digestOfValue(value: string): string {
   return createHash('sha256').update(value).digest('hex');
 }
 
-/** One digest of the paths and contents of the listed files. Undefined if they are missing, unreadable or too many. */
+/**
+ * One digest of the paths and contents of a mount's files. Undefined if they are missing, unreadable, too many or too
+ * large.
+ * @param list lists the files, without the paths for which its argument returns true.
+ */
 export function digestOfFiles(list: (isLeftOut: (path: string) => boolean) => readonly Entry[]): string | undefined {
   let count = 0;
   const entries = list((path) => /(^|\/)\.git$/.test(path) || ++count > ENTRIES_MAX);

@@ -18,30 +18,31 @@ import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
 import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
 
-/** A volume of the stack, with its copies on the nodes. */
+/** A volume of a stack that is handed back to Compose, with its copies on the nodes. */
 export interface StackVolume {
   readonly record: DataRecord;
   /** What the nodes have under its name, by node id. */
   readonly copies: ReadonlyMap<string, NodeVolume>;
-  /** A service outside the stack that mounts it. */
+  /** The name of a service outside the stack that mounts the volume too, if there is one. */
   readonly sharedWith: string | undefined;
 }
 
 /** All that a handback knows about a stack and its volumes. */
 export interface StackData {
   readonly stack: string;
+  /** What the stack has taken over from its Compose project. Undefined if it did not begin with a takeover. */
   readonly adopted: AdoptedProject | undefined;
   /** Empty once the stack is removed. */
   readonly services: readonly Service[];
   readonly volumes: readonly StackVolume[];
 }
 
-/** Where Compose runs the project. What is unknown is empty. */
+/** The name of the Compose project, and the node and directory in which Compose runs it. An unknown field is empty. */
 export type ProjectLocation = Readonly<Record<'project' | 'nodeId' | 'directory', string>>;
 
 /**
- * Finds where Compose runs the project. Without a takeover, the directories to which the stack's folders are bound tell
- * that.
+ * Finds where Compose runs the project. The record of the takeover says that. Without one, the node and directory are
+ * derived from the host directories to which the volumes of the stack's folders are bound.
  */
 export function locateProject({ stack, adopted, volumes }: StackData): ProjectLocation {
   if (adopted?.nodeId) return { project: adopted.project, nodeId: adopted.nodeId, directory: adopted.directory };
@@ -64,8 +65,9 @@ export function locateProject({ stack, adopted, volumes }: StackData): ProjectLo
 }
 
 /**
- * How Compose gets a volume's files once they are on its node. Returns a delivery, or advice for copying them by hand,
- * or undefined if Compose finds them as they are.
+ * Decides how Compose gets a volume's files once they are on the project's node. Returns a `Delivery` if the node can
+ * put them into the directory or volume that Compose uses. Returns a text with advice if the user has to copy them, and
+ * undefined if Compose finds them where they are.
  */
 export function deliveryOf(
   stackVolume: StackVolume,
@@ -102,7 +104,10 @@ export function deliveryOf(
   return create(DeliverySchema, { volume, to: { case: 'otherVolume', value } });
 }
 
-/** Whether the volume was added after the takeover, so that Compose would give it the project's name. */
+/**
+ * Whether the volume was added after the takeover and is named after the stack. Compose would look for it under the
+ * project's name instead.
+ */
 function isNamedAfterStack({ record, copies }: StackVolume, adopted: AdoptedProject): boolean {
   const { stack, project } = adopted;
   const { labels = {}, hasDriver = false } = copies.get(record.nodeId) ?? {};
@@ -124,9 +129,10 @@ function isBoundAt({ record, copies }: StackVolume, { nodeId }: ProjectLocation)
 }
 
 /**
- * The directory in which Compose expects a folder's files. A folder that was added later gets its path in the project's
- * directory. Whoever deploys chooses that path, so it must not leave the project, replace it, or lead through a folder
- * in which a service can make links.
+ * The host directory in which Compose expects the files of a folder's volume. A folder that was added after the
+ * takeover gets its relative path inside the project's directory. Any user who may deploy chooses that path, so it is
+ * accepted only if it lies below the project's directory, and not inside another folder, where a service could create
+ * symbolic links.
  */
 function directoryFor({ record, copies }: StackVolume, data: StackData, location: ProjectLocation): string | undefined {
   const known =
@@ -145,7 +151,10 @@ function directoryFor({ record, copies }: StackVolume, data: StackData, location
   );
 }
 
-/** Why the directory's files must not be put aside: some of them are current. */
+/**
+ * Why a delivery must not replace the directory's files: a path inside it is still mounted, and so has current files.
+ * Undefined if there is no such path.
+ */
 function currentFilesInside(directory: string, data: StackData, location: ProjectLocation): string | undefined {
   const current = [
     ...data.volumes.flatMap((stackVolume) =>
@@ -161,8 +170,11 @@ function isBelow(path: string, directory: string): boolean {
 }
 
 /**
- * The anonymous volumes by service, from which Compose must inherit them. A deployment names them after their service
- * and path. A user's volume with such a name does no harm, because Compose prefers what the file says.
+ * The placeholders that a handback creates, one for each service with anonymous volumes. A placeholder is a container
+ * that never starts. Compose replaces it, and hands its anonymous volumes to the new container.
+ *
+ * A volume that a deployment has added for an image's `VOLUME` is recognized by its name, which is made of the service
+ * and the path. A user's own volume with such a name does no harm, because Compose prefers the mounts in its file.
  */
 export function placeholdersOf({ stack, adopted, services, volumes }: StackData): Placeholder[] {
   const isHeld = (source: string): boolean => volumes.some(({ record }) => record.volume === source);
@@ -176,7 +188,8 @@ export function placeholdersOf({ stack, adopted, services, volumes }: StackData)
   );
   const isMounted = ({ source }: { readonly source: string }): boolean =>
     services.some(({ spec }) => containerOfSpec(spec?.task)?.mounts.some((mount) => mount.source === source));
-  // Of two volumes for one path, the later one counts.
+  // If two volumes are for the same path, the later one in this list wins. So the volumes that are mounted now come
+  // last.
   const mounts = [...added, ...taken].sort((a, b) => Number(isMounted(a)) - Number(isMounted(b)));
   return [...Map.groupBy(mounts, ({ service }) => composeName(stack, service, services))].map(([service, own]) =>
     create(PlaceholderSchema, { service, volumes: Object.fromEntries(own.map((one) => [one.target, one.source])) }),
@@ -184,8 +197,8 @@ export function placeholdersOf({ stack, adopted, services, volumes }: StackData)
 }
 
 /**
- * The service's name in the Compose file. One such as `laravel.test` has another name in a swarm, and its own as an
- * alias.
+ * The service's name in the Compose file. A name with a dot, such as `laravel.test`, becomes `laravel-test` in a swarm.
+ * The original name is then found among the service's network aliases.
  */
 function composeName(stack: string, name: string, services: readonly Service[]): string {
   const networks = services.find((service) => nameOf(service) === `${stack}_${name}`)?.spec?.task?.networks ?? [];

@@ -2,25 +2,29 @@ import type { StackVariable } from '../../../api/index.js';
 import { argv, commandLine, listOf, shellWord } from '../../../base/index.js';
 import { DOT_ENV } from '../../variables/model/variables.js';
 
-/** A name, and a value in double quotes, in single quotes, or without any. */
+/** Matches a line of an env file: a name, and a value in double quotes, in single quotes, or without quotes. */
 const ASSIGNMENT =
   /^[ \t\ufeff]*(?:export[ \t]+)?([\w.[\]-]+)[ \t]*[=:][ \t]*(?:"((?:\\[^]|[^"\\])*)"|'((?:\\[^]|[^'\\])*)'|(.*))/gm;
 
-/** An escaped character, a doubled dollar sign, or a reference without a default. */
+/** Matches what is expanded inside double quotes: an escaped character, `$$`, or a variable without a default value. */
 const QUOTED_TOKEN = /\\([\\"$nrt])|\$\$|\$\{(\w+)\}|\$([A-Za-z_]\w*)/g;
+/** The same for a value without quotes, which has no escapes. The empty group keeps the numbers of the others. */
 const BARE_TOKEN = /()\$\$|\$\{(\w+)\}|\$([A-Za-z_]\w*)/g;
 
 const ESCAPED: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
-/** The env files on the project's node. */
+/** The env files that Compose will read on the project's node, whose name is `hostname`. */
 export interface ServerFiles {
   readonly stack: string;
   readonly hostname: string;
-  /** By the name of the file, as in the stored variables. One that the server lacks is empty. */
+  /** The content of each file, by the file name that the stored variables use. A file that the node lacks is empty. */
   readonly texts: ReadonlyMap<string, string>;
 }
 
-/** Names the stored variables that Compose will not find with the same value in the server's files. Quotes no value. */
+/**
+ * Warns of the variables that the swarm stores for the stack, and that Compose will not find with the same value in the
+ * node's env files. The warnings name the variables, and never contain their values.
+ */
 export function variableWarnings(stored: readonly StackVariable[], { stack, hostname, texts }: ServerFiles): string[] {
   const shared = valuesIn(texts.get(DOT_ENV) ?? '', new Map());
   return [...Map.groupBy(stored, ({ file }) => file)].flatMap(([file, variables]) => {
@@ -34,8 +38,8 @@ export function variableWarnings(stored: readonly StackVariable[], { stack, host
 }
 
 /**
- * Reads the common forms of an env file, because the user's machine may have no Compose. Any other form stays as it is
- * written, so it differs from the stored value, and costs only a needless warning.
+ * Parses the common syntax of an env file. Compose is not used for that, because it may not be installed. Any other
+ * syntax is left unexpanded, so the value differs from the stored one, which only causes a needless warning.
  */
 function valuesIn(text: string, outer: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const values = new Map<string, string>();

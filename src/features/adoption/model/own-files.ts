@@ -1,20 +1,26 @@
 import type { SavedProject, SavedProject_Container, TakeoverRequest } from '../../../api/index.js';
 import { oldCopyLabels } from '../../data/model/old-copies.js';
 
-/** Above this size, the user chooses whether a container's own files, or its log, are set aside. */
+/**
+ * A takeover saves each Compose container's log, and its own files, which are those outside volumes. If either is
+ * larger than this, the user chooses whether to save or discard it.
+ */
 export const LARGE_BYTES = 2 ** 30;
 
-/** What is kept of a log that the user has chosen to discard. */
+/** How many of its last lines are still saved of a log that the user has chosen to discard. */
 export const LAST_LOG_LINES = 10_000;
 
-/** The free space that a copy needs: its size, and as much again for the running stack, up to `LARGE_BYTES`. */
+/**
+ * The free disk space that is needed to save this many bytes of a container. It is their size, plus a reserve for the
+ * running stack of the same size, but at most `LARGE_BYTES`.
+ */
 export function spaceFor(bytes: number): number {
   return bytes + Math.min(bytes, LARGE_BYTES);
 }
 
 /**
- * Adds the user's choices from the request, such as which files to discard, because the node gets only the saved
- * project.
+ * Adds the user's choices from the request to the saved project, such as which containers' files to discard. The node
+ * needs them there, because its later requests contain only the saved project.
  */
 export function withChoices(saved: SavedProject, request: TakeoverRequest): SavedProject {
   const containers = saved.containers.map((container) => ({

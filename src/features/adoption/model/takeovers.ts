@@ -19,7 +19,10 @@ const stored = secretKind('com.swarmkit.takeover/', ({ spec }) =>
   fromBinary(TakeoverSchema, spec?.data ?? new Uint8Array()),
 );
 
-/** The record of each stack's last takeover. It is an internal secret, because it holds the project's variables. */
+/**
+ * Reads and writes the record of each stack's last takeover. The record is stored as an internal secret, because it
+ * holds the project's variables.
+ */
 export const takeovers = {
   all: stored.all,
   holds: stored.holds,
@@ -29,6 +32,7 @@ export const takeovers = {
     stored.put(tx, random, withCaseKept(projectOf(takeover).stack), toBinary(TakeoverSchema, takeover)),
 };
 
+/** The Compose project that is taken over, with its node and the name of its stack. */
 export function projectOf({ request }: Pick<Takeover, 'request'>): AdoptedProject {
   return request?.project ?? create(AdoptedProjectSchema);
 }
@@ -38,8 +42,8 @@ export function isUnderWay({ state }: Takeover): boolean {
 }
 
 /**
- * Whether the takeover is the last thing that happened to the stack. The removal of the services after a failure does
- * not count.
+ * Whether the takeover is what a command that follows the stack should show: it is under way, or it was reverted and no
+ * deployment has followed. The revert's own removal of the services does not count as a deployment.
  */
 export function isLatest(takeover: Takeover, deployments: readonly Deployment[]): boolean {
   const isLater = ({ order, startedAt, services }: Deployment): boolean =>

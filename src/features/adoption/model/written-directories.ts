@@ -1,6 +1,9 @@
 import { posix } from 'node:path';
 
-/** What programs and the engine create again at each start. Some servers keep their data in a folder of /tmp. */
+/**
+ * The paths that programs and the engine create again at each start. Files in subfolders of /tmp do not match, because
+ * some database servers keep their data there.
+ */
 const DISPENSABLE =
   /^\/(run|var\/(run|cache|log|tmp))(\/|$)|^\/tmp(\/[^/]*)?$|\/(__pycache__|\.cache)(\/|$)|\/docker-init$/;
 
@@ -14,8 +17,8 @@ export interface PathChange {
 }
 
 /**
- * The paths that a container has added or changed. The engine also lists each directory above a change, and the targets
- * of mounts. These are left out.
+ * The files and empty directories that a container has added or changed. The engine's list of changes also has every
+ * directory above a change, and the mount points, which are `targets`. Both are left out.
  */
 export function writtenPaths(changes: readonly PathChange[], targets: readonly string[]): PathChange[] {
   const parents = new Set(changes.map(({ path }) => posix.dirname(path)));
@@ -27,7 +30,9 @@ export function isDispensable(path: string): boolean {
   return DISPENSABLE.test(path);
 }
 
-/** The directories of these files, shortened for a plan. */
+/**
+ * The directories that contain these files, for a plan. Each is cut to three levels, and at most twenty are returned.
+ */
 export function writtenDirectories(files: readonly string[]): string[] {
   const directories = files.map((path) =>
     posix

@@ -9,20 +9,20 @@ import { mountDifferences, sharedMemoryOf } from './mount-differences.js';
 import { networkDifferences } from './network-differences.js';
 import { settingDifferences, withoutKeys, type ComparisonRules } from './setting-differences.js';
 
-/** Keys of `Config` and `HostConfig` whose differences mean nothing to an application. */
+/** The keys of `Config` and `HostConfig` whose differences do not affect an application, and so are not reported. */
 const HARMLESS = [
-  // They describe the client that has created the container.
+  // These keys only describe how the client that has created the container was attached to it.
   ['AttachStdin', 'AttachStdout', 'AttachStderr', 'StdinOnce', 'ConsoleSize'],
-  // These count only on Windows.
+  // These keys have an effect only on Windows.
   ['ArgsEscaped', 'Isolation'],
-  // Exposing a port does not publish it. The swarm sets it where a proxy reads it.
+  // Exposing a port does not publish it. Where a proxy reads the exposed ports, the swarm sets them itself.
   ['ExposedPorts'],
 ].flat();
 
 const COMPARED_ELSEWHERE = [
-  // By the client, which knows the stack's images, variables and ports.
+  // The client compares these keys, because it knows the stack's images, variables and ports.
   ['Image', 'Env', 'PortBindings'],
-  // By the functions below, and by those for mounts and networks.
+  // These keys are compared by the functions below, and by `mountDifferences` and `networkDifferences`.
   ['Labels', 'RestartPolicy'],
   ['Binds', 'Mounts', 'Tmpfs', 'Volumes'],
   ['NetworkMode', 'Links'],
@@ -85,16 +85,19 @@ const RULES: ComparisonRules = {
 /** Labels that Compose, Docker Desktop and the swarm keep for themselves. */
 const OWN_LABEL = /^(com\.docker\.(compose|stack|swarm)\.|com\.swarmkit\.|desktop\.docker\.io\/)/;
 
-/** The stack sets it to its own name for the network. */
+/** The stack sets this label to its own name for the network, so a different value is expected. */
 const TRAEFIK_NETWORK_LABEL = 'traefik.docker.network';
 
-/** Options that every container has. */
+/** The security options that every container has, whether or not they are written out. */
 const DEFAULT_SECURITY_OPTIONS = ['seccomp=builtin', 'apparmor=docker-default', 'no-new-privileges=false'];
 
-/** Source: Docker Engine. */
+/** The default of Docker Engine for `stop_grace_period`. */
 const DEFAULT_STOP_SECONDS = 10;
 
-/** Where a task would differ from the container that it replaces, but for its image, variables and ports. */
+/**
+ * Lists how a task's container would differ from the Compose container that it replaces. The image, the variables and
+ * the ports are left out, because the client compares them.
+ */
 export function containerDifferences(comparison: Comparison): readonly string[] {
   return [
     ...settingDifferences(runningSettings(comparison), taskSettings(comparison), RULES),
@@ -113,7 +116,10 @@ function runningSettings({ running, task }: Comparison): Settings {
   return { ...normalized(running), Hostname: isEnginesChoice ? '' : Hostname };
 }
 
-/** The settings of the task's container, and those that the swarm provides in other ways. */
+/**
+ * The options of the task's container, including those that the swarm provides in another way, such as `shm_size` by a
+ * tmpfs mount.
+ */
 function taskSettings(comparison: Comparison): Settings {
   const { task, spec } = comparison;
   const { Hostname = '' } = task.Config;
@@ -127,7 +133,9 @@ function taskSettings(comparison: Comparison): Settings {
   };
 }
 
-/** Clients write the same setting in several ways. This chooses one, which a plan can show. */
+/**
+ * Brings a container's options into one spelling that a plan can show. Clients write the same option in several ways.
+ */
 function normalized({ Config, HostConfig }: ContainerSettings): Settings {
   const given: Settings = { ...Config, ...HostConfig };
   const texts = (key: string, textOf: (entry: never) => string): readonly string[] =>
@@ -147,13 +155,14 @@ function normalized({ Config, HostConfig }: ContainerSettings): Settings {
     LogConfig: HostConfig.LogConfig?.Config,
     Memory: sizeText(Memory),
     MemoryReservation: sizeText(HostConfig['MemoryReservation']),
-    // The engine allows as much swap as memory, unless it is told otherwise.
+    // By default the engine sets `MemorySwap` to twice the memory limit, so that value counts as unset.
     MemorySwap: MemorySwap === 2 * Number(Memory) ? '' : sizeText(MemorySwap),
     ShmSize: sizeText(HostConfig['ShmSize']),
-    // Compose computes with single precision.
+    // The value is rounded, because Compose computes it with single precision.
     NanoCpus: Math.round(Number(HostConfig['NanoCpus'] ?? 0) / 1e6) / 1e3,
     StopTimeout: `${Number(Config['StopTimeout'] ?? DEFAULT_STOP_SECONDS)}s`,
-    // Each version of the engine has its own lists, and a container can only do without them.
+    // Each version of the engine has its own lists of these paths, and users can only turn them off. So only their
+    // presence is compared.
     MaskedPaths: texts('MaskedPaths', String).length > 0,
     ReadonlyPaths: texts('ReadonlyPaths', String).length > 0,
   };
@@ -176,7 +185,7 @@ function deviceText({ PathOnHost, PathInContainer, CgroupPermissions }: Record<s
   return `${PathOnHost}:${PathInContainer || PathOnHost}:${CgroupPermissions || 'rwm'}`;
 }
 
-/** A security option in one spelling, or an empty text for a default. A seccomp profile appears as its digest. */
+/** A security option in one spelling. It is empty for a default option, and a seccomp profile appears as its digest. */
 function securityText(written: string): string {
   const [, name = '', value = 'true'] = /^([^:=]*)(?:[:=](.*))?$/s.exec(written) ?? [];
   const isProfile = name === 'seccomp' && value.trimStart().startsWith('{');
@@ -190,7 +199,8 @@ function restartDifferences({ running, spec }: Comparison): readonly string[] {
   const before = Name === 'unless-stopped' ? 'always' : policyText(Name || 'no', MaximumRetryCount);
   const after = restartPolicyOf(spec);
   const isJob = spec.mode.case === 'replicatedJob' || spec.mode.case === 'globalJob';
-  // A swarm restarts a failed task of a service without a policy, and it limits the attempts of every job.
+  // Two differences are expected, and are not reported. A swarm restarts a failed task even if the Compose file sets no
+  // restart policy, and it limits the attempts of every job.
   const isHarmless =
     (before === 'no' && after === 'unset') || (isJob && before === 'on-failure' && after.startsWith(before));
   return before === after || isHarmless ? [] : [`restart: ${before} -> ${after}`];
@@ -208,7 +218,7 @@ function policyText(name: string, attempts: number): string {
   return name === 'on-failure' && attempts > 0 ? `${name}:${attempts}` : name;
 }
 
-/** Names the labels that differ, without their values: labels for proxies hold passwords. */
+/** Names the labels that differ. Their values are not shown, because labels for proxies may hold passwords. */
 function labelDifferences({ running, task, spec }: Comparison): readonly string[] {
   const setsNetwork = containerOfSpec(spec.task)?.labels[TRAEFIK_NETWORK_LABEL] !== undefined;
   const isHarmless = (name: string): boolean => OWN_LABEL.test(name) || (setsNetwork && name === TRAEFIK_NETWORK_LABEL);

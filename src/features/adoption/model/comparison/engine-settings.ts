@@ -1,6 +1,6 @@
 import type { CompareProjectRequest, ServiceSpec } from '../../../../api/index.js';
 
-/** An object of the Engine API. The types below list only the keys that need a rule of their own. */
+/** A JSON object of the Engine API. The types below list only the keys that the comparison treats specially. */
 export type Settings = Readonly<Record<string, unknown>>;
 
 export type StringMap = Readonly<Record<string, string>>;
@@ -16,6 +16,7 @@ export interface RequestedMount extends Settings {
   readonly TmpfsOptions?: Settings & { readonly SizeBytes?: number };
 }
 
+/** The options with which a container is created, in the form of the Engine API. */
 export interface ContainerSettings {
   readonly Config: Settings & {
     readonly Hostname?: string | undefined;
@@ -32,7 +33,7 @@ export interface ContainerSettings {
   };
 }
 
-/** A container's place in one network. */
+/** A container's attachment to one network. */
 export interface Endpoint extends Settings {
   readonly Aliases?: readonly string[] | null;
   readonly Links?: readonly string[] | null;
@@ -57,13 +58,19 @@ export interface InspectedContainer extends ContainerSettings {
   readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, Endpoint>> | null };
 }
 
-/** A container of Compose, and what replaces it. */
+/** The input of a comparison: a container of a Compose project, and the task that would replace it in a takeover. */
 export interface Comparison {
+  /** The Compose container, as the engine describes it. */
   readonly running: InspectedContainer;
   /** The networks of that container, by the engine's names for them. */
   readonly networks: Readonly<Record<string, Settings>>;
-  /** The container that the same engine would make for a task from the same image, without its networks and files. */
+  /**
+   * The container that the same engine would create for the task from the same image, without networks, secrets and
+   * configs.
+   */
   readonly task: ContainerSettings;
+  /** The spec of the service that replaces the container. */
   readonly spec: ServiceSpec;
+  /** The specs of the whole stack: its services by the id of the container that each replaces, and its networks. */
   readonly stack: Pick<CompareProjectRequest, 'replacements' | 'networks'>;
 }

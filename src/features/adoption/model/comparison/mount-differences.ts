@@ -9,7 +9,7 @@ import { isPartTarget } from '../../../data/model/sent-files.js';
 import type { Comparison, InspectedContainer, RequestedMount, Settings } from './engine-settings.js';
 import { settingDifferences, type ComparisonRules } from './setting-differences.js';
 
-/** A mount, in whichever way it was asked for. */
+/** A mount of any kind in one common form: a bind mount, a volume, a tmpfs, a secret or a config. */
 interface Mount {
   readonly type: string;
   /** A path or the name of a volume. Empty for an anonymous volume. */
@@ -17,24 +17,27 @@ interface Mount {
   readonly target: string;
   readonly isReadOnly: boolean;
   readonly options: Settings;
-  /** Whether it is one of the stack's ways to provide files of the project, which Compose binds. */
+  /**
+   * Whether the mount provides files of the project that Compose would bind-mount. A stack provides them as configs,
+   * secrets or a volume.
+   */
   readonly hasProjectFiles?: boolean;
 }
 
 const OPTION_RULES: ComparisonRules = {
-  // These count only when the source is created, and the last only on a Mac.
+  // These options matter only when the source is created, and `Consistency` matters only on a Mac.
   ignored: ['CreateMountpoint', 'NoCopy', 'Labels', 'DriverConfig', 'Consistency'],
   shown: { Mode: 'mode', Options: 'options', Propagation: 'propagation', SizeBytes: 'size', Subpath: 'subpath' },
 };
 
-/** What every tmpfs has. Source: Docker Engine. */
+/** The options that are not compared for a tmpfs: Docker Engine's defaults, and `ro`, which is compared separately. */
 const TMPFS_DEFAULTS = ['', 'rw', 'ro', 'noexec', 'nosuid', 'nodev'];
 
 const PROPAGATION = /^r?(private|shared|slave)$/;
 
 const SHARED_MEMORY = '/dev/shm';
 
-/** Where the mounts of a task would differ from those of the container that it replaces. */
+/** Lists how the mounts of a task would differ from those of the Compose container that it replaces. */
 export function mountDifferences(comparison: Comparison): readonly string[] {
   const before = runningMounts(comparison.running);
   const after = taskMounts(comparison);
@@ -52,7 +55,10 @@ export function mountDifferences(comparison: Comparison): readonly string[] {
   return [...targetsText('removed mounts', removed), ...targetsText('new mounts', added), ...changed];
 }
 
-/** The size of the tmpfs that stands for `shm_size`, which a task lacks. */
+/**
+ * The size of the task's tmpfs at `/dev/shm`. Services have no `shm_size`, so a deployment uses this mount instead.
+ * Undefined if there is none, or if the Compose container has its own mount at that path.
+ */
 export function sharedMemoryOf({ running, task }: Comparison): number | undefined {
   if (mountAt(runningMounts(running), SHARED_MEMORY) !== undefined) return undefined;
   const mount = task.HostConfig.Mounts?.find(({ Type, Target }) => Type === 'tmpfs' && Target === SHARED_MEMORY);
@@ -62,7 +68,8 @@ export function sharedMemoryOf({ running, task }: Comparison): number | undefine
 function changesOf(old: Mount, next: Mount): readonly string[] {
   const accessOf = ({ isReadOnly }: Mount): string => (isReadOnly ? 'read-only' : 'writable');
   const access = old.isReadOnly === next.isReadOnly ? [] : [`${accessOf(old)} -> ${accessOf(next)}`];
-  // The plan says elsewhere where the project's files come from, and which anonymous volumes stay behind.
+  // A changed source is not reported for the project's files, nor for an anonymous volume. Other parts of the plan say
+  // where those files come from, and which anonymous volumes stay behind.
   if (old.type === 'bind' && next.hasProjectFiles === true) return access;
   const isSameSource = old.type === next.type && (old.source === next.source || old.source === '');
   if (!isSameSource) return [`${sourceText(old)} -> ${sourceText(next)}`, ...access];
@@ -90,7 +97,7 @@ function taskMounts(comparison: Comparison): readonly Mount[] {
   const requested = (task.HostConfig.Mounts ?? []).map((mount): Mount => {
     const { Type, Source = '', ReadOnly = false } = mount;
     const target = cleanPath(mount.Target);
-    // A small folder is a config for each file, above an empty tmpfs.
+    // A deployment provides a small folder as an empty read-only tmpfs, with a config mounted inside it for each file.
     const holdsConfigs = Type === 'tmpfs' && ReadOnly && files.some((file) => file.target.startsWith(`${target}/`));
     return {
       type: Type,
@@ -126,7 +133,10 @@ function optionsOf(mount: Partial<RequestedMount>): Settings {
   return { ...options, Propagation: options['Propagation'] === 'rprivate' ? '' : options['Propagation'] };
 }
 
-/** @param text such as `size=64m,exec`. */
+/**
+ * Converts an entry of `HostConfig.Tmpfs`.
+ * @param text its options, such as `size=64m,exec`.
+ */
 function tmpfsMount(target: string, text: string): Mount {
   const words = text.split(',');
   const values = new Map(words.filter((word) => !TMPFS_DEFAULTS.includes(word)).map((word) => cutAt(word, '=')));

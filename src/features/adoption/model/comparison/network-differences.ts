@@ -12,21 +12,24 @@ import { fixedAddressesOf } from '../../../ports/model/index.js';
 import type { Comparison, Endpoint, Settings, StringMap } from './engine-settings.js';
 import { settingDifferences, withoutKeys, type ComparisonRules } from './setting-differences.js';
 
-/** A network of Compose's container. */
+/** A network to which the Compose container is attached. */
 interface NetworkMembership {
   /** The network's name as users know it. */
   readonly name: string;
   readonly network: Settings;
   readonly endpoint: Endpoint;
-  /** Whether it is the engine's copy of an overlay network, in which the swarm has chosen the address. */
+  /**
+   * Whether the engine's network is the local stand-in for one of the swarm's overlay networks. The swarm has then
+   * chosen the container's address, and not the user.
+   */
   readonly isCopy: boolean;
-  /** The task's place in the same network, or in the one that replaces it. */
+  /** The task's attachment to the same network, or to the network that replaces it. Undefined if it has none. */
   readonly successor: NetworkAttachmentConfig | undefined;
 }
 
 const ENDPOINT_RULES: ComparisonRules = {
   ignored: [
-    // The engine chooses these anew at each start.
+    // The engine chooses these again at each start.
     ['NetworkID', 'EndpointID', 'MacAddress', 'DNSNames'],
     ['IPAddress', 'IPPrefixLen', 'Gateway', 'GlobalIPv6Address', 'GlobalIPv6PrefixLen', 'IPv6Gateway'],
     // These are compared separately.
@@ -37,7 +40,8 @@ const ENDPOINT_RULES: ComparisonRules = {
 };
 
 const NETWORK_RULES: ComparisonRules = {
-  // The engine's own records. It does not tell whether the subnet was its choice or the user's.
+  // These keys are the engine's own bookkeeping. `IPAM` is among them, because the engine does not tell whether it or
+  // the user has chosen the subnet.
   ignored: 'Name Id Created Scope Labels Attachable EnableIPv4 IPAM Containers Peers Services Status'.split(' '),
   shown: { Driver: 'driver', EnableIPv6: 'enable_ipv6', Internal: 'internal' },
   hidden: { Options: 'driver_opts' },
@@ -46,10 +50,13 @@ const NETWORK_RULES: ComparisonRules = {
 /** Options that the engine writes itself. */
 const ENGINE_OPTION = /\.(enable_ipv[46]|vxlanid_list)$/;
 
-/** Compose links to each replica under its number too. */
+/** Matches a name with a replica's number, such as `db-1`. Compose adds a link under such a name for each replica. */
 const NUMBERED = /[-_]\d+$/;
 
-/** Where the networks and names of a task would differ from those of the container that it replaces. */
+/**
+ * Lists how the networks, aliases, addresses and links of a task would differ from those of the Compose container that
+ * it replaces.
+ */
 export function networkDifferences(comparison: Comparison): readonly string[] {
   const memberships = membershipsOf(comparison);
   const kept = memberships.flatMap(({ successor }) => successor ?? []);
@@ -81,14 +88,17 @@ function membershipsOf(comparison: Comparison): readonly NetworkMembership[] {
   });
 }
 
-/** The task's networks. A service with a network mode of its own has none: its network is only a placeholder. */
+/**
+ * The networks to which the task is attached. The list is empty for a service with a `network_mode` such as `none`,
+ * because the network in its spec is then only a placeholder.
+ */
 function attachmentsOf({ spec: { task } }: Comparison): readonly NetworkAttachmentConfig[] {
   return networkModeOf(task) === undefined ? (task?.networks ?? []) : [];
 }
 
 /**
- * The container whose network namespace is shared, if any. The engine lists every other mode among the container's
- * networks.
+ * Names the container or service whose network namespace the Compose container shares, if any. Other network modes,
+ * such as `host`, need no entry here, because the engine lists them among the container's networks.
  */
 function runningModeOf({ running, stack }: Comparison): readonly string[] {
   const [kind, id = ''] = running.HostConfig.NetworkMode?.split(':') ?? [];
@@ -143,9 +153,12 @@ function addressDifferences(memberships: readonly NetworkMembership[], { spec }:
   return settingDifferences({ addresses: before.sort() }, { addresses: after }, rules);
 }
 
-/** The names under which the container reaches others through links, and which no service of the stack has. */
+/**
+ * The names under which the Compose container reaches others through `links`, and that no service of the stack has as
+ * an alias.
+ */
 function lostLinks(memberships: readonly NetworkMembership[], { running, stack }: Comparison): readonly string[] {
-  // Such as `app-db-1:database`, or `/app-db-1:/app-web-1/database`.
+  // A link looks like `app-db-1:database`, or like `/app-db-1:/app-web-1/database`. Its last part is the name.
   const links = [...(running.HostConfig.Links ?? []), ...memberships.flatMap(({ endpoint }) => endpoint.Links ?? [])];
   const names = links.map((link) => link.split(/[:/]/).at(-1) ?? '').filter((name) => !NUMBERED.test(name));
   const attachments = Object.values(stack.replacements).flatMap(({ task }) => task?.networks ?? []);

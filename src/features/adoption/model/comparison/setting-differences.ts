@@ -5,15 +5,20 @@ import type { Settings } from './engine-settings.js';
 
 /** How the keys of an object of the Engine API are compared. Any key without a rule is compared too. */
 export interface ComparisonRules {
-  /** Keys whose differences are not named. */
+  /** The keys whose differences are not reported. */
   readonly ignored: readonly string[];
-  /** Compose's names for keys whose values are no secrets. */
+  /** The keys whose values may be shown, because they are not secret. Each maps to its name in a Compose file. */
   readonly shown?: Readonly<Record<string, string>>;
-  /** Compose's names for other keys. */
+  /**
+   * The keys whose values may be secret, so that only the change is reported. Each maps to its name in a Compose file.
+   */
   readonly hidden?: Readonly<Record<string, string>>;
 }
 
-/** One text for each key that differs. Numbers and switches are shown, and other values only if the rules say so. */
+/**
+ * Returns a text for each key whose value differs, such as `user: unset -> root`. Numbers and booleans are always
+ * shown. Other values are shown only for the keys in `rules.shown`.
+ */
 export function settingDifferences(before: Settings, after: Settings, rules: ComparisonRules): readonly string[] {
   const { ignored, shown = {}, hidden = {} } = rules;
   return differingKeys(before, after)
@@ -45,7 +50,10 @@ function differingKeys(before: Settings, after: Settings): readonly string[] {
     .sort();
 }
 
-/** The engine is written in Go, where null, false, 0 and anything empty mean that a key is not set. */
+/**
+ * Turns null, false, 0 and empty values into undefined, also inside objects. The engine is written in Go, where all of
+ * these mean that a key is not set.
+ */
 function withoutEmpty(value: unknown): unknown {
   if (Array.isArray(value)) return value.length === 0 ? undefined : value;
   if (!isObject(value)) return value || undefined;
