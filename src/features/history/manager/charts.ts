@@ -10,10 +10,13 @@ import { DAY_MS, HOUR_MS, invalid, MINUTE_MS, type Pace } from '../../../base/in
 import { KEPT_MS, RANGE_NAMES, RANGES, startOf } from '../model/ranges.js';
 import { decodeValues, keyPrefix, newerRecord, recordKey, type HistoryFile } from './history-file.js';
 
-/** The number of stacks, services and nodes that get charts. Each takes about 500 KB. */
+/** The limit on the subjects that get charts. A subject is a stack, a service or a node, and takes about 500 KB. */
 const SUBJECTS_MAX = 1_000;
 
-/** Every sample is added to all three series. The longest steps come first. */
+/**
+ * The three series of points in the file. `stepMs` is the time that one point covers, and `keptMs` how long it is kept.
+ * Every sample is added to all three. The longest step comes first.
+ */
 const RESOLUTIONS = [
   { series: '1h', stepMs: HOUR_MS, keptMs: KEPT_MS },
   { series: '5m', stepMs: 5 * MINUTE_MS, keptMs: DAY_MS },
@@ -26,9 +29,10 @@ export type Measures = Readonly<Record<string, number>>;
 /** The measures of one minute by their subjects, such as `stack shop`, `service shop_web` and `node ID`. */
 export type Sample = ReadonlyMap<string, Measures>;
 
-/** Adds the minute that begins at `atMs` to its step in each resolution. */
+/** Adds the sample of the minute that begins at `atMs` to the point that covers this minute in each series. */
 export async function addSample(file: HistoryFile, sample: Sample, atMs: number, pace: Pace): Promise<void> {
-  // The alphabet puts nodes before services and stacks. So if there are too many subjects, nodes are dropped first.
+  // In sorted order, "node" comes before "service" and "stack". So if there are too many subjects, taking the last ones
+  // drops the nodes first.
   const subjects = [...sample.keys()].sort().slice(-SUBJECTS_MAX);
   for (const subject of subjects) {
     const minute = pointOf(sample.get(subject) ?? {});
@@ -45,12 +49,17 @@ export async function addSample(file: HistoryFile, sample: Sample, atMs: number,
   }
 }
 
-/** Call it every minute. It removes up to twice as many points as a minute adds, and so catches up after a pause. */
+/**
+ * Removes expired points. Call it every minute. It removes up to twice as many points as a minute adds, so that it
+ * catches up after the manager was stopped.
+ */
 export function expireSamples(file: HistoryFile, nowMs: number): void {
   for (const { series, keptMs } of RESOLUTIONS) file.expire(series, nowMs - keptMs, 2 * SUBJECTS_MAX);
 }
 
-/** The points of a chart, the oldest first. They are merged from the coarsest series that is fine enough. */
+/**
+ * The points of a chart, the oldest first. They are merged from the series with the longest step that fits the chart.
+ */
 export function readChart(file: HistoryFile, request: ReadChartRequest, nowMs: number): ChartPoint[] {
   const range = RANGE_NAMES.find((name) => name === request.range);
   if (range === undefined) throw invalid(`range: must be one of ${RANGE_NAMES.join(', ')}`);
@@ -85,7 +94,10 @@ function pointOf(measures: Measures): ChartPoint {
   return point;
 }
 
-/** A point keeps sums and their numbers of minutes instead of averages, so that points can be merged exactly. */
+/**
+ * Merges points into one that starts at `startMs`. A point stores sums and the number of minutes instead of averages,
+ * so the result is exact.
+ */
 function mergePoints(startMs: number, points: readonly ChartPoint[]): ChartPoint {
   const merged = create(ChartPointSchema, { startMs });
   for (const [name, { sum, peak, minutes }] of points.flatMap(({ measures }) => Object.entries(measures))) {

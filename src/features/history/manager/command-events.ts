@@ -1,4 +1,5 @@
-// Turns the requests that the audit log hears of into events of the timeline. An action is a noun and a verb.
+// Turns the users' requests that the audit log records into events of the timeline. An action is the kind of a request,
+// written as a noun and a verb, such as `service update`.
 
 import { listOf } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
@@ -6,22 +7,32 @@ import type { AuditEvent } from '../../audit/manager/index.js';
 import { stackOfVolumes } from './subjects.js';
 import type { TimelineEvent } from './timeline.js';
 
+/** The action of a request that removes a service. */
 export const SERVICE_REMOVAL = 'service remove';
 
-/** The actions that remove a service or node. The change that one makes has no version by which to find it. */
+/**
+ * The actions that remove a service or a node. A removed object gets no new version in the store, so the command that
+ * caused its removal is found by these actions instead.
+ */
 export const REMOVALS: readonly string[] = [SERVICE_REMOVAL, 'node remove'];
 
-/** The store shows what these actions have changed, so their entries only supply the author of that change. */
+/**
+ * The actions whose effect gets its own entry from the change in the store. Their entries are not listed, and only tell
+ * who has made that change.
+ */
 const SEEN_IN_STORE = actions({
   service: ['create', 'update', 'remove'],
   node: ['create', 'update', 'remove'],
   dashboard: ['scale', 'restart', 'rollback', 'stop', 'start', 'drain', 'activate'],
 });
 
-/** The object of these actions is the name of a stack. */
+/** The actions for which the request's `object` is the name of a stack. */
 const ON_STACKS = actions({ dashboard: ['stop-stack', 'start-stack', 'restart-stack'] });
 
-/** The actions that are listed as entries. The audit log also has execs, copies and the steps of a deployment. */
+/**
+ * The actions that are listed in the timeline. Others, such as execs, copies of files and the steps of a deployment,
+ * appear only in the audit log.
+ */
 const LISTED = actions({
   alert: ['set', 'remove'],
   alerts: ['mute'],
@@ -51,17 +62,21 @@ const LISTED = actions({
   volume: ['create', 'update', 'remove', 'prune'],
 }).union(ON_STACKS);
 
-/** Words for the actions whose own names would mean little. */
+/** The texts for the actions whose names would tell users little. */
 const WORDS = new Map([
   ['restore start', (volumes: string) => `start of a restore or a restore test of ${volumes}`],
   ['handback finish', (stack: string) => `${stack} was handed back to Compose`],
 ]);
 
-/** The number of variables that an entry names. A longer list would be cut in the middle of a name. */
+/**
+ * The limit on the variables that an entry names. A longer list would exceed the length of an entry's text, and be cut
+ * in the middle of a name.
+ */
 const VARIABLES_NAMED_MAX = 10;
 
 /**
- * The event of a request, to be added if that succeeds. Undefined if it changes nothing in the swarm.
+ * Makes the event for a user's request, which the caller adds to the timeline if the request succeeds. Undefined for an
+ * action that the timeline does not record.
  * @param storeVersion the store's version when the request began.
  */
 export function commandEvent(

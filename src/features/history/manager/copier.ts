@@ -4,11 +4,13 @@ import type { GroupMember, RaftGroup } from '../../../consensus/group/index.js';
 import { createClient, dialManager, type DialDeps, type RpcChannel } from '../../../rpc/index.js';
 import { PAGE_SIZE, type HistoryFile } from './history-file.js';
 
-/** The time between two rounds of copying. A manager that is lost for good takes the records of this time with it. */
+/**
+ * The time between two rounds of copying. If a manager is lost permanently, so are its records from this last period.
+ */
 const PERIOD_MS = 3_000;
 const TIMEOUT_MS = 3_000;
 
-/** The pause after a failure, so that a manager that is down seldom delays the copies from the others. */
+/** The pause before a manager is asked again after a failure, so that one that is down seldom delays a round. */
 const RETRY_MS = 15_000;
 
 export interface CopierDeps extends DialDeps {
@@ -21,15 +23,18 @@ export interface CopierDeps extends DialDeps {
 interface Failure {
   /** On the monotonic clock. */
   readonly atMs: number;
-  /** False for a stock or older manager, which does not know the call. */
+  /** False if the manager does not know the call, because it runs stock Docker or an older release. */
   readonly keepsHistory: boolean;
 }
 
-/** Copies the new records of all other managers, because any of them may have led or have served a command. */
+/**
+ * Copies the new history records of all other managers into this manager's file. Each of them may have records of its
+ * own, from a time as leader, or from the commands of its clients.
+ */
 export class Copier {
-  /** By address. */
+  /** The open connections to the other managers, by address. */
   readonly #channels = new Map<string, RpcChannel>();
-  /** By node id. */
+  /** The last failure of each manager that has not answered since, by node id. */
   readonly #failures = new Map<string, Failure>();
 
   constructor(
@@ -75,7 +80,10 @@ export class Copier {
     }
   }
 
-  /** Reads page after page, from the position in that manager's file up to which this one has copied. */
+  /**
+   * Copies another manager's new records page by page. A note in the local file remembers the position in that
+   * manager's file up to which they have been copied.
+   */
   async #copy({ nodeId, addr }: GroupMember, signal: AbortSignal): Promise<void> {
     const { file, deps } = this;
     const channel = this.#channels.get(addr) ?? dialManager(deps, addr);
@@ -88,7 +96,8 @@ export class Copier {
       );
       if (records.length === 0) return;
       file.put(records);
-      // If this manager's file was found damaged meanwhile, the new one has no note, and needs all records again.
+      // If the local file was found damaged and replaced meanwhile, its note is gone. The position is then not saved,
+      // so that the new file gets all records again.
       const isSameFile = file.note(positionNote) === known;
       if (isSameFile) file.setNote(positionNote, String(position));
       if (records.length < PAGE_SIZE) return;

@@ -18,7 +18,7 @@ import { projectOf, takeovers } from '../../adoption/model/takeovers.js';
 import { allDeployments, isSingleRequest, deployedBy, isFinished } from '../../stacks/model/index.js';
 import type { TimelineEvent } from './timeline.js';
 
-/** An event without the fields that tell its result. */
+/** The fields of a deployment's event that do not depend on its result. */
 type EventFacts = Omit<TimelineEvent, 'what' | 'tone'>;
 
 interface Result {
@@ -28,7 +28,10 @@ interface Result {
 
 const { UNCHANGED, CREATED, UPDATED, REMOVED } = DeployedService_Change;
 
-/** A deployment of any other origin is a group of single changes, and is called an update. */
+/**
+ * What the timeline calls a deployment of each origin. Any other origin is a group of single changes to services, and
+ * is called an update.
+ */
 const NOUNS = new Map([
   [Deployment_Origin.DEPLOY, 'deployment'],
   [Deployment_Origin.ROLLBACK, 'rollback'],
@@ -52,7 +55,8 @@ const TAKEOVER_RESULTS = new Map<Takeover_State, Result>([
 ]);
 
 /**
- * Names one version of a service's spec, for the field `specVersions`.
+ * The text that identifies one version of a service's spec in an entry's `specVersions`. It links the entry of a
+ * deployment to the entries of the changes that the deployment has made.
  * @param version undefined for the removal of the service.
  */
 export function specVersionKey(serviceId: string, version: bigint | undefined): string {
@@ -61,7 +65,8 @@ export function specVersionKey(serviceId: string, version: bigint | undefined): 
 
 /** The events of all deployments and takeovers whose records the store still has. */
 export function storedDeploymentEvents(tx: ReadTransaction): readonly TimelineEvent[] {
-  // The store keeps only a stack's last takeover. A deployment before that may have been one too, and keeps its entry.
+  // Deployments from before a stack's last takeover are skipped. One of them may have been an earlier takeover, whose
+  // record is gone, and its entry must not be replaced by that of an ordinary deployment.
   const followsLastTakeover = ({ stack, startedAt }: Deployment): boolean =>
     msFromTimestamp(startedAt) >= (takeovers.get(tx, stack)?.startedMs ?? 0);
   const ofDeployments = allDeployments(tx)
@@ -71,7 +76,10 @@ export function storedDeploymentEvents(tx: ReadTransaction): readonly TimelineEv
   return [...ofDeployments, ...ofTakeovers].filter((event) => event !== undefined);
 }
 
-/** Undefined where other events say more: those of a single change, of removals, or of a takeover's result. */
+/**
+ * The event for the current state of a deployment. Undefined if other events describe it better. That is so for a
+ * change of a single service, for mere removals of services, and for a takeover that has its result.
+ */
 export function deploymentEvent(tx: ReadTransaction, deployment: Deployment): TimelineEvent | undefined {
   const { stack, origin, state, order } = deployment;
   const facts = factsOf(deployment);
@@ -89,8 +97,9 @@ export function deploymentEvent(tx: ReadTransaction, deployment: Deployment): Ti
 }
 
 /**
- * The result of a takeover, in place of the entry of its deployment. Undefined until there is one.
- * @param secret holds the takeover's record.
+ * The event for the result of a takeover, which replaces the entry of its deployment. Undefined while there is no
+ * result.
+ * @param secret the internal secret that holds the takeover's record.
  */
 export function takeoverEvent(secret: Secret): TimelineEvent | undefined {
   const takeover = takeovers.recordIn(secret);
@@ -134,7 +143,10 @@ function factsOf(deployment: Deployment): EventFacts {
   };
 }
 
-/** What has failed and changed. The deployment's own reason for a failure is left out, because it quotes logs. */
+/**
+ * Lists the services that have failed, changed or been removed. The deployment's own reason for a failure is left out,
+ * because it contains log lines, which the timeline must not store.
+ */
 function detailsOf(deployment: Deployment): string {
   const { order, services } = deployment;
   const { changed, removed } = changedServices(deployment);

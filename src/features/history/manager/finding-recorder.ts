@@ -5,13 +5,16 @@ import { keyPrefix } from './history-file.js';
 import { serviceAndStackOf } from './subjects.js';
 import type { Timeline } from './timeline.js';
 
-/** A new leader closes no entry for this long. It must hear from the nodes before it knows that a problem has ended. */
+/**
+ * A manager that begins to record closes no entry for this long. It must hear from the nodes before it can know that a
+ * problem has ended.
+ */
 const WARM_UP_MS = 30_000;
 
-/** Only so many findings get entries. The list has the worst ones first. */
+/** The limit on the findings that get entries. The list has the worst findings first, so those are kept. */
 const FINDINGS_MAX = 1_000;
 
-/** These findings get no entries, because the entry of the outage tells of them. */
+/** These findings get no entries, because `OutageWatch` adds one entry for the whole outage. */
 const OUTAGE_CODES: readonly FindingCode[] = ['no-leader', 'quorum-lost'];
 
 interface FindingRecorderDeps {
@@ -20,14 +23,19 @@ interface FindingRecorderDeps {
   readonly clock: Clock;
 }
 
-/** Keeps an ongoing entry for each finding, and closes it when the finding is gone. It lives while its manager records. */
+/**
+ * Keeps an ongoing entry in the timeline for each finding, which is a problem that `swarmctl cluster doctor` lists. It
+ * closes the entry when the finding is gone. An instance exists for as long as its manager is the one that records.
+ */
 export class FindingRecorder {
   /** On the monotonic clock. */
   readonly #warmUpEndMs: number;
-  /** By the id of an ongoing entry: when its finding was first missing. */
+  /** The time at which each entry's finding was first missing from the list, by the entry's id. */
   #missingSince = new Map<string, Instant>();
 
-  /** @param lastList the list from before this manager began to record. It is out of date, and is not recorded. */
+  /**
+   * @param lastList the findings from before this manager began to record. They are out of date, and get no entries.
+   */
   constructor(
     private lastList: readonly Finding[] | undefined,
     private readonly deps: FindingRecorderDeps,
@@ -35,7 +43,7 @@ export class FindingRecorder {
     this.#warmUpEndMs = deps.clock.monotonicMs() + WARM_UP_MS;
   }
 
-  /** Brings the ongoing entries in line with the list, unless it has seen this very list already. */
+  /** Opens and closes entries so that they match this list of findings. It does nothing if the list is the last one. */
   async record(list: readonly Finding[] | undefined, pace: Pace): Promise<void> {
     if (list === undefined || list === this.lastList) return;
     this.lastList = list;
@@ -62,7 +70,7 @@ export class FindingRecorder {
     pace: Pace,
   ): Promise<ReadonlySet<Finding>> {
     const byId = new Map(findings.map((finding) => [finding.id, finding]));
-    // A finding that another one covers is not listed, but has not ended.
+    // A finding that another finding explains, and names in `covers`, is missing from the list, but has not ended.
     const coveredIds = new Set(findings.flatMap(({ covers = [] }) => covers));
     const isWarm = now.monotonicMs >= this.#warmUpEndMs;
     const recorded = new Set<Finding>();

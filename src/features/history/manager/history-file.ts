@@ -3,33 +3,40 @@ import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import { create, fromBinary, HistoryRecordSchema, type Finding, type HistoryRecord } from '../../../api/index.js';
 import { remedy } from '../../../base/index.js';
 
-/** The number of records that are read or written at once. The file is synchronous, and blocks the manager meanwhile. */
+/**
+ * The number of records that are read or written in one call. It is small, because every call is synchronous, and
+ * blocks the manager's event loop.
+ */
 export const PAGE_SIZE = 200;
 
-/** Times in keys are padded to this length, so that they sort as text. */
+/** Times in keys are padded to this many digits, so that the keys sort by time. */
 const TIME_DIGITS = 14;
 
 /**
- * A manager's history on its disk. It holds records, each with a key that is unique in its series, and a few named
- * notes. Every call may throw a SwarmError, as on a full disk.
+ * A manager's history on its disk. The file holds records and a few named notes. Each record belongs to a series, such
+ * as `timeline`, and has a key that is unique in that series. Every call may throw a SwarmError, as on a full disk.
  */
 export interface HistoryFile {
   /** Set if a damaged file was replaced by an empty one. */
   readonly damage: { readonly asidePath: string; readonly reason: string; readonly atMs: number } | undefined;
-  /** Inserts or replaces records. It skips those of which it has the same or a higher version. */
+  /** Inserts or replaces records. A record is skipped if the file has the same or a higher version of it. */
   put(records: readonly HistoryRecord[]): void;
   /** The records whose keys begin with the prefix, the highest key first. */
   withPrefix(series: string, prefix: string, limit: number): readonly HistoryRecord[];
   /** The records that follow `last` in the order of their end times and keys. */
   after(series: string, last: Pick<HistoryRecord, 'endMs' | 'key'>, limit: number): readonly HistoryRecord[];
   /**
-   * The records of all series that were put after a position, and the position to continue from. A position beyond the
-   * file's last one belongs to a file that was replaced, and counts as 0.
+   * The records of all series that were written after a position, and the position from which to continue. A position
+   * counts the writes to this file. If it is beyond the last write, it came from a file that was replaced, and counts
+   * as 0.
    */
   changes(position: number, limit: number): { records: HistoryRecord[]; position: number };
   /** Removes records that ended before the time. */
   expire(series: string, beforeMs: number, limit: number): void;
-  /** Removes old records of the subject that has the most. Returns whether the series still has too many. */
+  /**
+   * Removes old records if the series has more than `recordsMax`. If one subject has a large share of the records, its
+   * records go first. Returns whether the series still has too many.
+   */
   evict(series: string, recordsMax: number): boolean;
   /** A note is a text that only this manager needs. Unlike records, notes are not copied to other managers. */
   note(name: string): string | undefined;
@@ -43,7 +50,7 @@ export interface FileFailure {
   readonly sinceMs: number;
 }
 
-/** The key of a record. The keys of one topic sort by their times. */
+/** The key of a record. The topic says what the record is about, and the keys of one topic sort by their times. */
 export function recordKey(topic: string, atMs: number): string {
   return keyPrefix(topic) + String(Math.floor(atMs)).padStart(TIME_DIGITS, '0');
 }
@@ -53,7 +60,10 @@ export function keyPrefix(topic: string): string {
   return `${topic}\n`;
 }
 
-/** A record with a higher version than `old`, even if the clock was set back. It thus replaces `old` on every manager. */
+/**
+ * Makes a record with a higher version than `old`, so that it replaces `old` on every manager. The version is the
+ * current time, unless the clock was set back.
+ */
 export function newerRecord(
   fields: Omit<HistoryRecord, '$typeName' | 'version'>,
   old: HistoryRecord | undefined,
@@ -62,7 +72,10 @@ export function newerRecord(
   return create(HistoryRecordSchema, { ...fields, version: Math.max(nowMs, (old?.version ?? 0) + 1) });
 }
 
-/** The messages in the records. Unreadable ones are left out, because SQLite does not notice damage within a value. */
+/**
+ * Decodes the protobuf messages in the records. Unreadable values are skipped instead of throwing: SQLite does not
+ * notice damage inside a value, so they can occur.
+ */
 export function decodeValues<S extends DescMessage>(schema: S, records: readonly HistoryRecord[]): MessageShape<S>[] {
   return records.flatMap(({ value }) => {
     try {
@@ -74,8 +87,8 @@ export function decodeValues<S extends DescMessage>(schema: S, records: readonly
 }
 
 /**
- * What is wrong with this manager's file.
- * @param manager its `subject` is its name.
+ * The finding about this manager's history file, if it cannot be written or was damaged.
+ * @param manager the manager's node id, and its name as `subject`.
  */
 export function fileFindings(
   manager: { readonly nodeId: string; readonly subject: string },

@@ -31,7 +31,10 @@ const TICK_MS = 1_000;
 /** The number of events that wait in memory while the disk fails. Further ones are dropped. */
 const QUEUE_MAX = 20_000;
 
-/** The note that holds the time by which records last expired. After a restart, the steady clock continues from it. */
+/**
+ * The name of the note in the file that holds the time of the last removal of expired records. After a restart, the
+ * steady clock continues from that time.
+ */
 const EXPIRY_NOTE = 'expiry';
 
 /** What the history needs of a manager's machine. */
@@ -45,33 +48,43 @@ interface HistoryDeps extends HistoryMachine, CopierDeps, SamplerDeps {
   readonly stateDir: string;
   readonly nodeId: string;
   readonly store: Store;
-  /** Returns the same array until the findings have been looked for again. */
+  /** The current findings. It returns the same array until the manager has searched for findings again. */
   readonly latestFindings: () => readonly Finding[] | undefined;
+  /** Sends an alert about a problem that is already over, such as an outage. */
   readonly alert: (problem: PastProblem) => void;
 }
 
-/** The parts that exist only while this manager is the one that records. */
+/**
+ * The parts that exist only while this manager is the one that records the swarm's events, which is normally the
+ * leader.
+ */
 interface Recorder {
   readonly findings: FindingRecorder;
   readonly sampler: Sampler;
 }
 
-/** Keeps the timeline and the charts on every manager. One manager records them, and the others copy its records. */
+/**
+ * Keeps the timeline and the charts, and serves the History RPCs. It runs on every manager. One manager, normally the
+ * leader, records the swarm's events, and the others copy its records.
+ */
 export class HistoryKeeper implements Component {
   readonly #deps: HistoryDeps;
   readonly #file: HistoryFile;
   readonly #timeline: Timeline;
   readonly #copier: Copier;
   readonly #outages: OutageWatch;
-  /** Events that are not in the file yet. Thus no request waits for the file, or fails with it. */
+  /** The events that are not in the file yet. With this queue, no request waits for the file or fails because of it. */
   readonly #queue: TimelineEvent[] = [];
   /** Undefined while another manager records. */
   #recorder: Recorder | undefined;
-  /** Whether this follower records because the leader is stock, or too old to keep a history. */
+  /** Whether this follower records because the leader runs stock Docker, or a release without a history. */
   #recordsAsFollower = false;
   /** The minute of the last tick, counted from 1970. */
   #minute: number | undefined;
-  /** Records expire by this clock, which does not follow a wall clock that jumps ahead. */
+  /**
+   * The clock by which records expire. It does not follow a wall clock that jumps ahead, so such a jump deletes
+   * nothing.
+   */
   #steadyClock: SteadyClock | undefined;
   /** Set while the file cannot be used. */
   #failure: FileFailure | undefined;
@@ -98,7 +111,10 @@ export class HistoryKeeper implements Component {
     return fileFindings({ nodeId, subject: this.#nameOf(nodeId) }, this.#file.damage, this.#failure);
   }
 
-  /** The audit log calls it when a client of this manager begins a request, and calls the result if that succeeds. */
+  /**
+   * The audit log calls this when a client of this manager begins a request. It calls the returned function if the
+   * request succeeds, which adds the request's event.
+   */
   begin(request: AuditEvent): () => void {
     const { clock, store } = this.#deps;
     const event = store.view((tx) => commandEvent(tx, request, clock.nowMs(), store.version));
@@ -124,7 +140,7 @@ export class HistoryKeeper implements Component {
 
   async #readTimeline(request: ReadTimelineRequest, signal: AbortSignal) {
     const pace = new Pace(this.#deps.clock, signal);
-    // A user who has just changed something expects to see it.
+    // The queued events are written first, because a user who has just changed something expects to see it.
     if (this.#failure === undefined) await this.#flush(pace);
     const ofOtherManagers = this.#copier
       .unreachableManagers()
@@ -185,7 +201,10 @@ export class HistoryKeeper implements Component {
     await this.#recordMinute(lastMinute * MINUTE_MS, pace);
   }
 
-  /** Adds the deployments that the store still has, because they may have ended while nobody recorded. */
+  /**
+   * Starts the recording on this manager. It adds the events of the deployments that the store still has, because they
+   * may have ended while no manager recorded.
+   */
   #beginRecording(): Recorder {
     const { store, clock, latestFindings } = this.#deps;
     for (const event of store.view(storedDeploymentEvents)) {

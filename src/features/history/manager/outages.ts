@@ -1,4 +1,5 @@
-// Notices outages of the swarm and reboots of nodes, afterwards, from what was written to the file before.
+// Detects outages of the swarm and reboots of nodes after they have happened, by comparing the current state with what
+// was written to the history file before.
 
 import { DAY_MS, instantOf, type Clock, type Instant } from '../../../base/index.js';
 import type { GroupStatus } from '../../../consensus/group/index.js';
@@ -9,13 +10,16 @@ import { KEPT_MS } from '../model/ranges.js';
 import { keyPrefix, newerRecord, PAGE_SIZE, type HistoryFile } from './history-file.js';
 import type { TimelineEvent } from './timeline.js';
 
-/** A shorter time without a leader is an election or a restart of swarmd, and no outage. */
+/** The shortest time without a leader that counts as an outage. A shorter one is an election or a restart of swarmd. */
 const OUTAGE_MIN_MS = 30_000;
 
-/** The note that holds when this manager last knew a leader, and its machine's boot id, with a space between them. */
+/**
+ * The name of a note in the file. It holds the time at which this manager last knew a leader, a space, and the boot id
+ * of its machine.
+ */
 const LEADER_SEEN_NOTE = 'leader seen';
 
-/** How often that note is written. The start of an outage is known this exactly. */
+/** How often that note is written. After a restart, the start of an outage is known only to this precision. */
 const NOTE_PERIOD_MS = 5_000;
 
 /** The series with one record for each node, which holds the node's last boot id. */
@@ -24,14 +28,15 @@ const BOOTS = 'boots';
 /** The time since this manager last knew a leader. */
 interface Gap {
   readonly startMs: number;
-  /** What this manager went through meanwhile. */
+  /** What has happened to this manager in that time, such as a reboot, as a text for the entry. */
   readonly why: string;
   readonly hasRebooted: boolean;
 }
 
 /**
- * Notices that the swarm was without a leader. Only a manager that leads right after such a time knows that: if the
- * others had continued without it, its log would be too old for it to be elected.
+ * Detects that the swarm was without a leader. A manager that has seen no leader for a while may merely have been cut
+ * off. It reports an outage only if it then becomes the leader: had the others continued without it, its Raft log would
+ * be too old for it to be elected.
  */
 export class OutageWatch {
   /** Undefined until this process has known a leader. */
@@ -61,7 +66,7 @@ export class OutageWatch {
     return { topic: 'outage', kind: 'outage', tone: 'failed', startMs, endMs: startMs + lengthMs, what, why };
   }
 
-  /** Writes the note for the next process, if that is due. */
+  /** Writes the time at which a leader was last seen to the file, if that is due. swarmd reads it after a restart. */
   save(): void {
     const seen = this.#leaderSeen;
     if (seen === undefined || seen.monotonicMs - this.#savedMs < NOTE_PERIOD_MS) return;
@@ -90,14 +95,16 @@ export function recordBoot(file: HistoryFile, nodeId: string, boot: Boot, nowMs:
   const value = Buffer.from(boot.id);
   const [old] = file.withPrefix(BOOTS, key, 1);
   const isSameBoot = old !== undefined && value.equals(old.value);
-  // An unchanged record is written again each day, so that only the records of removed nodes expire.
+  // An unchanged record is written again once a day, so that it does not expire while its node exists.
   if (isSameBoot && nowMs - old.endMs < DAY_MS) return undefined;
   file.put([newerRecord({ series: BOOTS, key, subject: '', endMs: nowMs, value }, old, nowMs)]);
   if (old === undefined || isSameBoot) return undefined;
-  // A node in a system container may report the uptime of its host, which began before the old record.
+  // The reported boot time is used only if it is later than the old record. A node in a system container may report the
+  // boot time of its host, which is earlier.
   return boot.atMs > old.endMs ? boot.atMs : nowMs;
 }
 
+/** Removes the boot ids of nodes that have reported none for as long as the history is kept. */
 export function expireBoots(file: HistoryFile, nowMs: number): void {
   file.expire(BOOTS, nowMs - KEPT_MS, PAGE_SIZE);
 }

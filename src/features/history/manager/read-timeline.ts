@@ -4,24 +4,27 @@ import { REMOVALS, SERVICE_REMOVAL } from './command-events.js';
 import { STACK_REMOVAL } from './store-events.js';
 import type { Timeline } from './timeline.js';
 
-/** The number of entries in one answer. So many stay well below the size limit of a message. */
+/** The limit on the entries in one answer, which keeps it well below the size limit of a message. */
 const LISTED_MAX = 2_000;
 
-/** How far the times of a command and its change may differ. Different managers may have recorded them. */
+/**
+ * How far the times of a command and of the change that it made may differ. Different managers, with different clocks,
+ * may have recorded the two.
+ */
 const CLOCK_SLACK_MS = 2_000;
 
-/** The removal of a stack stands for the removals of its services in this time before it. */
+/** The entry for a stack's removal hides the removals of its services that happened up to this long before. */
 const STACK_REMOVAL_MS = MINUTE_MS;
 
 /**
- * The newest entries that the request asks for, in the order of their starts. A month may have 50,000, so each loop over
- * them yields to the event loop.
+ * Returns the newest entries that match the request, sorted by their start times. A month may have 50,000 entries, so
+ * each loop over them yields to the event loop.
  */
 export async function readTimeline(timeline: Pick<Timeline, 'since'>, request: ReadTimelineRequest, pace: Pace) {
   const { sinceMs, isRestricted } = request;
   const untilMs = request.untilMs || Infinity;
   if (!(sinceMs <= untilMs)) throw invalid('since: must be a time before until');
-  // The deployment or command that made a change may have ended before it.
+  // An extra hour is read, because the deployment or command that made a change may have ended before `sinceMs`.
   const stored = await timeline.since(sinceMs - HOUR_MS, pace);
   const related = await RelatedEntries.of(stored, pace);
   const limit = Math.min(request.limit || LISTED_MAX, LISTED_MAX);
@@ -35,7 +38,7 @@ export async function readTimeline(timeline: Pick<Timeline, 'since'>, request: R
     if (!isInPeriod || !isAllowed || !isWanted(entry, request) || related.isPartOfAnother(entry)) continue;
     count++;
     listed.push(entry);
-    // One sort of all entries would block for too long.
+    // The list is cut whenever it has doubled, because one sort of all entries would block the event loop for too long.
     if (listed.length >= 2 * limit) listed = newest(listed, limit);
   }
 
@@ -52,7 +55,10 @@ function newest(entries: TimelineEntry[], limit: number): TimelineEntry[] {
   return entries.sort((a, b) => a.startMs - b.startMs || compareTexts(a.id, b.id)).slice(-limit);
 }
 
-/** Only admins see commands, as in the audit log, and findings about the swarm itself, which name users and webhooks. */
+/**
+ * Whether only admins may see the entry. That is so for commands, as in the audit log, and for findings about the swarm
+ * as a whole, because those name users and webhooks.
+ */
 function isForAdmins(entry: TimelineEntry): boolean {
   const isAboutSwarm = !isAboutApplication(entry) && entry.nodeId === '';
   return entry.kind === 'command' || (entry.kind === 'finding' && isAboutSwarm);
@@ -62,7 +68,10 @@ function isAboutApplication({ stack, service }: { readonly stack: string; readon
   return stack !== '' || service !== '';
 }
 
-/** Whoever asks about one subject also gets what may be the cause of its problems: outages, nodes or deployments. */
+/**
+ * Whether the entry matches the request's filters. A request for one stack, service or node also gets the entries that
+ * may explain its problems: outages, and entries about nodes or deployments.
+ */
 function isWanted(entry: TimelineEntry, request: ReadTimelineRequest): boolean {
   const { kinds, stack, service, nodeId } = request;
   if (kinds.length > 0 && !kinds.includes(entry.kind)) return false;
@@ -74,7 +83,10 @@ function isWanted(entry: TimelineEntry, request: ReadTimelineRequest): boolean {
   return stack !== '' && entry.stack === stack;
 }
 
-/** Joins changes with their commands and deployments, which may have been recorded by other managers, or later. */
+/**
+ * Links the entries of changes to the entries of the commands and deployments that made them. That happens when the
+ * timeline is read, because the entries may have been recorded by different managers, or at different times.
+ */
 class RelatedEntries {
   /** The commands that changed a service or node, by {@link commandKey}. */
   readonly #commands = new Map<string, TimelineEntry[]>();
@@ -82,7 +94,7 @@ class RelatedEntries {
   readonly #changes = new Map<string, TimelineEntry[]>();
   /** The versions of specs that deployments have written. */
   readonly #deployedVersions = new Set<string>();
-  /** By stack. */
+  /** The entries for removals of stacks, by the stack's name. */
   readonly #stackRemovals = new Map<string, TimelineEntry[]>();
 
   static async of(entries: readonly TimelineEntry[], pace: Pace): Promise<RelatedEntries> {
@@ -94,14 +106,19 @@ class RelatedEntries {
     return related;
   }
 
-  /** Whether a change, a deployment or the removal of a stack stands for the entry. */
+  /**
+   * Whether the entry is hidden, because the entry of a change, a deployment or a stack's removal already covers it.
+   */
   isPartOfAnother(entry: TimelineEntry): boolean {
     if (entry.kind === 'command') return entry.changedObject !== '';
     if (entry.kind !== 'change') return false;
     return this.#deployedVersions.has(entry.specVersions[0] ?? '') || this.#precedesStackRemoval(entry);
   }
 
-  /** The author of an entry that was stored without one. `docker stack deploy` gets the authors of its changes. */
+  /**
+   * Finds the author of an entry that was stored without one. A change gets the user of its command. A deployment by
+   * `docker stack deploy`, which sends each change separately, gets the authors of its changes.
+   */
   authorOf(entry: TimelineEntry): string {
     if (entry.kind === 'change') return this.#commandOf(entry)?.author ?? '';
     if (entry.kind !== 'deployment') return '';
@@ -118,7 +135,10 @@ class RelatedEntries {
     if (action === STACK_REMOVAL) append(this.#stackRemovals, stack, entry);
   }
 
-  /** The last command for the object that began before the change, and ended at about its time. */
+  /**
+   * Finds the command that made a change. It is the last command for the same object that began before the change, and
+   * ended at about the time of the change.
+   */
   #commandOf({ changedObject, startMs, storeVersion }: TimelineEntry): TimelineEntry | undefined {
     const isRemoval = storeVersion === 0n;
     const candidates = [-CLOCK_SLACK_MS, 0, CLOCK_SLACK_MS]
@@ -127,7 +147,10 @@ class RelatedEntries {
     return candidates.sort((a, b) => Number(b.storeVersion - a.storeVersion) || b.startMs - a.startMs)[0];
   }
 
-  /** If the last services go at once, each may find the stack empty. So a stack's removal also hides an earlier one. */
+  /**
+   * Whether the entry is a removal that a stack's removal shortly afterwards covers. That may be another removal of the
+   * same stack: if the last services are removed at once, each of them may find the stack empty, and add such an entry.
+   */
   #precedesStackRemoval({ action, stack, startMs }: TimelineEntry): boolean {
     if (action !== SERVICE_REMOVAL && action !== STACK_REMOVAL) return false;
     const delaysMs = (this.#stackRemovals.get(stack) ?? []).map((removal) => removal.startMs - startMs);
@@ -141,7 +164,7 @@ function commandKey(object: string, atMs: number): string {
   return `${object} ${Math.floor(atMs / CLOCK_SLACK_MS)}`;
 }
 
-/** Release 0.13 stored a command's action only as the first two words of its text. */
+/** The action of a command's entry. Release 0.13 had no field for it, so the first two words of the text are used. */
 function actionOf({ action, what }: TimelineEntry): string {
   return action || what.split(' ', 2).join(' ');
 }

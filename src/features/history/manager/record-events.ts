@@ -1,4 +1,5 @@
-// The events in the records that other features keep in the store's table of resources.
+// Turns changes of the resources that other features keep in the store into events of the timeline. They are
+// deployments, moves of volumes, restores, backups of the swarm, and expired previews.
 
 import {
   BackupAttemptsSchema,
@@ -27,14 +28,16 @@ import { deploymentEvent } from './deployment-events.js';
 import { stackOfVolumes } from './subjects.js';
 import type { TimelineEvent } from './timeline.js';
 
-/** A restore in any other mode is simply called a restore. */
+/** What the timeline calls a restore in each mode. In any other mode it is simply called a restore. */
 const RESTORE_NOUNS = new Map([
   [RestoreMode.COPY, 'restore into a copy'],
   [RestoreMode.TEST, 'restore test'],
   [RestoreMode.UNDO, 'undo of the restore'],
 ]);
 
-/** The event of a record that was written. Undefined if the record tells nothing that it did not tell before. */
+/**
+ * The event for a resource that was created or updated. Undefined if the write has changed nothing that users see here.
+ */
 export function recordEvent(
   tx: ReadTransaction,
   change: Extract<ObjectEvent, { readonly table: 'resource' }>,
@@ -73,7 +76,7 @@ function expiryEvent(preview: Preview | undefined): TimelineEvent | undefined {
   return { topic: `change ${what}`, kind: 'change', tone: 'note', stack, startMs, what, author: 'the swarm' };
 }
 
-/** The end of a volume's move. That is the write with which the volume's record no longer names a target. */
+/** The event for the end of a volume's move. A move has ended when the volume's record stops naming a target node. */
 function moveEvent(
   tx: ReadTransaction,
   before: DataRecord,
@@ -90,7 +93,7 @@ function moveEvent(
     ? `volume ${volume} was moved from ${source} to ${target}`
     : `the move of volume ${volume} from ${source} to ${target} was abandoned`;
   const tone = hasMoved ? 'ok' : 'warning';
-  // An entry that has only a node would be listed with every stack.
+  // The entry names a stack or a service too. With only a node, it would appear in the timeline of every stack.
   const stack = stackOfVolumes(tx, [volume]);
   const [service = ''] = stack === '' ? servicesOf(tx, [volume]).map(nameOf) : [];
   return { topic: `change ${what}`, kind: 'change', tone, startMs, what, stack, service, nodeId: targetId };
@@ -108,7 +111,10 @@ function restoreEvent(tx: ReadTransaction, restore: Restore | undefined): Timeli
   return { topic: what, kind: 'backup', tone: hasSucceeded ? 'ok' : 'failed', startMs, what, stack };
 }
 
-/** The last successful backup of the swarm's own state. A failed one is a finding, and gets its entry from that. */
+/**
+ * The event for the last successful backup of the swarm's own state. A failed backup needs no event here, because it
+ * causes a finding, which gets an entry.
+ */
 function swarmBackupEvent(attempts: BackupAttempts | undefined): TimelineEvent | undefined {
   if (attempts?.subject !== STATE_SUBJECT || attempts.lastSuccess === undefined) return undefined;
   const startMs = msFromTimestamp(attempts.lastSuccess);

@@ -7,7 +7,9 @@ import { serviceAndStackOf } from './subjects.js';
 export interface SamplerDeps {
   readonly store: Pick<Store, 'view'>;
   readonly usage: Pick<UsageServer, 'lastMinute' | 'disks' | 'takeBoots'>;
-  /** The proxy's counters: of requests by URL and status, and of their seconds by URL. */
+  /**
+   * Reads the proxy's counters: the number of requests by URL and status, and their total duration in seconds by URL.
+   */
   readonly requests: () => readonly Reading[];
 }
 
@@ -17,7 +19,7 @@ export class Sampler {
   #counters = new Map<string, number>();
 
   constructor(private readonly deps: SamplerDeps) {
-    // Reads the counters, so that the first sample does not have all earlier requests.
+    // The first sample is discarded. Taking it remembers the counters, so that the next one has only new requests.
     this.take();
   }
 
@@ -62,7 +64,7 @@ export class Sampler {
       const key = `${url} ${status}`;
       const old = before.get(key) ?? 0;
       this.#counters.set(key, value);
-      // The counters of a route begin at 0 when the route is added again.
+      // A counter that has decreased has restarted at 0, which happens when its route is added again.
       const added = value < old ? value : value - old;
       const measures = countsRequests ? { requests: added, errors: status === '5xx' ? added : 0 } : { seconds: added };
       return { serviceName, measures };
@@ -70,7 +72,7 @@ export class Sampler {
   }
 }
 
-/** What a service uses counts for the service and for its stack. */
+/** The subjects in whose charts a service's usage counts: the service, and its stack if it has one. */
 function subjectsOfService(tx: ReadTransaction, serviceId: string): readonly string[] {
   const { service, stack } = serviceAndStackOf(tx, tx.get('service', serviceId)?.spec?.annotations);
   return [...(service === '' ? [] : [`service ${service}`]), ...(stack === '' ? [] : [`stack ${stack}`])];

@@ -44,17 +44,26 @@ export const STACK_REMOVAL = 'stack remove';
 const { COMPLETED, ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_UpdateState;
 const ROLLBACK_STATES: readonly unknown[] = [ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED];
 
-/** Words for the end of an update. An update or rollback that pauses is a finding, and gets its entry from that. */
+/**
+ * The texts for the end of an update. An update or rollback that pauses needs none, because it causes a finding, which
+ * gets an entry.
+ */
 const UPDATE_ENDS = new Map<unknown, string>([
   [COMPLETED, 'is up to date'],
   [ROLLBACK_COMPLETED, 'was rolled back'],
 ]);
 
-/** Line ends, and words of five or more characters that have a digit, such as ids and addresses. */
+/**
+ * Matches the parts of an error that vary between repetitions: line ends, and words of five or more characters with a
+ * digit, such as ids and addresses.
+ */
 const VARYING_TEXT = /(?=\S{5})\S*\d\S*|\n/g;
 const CAUSE_LENGTH_MAX = 100;
 
-/** A cheap filter for the store's watch. Above all, it drops the many steps of healthy tasks. */
+/**
+ * Whether a change in the store may lead to an event. It is a cheap filter for the store's watch, and above all drops
+ * the many state changes of healthy tasks.
+ */
 export function mayYieldEvents(change: ObjectEvent): boolean {
   if (change.table === 'secret') return takeovers.holds(change.object);
   if (change.table !== 'task') return true;
@@ -84,7 +93,10 @@ function oneOrNone(event: TimelineEvent | undefined): readonly TimelineEvent[] {
   return event === undefined ? [] : [event];
 }
 
-/** The swarm's own jobs have a new name each time, and report their failures as findings. So they get no entries. */
+/**
+ * Whether the service is a job that the swarm runs for itself. Such jobs get no entries, because they have a new name
+ * each time, and their failures are reported as findings.
+ */
 function isInternalJob(annotations: Annotations | undefined): boolean {
   return annotations?.labels[ONE_OFF_OF_LABEL] === '';
 }
@@ -119,7 +131,10 @@ function taskEvent(tx: ReadTransaction, task: Task): TimelineEvent | undefined {
   };
 }
 
-/** The part of a task's error that is the same in each repetition of the failure. Exit codes are short, and so stay. */
+/**
+ * The part of a task's error that is the same in each repetition of the failure. Exit codes remain in it, because they
+ * are too short for `VARYING_TEXT`.
+ */
 function causeIn(reason: string): string {
   return withoutHealthReport(reason).replaceAll(VARYING_TEXT, '').slice(0, CAUSE_LENGTH_MAX).toWellFormed();
 }
@@ -142,27 +157,31 @@ function serviceEvents(change: ChangeOf<'service'>, nowMs: number): readonly Tim
   const automatic = why ? { why, author: 'the swarm' } : {};
   const events: TimelineEvent[] = specChangeTexts(old, service).map((text) => ({ ...eventWith(text), ...automatic }));
 
-  // No command has caused the end of an update, so it names no object by which to find an author.
+  // The end of an update has no author, because no command causes it. So its event has no `changedObject`, by which a
+  // command would be looked up.
   const updateState = service.updateStatus?.state;
   const updateEnd = updateState === old.updateStatus?.state ? undefined : UPDATE_ENDS.get(updateState);
   if (updateEnd !== undefined) events.push({ ...eventWith(updateEnd), tone: 'ok', changedObject: '' });
 
-  // A stop or start is no part of a deployment, so it names no version of the spec.
+  // A stop or start is not part of a deployment. Its event has no `specVersions`, so that no deployment hides it.
   if (isStopped(old) !== isStopped(service)) {
     events.push({ ...eventWith(isStopped(service) ? 'was stopped' : 'was started'), specVersions: [] });
   }
   return events;
 }
 
-/** The version of the spec that a change belongs to. The deployment that wrote this version stands for the change. */
+/**
+ * The version of the spec that a change belongs to. The entry of the deployment that wrote this version hides the
+ * change.
+ */
 function specVersionsOf({ kind, object: service }: ChangeOf<'service'>): string[] {
   if (kind === 'remove') return [specVersionKey(service.id, undefined)];
-  // A rollback returns to an earlier version, and is no part of the deployment that made that.
+  // A rollback returns to an earlier version. It names no version, or the deployment of that version would hide it.
   if (ROLLBACK_STATES.includes(service.updateStatus?.state)) return [];
   return [specVersionKey(service.id, service.specVersion?.index ?? 0n)];
 }
 
-/** A stack ends with its last service. */
+/** The event for the removal of a stack. The store has no object for a stack, so it ends with its last service. */
 function stackRemovalEvent(tx: ReadTransaction, change: ChangeOf<'service'>, nowMs: number): TimelineEvent | undefined {
   const service = change.object;
   const stack = stackOf(service.spec);
@@ -172,7 +191,10 @@ function stackRemovalEvent(tx: ReadTransaction, change: ChangeOf<'service'>, now
   return { ...event, stack, action: STACK_REMOVAL };
 }
 
-/** The ends of sentences that begin with the service's name. None if the spec was only written again. */
+/**
+ * Describes each change of the spec in words that follow the service's name, such as "was scaled from 1 to 2". The list
+ * is empty if the spec was written again without a change.
+ */
 function specChangeTexts(old: Service, service: Service): readonly string[] {
   const before = old.spec;
   const after = service.spec;
@@ -193,7 +215,10 @@ function replicas({ mode }: ServiceSpec): bigint {
   return mode.case === 'replicated' ? mode.value.replicas : 0n;
 }
 
-/** A node that goes down is a finding, and gets its entry from that. */
+/**
+ * The events for a change of a node. A node that goes down needs none, because it causes a finding, which gets an
+ * entry.
+ */
 function nodeEvents(change: ChangeOf<'node'>, nowMs: number): readonly TimelineEvent[] {
   const node = change.object;
   const name = nodeName(node);
@@ -205,9 +230,10 @@ function nodeEvents(change: ChangeOf<'node'>, nowMs: number): readonly TimelineE
   return change.kind === 'update' ? nodeChangeTexts(change.oldObject, node).map(eventWith) : [];
 }
 
-/** The ends of sentences that begin with the node's name. */
+/** Describes each change of a node in words that follow its name, such as "was promoted". */
 function nodeChangeTexts(before: Node, after: Node): readonly string[] {
-  // A new node has no name until its first session brings its description. So that counts as its joining.
+  // A new node has no host name until its agent first connects and sends its description. So that moment is recorded as
+  // its joining.
   if (before.description === undefined) return after.description === undefined ? [] : ['joined the swarm'];
   const texts: string[] = [];
   if (availabilityText(before) !== availabilityText(after)) texts.push(availabilityText(after));
@@ -232,7 +258,10 @@ function userLabels({ spec }: Node): string {
     .join();
 }
 
-/** An event with the object's name and version, by which a reader finds the command that made the change. */
+/**
+ * Makes the event for a change of an object. It has the object's name and store version, by which `readTimeline` finds
+ * the command that made the change.
+ */
 function changeEvent(change: ObjectEvent, changedObject: string, what: string, startMs: number): TimelineEvent {
   // A removal gives its object no new version, and is marked by 0.
   const storeVersion = change.kind === 'remove' ? 0n : (change.object.meta?.version?.index ?? 0n);

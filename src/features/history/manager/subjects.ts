@@ -6,7 +6,7 @@ import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord, servicesOf } from '../../data/model/index.js';
 
-/** Names. Each is empty if there is none. */
+/** The names of a service and of its stack. Each is empty if there is none. */
 export interface ServiceAndStack {
   readonly service: string;
   readonly stack: string;

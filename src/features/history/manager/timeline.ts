@@ -12,19 +12,22 @@ import { decodeValues, keyPrefix, newerRecord, PAGE_SIZE, recordKey, type Histor
 
 const SERIES = 'timeline';
 
-/** So many entries take about 25 MB. */
+/** The limit on the entries in the file. This many take about 25 MB. */
 const ENTRIES_MAX = 50_000;
 const TEXT_LENGTH_MAX = 400;
 
-/** The end time in the record of an ongoing entry. It keeps the record from expiring. */
+/** The end time in the record of an ongoing entry. Records expire by their end times, so this one never does. */
 const ONGOING_MS = Number.MAX_SAFE_INTEGER;
 
-/** An event that comes this soon after the last entry of its topic repeats that. It covers a job that runs every minute. */
+/**
+ * An event counts as a repetition of the last entry of its topic if it comes within this time after that entry. The
+ * time is long enough for a job that runs every minute.
+ */
 const FAST_REPETITION_MS = 90_000;
 
 /**
- * A slower event, such as an hourly one, repeats the last entry if its topic has three entries already, and the gaps
- * between those and the event are all shorter than 65 minutes.
+ * An event that recurs more slowly, such as hourly, counts as a repetition of the last entry once its topic has three
+ * entries. The gaps between those entries and the event must all be shorter than 65 minutes.
  */
 const SLOW_REPETITION_ENTRIES = 3;
 const SLOW_REPETITION_MS = 65 * MINUTE_MS;
@@ -34,7 +37,10 @@ const COUNTED_KINDS: readonly TimelineEvent['kind'][] = ['finding', 'task', 'bac
 
 /** Something that has happened once. The timeline stores it as a new entry, or counts it in an earlier one. */
 export interface TimelineEvent extends Partial<Omit<TimelineEntry, '$typeName' | 'id' | 'count'>> {
-  /** Identifies what has happened, whenever that was. It is the first part of the entry's key, and is not shown. */
+  /**
+   * Identifies what has happened, without its time, such as `deployment shop 7`. Repetitions have the same topic. It is
+   * the first part of the entry's key, and users do not see it.
+   */
   readonly topic: string;
   readonly kind: 'finding' | 'task' | 'node' | 'outage' | 'deployment' | 'backup' | 'change' | 'command';
   readonly tone: 'ok' | 'note' | 'warning' | 'failed';
@@ -44,14 +50,17 @@ export interface TimelineEvent extends Partial<Omit<TimelineEntry, '$typeName' |
   readonly whatOnSeveralNodes?: string;
 }
 
-/** The entries in a manager's file. */
+/** Reads and writes the entries of the timeline in a manager's history file. */
 export class Timeline {
   constructor(
     private readonly file: HistoryFile,
     private readonly clock: Clock,
   ) {}
 
-  /** Counts the event if it is a repetition. Otherwise stores it, in place of any entry with the same topic and start. */
+  /**
+   * Adds an event. A repetition only increases the count of the last entry of its topic. Any other event becomes an
+   * entry, which replaces an entry with the same topic and start time.
+   */
   add(event: TimelineEvent): void {
     const entry = entryOf(event);
     const earlier = COUNTED_KINDS.includes(event.kind) ? this.latest(event.topic) : [];
@@ -91,9 +100,9 @@ export class Timeline {
     return this.since(ONGOING_MS, pace);
   }
 
-  /** The entries that had not ended before this time. */
+  /** The entries that ended at or after this time, and those that are ongoing. */
   async since(sinceMs: number, pace: Pace): Promise<readonly TimelineEntry[]> {
-    // By id, because an entry that gets a later end between two pages is read twice.
+    // The entries are collected by id, because an entry whose end time changes between two pages is read twice.
     const entries = new Map<string, TimelineEntry>();
     let cursor: Pick<HistoryRecord, 'endMs' | 'key'> | undefined = { endMs: sinceMs, key: '' };
     while (cursor !== undefined) {
@@ -124,9 +133,12 @@ function entryOf(event: TimelineEvent): TimelineEntry {
   });
 }
 
-/** @param earlier the last entries of the same topic, the newest first. */
+/**
+ * Whether `next` is counted in the last entry of its topic, instead of getting its own.
+ * @param earlier the last entries of that topic, the newest first.
+ */
 function isRepetition(next: TimelineEntry, earlier: readonly TimelineEntry[]): boolean {
-  // An entry covers at most a day, so that each day shows what went on in it.
+  // An entry covers at most a day, so that the timeline of each day shows what happened on it.
   const [last] = earlier;
   if (last === undefined || Math.abs(next.startMs - last.startMs) >= DAY_MS) return false;
   if (next.startMs - last.endMs < FAST_REPETITION_MS) return true;
@@ -138,7 +150,10 @@ function isRepetition(next: TimelineEntry, earlier: readonly TimelineEntry[]): b
   return gapsMs.length === SLOW_REPETITION_ENTRIES && gapsMs.every((gapMs) => gapMs < SLOW_REPETITION_MS);
 }
 
-/** One short line, without quoted log lines, the output of health checks, and passwords in URLs. */
+/**
+ * Makes a text safe to store. The result is one short line, without log lines, the output of health checks, or
+ * passwords in URLs.
+ */
 function storedText(text: string): string {
   return oneLine(masked(text)).slice(0, TEXT_LENGTH_MAX).toWellFormed();
 }

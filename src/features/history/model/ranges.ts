@@ -3,7 +3,7 @@ import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../base/duration.js';
 /** How long entries and the hourly points of charts are kept. */
 export const KEPT_MS = 35 * DAY_MS;
 
-/** The periods that charts show, each as a number of steps with one point. */
+/** The periods that a chart can show. Each has `steps` points, and each point covers `stepMs`. */
 export const RANGES = {
   hour: { stepMs: MINUTE_MS, steps: 60 },
   day: { stepMs: 5 * MINUTE_MS, steps: 288 },
@@ -15,7 +15,7 @@ export type Range = keyof typeof RANGES;
 
 export const RANGE_NAMES = Object.keys(RANGES) as readonly Range[];
 
-/** The start of a chart's first step. The current time lies in its last step. */
+/** The time at which a chart of this range begins, if its last point covers the current time. */
 export function startOf(range: Range, nowMs: number): number {
   const { stepMs, steps } = RANGES[range];
   return (Math.floor(nowMs / stepMs) + 1 - steps) * stepMs;
