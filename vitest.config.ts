@@ -1,10 +1,10 @@
 import { defineConfig } from 'vitest/config';
 
 import { PATTERNS } from './scripts/testing/files.mjs';
-import { BUILT, builtCode } from './test/support/built-code.js';
-import { FILES_MAX, ownNetwork } from './test/support/own-network.js';
-import { canMakeNetworks, isPrivileged } from './test/support/privileges.js';
-import { SlowestFirst } from './test/support/slowest-first.js';
+import { BUILT, builtCode } from './test/support/runner/built-code.js';
+import { FILES_MAX, ownNetwork } from './test/support/runner/own-network.js';
+import { canMakeNetworks, isPrivileged } from './test/support/runner/privileges.js';
+import { SlowestFirst } from './test/support/runner/slowest-first.js';
 
 const canUnshare = isPrivileged() && canMakeNetworks();
 /** `npm test` has just built, so unit tests can take the built modules, which run faster. */
@@ -20,7 +20,7 @@ export default defineConfig({
           name: 'unit',
           server: { deps: { external: [BUILT] } },
           include: [PATTERNS.unit],
-          setupFiles: ['test/support/property-seed.ts', 'test/support/equal-bytes.ts'],
+          setupFiles: ['test/support/runner/property-seed.ts', 'test/support/runner/equal-bytes.ts'],
           // Simulations take long where other programs are busy.
           testTimeout: 180_000,
           // Modules have no state of their own, and loading them for each file takes longer than most tests.
@@ -34,12 +34,12 @@ export default defineConfig({
           name: 'e2e',
           server: { deps: { external: [BUILT] } },
           include: [PATTERNS.e2e],
-          globalSetup: ['test/support/global-setup.ts'],
+          globalSetup: ['test/support/runner/global-setup.ts'],
           testTimeout: 180_000,
           hookTimeout: 180_000,
           // A process of its own would cost each file a second of processor time.
           isolate: false,
-          setupFiles: ['test/support/clean-network.ts'],
+          setupFiles: ['test/support/runner/clean-network.ts'],
           // They mostly wait. Without networks of their own they would take each other's ports.
           ...(canUnshare ? { pool: ownNetwork, maxWorkers: FILES_MAX } : { maxWorkers: 1 }),
           sequence: { groupOrder: 1 },
@@ -49,7 +49,7 @@ export default defineConfig({
         test: {
           name: 'kernel',
           include: [PATTERNS.kernel],
-          globalSetup: ['test/support/global-setup.ts'],
+          globalSetup: ['test/support/runner/global-setup.ts'],
           testTimeout: 600_000,
           hookTimeout: 1_200_000,
         },
@@ -59,7 +59,7 @@ export default defineConfig({
           name: 'machine',
           include: [PATTERNS.machine],
           fileParallelism: false,
-          globalSetup: ['test/support/global-setup.ts'],
+          globalSetup: ['test/support/runner/global-setup.ts'],
           testTimeout: 600_000,
           hookTimeout: 180_000,
         },
@@ -68,9 +68,9 @@ export default defineConfig({
         test: {
           name: 'soak',
           include: [PATTERNS.soak],
-          globalSetup: ['test/support/global-setup.ts'],
+          globalSetup: ['test/support/runner/global-setup.ts'],
           hookTimeout: 180_000,
-          ...(canUnshare ? { pool: ownNetwork, setupFiles: ['test/support/clean-network.ts'] } : {}),
+          ...(canUnshare ? { pool: ownNetwork, setupFiles: ['test/support/runner/clean-network.ts'] } : {}),
         },
       },
       {
@@ -78,7 +78,7 @@ export default defineConfig({
           name: 'vm',
           include: [PATTERNS.vm],
           fileParallelism: false,
-          globalSetup: ['test/support/global-setup.ts'],
+          globalSetup: ['test/support/runner/global-setup.ts'],
           testTimeout: 900_000,
           hookTimeout: 900_000,
           ...(canUnshare ? { pool: ownNetwork } : {}),
@@ -88,7 +88,7 @@ export default defineConfig({
         test: {
           name: 'setups',
           include: [PATTERNS.setups],
-          globalSetup: ['test/support/global-setup.ts'],
+          globalSetup: ['test/support/runner/global-setup.ts'],
           testTimeout: 3_600_000,
           hookTimeout: 900_000,
         },
@@ -97,7 +97,7 @@ export default defineConfig({
         test: {
           name: 'record-release',
           include: ['test/support/releases/record-release.ts'],
-          globalSetup: ['test/support/global-setup.ts'],
+          globalSetup: ['test/support/runner/global-setup.ts'],
           testTimeout: 900_000,
           hookTimeout: 180_000,
         },

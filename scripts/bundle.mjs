@@ -4,7 +4,7 @@ import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 
-import { cacheSwarmctlCode } from '../dist/platform/swarmctl-cache.js';
+import { cacheSwarmctlCode } from '../dist/platform/client/swarmctl-cache.js';
 import { onlyNetworkCodecs } from './bundle-codecs.mjs';
 import { BUNDLE_OPTIONS, loadedModules } from './bundle-modules.mjs';
 import { bundlePage } from './bundle-page.mjs';

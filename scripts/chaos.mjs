@@ -22,7 +22,7 @@ if (!Number.isInteger(stock) || stock < 0 || stock > managers) fail('--stock is 
 
 const again = `npm run chaos -- --minutes ${minutes} --seed ${seed} --managers ${managers} --stock ${stock}${fault === '' ? '' : ` --fault ${fault}`}`;
 process.stdout.write(`${again}\n`);
-const results = await runVitest('e2e', ['test/chaos.e2e.test.ts'], {
+const results = await runVitest('e2e', ['test/e2e/managers/chaos.e2e.test.ts'], {
   SWARMKIT_CHAOS: JSON.stringify({ ...settings, ...(fault === '' ? {} : { fault }) }),
   CI: 'true',
 });

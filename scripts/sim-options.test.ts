@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
-import { SIMULATORS as RUN } from '../test/scenarios/simulators.test-helper.js';
+import { SIMULATORS as RUN } from '../test/scenarios/harness/simulators.test-helper.js';
 import { commandOf, HELP, parseOptions, SIMULATORS } from './sim-options.mjs';
 
 const SURROUNDINGS = { nowMs: 1_797_769_009_123, processors: 4 };

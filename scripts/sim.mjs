@@ -60,7 +60,7 @@ function readOptions() {
 async function bundle() {
   const made = await rolldown({
     cwd: root,
-    input: { simulators: 'test/scenarios/seed-worker.test-helper.ts' },
+    input: { simulators: 'test/scenarios/harness/seed-worker.test-helper.ts' },
     platform: 'node',
     plugins: options.only.includes('bugs') ? [faultPoints()] : [],
     logLevel: 'silent',

@@ -98,7 +98,7 @@ const MARIADB = {
   finish: '',
   otherwise: 'the tests of dumps of MariaDB will be skipped',
 };
-/** Only test/applications.e2e.test.ts needs them. */
+/** Only test/e2e/compose/applications.e2e.test.ts needs them. */
 const APPLICATIONS = {
   name: 'applications',
   packages: 'postgresql-18-cron,postgresql-18-timescaledb,libnss-wrapper,wordpress,php-cli',

@@ -3,7 +3,7 @@
 // end-to-end files for the time in E2E_MINUTES. `npm test -- plan` only prints that choice.
 import { existsSync, readFileSync } from 'node:fs';
 
-import { isPrivileged } from '../test/support/privileges.ts';
+import { isPrivileged } from '../test/support/runner/privileges.ts';
 import { git } from './commit.mjs';
 import { fail, root } from './steps.mjs';
 import { changedPaths, touchedFiles } from './testing/changes.mjs';

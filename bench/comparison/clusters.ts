@@ -1,14 +1,14 @@
-import { words, type DockerCli } from '../../test/support/docker-cli.js';
-import type { Dockerd } from '../../test/support/dockerd.js';
-import { Lab } from '../../test/support/lab.js';
-import type { TestNetwork } from '../../test/support/network.js';
-import { installedClis, missing } from '../../test/support/requirements.js';
-import { nodeIs } from '../../test/support/swarm.js';
-import { markVariable } from '../agent-messages.js';
-import { pause, type ManagerKind } from '../manager.js';
-import { checkPriority, shareOneGroup } from '../priority.js';
-import { withDescendants } from '../processes.js';
-import { STOCK_NEEDS, stockVersion } from '../stock.js';
+import { words, type DockerCli } from '../../test/support/engines/docker-cli.js';
+import type { Dockerd } from '../../test/support/engines/dockerd.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import type { TestNetwork } from '../../test/support/lab/network.js';
+import { installedClis, missing } from '../../test/support/runner/requirements.js';
+import { nodeIs } from '../../test/support/lab/swarm.js';
+import { markVariable } from '../managers/agent-messages.js';
+import { pause, type ManagerKind } from '../managers/manager.js';
+import { checkPriority, shareOneGroup } from '../harness/priority.js';
+import { withDescendants } from '../harness/processes.js';
+import { STOCK_NEEDS, stockVersion } from '../harness/stock.js';
 
 export const WAIT_LIMIT = { timeoutMs: 240_000 };
 export const POLL_MS = 50;

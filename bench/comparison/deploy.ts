@@ -1,7 +1,7 @@
-import { words } from '../../test/support/docker-cli.js';
-import { waitFor } from '../../test/support/wait.js';
-import { markVariable } from '../agent-messages.js';
-import { IS_QUICK } from '../quick.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import { waitFor } from '../../test/support/lab/wait.js';
+import { markVariable } from '../managers/agent-messages.js';
+import { IS_QUICK } from '../harness/quick.js';
 import type { RoundsOf } from './cases.js';
 import { WAIT_LIMIT, POLL_MS, untilRunning, withClusters, type Cluster, type Host } from './clusters.js';
 import { measureRounds, secondsFor } from './rounds.js';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 
-import { textOf } from '../processes.js';
+import { textOf } from '../harness/processes.js';
 
 const SECTORS_PER_MIB = 2_048;
 

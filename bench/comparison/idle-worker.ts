@@ -1,6 +1,6 @@
-import { pause } from '../manager.js';
-import { numberIn, processesWithArgument, processorMs, withDescendants } from '../processes.js';
-import { IDLE_MS, IS_QUICK, setting } from '../quick.js';
+import { pause } from '../managers/manager.js';
+import { numberIn, processesWithArgument, processorMs, withDescendants } from '../harness/processes.js';
+import { IDLE_MS, IS_QUICK, setting } from '../harness/quick.js';
 import type { RoundsOf } from './cases.js';
 import { withClusters, type Cluster, type Host } from './clusters.js';
 import { deployStack } from './deploy.js';

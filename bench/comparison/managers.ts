@@ -1,11 +1,11 @@
 /** The parts that need no containers. */
-import { Load, serviceSpec, type Convergence } from '../converge.js';
-import { firstWrite } from '../failover.js';
-import { ManagerGroup } from '../manager-group.js';
-import { pause, type ManagerKind } from '../manager.js';
-import { IDLE_MS } from '../quick.js';
-import { measureStart } from '../start.bench.js';
-import { Surroundings, type Swarm } from '../surroundings.js';
+import { Load, serviceSpec, type Convergence } from '../managers/converge.js';
+import { firstWrite } from '../managers/failover.js';
+import { ManagerGroup } from '../managers/manager-group.js';
+import { pause, type ManagerKind } from '../managers/manager.js';
+import { IDLE_MS } from '../harness/quick.js';
+import { measureStart } from '../managers/start.bench.js';
+import { Surroundings, type Swarm } from '../managers/surroundings.js';
 import type { RoundsOf } from './cases.js';
 import { writtenMib } from './disk.js';
 import { measureRounds, secondsFor } from './rounds.js';

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 
-import { runCommand, words } from '../../test/support/docker-cli.js';
-import type { Lab } from '../../test/support/lab.js';
-import { Program } from '../../test/support/program.js';
+import { runCommand, words } from '../../test/support/engines/docker-cli.js';
+import type { Lab } from '../../test/support/lab/lab.js';
+import { Program } from '../../test/support/lab/program.js';
 import { containerPids } from '../../test/support/traffic/host.js';
-import { waitFor } from '../../test/support/wait.js';
-import { median } from '../surroundings.js';
+import { waitFor } from '../../test/support/lab/wait.js';
+import { median } from '../managers/surroundings.js';
 import type { RoundsOf } from './cases.js';
 import { createService, WAIT_LIMIT, untilRunning, withClusters, type Cluster, type Host } from './clusters.js';
 import { measureRounds } from './rounds.js';

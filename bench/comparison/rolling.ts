@@ -1,5 +1,5 @@
-import { words } from '../../test/support/docker-cli.js';
-import { markVariable } from '../agent-messages.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import { markVariable } from '../managers/agent-messages.js';
 import type { RoundsOf } from './cases.js';
 import { createService, untilRunning, withClusters, type Cluster } from './clusters.js';
 import { measureRounds, secondsFor } from './rounds.js';

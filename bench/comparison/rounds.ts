@@ -1,6 +1,6 @@
-import { pause } from '../manager.js';
-import { IS_QUICK, setting } from '../quick.js';
-import { inTurns } from '../surroundings.js';
+import { pause } from '../managers/manager.js';
+import { IS_QUICK, setting } from '../harness/quick.js';
+import { inTurns } from '../managers/surroundings.js';
 
 /** Pause before each turn, for the other swarm to come to rest. */
 const PAUSE_MS = 300;

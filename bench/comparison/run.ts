@@ -1,5 +1,5 @@
 /** run PART: measures one part of the comparison, and sends its rounds to the parent. */
-import { stopOnSignals } from '../child.js';
+import { stopOnSignals } from '../harness/child.js';
 import type { Part, RoundsOf } from './cases.js';
 import { deploy, largeDeploy } from './deploy.js';
 import { idleWorker } from './idle-worker.js';

@@ -1,5 +1,5 @@
-import { median } from '../surroundings.js';
-import { figure } from '../table.js';
+import { median } from '../managers/surroundings.js';
+import { figure } from '../harness/table.js';
 import { CASES, type Case, type Part, type Rounds } from './cases.js';
 
 const HEAD = [

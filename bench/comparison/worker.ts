@@ -1,8 +1,8 @@
 import { readlinkSync } from 'node:fs';
 
-import { pause } from '../manager.js';
-import { numberIn, unlessGone, withDescendants } from '../processes.js';
-import { IDLE_MS } from '../quick.js';
+import { pause } from '../managers/manager.js';
+import { numberIn, unlessGone, withDescendants } from '../harness/processes.js';
+import { IDLE_MS } from '../harness/quick.js';
 import type { RoundsOf } from './cases.js';
 import { withClusters, type Host } from './clusters.js';
 import { measureRounds } from './rounds.js';

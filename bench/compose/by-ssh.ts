@@ -1,18 +1,18 @@
 /** Deploys a changed `examples/shop` by ssh with Compose and with swarmctl, in turns, and sends the rows to its parent. */
 import { readFile, writeFile } from 'node:fs/promises';
 
-import { words } from '../../test/support/docker-cli.js';
-import { Lab } from '../../test/support/lab.js';
-import { Laptop } from '../../test/support/laptop.js';
-import { addSwarmd, MACHINES, startMachine } from '../../test/support/machines.js';
-import { importPostgres } from '../../test/support/postgres-image.js';
-import { REPOSITORY } from '../../test/support/repository.js';
-import { missing, NEWEST_CLI } from '../../test/support/requirements.js';
-import { SlowLink } from '../../test/support/slow-link.js';
-import { SWARMCTL } from '../../test/support/swarmctl.js';
-import { setting } from '../quick.js';
-import { rowOf } from '../row.js';
-import { median } from '../surroundings.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { Laptop } from '../../test/support/lab/laptop.js';
+import { addSwarmd, MACHINES, startMachine } from '../../test/support/installation/machines.js';
+import { importPostgres } from '../../test/support/images/postgres-image.js';
+import { REPOSITORY } from '../../test/support/runner/repository.js';
+import { missing, NEWEST_CLI } from '../../test/support/runner/requirements.js';
+import { SlowLink } from '../../test/support/lab/slow-link.js';
+import { SWARMCTL } from '../../test/support/lab/swarmctl.js';
+import { setting } from '../harness/quick.js';
+import { rowOf } from '../harness/row.js';
+import { median } from '../managers/surroundings.js';
 
 const ROUNDS = setting('BENCH_ROUNDS', { usual: 5, quick: 1 });
 const ROUND_TRIP_MS = 50;

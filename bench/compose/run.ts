@@ -1,14 +1,14 @@
 /** Deploys the same project with Compose on a plain engine and with swarmctl, in turns, and sends the rows to its parent. */
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 
-import { runCommand, words } from '../../test/support/docker-cli.js';
-import { Lab } from '../../test/support/lab.js';
-import { addSwarmd, MACHINES, startMachine } from '../../test/support/machines.js';
-import { missing, NEWEST_CLI, NEWEST_PLUGINS } from '../../test/support/requirements.js';
-import { SWARMCTL } from '../../test/support/swarmctl.js';
-import { setting } from '../quick.js';
-import { rowOf, type Row } from '../row.js';
-import { median } from '../surroundings.js';
+import { runCommand, words } from '../../test/support/engines/docker-cli.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { addSwarmd, MACHINES, startMachine } from '../../test/support/installation/machines.js';
+import { missing, NEWEST_CLI, NEWEST_PLUGINS } from '../../test/support/runner/requirements.js';
+import { SWARMCTL } from '../../test/support/lab/swarmctl.js';
+import { setting } from '../harness/quick.js';
+import { rowOf, type Row } from '../harness/row.js';
+import { median } from '../managers/surroundings.js';
 import { gapOf, PORT, writeRarelyProbed } from './gap.js';
 
 const ROUNDS = setting('BENCH_ROUNDS', { usual: 5, quick: 1 });

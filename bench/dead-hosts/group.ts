@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { MINUTE_MS, SECOND_MS } from '../../src/base/index.js';
-import { stopAtEnd } from '../child.js';
+import { stopAtEnd } from '../harness/child.js';
 import type { MemberReport } from './member.js';
 
 const execute = promisify(execFile);

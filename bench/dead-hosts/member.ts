@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { create, EncryptionKeySchema } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
 import { Gossip, GOSSIP_PORT } from '../../src/gossip/index.js';
-import { AesGcm } from '../../src/platform/cipher.js';
+import { AesGcm } from '../../src/platform/crypto/cipher.js';
 import { SystemClock } from '../../src/platform/clock.js';
 import { GossipNetwork } from '../../src/platform/network/gossip-network.js';
 import { CryptoRandom } from '../../src/platform/random.js';

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 
 import { MINUTE_MS, SECOND_MS } from '../../src/base/index.js';
-import { numberIn } from '../processes.js';
-import { IDLE_MS, setting } from '../quick.js';
-import type { Row } from '../row.js';
-import { median } from '../surroundings.js';
+import { numberIn } from '../harness/processes.js';
+import { IDLE_MS, setting } from '../harness/quick.js';
+import type { Row } from '../harness/row.js';
+import { median } from '../managers/surroundings.js';
 import { Group } from './group.js';
 
 /** Among two hosts, only one watches the other. From four on, some learn of a cut only from the watchers. */

@@ -2,16 +2,16 @@
 import { readFile, symlink, writeFile } from 'node:fs/promises';
 
 import { RESTIC_IMAGE } from '../../src/features/backups/model/index.js';
-import { runCommand, words } from '../../test/support/docker-cli.js';
-import { Lab } from '../../test/support/lab.js';
-import { addSwarmd, MACHINES, startMachine } from '../../test/support/machines.js';
-import { importPostgres } from '../../test/support/postgres-image.js';
-import { missing, NEWEST_CLI, NEWEST_PLUGINS } from '../../test/support/requirements.js';
-import { importRestic } from '../../test/support/restic-image.js';
-import { startS3Server } from '../../test/support/s3-server.js';
-import { SWARMCTL } from '../../test/support/swarmctl.js';
-import { setting } from '../quick.js';
-import { rowOf } from '../row.js';
+import { runCommand, words } from '../../test/support/engines/docker-cli.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { addSwarmd, MACHINES, startMachine } from '../../test/support/installation/machines.js';
+import { importPostgres } from '../../test/support/images/postgres-image.js';
+import { missing, NEWEST_CLI, NEWEST_PLUGINS } from '../../test/support/runner/requirements.js';
+import { importRestic } from '../../test/support/images/restic-image.js';
+import { startS3Server } from '../../test/support/backups/s3-server.js';
+import { SWARMCTL } from '../../test/support/lab/swarmctl.js';
+import { setting } from '../harness/quick.js';
+import { rowOf } from '../harness/row.js';
 
 const MEGABYTES = setting('BENCH_DUMP_MB', { usual: 1_000, quick: 20 });
 

@@ -1,13 +1,13 @@
 /** run ours|stock: starts a global service in a swarm of many hosts, and sends each row to its parent. */
 import { cpus } from 'node:os';
 
-import { words } from '../../test/support/docker-cli.js';
-import { stopOnSignals } from '../child.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import { stopOnSignals } from '../harness/child.js';
 import { createService, untilRunning, withClusters, type Cluster } from '../comparison/clusters.js';
 import { secondsFor } from '../comparison/rounds.js';
-import { pause, type ManagerKind } from '../manager.js';
-import { textOf } from '../processes.js';
-import { figure } from '../table.js';
+import { pause, type ManagerKind } from '../managers/manager.js';
+import { textOf } from '../harness/processes.js';
+import { figure } from '../harness/table.js';
 
 const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 24);
 /** Time to become idle, after the hosts have joined and after the tasks run. Then the load is sampled. */

@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs';
 
-import { words } from '../../test/support/docker-cli.js';
-import { Program } from '../../test/support/program.js';
-import { converged } from '../../test/support/swarm.js';
-import { swarmctl } from '../../test/support/swarmctl.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import { Program } from '../../test/support/lab/program.js';
+import { converged } from '../../test/support/lab/swarm.js';
+import { swarmctl } from '../../test/support/lab/swarmctl.js';
 import type { Host } from '../../test/support/traffic/host.js';
 import { shell } from '../../test/support/traffic/shell.js';
-import { waitFor } from '../../test/support/wait.js';
-import type { Row } from '../row.js';
+import { waitFor } from '../../test/support/lab/wait.js';
+import type { Row } from '../harness/row.js';
 import { volumeDirectory, type TunnelSwarm } from '../tunnels/swarm.js';
 import { LONG, type Workload } from './workloads.js';
 

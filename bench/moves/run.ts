@@ -1,10 +1,10 @@
 /** Measures moves in one swarm. Prints each row, and sends it to its parent. */
 import { existsSync } from 'node:fs';
 
-import { Lab } from '../../test/support/lab.js';
-import { missing } from '../../test/support/requirements.js';
-import { setting } from '../quick.js';
-import type { Row } from '../row.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { missing } from '../../test/support/runner/requirements.js';
+import { setting } from '../harness/quick.js';
+import type { Row } from '../harness/row.js';
 import { dataMove, PLAIN_TAR } from '../tunnels/copies.js';
 import { measure, watchCosts } from '../tunnels/costs.js';
 import { limitLinks, startSwarm, type TunnelSwarm } from '../tunnels/swarm.js';

@@ -4,11 +4,11 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { runCommand, words } from '../../test/support/docker-cli.js';
-import { importPostgres } from '../../test/support/postgres-image.js';
+import { runCommand, words } from '../../test/support/engines/docker-cli.js';
+import { importPostgres } from '../../test/support/images/postgres-image.js';
 import type { Host } from '../../test/support/traffic/host.js';
 import { shell } from '../../test/support/traffic/shell.js';
-import { waitFor } from '../../test/support/wait.js';
+import { waitFor } from '../../test/support/lab/wait.js';
 import { volumeDirectory, type TunnelSwarm } from '../tunnels/swarm.js';
 
 export const LONG = { timeoutMs: 1_800_000 };

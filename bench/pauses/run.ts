@@ -6,11 +6,11 @@ import {
   keepPostgresBusy,
   postgresWith,
   startBackupHost,
-} from '../../test/support/busy-databases.js';
-import { Lab } from '../../test/support/lab.js';
-import { missing } from '../../test/support/requirements.js';
-import { setting } from '../quick.js';
-import { rowOf } from '../row.js';
+} from '../../test/support/backups/busy-databases.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { missing } from '../../test/support/runner/requirements.js';
+import { setting } from '../harness/quick.js';
+import { rowOf } from '../harness/row.js';
 
 const MEGABYTES = setting('BENCH_DUMP_MB', { usual: 1_000, quick: 20 });
 

@@ -2,8 +2,8 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 
 import { PLACEHOLDER } from '../../src/features/folders/model/folder-names.js';
 import { isJob, membersOf, type NamedService, type Project } from '../../src/features/compose/model/project.js';
-import { inside, type Machine } from '../../test/support/machines.js';
-import type { Viewpoint } from '../../test/support/probes.js';
+import { inside, type Machine } from '../../test/support/installation/machines.js';
+import type { Viewpoint } from '../../test/support/networks/probes.js';
 import { OWN_PORT, tcpPortsOf } from './stand-ins.js';
 
 export interface Scene {

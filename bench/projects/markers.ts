@@ -1,6 +1,6 @@
 import { appendFileSync, existsSync, readFileSync, statSync } from 'node:fs';
 
-import type { Machine } from '../../test/support/machines.js';
+import type { Machine } from '../../test/support/installation/machines.js';
 
 interface Listed {
   readonly Id: string;

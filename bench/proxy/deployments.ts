@@ -1,9 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 
-import { SITE_IMAGE, type ProxyLab } from '../../test/support/proxy-lab.js';
-import { setting } from '../quick.js';
-import type { Row } from '../row.js';
-import { median } from '../surroundings.js';
+import { SITE_IMAGE, type ProxyLab } from '../../test/support/proxy/proxy-lab.js';
+import { setting } from '../harness/quick.js';
+import type { Row } from '../harness/row.js';
+import { median } from '../managers/surroundings.js';
 
 const ROUNDS = setting('BENCH_ROUNDS', { usual: 5, quick: 1 });
 

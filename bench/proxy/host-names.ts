@@ -1,11 +1,11 @@
 /** Takes the number of names and the seconds to measure, and sends the rows to its parent. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { Lab } from '../../test/support/lab.js';
-import { curl, startPebble } from '../../test/support/pebble.js';
-import { processorMs, PROXY_LAB, ProxyLab } from '../../test/support/proxy-lab.js';
-import { missing } from '../../test/support/requirements.js';
-import type { Row } from '../row.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { curl, startPebble } from '../../test/support/proxy/pebble.js';
+import { processorMs, PROXY_LAB, ProxyLab } from '../../test/support/proxy/proxy-lab.js';
+import { missing } from '../../test/support/runner/requirements.js';
+import type { Row } from '../harness/row.js';
 
 const [NAMES = 0, SECONDS = 0] = process.argv.slice(2).map(Number);
 const NAMES_PER_SERVICE = 100;

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import type { Lab } from '../../test/support/lab.js';
-import { eventually } from '../../test/support/probes.js';
-import { keepPosting, sharesOfTasks, type Door } from '../../test/support/proxy-clients.js';
-import { ProxyLab } from '../../test/support/proxy-lab.js';
-import type { Row } from '../row.js';
+import type { Lab } from '../../test/support/lab/lab.js';
+import { eventually } from '../../test/support/networks/probes.js';
+import { keepPosting, sharesOfTasks, type Door } from '../../test/support/proxy/proxy-clients.js';
+import { ProxyLab } from '../../test/support/proxy/proxy-lab.js';
+import type { Row } from '../harness/row.js';
 
 const SHOP = 'http://shop.test';
 const REPLICAS = 3;

@@ -5,14 +5,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 
 import { MONITORING_FLAGS } from '../../src/features/proxy/model/traefik-monitoring.js';
-import { words } from '../../test/support/docker-cli.js';
-import { Lab } from '../../test/support/lab.js';
-import { eventually } from '../../test/support/probes.js';
-import { processorMs, PROXY_LAB, ProxyLab, TRAEFIK_IMAGE } from '../../test/support/proxy-lab.js';
-import { missing } from '../../test/support/requirements.js';
-import { containersOf, converged } from '../../test/support/swarm.js';
-import { setting } from '../quick.js';
-import type { Row } from '../row.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { eventually } from '../../test/support/networks/probes.js';
+import { processorMs, PROXY_LAB, ProxyLab, TRAEFIK_IMAGE } from '../../test/support/proxy/proxy-lab.js';
+import { missing } from '../../test/support/runner/requirements.js';
+import { containersOf, converged } from '../../test/support/lab/swarm.js';
+import { setting } from '../harness/quick.js';
+import type { Row } from '../harness/row.js';
 import { measureDeployments } from './deployments.js';
 import { measureReplicas } from './replicas.js';
 

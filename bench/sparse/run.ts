@@ -1,10 +1,10 @@
 /** Backs up and moves a sparse file and a dense one, and sends the rows to its parent. */
-import { BUSY_DATABASES, startBackupHost } from '../../test/support/busy-databases.js';
-import { Lab } from '../../test/support/lab.js';
-import { addSwarmd, joinWorker, startMachine } from '../../test/support/machines.js';
-import { missing } from '../../test/support/requirements.js';
-import { setting } from '../quick.js';
-import { rowOf } from '../row.js';
+import { BUSY_DATABASES, startBackupHost } from '../../test/support/backups/busy-databases.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { addSwarmd, joinWorker, startMachine } from '../../test/support/installation/machines.js';
+import { missing } from '../../test/support/runner/requirements.js';
+import { setting } from '../harness/quick.js';
+import { rowOf } from '../harness/row.js';
 
 const MEGABYTES = setting('BENCH_MEGABYTES', { usual: 100, quick: 10 });
 

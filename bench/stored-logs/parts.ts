@@ -5,16 +5,16 @@ import { zstdCompressSync } from 'node:zlib';
 
 import { BlockWriter } from '../../src/features/logs/model/block.js';
 import { logFile } from '../../src/platform/log-store/log-file.js';
-import { runCommand, words } from '../../test/support/docker-cli.js';
-import type { Lab } from '../../test/support/lab.js';
-import { SWARMCTL } from '../../test/support/swarmctl.js';
-import { HEAVY } from '../../test/support/time-limits.js';
+import { runCommand, words } from '../../test/support/engines/docker-cli.js';
+import type { Lab } from '../../test/support/lab/lab.js';
+import { SWARMCTL } from '../../test/support/lab/swarmctl.js';
+import { HEAVY } from '../../test/support/runner/time-limits.js';
 import { installEarlier } from '../../test/support/traffic/builds.js';
 import type { Host } from '../../test/support/traffic/host.js';
-import { waitFor } from '../../test/support/wait.js';
-import { numberIn, processorMs } from '../processes.js';
-import { IDLE_MS, setting } from '../quick.js';
-import type { Row } from '../row.js';
+import { waitFor } from '../../test/support/lab/wait.js';
+import { numberIn, processorMs } from '../harness/processes.js';
+import { IDLE_MS, setting } from '../harness/quick.js';
+import type { Row } from '../harness/row.js';
 
 export const IMAGE = '127.0.0.1:1/printer';
 

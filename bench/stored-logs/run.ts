@@ -1,14 +1,14 @@
 /** Measures stored logs on a worker with a real engine. Prints each row, and sends it to its parent. */
 import { existsSync } from 'node:fs';
 
-import { words } from '../../test/support/docker-cli.js';
-import { Lab } from '../../test/support/lab.js';
-import { importPrograms } from '../../test/support/programs-image.js';
-import { missing } from '../../test/support/requirements.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { importPrograms } from '../../test/support/images/programs-image.js';
+import { missing } from '../../test/support/runner/requirements.js';
 import { installPresent } from '../../test/support/traffic/builds.js';
 import { Host } from '../../test/support/traffic/host.js';
-import { setting } from '../quick.js';
-import type { Row } from '../row.js';
+import { setting } from '../harness/quick.js';
+import type { Row } from '../harness/row.js';
 import { flood, idle, IMAGE, search } from './parts.js';
 
 // A size of 0 skips that part.

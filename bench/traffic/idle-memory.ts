@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { Lab } from '../../test/support/lab.js';
+import { Lab } from '../../test/support/lab/lab.js';
 import { installEarlier, installPresent } from '../../test/support/traffic/builds.js';
 import { startCluster } from '../../test/support/traffic/cluster.js';
 import type { Host } from '../../test/support/traffic/host.js';
-import { numberIn, withDescendants } from '../processes.js';
-import { IDLE_MS } from '../quick.js';
-import type { Row } from '../row.js';
-import { medianOf } from '../surroundings.js';
+import { numberIn, withDescendants } from '../harness/processes.js';
+import { IDLE_MS } from '../harness/quick.js';
+import type { Row } from '../harness/row.js';
+import { medianOf } from '../managers/surroundings.js';
 
 /** Programs save their compiled code 5 s after they have loaded it. Later runs need less memory. */
 const FIRST_RUN_MS = 6_000;

@@ -1,16 +1,16 @@
 import { fileURLToPath } from 'node:url';
 
-import { runCommand, words } from '../../test/support/docker-cli.js';
-import type { Dockerd } from '../../test/support/dockerd.js';
-import type { Lab } from '../../test/support/lab.js';
-import { installedClis } from '../../test/support/requirements.js';
-import { converged } from '../../test/support/swarm.js';
-import { SWARMD } from '../../test/support/swarmd.js';
+import { runCommand, words } from '../../test/support/engines/docker-cli.js';
+import type { Dockerd } from '../../test/support/engines/dockerd.js';
+import type { Lab } from '../../test/support/lab/lab.js';
+import { installedClis } from '../../test/support/runner/requirements.js';
+import { converged } from '../../test/support/lab/swarm.js';
+import { SWARMD } from '../../test/support/lab/swarmd.js';
 import { CREATE_NETWORK, CREATE_SERVICE, WAIT_LIMIT, startCluster } from '../../test/support/traffic/cluster.js';
 import { containerPids, type Host } from '../../test/support/traffic/host.js';
-import { waitFor } from '../../test/support/wait.js';
-import { rowOf, type Row } from '../row.js';
-import { inTurns, median } from '../surroundings.js';
+import { waitFor } from '../../test/support/lab/wait.js';
+import { rowOf, type Row } from '../harness/row.js';
+import { inTurns, median } from '../managers/surroundings.js';
 
 const ASK_NAMES = fileURLToPath(new URL('ask-names.js', import.meta.url));
 const ROUNDS = 10;

@@ -3,12 +3,12 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { Lab } from '../../test/support/lab.js';
-import { missing } from '../../test/support/requirements.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { missing } from '../../test/support/runner/requirements.js';
 import { failed } from '../../test/support/traffic/requests.js';
 import { DEFAULT_HEARTBEAT, REQUIREMENTS, Runner, SCENARIOS } from '../../test/support/traffic/runner.js';
 import type { Scenario } from '../../test/support/traffic/scenario.js';
-import type { Row } from '../row.js';
+import type { Row } from '../harness/row.js';
 import { measureIdleMemory } from './idle-memory.js';
 import { measureLookUps } from './look-ups.js';
 

@@ -1,6 +1,6 @@
-import { words } from '../../test/support/docker-cli.js';
-import { converged } from '../../test/support/swarm.js';
-import { swarmctl } from '../../test/support/swarmctl.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import { converged } from '../../test/support/lab/swarm.js';
+import { swarmctl } from '../../test/support/lab/swarmctl.js';
 import type { Host } from '../../test/support/traffic/host.js';
 import { shell } from '../../test/support/traffic/shell.js';
 import { volumeDirectory, type TunnelSwarm } from './swarm.js';

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 
-import { numberIn, textOf } from '../processes.js';
-import type { Row } from '../row.js';
+import { numberIn, textOf } from '../harness/processes.js';
+import type { Row } from '../harness/row.js';
 import type { Copy } from './copies.js';
 import type { TunnelSwarm } from './swarm.js';
 

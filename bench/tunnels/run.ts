@@ -1,10 +1,10 @@
 /** Measures exec and copies in one swarm, and sends the rows to its parent. */
-import { Lab } from '../../test/support/lab.js';
-import { installedClis, missing } from '../../test/support/requirements.js';
-import { swarmctl } from '../../test/support/swarmctl.js';
-import { IS_QUICK, setting } from '../quick.js';
-import type { Row } from '../row.js';
-import { median } from '../surroundings.js';
+import { Lab } from '../../test/support/lab/lab.js';
+import { installedClis, missing } from '../../test/support/runner/requirements.js';
+import { swarmctl } from '../../test/support/lab/swarmctl.js';
+import { IS_QUICK, setting } from '../harness/quick.js';
+import type { Row } from '../harness/row.js';
+import { median } from '../managers/surroundings.js';
 import { COPIES, PLAIN_TAR } from './copies.js';
 import { measure, timed, watchCosts } from './costs.js';
 import { limitLinks, startSwarm, type TunnelSwarm } from './swarm.js';

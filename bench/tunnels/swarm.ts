@@ -1,7 +1,7 @@
-import { words } from '../../test/support/docker-cli.js';
-import type { Lab } from '../../test/support/lab.js';
-import { converged, nodeIs } from '../../test/support/swarm.js';
-import { SWARMD } from '../../test/support/swarmd.js';
+import { words } from '../../test/support/engines/docker-cli.js';
+import type { Lab } from '../../test/support/lab/lab.js';
+import { converged, nodeIs } from '../../test/support/lab/swarm.js';
+import { SWARMD } from '../../test/support/lab/swarmd.js';
 import { Host } from '../../test/support/traffic/host.js';
 import { shell } from '../../test/support/traffic/shell.js';
 

@@ -5,7 +5,7 @@ import { byName } from './results.mjs';
 
 export const PATTERNS = {
   unit: '{src,scripts,test/dialogues,test/scenarios,test/soak}/**/*.test.ts',
-  e2e: 'test/*.e2e.test.ts',
+  e2e: 'test/e2e/*/*.e2e.test.ts',
   kernel: 'test/kernel/*.test.ts',
   machine: 'test/machine/*.test.ts',
   setups: 'test/setups/*.test.ts',

@@ -25,10 +25,10 @@ export async function installForApplications(args) {
   const { parseCLI } = await import('vitest/node');
   const { filter } = parseCLI(['vitest', ...args]);
   const isSelected = (file) => filter.length === 0 || filter.some((part) => `${root}${file}`.includes(normalize(part)));
-  if (isSelected('test/applications.e2e.test.ts')) {
+  if (isSelected('test/e2e/compose/applications.e2e.test.ts')) {
     await installApplications();
     await installGitea();
   }
-  if (['high-availability', 'replica-backups'].some((name) => isSelected(`test/${name}.e2e.test.ts`)))
-    await installPatroni();
+  const withPatroni = ['test/e2e/data/high-availability.e2e.test.ts', 'test/e2e/backups/replica-backups.e2e.test.ts'];
+  if (withPatroni.some(isSelected)) await installPatroni();
 }

@@ -68,7 +68,7 @@ export function summarize(results, options) {
 }
 
 export function shortName(file) {
-  return file.replace(/^test\/|(\.e2e)?\.test\.ts$/g, '');
+  return file.replace(/^test\/(e2e\/[^/]+\/)?|(\.e2e)?\.test\.ts$/g, '');
 }
 
 /** Unlike localeCompare, it gives the same order on every machine. */

@@ -1,7 +1,7 @@
 // Chooses the test files that fit into a time budget.
 import { dirname } from 'node:path/posix';
 
-/** End-to-end files at a time, as in test/support/own-network.ts. Their durations are measured under that load. */
+/** End-to-end files at a time, as in test/support/runner/own-network.ts. Their durations are measured under that load. */
 const PARALLEL_FILES = 4;
 /** The assumed durations of files that have no stored one. */
 const UNKNOWN_SECONDS = { e2e: 300, unit: 0.1 };
@@ -18,11 +18,11 @@ const ALWAYS_QUICK = new Set([
   'test/dialogues/dialogue.test.ts',
   'test/dialogues/groups.test.ts',
   'test/dialogues/start-order.test.ts',
-  'test/scenarios/scenario.test.ts',
+  'test/scenarios/tasks/scenario.test.ts',
 ]);
 
 export function isJourney(file) {
-  return file.startsWith('test/journey-');
+  return file.startsWith('test/e2e/journeys/');
 }
 
 /**

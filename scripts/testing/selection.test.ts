@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import { selectEndToEnd, selectQuick } from './selection.mjs';
 
-const JOURNEY = 'test/journey-a.e2e.test.ts';
+const JOURNEY = 'test/e2e/journeys/a.e2e.test.ts';
 
 describe('the choice of end-to-end files', () => {
   const durations: Record<string, number> = {

@@ -51,6 +51,6 @@ export async function runVitest(project, args, env = {}, isQuiet = false) {
 async function removeRemains(directory) {
   rmSync(`${directory}.json`, { force: true });
   if (!existsSync(directory)) return;
-  if (process.features.typescript) (await import('../../test/support/scratch.ts')).sweep(directory);
+  if (process.features.typescript) (await import('../../test/support/runner/scratch.ts')).sweep(directory);
   rmSync(directory, { recursive: true, force: true });
 }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 
 import type { TestOptions } from 'vitest';
 
-import { isPrivileged, PRIVILEGES } from '../../test/support/privileges.js';
+import { isPrivileged, PRIVILEGES } from '../../test/support/runner/privileges.js';
 
 declare module 'vitest' {
   interface TaskMeta {

@@ -97,7 +97,7 @@ describe('a root cross-signed by the one before it', () => {
       return { certificate, key };
     };
     const [old, next] = [make(), make(newIdentifiers)];
-    const { crypto } = await import('../platform/crypto.js').then(({ WEB_CRYPTO }) => ({ crypto: WEB_CRYPTO }));
+    const { crypto } = await import('../platform/crypto/crypto.js').then(({ WEB_CRYPTO }) => ({ crypto: WEB_CRYPTO }));
     const deps = { ...world.deps, crypto };
     const cross = await crossSign(
       deps,

@@ -1,4 +1,4 @@
-import { WEB_CRYPTO } from '../platform/crypto.js';
+import { WEB_CRYPTO } from '../platform/crypto/crypto.js';
 import { SeededRandom } from '../sim/index.js';
 import { normalizePem } from './pem.js';
 import { createWebCertificate } from './web-certificate.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { Code } from '../base/index.js';
-import { WEB_CRYPTO } from '../platform/crypto.js';
+import { WEB_CRYPTO } from '../platform/crypto/crypto.js';
 import { SIM_CRYPTO } from '../sim/crypto.js';
 import { parseCsr } from './csr.js';
 import { decryptKey, encryptKey } from './encrypted-key.js';

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { NEEDS_OPENSSL } from '../base/needs.test-helper.js';
 import { ClusterSchema, durationFromMs, NodeRole, RootCASchema } from '../api/index.js';
 import { Code } from '../base/index.js';
-import { WEB_CRYPTO } from '../platform/crypto.js';
+import { WEB_CRYPTO } from '../platform/crypto/crypto.js';
 import type { PeerIdentity } from '../rpc/index.js';
 import { parseCertificates, peerIdentityOf } from './certificate.js';
 import { createRootCaMessage, issueLocally, rotateJoinToken } from './cluster-root.js';

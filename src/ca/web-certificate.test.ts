@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 
 import { expect, test } from 'vitest';
 
-import { WEB_CRYPTO } from '../platform/crypto.js';
+import { WEB_CRYPTO } from '../platform/crypto/crypto.js';
 import { SeededRandom } from '../sim/index.js';
 import { createWebCertificate, webFingerprint } from './web-certificate.js';
 

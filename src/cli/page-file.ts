@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 
-import { HeldFiles } from '../platform/held-files.js';
+import { HeldFiles } from '../platform/storage/held-files.js';
 
 /** Directory of the dashboard's page beside the bundled programs. */
 const PAGE = fileURLToPath(new URL('./dashboard', import.meta.url));

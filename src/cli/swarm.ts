@@ -1,5 +1,5 @@
 import { canceled } from '../base/index.js';
-import { NodeConnector } from '../platform/classic-stores/index.js';
+import { NodeConnector } from '../platform/classic/index.js';
 import { CryptoRandom, NodeDisk, SystemClock } from '../platform/index.js';
 import { runSwarm } from './swarm/run.js';
 

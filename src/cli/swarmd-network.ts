@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events';
 import { canceled, isSwarmError, NEVER } from '../base/index.js';
 import { SystemClock } from '../platform/clock.js';
 import { NetworkServer } from '../platform/network-process/server.js';
-import { releaseMemoryAfterWork } from '../platform/release-memory.js';
+import { releaseMemoryAfterWork } from '../platform/system/release-memory.js';
 
 const [stateDir = '', build = ''] = process.argv.slice(2);
 const stop = new AbortController();

@@ -3,7 +3,7 @@ import { errorText } from '../base/index.js';
 import { nodeVersionProblem } from '../base/node-version.js';
 import { isContextName } from '../features/machines/client/ssh-target.js';
 import { DEFAULT_SOCKET } from '../features/manager-address.js';
-import { socketProblem } from '../platform/user-paths.js';
+import { socketProblem } from '../platform/storage/user-paths.js';
 import { checkOptions } from './options.js';
 import { SwarmClient } from './swarm-client.js';
 import { ClientError, type Client, type ConnectOptions } from './types.js';

@@ -24,10 +24,10 @@ import { readStack, rollbackTarget, type RollbackChanges } from '../features/dep
 import { readFindings } from '../features/findings/manager/index.js';
 import { swarmctlFor, withContextFlag, type ManagerAddress } from '../features/manager-address.js';
 import { SystemClock } from '../platform/clock.js';
-import { deployTools } from '../platform/deploy-tools.js';
+import { deployTools } from '../platform/client/deploy-tools.js';
 import { dialContext } from '../platform/docker-command/dial-context.js';
 import { dialControlSocket } from '../platform/rpc/index.js';
-import { readFileUpTo } from '../platform/user-paths.js';
+import { readFileUpTo } from '../platform/storage/user-paths.js';
 import type { RpcChannel } from '../rpc/index.js';
 import { checkOptions } from './options.js';
 import { readStackFile } from './stack-file/read-stack-file.js';

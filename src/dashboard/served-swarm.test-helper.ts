@@ -5,7 +5,7 @@ import { canceled, SILENT_LOGGER } from '../base/index.js';
 import { LONE_LEADER_STATUS } from '../consensus/group/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
 import { HistoryKeeper } from '../features/history/manager/index.js';
-import { SqliteHistoryFile } from '../platform/history-file.js';
+import { SqliteHistoryFile } from '../platform/storage/history-file.js';
 import { LocalChannel, type DialDeps } from '../rpc/index.js';
 import { SeededRandom, SimClock } from '../sim/index.js';
 import type { Store } from '../store/index.js';

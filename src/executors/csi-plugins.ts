@@ -2,7 +2,7 @@ import { rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 import { Code, SwarmError } from '../base/index.js';
-import { makeDirectories } from '../platform/make-directory.js';
+import { makeDirectories } from '../platform/storage/make-directory.js';
 import type { CsiPaths, CsiPlugin, CsiPlugins, RpcChannel, RpcNetwork } from '../rpc/index.js';
 
 /** Valid plugin names, as volumes use them for their driver. They become directory names, so no slashes. */

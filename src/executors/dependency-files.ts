@@ -4,7 +4,7 @@ import { dirname, join, normalize } from 'node:path';
 import type { Dependencies } from '../agent/exec/index.js';
 import type { ContainerSpec, FileTarget } from '../api/index.js';
 import { Code, SwarmError } from '../base/index.js';
-import { makeDirectories } from '../platform/make-directory.js';
+import { makeDirectories } from '../platform/storage/make-directory.js';
 
 /** A secret or config as a file, with its path below the directory of its kind. */
 export interface DependencyFile {

@@ -1,6 +1,6 @@
 import { NEVER, randomInt, sleep, within } from '../base/index.js';
 import { SimProcessors, SimThread } from '../sim/processors.js';
-import { runSeed, type Note, type SeedOptions } from '../../test/scenarios/seed-run.test-helper.js';
+import { runSeed, type Note, type SeedOptions } from '../../test/scenarios/harness/seed-run.test-helper.js';
 import type { Gossip } from './gossip.js';
 import { end, hostOf, startMember, TestHosts, type TestMember } from './world.test-helper.js';
 

@@ -10,7 +10,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { EngineConnections } from '../api/index.js';
 import { aborted } from '../base/index.js';
 import { RawStream } from './docker-client/raw-stream.js';
-import { engineConnections } from './engine-connections.js';
+import { engineConnections } from './engine/engine-connections.js';
 
 // What the product expects of Node.js beyond its documentation. A new release of Node.js may change it.
 

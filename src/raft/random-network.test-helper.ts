@@ -1,7 +1,7 @@
 import { equal } from 'node:assert/strict';
 
 import { SeededRandom } from '../sim/random.js';
-import { runSeed, type Note, type SeedOptions } from '../../test/scenarios/seed-run.test-helper.js';
+import { runSeed, type Note, type SeedOptions } from '../../test/scenarios/harness/seed-run.test-helper.js';
 import { bytes, storageOf } from './group.test-helper.js';
 import {
   asV2,

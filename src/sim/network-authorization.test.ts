@@ -6,7 +6,7 @@ import type {
 } from '@bufbuild/protobuf';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 
-import { NETWORKS, outcome, type Fixture } from '../../test/support/network-fixtures.js';
+import { NETWORKS, outcome, type Fixture } from '../../test/support/networks/network-fixtures.js';
 import {
   CA,
   Control,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { NETWORKS, outcome, until, type Fixture } from '../../test/support/network-fixtures.js';
+import { NETWORKS, outcome, until, type Fixture } from '../../test/support/networks/network-fixtures.js';
 import {
   Control,
   Dispatcher,

@@ -1,6 +1,6 @@
 import { describe } from 'vitest';
 
-import { testNetworkMachine, GATEWAY_BRIDGE } from '../../test/support/network-machine-suite.js';
+import { testNetworkMachine, GATEWAY_BRIDGE } from '../../test/support/networks/network-machine-suite.js';
 import type { Clock } from '../base/index.js';
 import { macOf } from '../overlay/index.js';
 import { SimClock } from './clock.js';

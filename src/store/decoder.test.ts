@@ -13,7 +13,7 @@ import {
 import { keptIn } from '../base/kept-in.test-helper.js';
 import { StoreDecoder } from './decoder.js';
 import { TABLE_NAMES } from './tables.js';
-import { sampleObject } from './test-objects.js';
+import { sampleObject } from './objects.test-helper.js';
 
 const unknownField = { no: 999, wireType: WireType.LengthDelimited, data: new Uint8Array([2, 7, 8]) };
 

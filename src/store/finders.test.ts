@@ -15,8 +15,8 @@ import { by, type By } from './by.js';
 import { INDEXES } from './indexes.js';
 import { MemoryStore } from './memory-store.js';
 import { TABLE_NAMES, type TableName } from './tables.js';
-import { FakeLog, fakeClock } from './test-log.js';
-import { sampleObject } from './test-objects.js';
+import { FakeLog, fakeClock } from './log.test-helper.js';
+import { sampleObject } from './objects.test-helper.js';
 
 /** For every kind of finder, one that matches only the sample tagged `a`. */
 const FINDERS: { readonly [K in Exclude<By['kind'], 'all' | 'or'>]: By } = {

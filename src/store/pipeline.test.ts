@@ -5,8 +5,8 @@ import { Code, isSwarmError, SwarmError } from '../base/index.js';
 import { by } from './by.js';
 import { MemoryStore } from './memory-store.js';
 import { TRANSACTION_BYTES_MAX, type ObjectEvent, type WriteTransaction } from './store.js';
-import { FakeLog, fakeClock } from './test-log.js';
-import { sampleObject } from './test-objects.js';
+import { FakeLog, fakeClock } from './log.test-helper.js';
+import { sampleObject } from './objects.test-helper.js';
 
 function replicated(): { readonly store: MemoryStore; readonly log: FakeLog } {
   const log = new FakeLog();

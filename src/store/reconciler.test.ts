@@ -8,7 +8,7 @@ import { by } from './by.js';
 import { MemoryStore } from './memory-store.js';
 import { runReconciler, type Reconciler } from './reconciler.js';
 import type { ObjectEvent, ReadTransaction } from './store.js';
-import { FakeLog } from './test-log.js';
+import { FakeLog } from './log.test-helper.js';
 
 /** Promotes every node to manager. */
 class Promoter implements Reconciler {

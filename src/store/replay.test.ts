@@ -18,8 +18,8 @@ import { deepFreeze } from './freeze.js';
 import { MemoryStore } from './memory-store.js';
 import type { StoreEvent } from './store.js';
 import { TABLE_NAMES } from './tables.js';
-import { FakeLog, fakeClock } from './test-log.js';
-import { sampleObject } from './test-objects.js';
+import { FakeLog, fakeClock } from './log.test-helper.js';
+import { sampleObject } from './objects.test-helper.js';
 
 const newStore = (): MemoryStore => new MemoryStore({}, { clock: fakeClock() });
 const label = (event: StoreEvent): string =>

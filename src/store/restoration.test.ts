@@ -4,8 +4,8 @@ import { NodeRole } from '../api/index.js';
 import { by } from './by.js';
 import { MemoryStore } from './memory-store.js';
 import type { StoreEvent } from './store.js';
-import { FakeLog, fakeClock } from './test-log.js';
-import { sampleObject } from './test-objects.js';
+import { FakeLog, fakeClock } from './log.test-helper.js';
+import { sampleObject } from './objects.test-helper.js';
 
 const NODES = 400;
 

@@ -4,8 +4,8 @@ import { Code, isSwarmError } from '../base/index.js';
 import { MemoryStore } from './memory-store.js';
 import type { WriteTransaction } from './store.js';
 import { TABLE_NAMES, type TableName } from './tables.js';
-import { FakeLog, fakeClock } from './test-log.js';
-import { sampleObject } from './test-objects.js';
+import { FakeLog, fakeClock } from './log.test-helper.js';
+import { sampleObject } from './objects.test-helper.js';
 
 const UNIQUE: readonly TableName[] = ['service', 'network', 'secret', 'config', 'cluster', 'extension', 'volume'];
 

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Task } from '../api/index.js';
 import { keptIn } from '../base/kept-in.test-helper.js';
 import { Sharing } from './sharing.js';
-import { sampleObject } from './test-objects.js';
+import { sampleObject } from './objects.test-helper.js';
 
 it('the sharing cache soon releases tasks that are no longer stored', () => {
   const stored = new Map<string, Task>();

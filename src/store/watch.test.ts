@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { Code, isSwarmError } from '../base/index.js';
 import { MemoryStore } from './memory-store.js';
 import type { StoreEvent } from './store.js';
-import { fakeClock } from './test-log.js';
-import { sampleObject } from './test-objects.js';
+import { fakeClock } from './log.test-helper.js';
+import { sampleObject } from './objects.test-helper.js';
 
 const newStore = (subscriberQueueMax?: number): MemoryStore =>
   new MemoryStore(subscriberQueueMax === undefined ? {} : { subscriberQueueMax }, { clock: fakeClock() });

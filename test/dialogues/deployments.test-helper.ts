@@ -8,7 +8,7 @@ import {
 } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { createClient } from '../../src/rpc/index.js';
-import type { ServiceWorld } from '../scenarios/service-world.js';
+import type { ServiceWorld } from '../scenarios/harness/service-world.js';
 
 /** The image of each service of the stack `shop`. `migrate` is a job, after which `web` and `worker` start. */
 export type Images = Partial<Record<'db' | 'migrate' | 'web' | 'worker', string>>;

@@ -14,7 +14,7 @@ import { parseMilliseconds } from '../../src/cli/swarmctl/values/duration.js';
 import { SIM_BACKUP_CRYPTO } from '../../src/sim/backup-crypto.js';
 import { SeededRandom, SimDisk, type SimScript } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';
-import { ServiceWorld } from '../scenarios/service-world.js';
+import { ServiceWorld } from '../scenarios/harness/service-world.js';
 import { DialogueStack } from './deploy-commands.test-helper.js';
 import { DialogueTrace, taskText } from './trace.test-helper.js';
 import { volumeCommands } from './volume-commands.test-helper.js';

@@ -2,7 +2,7 @@ import { lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
 import { DISK_STATES, type SimVolumes } from '../../src/sim/local-volumes.js';
 import { by } from '../../src/store/index.js';
-import type { ServiceWorld } from '../scenarios/service-world.js';
+import type { ServiceWorld } from '../scenarios/harness/service-world.js';
 import type { DialogueTrace } from './trace.test-helper.js';
 
 /** Commands of dialogues that look at the local volumes of nodes, or get in their way. */

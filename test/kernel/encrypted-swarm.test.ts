@@ -4,8 +4,8 @@ import { expect, it } from 'vitest';
 
 import type { Finding } from '../../src/api/index.js';
 import { ESP_PROBE_SCRIPT } from '../../src/platform/network/esp-support.js';
-import { useLab } from '../support/lab.js';
-import { requires } from '../support/requirements.js';
+import { useLab } from '../support/lab/lab.js';
+import { requires } from '../support/runner/requirements.js';
 import { IMAGE } from './host.js';
 import { answersAt, CLEAR_TEXT, REQUESTS, SERVER, type Client } from './requests.js';
 import { EMULATOR, expectAnswers, NAMES, prepare, Swarm, type Name } from './swarm.js';

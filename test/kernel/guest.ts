@@ -6,11 +6,11 @@ import { dirname } from 'node:path';
 import { pipeline } from 'node:stream';
 import { json } from 'node:stream/consumers';
 
-import { runCommand, words, type CommandResult } from '../support/docker-cli.js';
-import type { Lab } from '../support/lab.js';
-import { Program } from '../support/program.js';
-import { KERNEL, QEMU } from '../support/requirements.js';
-import { runDirectory } from '../support/scratch.js';
+import { runCommand, words, type CommandResult } from '../support/engines/docker-cli.js';
+import type { Lab } from '../support/lab/lab.js';
+import { Program } from '../support/lab/program.js';
+import { KERNEL, QEMU } from '../support/runner/requirements.js';
+import { runDirectory } from '../support/runner/scratch.js';
 
 /** After this time the emulator is ended, and the remaining tests fail. */
 const LIFETIME_SECONDS_MAX = 3_600;

@@ -1,12 +1,12 @@
-import { busyboxTar } from '../support/busybox-image.js';
-import { words, type DockerCli } from '../support/docker-cli.js';
-import { dockerdPath } from '../support/engine-programs.js';
-import type { Lab } from '../support/lab.js';
-import { installedClis } from '../support/requirements.js';
-import { containersOf } from '../support/swarm.js';
-import { SWARMCTL } from '../support/swarmctl.js';
-import { SWARMD } from '../support/swarmd.js';
-import { waitFor } from '../support/wait.js';
+import { busyboxTar } from '../support/images/busybox-image.js';
+import { words, type DockerCli } from '../support/engines/docker-cli.js';
+import { dockerdPath } from '../support/engines/engine-programs.js';
+import type { Lab } from '../support/lab/lab.js';
+import { installedClis } from '../support/runner/requirements.js';
+import { containersOf } from '../support/lab/swarm.js';
+import { SWARMCTL } from '../support/lab/swarmctl.js';
+import { SWARMD } from '../support/lab/swarmd.js';
+import { waitFor } from '../support/lab/wait.js';
 import type { Guest } from './guest.js';
 
 /** The timeout for one step under emulation, on a busy machine. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 
-import { useLab } from '../support/lab.js';
-import { requires } from '../support/requirements.js';
-import { runningTasks } from '../support/swarm.js';
+import { useLab } from '../support/lab/lab.js';
+import { requires } from '../support/runner/requirements.js';
+import { runningTasks } from '../support/lab/swarm.js';
 import type { Guest } from './guest.js';
 import { IMAGE, type Host } from './host.js';
 import { answersAt, CLEAR_TEXT, REQUESTS, SERVER, untilAnswered, type Client } from './requests.js';

@@ -1,7 +1,7 @@
 import { beforeAll, expect } from 'vitest';
 
-import type { Lab } from '../support/lab.js';
-import { nodeIs } from '../support/swarm.js';
+import type { Lab } from '../support/lab/lab.js';
+import { nodeIs } from '../support/lab/swarm.js';
 import { Guest } from './guest.js';
 import { Host, SLOW } from './host.js';
 import { answersAt, REQUESTS, untilAnswered, type Client } from './requests.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 
-import { runCommand } from '../support/docker-cli.js';
-import { TCPDUMP } from '../support/requirements.js';
+import { runCommand } from '../support/engines/docker-cli.js';
+import { TCPDUMP } from '../support/runner/requirements.js';
 import type { Guest } from './guest.js';
 
 /** What crossed the wire while an action ran. */

@@ -2,11 +2,11 @@ import { cpSync, readFileSync } from 'node:fs';
 
 import { beforeAll, beforeEach, expect, it } from 'vitest';
 
-import { engineMajor, engineVersion } from '../support/engine-programs.js';
-import { useLab } from '../support/lab.js';
-import { ARCHITECTURE, NODE, ROOT } from '../support/package.js';
-import { requires } from '../support/requirements.js';
-import { SystemdMachine } from '../support/systemd-machine.js';
+import { engineMajor, engineVersion } from '../support/engines/engine-programs.js';
+import { useLab } from '../support/lab/lab.js';
+import { ARCHITECTURE, NODE, ROOT } from '../support/installation/package.js';
+import { requires } from '../support/runner/requirements.js';
+import { SystemdMachine } from '../support/installation/systemd-machine.js';
 import { installEarlier } from '../support/traffic/builds.js';
 
 const PAGE = 'docs/reference/packages.md';

@@ -1,8 +1,8 @@
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 
-import { ARCHITECTURE, ROOT } from '../support/package.js';
-import { onServers, useServers } from '../support/servers.js';
-import type { SystemdMachine } from '../support/systemd-machine.js';
+import { ARCHITECTURE, ROOT } from '../support/installation/package.js';
+import { onServers, useServers } from '../support/installation/servers.js';
+import type { SystemdMachine } from '../support/installation/systemd-machine.js';
 
 const JOIN = '--context prod node add';
 /** What an installation or a setup would leave. */

@@ -2,8 +2,8 @@ import { cpSync } from 'node:fs';
 
 import { beforeAll, expect, it } from 'vitest';
 
-import { onServers, useServers } from '../support/servers.js';
-import type { SystemdMachine } from '../support/systemd-machine.js';
+import { onServers, useServers } from '../support/installation/servers.js';
+import type { SystemdMachine } from '../support/installation/systemd-machine.js';
 import { installEarlier } from '../support/traffic/builds.js';
 
 const UPGRADE = 'node upgrade root@node3 root@node2 root@node1';

@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs';
 import { beforeAll, expect, it } from 'vitest';
 
 import { DEFAULT_SETTINGS } from '../../src/features/proxy/model/index.js';
-import { makeCertificate } from '../support/certificate.js';
-import { DockerCli } from '../support/docker-cli.js';
-import { ROOT } from '../support/package.js';
-import { importPostgres } from '../support/postgres-image.js';
-import { makeTraefik } from '../support/proxy-lab.js';
-import { CLIS, MINIO, NEWEST_PLUGINS, PEBBLE } from '../support/requirements.js';
-import { importRestic } from '../support/restic-image.js';
-import { onServers, useServers } from '../support/servers.js';
+import { makeCertificate } from '../support/lab/certificate.js';
+import { DockerCli } from '../support/engines/docker-cli.js';
+import { ROOT } from '../support/installation/package.js';
+import { importPostgres } from '../support/images/postgres-image.js';
+import { makeTraefik } from '../support/proxy/proxy-lab.js';
+import { CLIS, MINIO, NEWEST_PLUGINS, PEBBLE } from '../support/runner/requirements.js';
+import { importRestic } from '../support/images/restic-image.js';
+import { onServers, useServers } from '../support/installation/servers.js';
 
 /** The laptop runs the CA and the storage. */
 const LAPTOP = '198.51.100.9';

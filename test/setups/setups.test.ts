@@ -5,12 +5,12 @@ import { join } from 'node:path';
 
 import { beforeAll, describe, expect, it } from 'vitest';
 
-import { runCommand, words, type CommandResult, type DockerCli } from '../support/docker-cli.js';
-import { useLab } from '../support/lab.js';
-import { MACHINES, newestCli } from '../support/machines.js';
-import { REPOSITORY } from '../support/repository.js';
-import { requires } from '../support/requirements.js';
-import { HOST_NETWORK_ONLY } from '../support/test-swarm.js';
+import { runCommand, words, type CommandResult, type DockerCli } from '../support/engines/docker-cli.js';
+import { useLab } from '../support/lab/lab.js';
+import { MACHINES, newestCli } from '../support/installation/machines.js';
+import { REPOSITORY } from '../support/runner/repository.js';
+import { requires } from '../support/runner/requirements.js';
+import { HOST_NETWORK_ONLY } from '../support/lab/test-swarm.js';
 
 const LONG = { timeoutMs: 3_000_000 };
 const TWO_COMMANDS = 'npm start -- --once >&2; npm test 2>&1';

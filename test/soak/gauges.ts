@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 
-import { spacesOf } from '../support/scratch.js';
+import { spacesOf } from '../support/runner/scratch.js';
 import type { Host } from '../support/traffic/host.js';
 import { shell } from '../support/traffic/shell.js';
 import type { Gauge } from './levels.js';

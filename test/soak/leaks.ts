@@ -5,15 +5,15 @@ import { promisify } from 'node:util';
 import { rolldown } from 'rolldown';
 import { expect, it } from 'vitest';
 
-import { words } from '../support/docker-cli.js';
-import { useLab } from '../support/lab.js';
-import { requires } from '../support/requirements.js';
-import { runningTasks } from '../support/swarm.js';
-import { SWARMD } from '../support/swarmd.js';
+import { words } from '../support/engines/docker-cli.js';
+import { useLab } from '../support/lab/lab.js';
+import { requires } from '../support/runner/requirements.js';
+import { runningTasks } from '../support/lab/swarm.js';
+import { SWARMD } from '../support/lab/swarmd.js';
 import { PUBLISHED_PORT, startEmptyCluster, type Cluster } from '../support/traffic/cluster.js';
 import type { Host } from '../support/traffic/host.js';
 import { REQUIREMENTS } from '../support/traffic/runner.js';
-import { waitFor } from '../support/wait.js';
+import { waitFor } from '../support/lab/wait.js';
 import { ARRAYS_KIB, BUFFERS_KIB, growth, retainedObjects } from './heap.js';
 
 /** The snapshots stay here, for Chrome's developer tools. */

@@ -3,18 +3,18 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
-import { words } from '../support/docker-cli.js';
-import { NO_FIREWALL } from '../support/dockerd.js';
-import { useLab, type Lab } from '../support/lab.js';
-import { requires } from '../support/requirements.js';
-import { swarmctl } from '../support/swarmctl.js';
-import { SWARMD } from '../support/swarmd.js';
+import { words } from '../support/engines/docker-cli.js';
+import { NO_FIREWALL } from '../support/engines/dockerd.js';
+import { useLab, type Lab } from '../support/lab/lab.js';
+import { requires } from '../support/runner/requirements.js';
+import { swarmctl } from '../support/lab/swarmctl.js';
+import { SWARMD } from '../support/lab/swarmd.js';
 import { WAIT_LIMIT, startEmptyCluster, type Cluster } from '../support/traffic/cluster.js';
 import type { Host } from '../support/traffic/host.js';
 import { describeFailures, failed, type Request } from '../support/traffic/requests.js';
 import { DEFAULT_HEARTBEAT, REQUIREMENTS } from '../support/traffic/runner.js';
 import { Traffic, type Conditions } from '../support/traffic/traffic.js';
-import { waitFor } from '../support/wait.js';
+import { waitFor } from '../support/lab/wait.js';
 import { GAUGES } from './gauges.js';
 import { describeLeaks } from './leaks.js';
 import { levelsOf, levelsOff } from './levels.js';

@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs';
 
-import { busyboxTar } from '../support/busybox-image.js';
-import { words } from '../support/docker-cli.js';
-import type { Dockerd } from '../support/dockerd.js';
-import { converged, runningTasks } from '../support/swarm.js';
-import { swarmctl } from '../support/swarmctl.js';
+import { busyboxTar } from '../support/images/busybox-image.js';
+import { words } from '../support/engines/docker-cli.js';
+import type { Dockerd } from '../support/engines/dockerd.js';
+import { converged, runningTasks } from '../support/lab/swarm.js';
+import { swarmctl } from '../support/lab/swarmctl.js';
 import { NODE } from '../support/traffic/application.js';
 import { WAIT_LIMIT, PUBLISHED_PORT, type Cluster } from '../support/traffic/cluster.js';
 import type { Host } from '../support/traffic/host.js';
-import { waitFor } from '../support/wait.js';
+import { waitFor } from '../support/lab/wait.js';
 
 /** So large that the managers' log fills and drops several segments in a run. */
 const CONFIG_BYTES = 400_000;

@@ -3,12 +3,12 @@ import { writeFile } from 'node:fs/promises';
 import { beforeAll, beforeEach, expect, it } from 'vitest';
 
 import { RESTIC_IMAGE } from '../../src/features/backups/model/index.js';
-import { keepPostgresBusy, PG_DATA } from '../support/busy-databases.js';
-import { useLab } from '../support/lab.js';
-import { makePostgres } from '../support/postgres-image.js';
-import { SITE_IMAGE } from '../support/proxy-lab.js';
-import { requires } from '../support/requirements.js';
-import { makeRestic, startResticServer } from '../support/restic-image.js';
+import { keepPostgresBusy, PG_DATA } from '../support/backups/busy-databases.js';
+import { useLab } from '../support/lab/lab.js';
+import { makePostgres } from '../support/images/postgres-image.js';
+import { SITE_IMAGE } from '../support/proxy/proxy-lab.js';
+import { requires } from '../support/runner/requirements.js';
+import { makeRestic, startResticServer } from '../support/images/restic-image.js';
 import { Server } from './server.js';
 import { inTask, POSTGRES_IMAGE } from './shop.js';
 import { SLOW, withRetries, Workstation } from './workstation.js';

@@ -3,10 +3,10 @@ import { readFile } from 'node:fs/promises';
 
 import { beforeAll, beforeEach, expect, it } from 'vitest';
 
-import { useLab } from '../support/lab.js';
-import { Program } from '../support/program.js';
-import { makeTraefik, SITE_IMAGE, TRAEFIK_IMAGE } from '../support/proxy-lab.js';
-import { requires, TCPDUMP } from '../support/requirements.js';
+import { useLab } from '../support/lab/lab.js';
+import { Program } from '../support/lab/program.js';
+import { makeTraefik, SITE_IMAGE, TRAEFIK_IMAGE } from '../support/proxy/proxy-lab.js';
+import { requires, TCPDUMP } from '../support/runner/requirements.js';
 import { Server } from './server.js';
 import { inTask, prepareShop } from './shop.js';
 import { SLOW, withRetries, Workstation } from './workstation.js';

@@ -1,13 +1,13 @@
 import { readFile } from 'node:fs/promises';
 
 import { commandLine } from '../../src/base/index.js';
-import { runCommand, words, type CommandResult } from '../support/docker-cli.js';
-import type { Lab } from '../support/lab.js';
-import type { TestNetwork } from '../support/network.js';
-import { Program } from '../support/program.js';
-import type { ImageFiles } from '../support/programs-image.js';
-import { SITE_IMAGE } from '../support/proxy-lab.js';
-import { DEBIAN_13, QEMU, QEMU_ARM } from '../support/requirements.js';
+import { runCommand, words, type CommandResult } from '../support/engines/docker-cli.js';
+import type { Lab } from '../support/lab/lab.js';
+import type { TestNetwork } from '../support/lab/network.js';
+import { Program } from '../support/lab/program.js';
+import type { ImageFiles } from '../support/images/programs-image.js';
+import { SITE_IMAGE } from '../support/proxy/proxy-lab.js';
+import { DEBIAN_13, QEMU, QEMU_ARM } from '../support/runner/requirements.js';
 import { withRetries, SLOW, type Workstation } from './workstation.js';
 
 const EMULATORS = {

@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 
-import type { Lab } from '../support/lab.js';
-import { makePostgres } from '../support/postgres-image.js';
-import { SITE_IMAGE } from '../support/proxy-lab.js';
+import type { Lab } from '../support/lab/lab.js';
+import { makePostgres } from '../support/images/postgres-image.js';
+import { SITE_IMAGE } from '../support/proxy/proxy-lab.js';
 import type { Server } from './server.js';
 
 /** Its registry refuses at once. */

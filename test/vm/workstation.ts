@@ -1,11 +1,11 @@
 import { appendFile, readFile, symlink, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { runCommand, type CommandResult } from '../support/docker-cli.js';
-import type { Lab } from '../support/lab.js';
-import { ROOT } from '../support/package.js';
-import { NEWEST_CLI, NEWEST_PLUGINS } from '../support/requirements.js';
-import { waitFor } from '../support/wait.js';
+import { runCommand, type CommandResult } from '../support/engines/docker-cli.js';
+import type { Lab } from '../support/lab/lab.js';
+import { ROOT } from '../support/installation/package.js';
+import { NEWEST_CLI, NEWEST_PLUGINS } from '../support/runner/requirements.js';
+import { waitFor } from '../support/lab/wait.js';
 
 /** The timeout of one step under emulation. */
 export const SLOW = { timeoutMs: 600_000 };
@@ -63,7 +63,7 @@ export class Workstation {
     const { home } = this;
     const contexts = { SWARM_CONTEXT: 'prod', DOCKER_CONTEXT: 'prod', DOCKER_CONFIG: home };
     const env = { PATH: `${home}:${ROOT}bin:${process.env['PATH']}`, HOME: home, COLUMNS: '10000', ...contexts };
-    return runCommand(`${ROOT}test/support/without-linux.sh`, ['sh', '-ec', script], { cwd: home, env, ...SLOW });
+    return runCommand(`${ROOT}test/support/runner/without-linux.sh`, ['sh', '-ec', script], { cwd: home, env, ...SLOW });
   }
 
   /** Returns all that the script has printed. */

@@ -1,8 +1,8 @@
 import { canceled, SILENT_LOGGER, type Clock, type Random } from '../../base/index.js';
 import { Dashboard, type Manager } from '../../dashboard/index.js';
 import { CONTEXT_MARK } from '../../dashboard/model/text.js';
-import { askLink } from '../../platform/http-request.js';
-import { HttpServer } from '../../platform/http-server.js';
+import { askLink } from '../../platform/http/http-request.js';
+import { HttpServer } from '../../platform/http/http-server.js';
 import { openPage } from '../page-file.js';
 import type { OpenDashboard } from './program.js';
 

@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 
 import type { WindowSize } from '../../features/tunnels/client/stdio.js';
-import { causeOf, readFileUpTo, readUpTo } from '../../platform/user-paths.js';
+import { causeOf, readFileUpTo, readUpTo } from '../../platform/storage/user-paths.js';
 import type { Terminal } from './terminal.js';
 
 /** The terminal or pipes of this process. */

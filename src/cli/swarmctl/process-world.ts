@@ -1,11 +1,11 @@
-import { BackupCipher } from '../../platform/backup-crypto.js';
+import { BackupCipher } from '../../platform/crypto/backup-crypto.js';
 import { SystemClock } from '../../platform/clock.js';
-import { deployTools } from '../../platform/deploy-tools.js';
-import { NodeDisk } from '../../platform/disk.js';
+import { deployTools } from '../../platform/client/deploy-tools.js';
+import { NodeDisk } from '../../platform/storage/disk.js';
 import { PRODUCT_VERSION } from '../../platform/product.js';
 import { CryptoRandom } from '../../platform/random.js';
 import { dialControlSocket } from '../../platform/rpc/index.js';
-import { socketProblem } from '../../platform/user-paths.js';
+import { socketProblem } from '../../platform/storage/user-paths.js';
 import { ProcessTerminal } from './process-terminal.js';
 import type { World } from './program.js';
 

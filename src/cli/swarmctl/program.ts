@@ -20,7 +20,7 @@ import { DEFAULT_SOCKET } from '../../features/manager-address.js';
 import type { BackupCrypto, ScryptCost } from '../../features/operator/manager/index.js';
 import { TimeLimit } from '../../features/time-limit.js';
 import type { ContextChannel } from '../../platform/docker-command/dial-context.js';
-import type { SocketProblem } from '../../platform/user-paths.js';
+import type { SocketProblem } from '../../platform/storage/user-paths.js';
 import { isConnectionError, type RpcChannel } from '../../rpc/index.js';
 import { commandTree, type CommandEntry } from '../command-tree.js';
 import { normalizeSwitches, withShortTail } from './arguments.js';

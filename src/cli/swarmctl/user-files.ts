@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 
 import type { UserChange } from '../../api/index.js';
 import { Code, errorText, SwarmError, type Disk } from '../../base/index.js';
-import { WEB_CRYPTO } from '../../platform/crypto.js';
+import { WEB_CRYPTO } from '../../platform/crypto/crypto.js';
 
 const FILES = ['ca.pem', 'cert.pem', 'key.pem'];
 

@@ -17,7 +17,7 @@ import { warnOfEarlierUnit } from '../../features/machines/client/setup/installe
 import type { NodeOptions } from '../../node/index.js';
 import { NodeDisk, raisePriority } from '../../platform/index.js';
 import { thisHost } from '../../platform/machines/this-host.js';
-import { releaseMemoryAfterWork } from '../../platform/release-memory.js';
+import { releaseMemoryAfterWork } from '../../platform/system/release-memory.js';
 import { isCrash, recordCrash } from './crash-record.js';
 import { createNode } from './create-node.js';
 import type { ServedDashboard } from './dashboard.js';

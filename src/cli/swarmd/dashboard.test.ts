@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { expect, test } from 'vitest';
 
 import { SILENT_LOGGER } from '../../base/index.js';
-import { WEB_CRYPTO } from '../../platform/crypto.js';
+import { WEB_CRYPTO } from '../../platform/crypto/crypto.js';
 import { SeededRandom, SimClock, SimDisk } from '../../sim/index.js';
 import { tlsFor } from './dashboard.js';
 

@@ -6,7 +6,7 @@ import { readKeyPair } from '../../ca/tls-files.js';
 import { Dashboard, managerAt, withSocket, type Grant, type Manager } from '../../dashboard/index.js';
 import type { DashboardLink } from '../../features/operator/manager/index.js';
 import type { Node, NodeDeps } from '../../node/index.js';
-import { askLink } from '../../platform/http-request.js';
+import { askLink } from '../../platform/http/http-request.js';
 import { HttpServer, type ServerTls } from '../../platform/index.js';
 import { PRODUCT_VERSION } from '../../platform/product.js';
 import { openPage } from '../page-file.js';

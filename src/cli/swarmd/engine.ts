@@ -13,7 +13,7 @@ import {
   type Resumption,
   type RouteContext,
 } from '../../engine-api/index.js';
-import { engineConnections } from '../../platform/engine-connections.js';
+import { engineConnections } from '../../platform/engine/engine-connections.js';
 import {
   hostInterfaces,
   HttpServer,

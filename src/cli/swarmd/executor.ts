@@ -6,7 +6,7 @@ import type { GivenAddresses } from '../../overlay/index.js';
 import type { EngineTls } from '../../platform/index.js';
 import type { NetworkProcess } from '../../platform/network-process/client.js';
 import { COPY_PROGRAM, NETWORK_PROGRAM } from '../../platform/product.js';
-import { removeDeadPlugins } from '../../platform/plugin-server.js';
+import { removeDeadPlugins } from '../../platform/engine/plugin-server.js';
 
 export interface ExecutorChoice {
   readonly kind: 'process' | 'docker';

@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import { NEVER, refusal } from '../../base/index.js';
 import { CryptoRandom, PinoLogger, SystemClock } from '../../platform/index.js';
 import { overlayObstacle } from '../../platform/network/obstacle.js';
-import { removeDeadPlugins } from '../../platform/plugin-server.js';
+import { removeDeadPlugins } from '../../platform/engine/plugin-server.js';
 import { networkProcessOf } from './executor.js';
 
 /** `swarmd remove-networks`. It shares two flags with `parent`. */

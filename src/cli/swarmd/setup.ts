@@ -13,7 +13,7 @@ import { API_SOCKET, ENGINE_SOCKET } from '../../features/machines/client/setup/
 import { NO_NETWORKS } from '../../features/machines/client/survey.js';
 import { thisHost } from '../../platform/machines/this-host.js';
 import { overlayObstacle } from '../../platform/network/obstacle.js';
-import { cacheSwarmctlCode } from '../../platform/swarmctl-cache.js';
+import { cacheSwarmctlCode } from '../../platform/client/swarmctl-cache.js';
 import { eventText, type EventTexts } from '../swarmctl/render/events.js';
 
 const UPGRADED = 'swarmd runs in this version, with the flags that it had';

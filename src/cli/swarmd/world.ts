@@ -24,8 +24,8 @@ import {
   type EngineTls,
 } from '../../platform/index.js';
 import { nodeLogs } from '../../platform/log-store/node-logs.js';
-import { SqliteHistoryFile } from '../../platform/history-file.js';
-import { kernelBootId } from '../../platform/proc.js';
+import { SqliteHistoryFile } from '../../platform/storage/history-file.js';
+import { kernelBootId } from '../../platform/system/proc.js';
 import { PRODUCT_VERSION, SWARMD_PATH } from '../../platform/product.js';
 import { lastCrashMs } from './crash-record.js';
 import { flagRefusal, overlayRefusal } from './create-node.js';

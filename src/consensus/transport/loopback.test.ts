@@ -3,7 +3,7 @@ import * as net from 'node:net';
 import { create } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { until } from '../../../test/support/network-fixtures.js';
+import { until } from '../../../test/support/networks/network-fixtures.js';
 import { RaftMemberSchema } from '../../api/index.js';
 import { SILENT_LOGGER } from '../../base/index.js';
 import { HealthServer } from '../../manager/health/index.js';

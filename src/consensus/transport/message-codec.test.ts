@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { StreamRaftMessageRequestSchema, raftpb } from '../../api/index.js';
 import { Code } from '../../base/index.js';
 import { MessageType, isLocalType, message, type Entry, type Message } from '../../raft/index.js';
-import { outcome } from '../../../test/support/network-fixtures.js';
+import { outcome } from '../../../test/support/networks/network-fixtures.js';
 import { fromWireMessage, messageTypeName, toWireMessage } from './message-codec.js';
 
 const uint64 = fc.oneof(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.bigInt({ min: 0n, max: 300n }));

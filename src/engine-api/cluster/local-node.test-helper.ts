@@ -4,7 +4,7 @@ import type { NodeOptions, NodeView, SwarmNode } from '../../node/index.js';
 import { bindService, LocalChannel, type RpcChannel } from '../../rpc/index.js';
 import { SimClock, SimDisk } from '../../sim/index.js';
 import { MemoryStore } from '../../store/index.js';
-import { FakeLog } from '../../store/test-log.js';
+import { FakeLog } from '../../store/log.test-helper.js';
 import type { HostInterface } from './addresses.js';
 import { LocalNode } from './local-node.js';
 import type { InitRequest, JoinRequest } from './start-request.js';

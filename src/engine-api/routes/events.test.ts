@@ -12,7 +12,7 @@ import {
   UpdateStatus_UpdateState,
   UpdateStatusSchema,
 } from '../../api/index.js';
-import { network, node, NOW_MS, serviceSpec, task } from '../../manager/control-api/test-fixture.js';
+import { network, node, NOW_MS, serviceSpec, task } from '../../manager/control-api/fixture.test-helper.js';
 import { RoutesWorld } from './world.test-helper.js';
 
 let world: RoutesWorld;

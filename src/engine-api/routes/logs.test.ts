@@ -8,7 +8,7 @@ import {
   type SubscribeLogsRequest,
 } from '../../api/index.js';
 import { aborted, Code, SwarmError } from '../../base/index.js';
-import { serviceSpec, task } from '../../manager/control-api/test-fixture.js';
+import { serviceSpec, task } from '../../manager/control-api/fixture.test-helper.js';
 import { RoutesWorld } from './world.test-helper.js';
 
 type Batch = MessageInitShape<typeof SubscribeLogsMessageSchema>;

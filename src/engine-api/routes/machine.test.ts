@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { network, NOW_MS } from '../../manager/control-api/test-fixture.js';
+import { network, NOW_MS } from '../../manager/control-api/fixture.test-helper.js';
 import { ApiError } from '../http/index.js';
 import type { MachineCall, MachineEngine, MachineGreeting } from './machine-engine.js';
 import { RoutesWorld } from './world.test-helper.js';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { network, serviceSpec } from '../../manager/control-api/test-fixture.js';
+import { network, serviceSpec } from '../../manager/control-api/fixture.test-helper.js';
 import { RoutesWorld } from './world.test-helper.js';
 
 const message = (text: string): { readonly message: string } => ({ message: text });

@@ -15,7 +15,7 @@ import {
   TaskState,
   TaskStatusSchema,
 } from '../../api/index.js';
-import { network, node, serviceSpec, task } from '../../manager/control-api/test-fixture.js';
+import { network, node, serviceSpec, task } from '../../manager/control-api/fixture.test-helper.js';
 import { RoutesWorld } from './world.test-helper.js';
 
 const filters = (value: unknown): string => `filters=${encodeURIComponent(JSON.stringify(value))}`;

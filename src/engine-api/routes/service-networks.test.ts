@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { network } from '../../manager/control-api/test-fixture.js';
+import { network } from '../../manager/control-api/fixture.test-helper.js';
 import { RoutesWorld } from './world.test-helper.js';
 
 interface WithNetworks {

@@ -5,7 +5,7 @@ import { Control, WeightedPeerSchema } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { formatUnlockKey } from '../../ca/index.js';
 import { RAFT_TEXTS } from '../../consensus/group/index.js';
-import { node } from '../../manager/control-api/test-fixture.js';
+import { node } from '../../manager/control-api/fixture.test-helper.js';
 import { createClient, type RpcChannel } from '../../rpc/index.js';
 import { ApiError } from '../http/index.js';
 import { RoutesWorld } from './world.test-helper.js';

@@ -1,7 +1,7 @@
 import type { ContainerAttachments, JoinedNetwork } from '../../agent/index.js';
 import { CA, Logs, Tunnels } from '../../api/index.js';
 import { SILENT_LOGGER } from '../../base/index.js';
-import { cluster, fixture, type Fixture } from '../../manager/control-api/test-fixture.js';
+import { cluster, fixture, type Fixture } from '../../manager/control-api/fixture.test-helper.js';
 import type { NodeView } from '../../node/index.js';
 import { bindService, createClient, LocalChannel, type ServiceHandlers } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';

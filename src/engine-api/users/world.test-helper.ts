@@ -14,7 +14,7 @@ import { ServedSwarm } from '../../dashboard/served-swarm.test-helper.js';
 import { readLog } from '../../features/audit/manager/index.js';
 import { ManagerUsers } from '../../features/users/manager/index.js';
 import { ensureUserCa, putUser } from '../../features/users/manager/records.js';
-import { WEB_CRYPTO } from '../../platform/crypto.js';
+import { WEB_CRYPTO } from '../../platform/crypto/crypto.js';
 import { bindService, createClient, LocalChannel, type BoundService } from '../../rpc/index.js';
 import { SeededRandom, SimDisk } from '../../sim/index.js';
 import { by } from '../../store/index.js';

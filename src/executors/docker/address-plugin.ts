@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Server } from 'node:http';
 
-import { PLUGIN_DIRECTORY, servePlugin, type PluginAnswers } from '../../platform/plugin-server.js';
+import { PLUGIN_DIRECTORY, servePlugin, type PluginAnswers } from '../../platform/engine/plugin-server.js';
 
 const ADDRESS_SPACE = 'swarmkit-ts';
 

@@ -2,7 +2,7 @@ import type { ReportHealthWait } from '../../agent/exec/index.js';
 import { HealthWait, type Task } from '../../api/index.js';
 import type { Clock } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import { socketsOf } from '../../platform/listening-sockets.js';
+import { socketsOf } from '../../platform/sockets/listening-sockets.js';
 import { containerOptions } from './container-options.js';
 import { checkProcess } from './kill-exec.js';
 import { PLAIN_RUNTIME } from './status.js';

@@ -9,7 +9,7 @@ import { Code, OneAtATime, refusal, SwarmError } from '../../base/index.js';
 import { dependencyFiles, writeDependencyFiles } from '../dependency-files.js';
 import { checkKept } from '../kept-in-memory.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 import type { BoundFile } from './container-config.js';
 import { containerOptions } from './container-options.js';
 import type { Engine } from './engine.js';

@@ -2,7 +2,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 
 import { errorText, NEVER, OneAtATime, refusal } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import { freeze, isFrozen, thaw } from '../../platform/freezer.js';
+import { freeze, isFrozen, thaw } from '../../platform/system/freezer.js';
 import { unlessMissing } from '../../platform/project-folders/open-folder.js';
 import { containerPath, type Engine } from './engine.js';
 import type { PausePlan } from './pause-plan.js';

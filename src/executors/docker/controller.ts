@@ -38,7 +38,7 @@ import {
   NEVER,
 } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { oneOffOf } from '../../specs/job-kinds.js';
 import { isPreviewTask } from '../../specs/labels.js';

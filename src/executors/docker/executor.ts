@@ -24,7 +24,7 @@ import { DockerClient } from '../../platform/docker-client/index.js';
 import { forAll } from '../for-all.js';
 import { memoryDirectory } from '../memory-directory.js';
 import type { GivenAddresses, OverlayNetworks } from '../../overlay/index.js';
-import { measureDisk } from '../../platform/machine-usage.js';
+import { measureDisk } from '../../platform/system/machine-usage.js';
 import { ACCEPT_MARK_REMEDY } from '../../platform/network/rules.js';
 import { AttachmentClaims } from './attachment-claims.js';
 import { AttachmentController } from './attachment-controller.js';

@@ -6,7 +6,7 @@ import { Mount_Type, stackOf, taskName, type Mount, type Task } from '../../api/
 import { errorText, refusal } from '../../base/index.js';
 import { ADOPTED_DIRECTORY, COPY_LABEL, DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import { folderVolumesOf, partsOf, unpacked, type Sending } from '../../features/data/model/sent-files.js';
-import { NodeDisk } from '../../platform/disk.js';
+import { NodeDisk } from '../../platform/storage/disk.js';
 import { Additions } from '../../platform/project-folders/additions.js';
 import { giveToUser, type Filling } from '../../platform/project-folders/folder-owners.js';
 import { OpenFolder, unlessMissing, type Owner } from '../../platform/project-folders/open-folder.js';

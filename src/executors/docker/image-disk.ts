@@ -2,7 +2,7 @@ import { usedShare, type DiskSpace } from '../../agent/exec/index.js';
 import { containerd } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
 import type { EngineInfo } from '../../platform/docker-client/index.js';
-import { measureDisk } from '../../platform/machine-usage.js';
+import { measureDisk } from '../../platform/system/machine-usage.js';
 import { createRpcNetwork } from '../../platform/rpc/network.js';
 import { createClient } from '../../rpc/index.js';
 import type { Engine } from './engine.js';

@@ -16,7 +16,7 @@ import {
   type NetworkEntry,
   type VolumeEntry,
 } from '../../features/inventory/model/index.js';
-import { listeningSockets } from '../../platform/listening-sockets.js';
+import { listeningSockets } from '../../platform/sockets/listening-sockets.js';
 import type { Engine } from './engine.js';
 import { registryDigest } from './image-puller.js';
 

@@ -3,7 +3,7 @@ import { dirname, join, relative } from 'node:path';
 
 import { csiDriverName } from '../../api/index.js';
 import { Code, SwarmError, errorText, type Logger } from '../../base/index.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 import type { CsiPaths, CsiPlugin, RpcNetwork } from '../../rpc/index.js';
 import { csiPathsOf, type OpenCsiPlugins } from '../csi-plugins.js';
 import type { EnginePlugins, ManagedPlugin } from './engine-plugins.js';

@@ -14,7 +14,7 @@ import {
 import { judgeDeletion } from '../../features/data/model/index.js';
 import { OLD_COPY_LABEL } from '../../features/data/model/old-copies.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import { measureDisk } from '../../platform/machine-usage.js';
+import { measureDisk } from '../../platform/system/machine-usage.js';
 import { containerPath, type Engine } from './engine.js';
 import { lengthOf, logSize, logText, type LoggingContainer } from './saved-log.js';
 import { filterTar, type TarEntry } from './tar-filter.js';

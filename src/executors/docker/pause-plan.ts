@@ -1,7 +1,7 @@
 import { HEALTH_DEFAULTS } from '../../agent/exec/index.js';
 import { sleep } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import { findFreezer } from '../../platform/freezer.js';
+import { findFreezer } from '../../platform/system/freezer.js';
 import { containerPath, type Engine } from './engine.js';
 import { PLAIN_RUNTIME } from './status.js';
 

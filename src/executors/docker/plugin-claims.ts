@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SetMap } from '../../base/index.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 
 /**
  * Records which plugins of the engine belong to which service. The engine cannot store that, so there is an empty file

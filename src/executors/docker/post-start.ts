@@ -7,7 +7,7 @@ import { hookReport, taskName } from '../../api/index.js';
 import { Code, errorText, isSwarmError, SECOND_MS, sleep, SwarmError, untilAborted } from '../../base/index.js';
 import type { Hook } from '../../features/hooks/model/index.js';
 import { logFrames } from '../../platform/docker-client/index.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 import { containerOptions } from './container-options.js';
 import type { ContainerStep, StepDeps } from './container-step.js';
 import { containerPath, type Engine } from './engine.js';

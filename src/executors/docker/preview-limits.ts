@@ -5,7 +5,7 @@ import { containerSpec } from '../../agent/exec/index.js';
 import type { Task } from '../../api/index.js';
 import { errorText, refusal } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import { findFreezer } from '../../platform/freezer.js';
+import { findFreezer } from '../../platform/system/freezer.js';
 import { unlessMissing } from '../../platform/project-folders/open-folder.js';
 import { containerPath, type Engine } from './engine.js';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Task } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { PLUGIN_FILES, PLUGIN_FOLDER, PROXY_FOLDER, ROUTES_FILE } from '../../features/proxy/model/traefik.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 import { isProxyTask } from '../../specs/labels.js';
 import { checkKept } from '../kept-in-memory.js';
 import type { BoundFile } from './container-config.js';

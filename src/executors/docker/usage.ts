@@ -1,7 +1,7 @@
 import type { MachineSample, TaskSample, UsageSample } from '../../agent/exec/index.js';
-import { findUsageCgroup, measureCgroup, withoutCache, type UsageCgroup } from '../../platform/cgroup-usage.js';
+import { findUsageCgroup, measureCgroup, withoutCache, type UsageCgroup } from '../../platform/system/cgroup-usage.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import { measureMachine } from '../../platform/machine-usage.js';
+import { measureMachine } from '../../platform/system/machine-usage.js';
 import { containerPath, type Engine } from './engine.js';
 import { EventCache } from './event-cache.js';
 import type { ImageDisk } from './image-disk.js';

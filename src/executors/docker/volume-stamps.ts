@@ -2,7 +2,7 @@ import { basename, dirname } from 'node:path';
 
 import type { Stamp, StampedVolume, VolumeStamps } from '../../agent/exec/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
-import { NodeDisk } from '../../platform/disk.js';
+import { NodeDisk } from '../../platform/storage/disk.js';
 import type { Engine } from './engine.js';
 
 const FILE = 'swarmkit-stamp.json';

@@ -1,6 +1,6 @@
 import type { ContainerSpec } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { aboutOwnProcess } from '../../platform/proc.js';
+import { aboutOwnProcess } from '../../platform/system/proc.js';
 
 /** Linux capabilities, in the order of their bits. Source: capabilities(7). */
 const NAMES: readonly string[] = (

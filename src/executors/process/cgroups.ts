@@ -4,8 +4,8 @@ import { basename, dirname, join } from 'node:path';
 
 import { Code, SwarmError, errorText, sleep, NEVER } from '../../base/index.js';
 import type { Clock } from '../../base/index.js';
-import { makeDirectories } from '../../platform/make-directory.js';
-import { aboutOwnProcess } from '../../platform/proc.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
+import { aboutOwnProcess } from '../../platform/system/proc.js';
 import { errorCode, isMissing } from './files.js';
 
 /** The parent of the groups of all tasks with limits. */

@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { containerSpec, type AccessAction } from '../../agent/exec/index.js';
 import { taskName, type Task, type TaskExec } from '../../api/index.js';
 import { canceled, Code, Handoff, LinkedController, NEVER, SwarmError, untilAborted } from '../../base/index.js';
-import { withUsualPriority } from '../../platform/priority.js';
+import { withUsualPriority } from '../../platform/system/priority.js';
 import { inputData, type SentPart, type TunnelPart } from '../../rpc/index.js';
 import { commandScript, type RunPlan } from './run-script.js';
 import type { Supervisor } from './supervisor.js';

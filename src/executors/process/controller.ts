@@ -30,7 +30,7 @@ import {
 } from '../../api/index.js';
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import { Code, LinkedController, SwarmError, canceled, sleep } from '../../base/index.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { TaskCommands } from './commands.js';
 import { readLog } from './log-reader.js';

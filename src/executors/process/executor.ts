@@ -10,7 +10,7 @@ import {
   type NodeInventory,
   type Task,
 } from '../../api/index.js';
-import { measureDisk } from '../../platform/machine-usage.js';
+import { measureDisk } from '../../platform/system/machine-usage.js';
 import { forAll } from '../for-all.js';
 import { ProcessController } from './controller.js';
 import { describeHost } from './host.js';

@@ -3,7 +3,7 @@ import { arch, cpus, hostname, totalmem } from 'node:os';
 
 import { create, NodeDescriptionSchema } from '../../api/index.js';
 import type { NodeDescription } from '../../api/index.js';
-import { resolveAccount, type Account } from '../../platform/accounts.js';
+import { resolveAccount, type Account } from '../../platform/system/accounts.js';
 import type { ProcessExecutorOptions } from './options.js';
 
 /** Architectures as the kernel names them and engines report them, by Node's names. */

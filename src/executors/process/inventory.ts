@@ -1,6 +1,6 @@
 import { create, NodeInventorySchema, type InventoryQuery, type NodeInventory } from '../../api/index.js';
 import { holdersOf } from '../../features/inventory/model/index.js';
-import { listeningSockets } from '../../platform/listening-sockets.js';
+import { listeningSockets } from '../../platform/sockets/listening-sockets.js';
 import type { Directories } from './paths.js';
 import { taskSessions } from './usage.js';
 

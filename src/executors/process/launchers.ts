@@ -1,6 +1,6 @@
 import type { ContainerSpec_Ulimit } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import type { Account } from '../../platform/accounts.js';
+import type { Account } from '../../platform/system/accounts.js';
 
 /** Options of prlimit(1), by Docker's names for the limits. */
 const ULIMITS: ReadonlyMap<string, string> = new Map([

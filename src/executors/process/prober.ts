@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import type { FailedProbe } from '../../api/index.js';
 import { LinkedController, canceled, sleep } from '../../base/index.js';
 import type { Clock } from '../../base/index.js';
-import { withUsualPriority } from '../../platform/priority.js';
+import { withUsualPriority } from '../../platform/system/priority.js';
 import { signalGroup } from './system-process.js';
 
 const SIGKILL = 9;

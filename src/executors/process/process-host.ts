@@ -3,7 +3,7 @@ import { join } from 'node:path';
 
 import type { Clock, Logger } from '../../base/index.js';
 import { memoryDirectory } from '../memory-directory.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 import { Cgroups } from './cgroups.js';
 import { HostPorts } from './host-ports.js';
 import { LiveDirectory } from './live-directory.js';

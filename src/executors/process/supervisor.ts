@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 
 import { Code, NEVER, orAborted, readJson, sleep, SwarmError } from '../../base/index.js';
-import { withUsualPriority } from '../../platform/priority.js';
+import { withUsualPriority } from '../../platform/system/priority.js';
 import { isMissing, readIfExists, replaceFile } from './files.js';
 import type { LiveDirectory } from './live-directory.js';
 import type { TaskPaths } from './paths.js';

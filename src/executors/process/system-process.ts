@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-import { HAS_PROC, kernelBootId } from '../../platform/proc.js';
+import { HAS_PROC, kernelBootId } from '../../platform/system/proc.js';
 import { errorCode, isMissing } from './files.js';
 import { ps } from './ps.js';
 

@@ -1,8 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 
 import type { TaskSample, UsageSample } from '../../agent/exec/index.js';
-import { measureMachine, TICK_MS } from '../../platform/machine-usage.js';
-import { HAS_PROC } from '../../platform/proc.js';
+import { measureMachine, TICK_MS } from '../../platform/system/machine-usage.js';
+import { HAS_PROC } from '../../platform/system/proc.js';
 import { readJson } from '../../base/index.js';
 import { readIfExists } from './files.js';
 import { taskPaths, type Directories } from './paths.js';

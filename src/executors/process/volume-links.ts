@@ -3,7 +3,7 @@ import { dirname, join, normalize } from 'node:path';
 
 import type { VolumeMount } from '../../agent/exec/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { makeDirectories } from '../../platform/make-directory.js';
+import { makeDirectories } from '../../platform/storage/make-directory.js';
 
 /** A link below a task's volume directory. */
 export interface VolumeLink {

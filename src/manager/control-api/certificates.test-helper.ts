@@ -3,7 +3,7 @@ import { webcrypto } from 'node:crypto';
 
 import * as x509 from '@peculiar/x509';
 
-import { NOW_MS, bytes } from './test-fixture.js';
+import { NOW_MS, bytes } from './fixture.test-helper.js';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 

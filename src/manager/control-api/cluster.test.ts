@@ -21,7 +21,7 @@ import {
   testSecurity,
   type Fixture,
   type Init,
-} from './test-fixture.js';
+} from './fixture.test-helper.js';
 
 type SpecInit = Init<typeof ClusterSpecSchema>;
 

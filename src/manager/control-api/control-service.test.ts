@@ -17,7 +17,7 @@ import {
   serviceSpec,
   task,
   type Fixture,
-} from './test-fixture.js';
+} from './fixture.test-helper.js';
 
 async function filled(): Promise<Fixture> {
   const f = fixture();

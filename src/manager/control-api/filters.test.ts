@@ -15,7 +15,7 @@ import {
   type AnnotationsSchema,
   type TaskSpecSchema,
 } from '../../api/index.js';
-import { CALL, cluster, fixture, network, node, serviceSpec, task, type Fixture, type Init } from './test-fixture.js';
+import { CALL, cluster, fixture, network, node, serviceSpec, task, type Fixture, type Init } from './fixture.test-helper.js';
 
 interface Filters {
   readonly names?: string[];

@@ -11,7 +11,7 @@ import {
   type NetworkSpecSchema,
 } from '../../api/index.js';
 import { Code, parseSubnet } from '../../base/index.js';
-import { CALL, failure, fixture, network, serviceSpec, task, type Fixture, type Init } from './test-fixture.js';
+import { CALL, failure, fixture, network, serviceSpec, task, type Fixture, type Init } from './fixture.test-helper.js';
 
 type SpecInit = Init<typeof NetworkSpecSchema>;
 

@@ -13,11 +13,11 @@ import {
 import { Code } from '../../base/index.js';
 import { LONE_LEADER_STATUS, type GroupMember } from '../../consensus/group/index.js';
 import { TRANSACTION_BYTES_MAX } from '../../store/index.js';
-import { fakeClock } from '../../store/test-log.js';
+import { fakeClock } from '../../store/log.test-helper.js';
 import { EXPIRED_CERTIFICATE_GRACE_MS } from './blacklist.js';
 import type { GroupView } from './deps.js';
 import { testCertificate } from './certificates.test-helper.js';
-import { CALL, NOW_MS, bytes, cluster, failure, fixture, node, task, type Fixture } from './test-fixture.js';
+import { CALL, NOW_MS, bytes, cluster, failure, fixture, node, task, type Fixture } from './fixture.test-helper.js';
 
 const member = (nodeId: string, changes: Partial<GroupMember> = {}): GroupMember => ({
   nodeId,

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 
 import { ServiceSchema, type Config, type Secret, type Version } from '../../api/index.js';
 import { Code } from '../../base/index.js';
-import { CALL, bytes, failure, fixture, serviceSpec, type Fixture } from './test-fixture.js';
+import { CALL, bytes, failure, fixture, serviceSpec, type Fixture } from './fixture.test-helper.js';
 
 interface SpecInit {
   readonly annotations?: { name: string; labels?: Record<string, string> };

@@ -8,7 +8,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
-import { CALL, failure, fixture, node, serviceSpec, type Fixture } from './test-fixture.js';
+import { CALL, failure, fixture, node, serviceSpec, type Fixture } from './fixture.test-helper.js';
 
 const OUT_OF_SEQUENCE = { message: 'update out of sequence' };
 

@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 
 import { NodeStatus_State, ServiceSchema, TaskState, type ServiceSpecSchema } from '../../api/index.js';
-import { CALL, fixture, node, task, type Fixture, type Init } from './test-fixture.js';
+import { CALL, fixture, node, task, type Fixture, type Init } from './fixture.test-helper.js';
 
 type Mode = Init<typeof ServiceSpecSchema>['mode'];
 

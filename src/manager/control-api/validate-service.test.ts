@@ -12,7 +12,7 @@ import {
   durationFromMs,
 } from '../../api/index.js';
 import { Code } from '../../base/index.js';
-import { CALL, bytes, failure, fixture, serviceSpec, type Init } from './test-fixture.js';
+import { CALL, bytes, failure, fixture, serviceSpec, type Init } from './fixture.test-helper.js';
 import { validateServiceSpec } from './validate-service.js';
 
 type ServiceInit = Init<typeof ServiceSpecSchema>;

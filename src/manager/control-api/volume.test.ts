@@ -12,7 +12,7 @@ import {
   type Volume,
 } from '../../api/index.js';
 import { Code } from '../../base/index.js';
-import { CALL, failure, fixture, type Fixture, type Init } from './test-fixture.js';
+import { CALL, failure, fixture, type Fixture, type Init } from './fixture.test-helper.js';
 
 type SpecInit = Init<typeof VolumeSpecSchema>;
 

@@ -16,7 +16,7 @@ import {
 import { SILENT_LOGGER } from '../../base/index.js';
 import { SimClock, SimCsiStorage, type SimCsiOptions } from '../../sim/index.js';
 import { MemoryStore } from '../../store/index.js';
-import { FakeLog } from '../../store/test-log.js';
+import { FakeLog } from '../../store/log.test-helper.js';
 import { CsiManager } from './index.js';
 
 /** A store, a storage system, and successive CSI managers on virtual time. */

@@ -6,7 +6,7 @@ import { ClusterSchema, EncryptionKeySchema, timestampFromMs, type EncryptionKey
 import { Code, SILENT_LOGGER, SwarmError } from '../../base/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
 import { MemoryStore } from '../../store/index.js';
-import { FakeLog } from '../../store/test-log.js';
+import { FakeLog } from '../../store/log.test-helper.js';
 import { KEY_SUBSYSTEMS, KeyManager, completeKeys, rotateKeys, type KeyRing } from './index.js';
 
 const HOUR_MS = 3_600_000;

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 
-import { parseExposition } from '../../../test/support/exposition.js';
+import { parseExposition } from '../../../test/support/monitoring/exposition.js';
 import { Control, Health, HealthCheckResponse_ServingStatus, TaskState, Watch } from '../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError } from '../../base/index.js';
 import { LONE_LEADER_STATUS, type GroupStatus } from '../../consensus/group/index.js';
 import { bindService, createClient, LocalChannel } from '../../rpc/index.js';
 import { SimClock } from '../../sim/index.js';
 import { MemoryStore } from '../../store/index.js';
-import { sampleObject } from '../../store/test-objects.js';
+import { sampleObject } from '../../store/objects.test-helper.js';
 import { Histogram, ManagerMetrics, renderReadings, RpcMetrics, type Reading } from './index.js';
 
 const CALL = { signal: new AbortController().signal };

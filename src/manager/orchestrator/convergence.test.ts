@@ -17,7 +17,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import { SimClock } from '../../sim/index.js';
-import { RolloutRules } from '../../../test/scenarios/rollout-rules.js';
+import { RolloutRules } from '../../../test/scenarios/rules/rollout-rules.js';
 import { GLOBAL_MODE, replicatedMode, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
 import { createOrchestrators } from './index.js';
 

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { TaskState, UpdateConfigSchema } from '../../api/index.js';
 import { SimClock } from '../../sim/index.js';
 import { by, type ObjectEvent, type Store, type WatchOptions } from '../../store/index.js';
-import { FakeLog } from '../../store/test-log.js';
+import { FakeLog } from '../../store/log.test-helper.js';
 import { jobMode, replicatedMode, serviceSpec, TestCluster } from './cluster.test-helper.js';
 import { createOrchestrators } from './index.js';
 

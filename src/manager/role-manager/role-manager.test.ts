@@ -6,7 +6,7 @@ import { NodeRole, NodeSchema, type Node } from '../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError } from '../../base/index.js';
 import { SimClock } from '../../sim/index.js';
 import { by, MemoryStore } from '../../store/index.js';
-import { FakeLog } from '../../store/test-log.js';
+import { FakeLog } from '../../store/log.test-helper.js';
 import { FakeGroup } from './fake-group.test-helper.js';
 import { RoleManager, type RoleManagerDeps } from './index.js';
 

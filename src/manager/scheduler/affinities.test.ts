@@ -7,7 +7,7 @@ import { recordVolume } from '../../features/data/model/index.js';
 import { SimClock } from '../../sim/index.js';
 import { TestCluster } from '../orchestrator/cluster.test-helper.js';
 import { Scheduler } from './scheduler.js';
-import { service, task } from './test-objects.js';
+import { service, task } from './objects.test-helper.js';
 
 const mounts = [{ type: Mount_Type.VOLUME, source: 'files', target: '/data' }];
 

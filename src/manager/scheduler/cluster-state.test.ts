@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 
 import { keptIn } from '../../base/kept-in.test-helper.js';
 import { ClusterState } from './cluster-state.js';
-import { node, runningTask } from './test-objects.js';
+import { node, runningTask } from './objects.test-helper.js';
 
 it('keeps no data about removed nodes and tasks, whichever is removed first', () => {
   const state = new ClusterState();

@@ -13,7 +13,7 @@ import {
 import { Pipeline } from './filters.js';
 import { NodeInfo } from './node-info.js';
 import { requirementsOf } from './requirements.js';
-import { node, runningTask, task, type NodeInit, type TaskInit } from './test-objects.js';
+import { node, runningTask, task, type NodeInit, type TaskInit } from './objects.test-helper.js';
 import { VolumeSet } from './volume-set.js';
 
 const hostPort = (publishedPort: number, protocol = PortConfig_Protocol.TCP, mode = PortConfig_PublishMode.HOST) => ({

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import { discreteResource, namedResource, resourceKind, TaskState, type GenericResource } from '../../api/index.js';
 import { NodeInfo } from './node-info.js';
-import { node, nodeWith, runningTask, task } from './test-objects.js';
+import { node, nodeWith, runningTask, task } from './objects.test-helper.js';
 
 const reserving = { spec: { resources: { reservations: { nanoCpus: 3n, memoryBytes: 5n } } } };
 const free = (info: NodeInfo) => [info.freeNanoCpus, info.freeMemoryBytes];

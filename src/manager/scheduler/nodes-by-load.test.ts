@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { SeededRandom } from '../../sim/index.js';
 import { NodeInfo } from './node-info.js';
 import { NodesByLoad } from './nodes-by-load.js';
-import { NO_CHANCE, node, runningTask } from './test-objects.js';
+import { NO_CHANCE, node, runningTask } from './objects.test-helper.js';
 
 function nodesWith(loads: readonly number[]): readonly NodeInfo[] {
   return loads.map((load, at) => {

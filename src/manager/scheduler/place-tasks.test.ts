@@ -12,7 +12,7 @@ import {
 } from '../../api/index.js';
 import { ClusterState } from './cluster-state.js';
 import { placeTasks, type Decision } from './place-tasks.js';
-import { NO_CHANCE, node, nodeWith, runningTask, service, task, type TaskInit } from './test-objects.js';
+import { NO_CHANCE, node, nodeWith, runningTask, service, task, type TaskInit } from './objects.test-helper.js';
 
 function stateOf(nodes: readonly Node[], tasks: readonly Task[]): ClusterState {
   const state = new ClusterState();

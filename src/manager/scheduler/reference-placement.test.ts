@@ -5,7 +5,7 @@ import { discreteResource, namedResource, resourceKind, type GenericResource, ty
 import { SeededRandom } from '../../sim/index.js';
 import { ClusterState } from './cluster-state.js';
 import { placeTasks, type Assignment } from './place-tasks.js';
-import { node, service, task, type NodeInit } from './test-objects.js';
+import { node, service, task, type NodeInit } from './objects.test-helper.js';
 
 /** A generated node. */
 interface DrawnNode {

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { Code, SILENT_LOGGER, SwarmError, type Logger } from '../../base/index.js';
 import { SimClock } from '../../sim/index.js';
 import { by, MemoryStore, TRANSACTION_BYTES_MAX, type WriteTransaction } from '../../store/index.js';
-import { FakeLog } from '../../store/test-log.js';
+import { FakeLog } from '../../store/log.test-helper.js';
 import {
   AnnotationsSchema,
   discreteResource,
@@ -23,7 +23,7 @@ import {
   type Volume,
 } from '../../api/index.js';
 import { Scheduler } from './scheduler.js';
-import { NO_CHANCE, node, nodeWith, runningTask, service, task, type TaskInit } from './test-objects.js';
+import { NO_CHANCE, node, nodeWith, runningTask, service, task, type TaskInit } from './objects.test-helper.js';
 
 interface World extends AsyncDisposable {
   readonly store: MemoryStore;

@@ -16,7 +16,7 @@ import {
   type VolumeSpec,
   type VolumeSpecSchema,
 } from '../../api/index.js';
-import { node, runningTask } from './test-objects.js';
+import { node, runningTask } from './objects.test-helper.js';
 import { liesWithin, VolumeSet } from './volume-set.js';
 
 function volume(

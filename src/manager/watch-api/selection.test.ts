@@ -16,7 +16,7 @@ import {
   type WatchRequest,
 } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
-import { sampleObject } from '../../store/test-objects.js';
+import { sampleObject } from '../../store/objects.test-helper.js';
 import { TABLE_NAMES, type TableName } from '../../store/index.js';
 import { selectionOf } from './selection.js';
 

@@ -13,8 +13,8 @@ import {
 import { Code, SwarmError } from '../../base/index.js';
 import { createClient, LocalChannel } from '../../rpc/index.js';
 import { MemoryStore, type TableName } from '../../store/index.js';
-import { FakeLog, fakeClock } from '../../store/test-log.js';
-import { sampleObject } from '../../store/test-objects.js';
+import { FakeLog, fakeClock } from '../../store/log.test-helper.js';
+import { sampleObject } from '../../store/objects.test-helper.js';
 import { WatchServer, type LoggedTransaction } from './index.js';
 
 const ALL = { entries: (['secret', 'task'] as const).map((kind) => ({ kind, action: 7 })) };

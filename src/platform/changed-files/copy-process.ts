@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 
 import { Code, orAborted, refusal, SwarmError } from '../../base/index.js';
 import { OWN_NODE } from '../network/tools.js';
-import { withUsualPriority } from '../priority.js';
+import { withUsualPriority } from '../system/priority.js';
 import type { CopyCalls, CopyResponse } from './protocol.js';
 
 /** The process that copies the changing files of one volume. It ends when it is disposed, or swarmd ends. */

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { errorText } from '../../base/index.js';
 import { DockerClient } from '../docker-client/index.js';
-import { thaw } from '../freezer.js';
+import { thaw } from '../system/freezer.js';
 import { ChangedFiles } from './changed-files.js';
 import type { CopyCalls, CopyRequest, CopyResponse } from './protocol.js';
 

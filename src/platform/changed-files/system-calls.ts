@@ -1,7 +1,7 @@
 import { constants } from 'node:os';
 import { getSystemErrorMessage, getSystemErrorName } from 'node:util';
 
-import { loadKoffi, type Koffi, type NativeArgument, type NativeCall } from '../koffi.js';
+import { loadKoffi, type Koffi, type NativeArgument, type NativeCall } from '../system/koffi.js';
 import { RAW, type Descriptor } from './descriptors.js';
 
 /** The limit of Linux for a value, and for the list of names. */

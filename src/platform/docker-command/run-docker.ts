@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Code, SwarmError } from '../../base/index.js';
 import type { Router } from '../../engine-api/index.js';
 import type { DockerResult, RunOptions } from '../../features/compose/client/docker-command.js';
-import { HttpServer } from '../http-server.js';
+import { HttpServer } from '../http/http-server.js';
 
 /** Settings that would lead the docker command to another engine. */
 const OTHER_ENGINE = /^DOCKER_(HOST|CONTEXT|TLS|TLS_VERIFY|CERT_PATH|API_VERSION)$/;

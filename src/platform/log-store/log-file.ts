@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 
 import { Code, SwarmError, type Clock } from '../../base/index.js';
 import type { LogStore } from '../../features/logs/model/log-store.js';
-import { isDamage, openSqliteFile, setAside } from '../sqlite-file.js';
+import { isDamage, openSqliteFile, setAside } from '../storage/sqlite-file.js';
 import { LOG_FORMAT, LogTables } from './log-tables.js';
 
 /** Logs leave this share of the disk free, or this amount if it is less. That is twice what counts as a full disk. */

@@ -17,7 +17,7 @@ import {
   type Scanned,
   type TaskOrigin,
 } from '../../features/logs/model/log-store.js';
-import { inTransaction, type SqliteFormat } from '../sqlite-file.js';
+import { inTransaction, type SqliteFormat } from '../storage/sqlite-file.js';
 
 /** What a block takes besides its data, in its row and in the indexes. */
 const ROW_BYTES = 80;

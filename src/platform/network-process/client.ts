@@ -6,8 +6,8 @@ import { basename, dirname } from 'node:path';
 
 import { Code, errorText, orAborted, SwarmError, within, type Clock, type Logger } from '../../base/index.js';
 import type { NetworkService } from '../../overlay/index.js';
-import { lockHolder } from '../disk-lock.js';
-import { HeldFiles } from '../held-files.js';
+import { lockHolder } from '../storage/disk-lock.js';
+import { HeldFiles } from '../storage/held-files.js';
 import { OWN_NODE } from '../network/tools.js';
 import { Channel } from './channel.js';
 import { watchForHang } from './hang-watch.js';

@@ -1,7 +1,7 @@
 import { ENDPOINT_OPTIONS } from '../../api/index.js';
 import { Code, SwarmError, withoutPrefixLength } from '../../base/index.js';
 import { macOf, type NetworkDaemon } from '../../overlay/index.js';
-import type { PluginAnswers } from '../plugin-server.js';
+import type { PluginAnswers } from '../engine/plugin-server.js';
 
 /** Only some of the fields are set in each request. Source: Docker Engine. */
 interface DriverRequest {

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 
 import { canceled, delayOnGrid, LinkedController, sleep, type Clock } from '../../base/index.js';
 import type { KeepAliveEnd } from '../../gossip/index.js';
-import { loadKoffi, type NativeCall } from '../koffi.js';
+import { loadKoffi, type NativeCall } from '../system/koffi.js';
 
 /** Source: Linux, where they are the same on amd64 and arm64. */
 const IPPROTO_TCP = 6;

@@ -2,7 +2,7 @@ import { closeSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 
-import { loadKoffi, type Koffi, type NativeArgument, type NativeCall } from '../koffi.js';
+import { loadKoffi, type Koffi, type NativeArgument, type NativeCall } from '../system/koffi.js';
 import type { Namespace } from './tools.js';
 
 /** Source: Linux, where they are the same on amd64 and arm64. */

@@ -2,7 +2,7 @@ import { readFile, rm, rmdir, unlink } from 'node:fs/promises';
 
 import { digestOfContent, SENT_BYTES_MAX, type SentFile } from '../../features/data/model/sent-files.js';
 import { pathsDownTo } from '../../features/folders/model/merge.js';
-import { NodeDisk } from '../disk.js';
+import { NodeDisk } from '../storage/disk.js';
 import { KeptVersions } from './kept-versions.js';
 import { FRESH, unlessMissing, type OpenFolder } from './open-folder.js';
 import { hasPendingJournal } from './pending-journal.js';

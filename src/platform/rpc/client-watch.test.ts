@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 
-import { until } from '../../../test/support/network-fixtures.js';
+import { until } from '../../../test/support/networks/network-fixtures.js';
 import { Dispatcher } from '../../api/index.js';
 import { NEVER, onAbort, SILENT_LOGGER } from '../../base/index.js';
 import { bindService, createClient } from '../../rpc/index.js';

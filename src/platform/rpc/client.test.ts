@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { needs } from '../../base/needs.test-helper.js';
-import { outcome, until } from '../../../test/support/network-fixtures.js';
+import { outcome, until } from '../../../test/support/networks/network-fixtures.js';
 import { Dispatcher } from '../../api/index.js';
 import { Code, SILENT_LOGGER, aborted } from '../../base/index.js';
 import { bindService, createClient, type RpcChannel, type RpcNetwork } from '../../rpc/index.js';

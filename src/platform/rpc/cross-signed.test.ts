@@ -5,7 +5,7 @@ import * as tls from 'node:tls';
 
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 
-import { outcome } from '../../../test/support/network-fixtures.js';
+import { outcome } from '../../../test/support/networks/network-fixtures.js';
 import { Dispatcher } from '../../api/index.js';
 import { Code, SILENT_LOGGER } from '../../base/index.js';
 import { parseCertificates } from '../../ca/certificate.js';
@@ -16,7 +16,7 @@ import { createRootCa } from '../../ca/signing.js';
 import { toX509, x509 } from '../../ca/x509.js';
 import { bindService, createClient, type PeerIdentity, type RpcServer, type TlsIdentity } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
-import { WEB_CRYPTO } from '../crypto.js';
+import { WEB_CRYPTO } from '../crypto/crypto.js';
 import { isChain } from './cross-signed.js';
 import { createRpcNetwork } from './index.js';
 import { TestIdentity } from './certificates.test-helper.js';

@@ -15,9 +15,9 @@ import {
   type TlsIdentity,
   type TlsIdentitySource,
 } from '../../rpc/index.js';
-import { BACKLOG } from '../backlog.js';
-import { makeDirectories } from '../make-directory.js';
-import { removeStaleSocket } from '../stale-socket.js';
+import { BACKLOG } from '../sockets/backlog.js';
+import { makeDirectories } from '../storage/make-directory.js';
+import { removeStaleSocket } from '../sockets/stale-socket.js';
 import { isVouchedFor } from './cross-signed.js';
 import { Http2RpcServer, type ServerDeps } from './server.js';
 import { SERVER_OPTIONS } from './settings.js';

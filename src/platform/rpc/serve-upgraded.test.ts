@@ -3,7 +3,7 @@ import { Duplex, PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 
-import { until } from '../../../test/support/network-fixtures.js';
+import { until } from '../../../test/support/networks/network-fixtures.js';
 import { Dispatcher } from '../../api/index.js';
 import { aborted, SILENT_LOGGER } from '../../base/index.js';
 import { bindService } from '../../rpc/index.js';

@@ -4,7 +4,7 @@ import * as net from 'node:net';
 import * as tls from 'node:tls';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { outcome, until } from '../../../test/support/network-fixtures.js';
+import { outcome, until } from '../../../test/support/networks/network-fixtures.js';
 import { Dispatcher, LogBroker, NodeCA } from '../../api/index.js';
 import { SILENT_LOGGER, aborted, type LogFields, type Logger } from '../../base/index.js';
 import { bindService, createClient, type Pings, type RpcServer } from '../../rpc/index.js';

@@ -5,7 +5,7 @@ import { dataRecords } from '../../../src/features/data/model/index.js';
 import { HOST_RECORDS } from '../../../src/features/proxy/model/certificates.js';
 import { SeededRandom } from '../../../src/sim/random.js';
 import { by } from '../../../src/store/index.js';
-import { runSeed, type SeedOptions } from '../seed-run.test-helper.js';
+import { runSeed, type SeedOptions } from '../harness/seed-run.test-helper.js';
 import { Faults, withoutFaults, type Fault } from './faults.js';
 import { Stage } from './stage.js';
 

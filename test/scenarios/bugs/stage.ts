@@ -9,8 +9,8 @@ import { PRESENT, type Program } from '../../../src/sim/machine.js';
 import { abilityLabels, CONTAINERS_ABILITY } from '../../../src/specs/abilities.js';
 import { isProxyTask } from '../../../src/specs/labels.js';
 import { by } from '../../../src/store/index.js';
-import { filesOf, RestoreSwarm, SHOP } from '../restore-swarm.js';
-import type { Note } from '../seed-run.test-helper.js';
+import { filesOf, RestoreSwarm, SHOP } from '../backups/restore-swarm.js';
+import type { Note } from '../harness/seed-run.test-helper.js';
 import { withoutFaults } from './faults.js';
 
 /** The user interrupts a command after this long. */

@@ -106,7 +106,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     'POST /containers/create, POST /plugins/*, DELETE /plugins/*',
   ),
 
-  'It starts a plain container. test/compose-habits.e2e.test.ts does that on the files of a task.': [
+  'It starts a plain container. test/e2e/compose/docker-beside-stacks.e2e.test.ts does that on the files of a task.': [
     'POST /containers/:id/start',
   ],
 

@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import { containerOfSpec, type Task } from '../../../src/api/index.js';
 import { isAsideName } from '../../../src/features/data/model/index.js';
 import { DATA_PATH, IMAGE, isStaging } from '../careless/project.js';
-import type { ServiceWorld } from '../service-world.js';
+import type { ServiceWorld } from '../harness/service-world.js';
 
 export const NODES = ['w1', 'w2', 'w3'] as const;
 

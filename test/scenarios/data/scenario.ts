@@ -2,7 +2,7 @@ import { SeededRandom } from '../../../src/sim/index.js';
 import { MOVES } from '../careless/catalogue.js';
 import { firstProject } from '../careless/project.js';
 import { CarelessUser } from '../careless/user.js';
-import { runSeed, type SeedOptions } from '../seed-run.test-helper.js';
+import { runSeed, type SeedOptions } from '../harness/seed-run.test-helper.js';
 import { faultsOf, ownMovesOf } from './faults.js';
 import type { DataRules } from './rules.js';
 import { SimStage } from './stage.js';

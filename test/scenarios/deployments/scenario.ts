@@ -5,7 +5,7 @@ import { Dice } from '../mistakes/dice.js';
 import { fullSwarm } from '../mistakes/full-swarm.js';
 import { lightSwarm } from '../mistakes/light-swarm.js';
 import type { Swarm, Worker } from '../mistakes/swarm.js';
-import { runSeed, type Note, type SeedOptions } from '../seed-run.test-helper.js';
+import { runSeed, type Note, type SeedOptions } from '../harness/seed-run.test-helper.js';
 import type { Check, Log } from './checks.js';
 import { MIGRATION } from './containers.js';
 import { judgeHistory, targetOf, wayBackOf, type Facts } from './rules.js';

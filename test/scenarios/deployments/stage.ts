@@ -7,7 +7,7 @@ import { STACK } from '../mistakes/apps.js';
 import type { Dice } from '../mistakes/dice.js';
 import { Journal } from '../mistakes/journal.js';
 import type { Swarm, SwarmOptions, Worker } from '../mistakes/swarm.js';
-import type { Note } from '../seed-run.test-helper.js';
+import type { Note } from '../harness/seed-run.test-helper.js';
 import { CHECKS } from './checks.js';
 import { Containers } from './containers.js';
 import type { Facts } from './rules.js';

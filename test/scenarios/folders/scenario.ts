@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 
 import { randomInt } from '../../../src/base/index.js';
 import { SeededRandom } from '../../../src/sim/index.js';
-import { runSeed, type Note } from '../seed-run.test-helper.js';
+import { runSeed, type Note } from '../harness/seed-run.test-helper.js';
 import { Judge, type Offer } from './judge.js';
 import type { Project, Stage } from './stage.js';
 

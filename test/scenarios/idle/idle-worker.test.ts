@@ -8,7 +8,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { create, Mount_Type, ServiceSpecSchema } from '../../../src/api/index.js';
 import { MINUTE_MS, NEVER, SECOND_MS } from '../../../src/base/index.js';
 import { DockerExecutor } from '../../../src/executors/docker/index.js';
-import { SqliteHistoryFile } from '../../../src/platform/history-file.js';
+import { SqliteHistoryFile } from '../../../src/platform/storage/history-file.js';
 import { logFile } from '../../../src/platform/log-store/log-file.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
 import { PRESENT, type SimMachine } from '../../../src/sim/machine.js';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../src/base/index.js';
-import type { Note } from '../seed-run.test-helper.js';
+import type { Note } from '../harness/seed-run.test-helper.js';
 
 /** All that the four rules check. */
 export const CHECKS = [

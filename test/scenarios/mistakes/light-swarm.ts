@@ -2,8 +2,8 @@ import { Control } from '../../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../../src/base/index.js';
 import { FindingsWatch } from '../../../src/features/findings/manager/index.js';
 import { createClient } from '../../../src/rpc/index.js';
-import { FakeLog } from '../../../src/store/test-log.js';
-import { ServiceWorld } from '../service-world.js';
+import { FakeLog } from '../../../src/store/log.test-helper.js';
+import { ServiceWorld } from '../harness/service-world.js';
 import type { Swarm, SwarmOptions } from './swarm.js';
 
 /** The components of a leader and two agents, without Raft and network. A new leader knows only the store. */

@@ -1,4 +1,4 @@
-import { runSeed, type Note, type SeedOptions } from '../seed-run.test-helper.js';
+import { runSeed, type Note, type SeedOptions } from '../harness/seed-run.test-helper.js';
 import { chooseApps } from './apps.js';
 import { checkAsked } from './asked-rule.js';
 import { Dice } from './dice.js';

@@ -3,7 +3,7 @@ import { errorText } from '../../../src/base/index.js';
 import { placeKey, planOf } from '../../../src/overlay/index.js';
 import { CHECK_PERIOD_MS, checkPeriods } from '../../../src/overlay/check-periods.js';
 import { by } from '../../../src/store/index.js';
-import type { SeedOptions } from '../seed-run.test-helper.js';
+import type { SeedOptions } from '../harness/seed-run.test-helper.js';
 import { Faults } from './faults.js';
 import type { Host } from './host.js';
 import { leftovers } from './leftovers.js';

@@ -4,7 +4,7 @@ import { SimGossipNetwork } from '../../../src/sim/gossip-network.js';
 import { SimPackets } from '../../../src/sim/packets.js';
 import { SimProcessors } from '../../../src/sim/processors.js';
 import type { SeededRandom } from '../../../src/sim/random.js';
-import { tracingLogger } from '../seed-run.test-helper.js';
+import { tracingLogger } from '../harness/seed-run.test-helper.js';
 import type { EngineContainer } from './engine.js';
 import { Host } from './host.js';
 import { TunnelSockets } from './tunnel-sockets.js';

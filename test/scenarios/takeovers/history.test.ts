@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 
 import { expect, it, onTestFinished } from 'vitest';
 
-import { SqliteHistoryFile } from '../../../src/platform/history-file.js';
-import { operated } from '../operated-swarm.js';
+import { SqliteHistoryFile } from '../../../src/platform/storage/history-file.js';
+import { operated } from '../harness/operated-swarm.js';
 import { checkoutOf, CRASHING_TAG } from './project.js';
 import { ComposeSwarm } from './swarm.js';
 

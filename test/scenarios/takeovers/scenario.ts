@@ -1,7 +1,7 @@
 import { randomInt } from '../../../src/base/index.js';
 import { SeededRandom } from '../../../src/sim/index.js';
 import { faultsOf } from '../data/faults.js';
-import { runSeed, type SeedOptions } from '../seed-run.test-helper.js';
+import { runSeed, type SeedOptions } from '../harness/seed-run.test-helper.js';
 import { BACKUP_MOVES } from './backup-moves.js';
 import type { DataJudge } from './judge.js';
 import { LAPTOP_DIRECTORY, PROJECT, SERVER_DIRECTORY } from './project.js';

@@ -7,7 +7,7 @@ import { DATA_PATH } from '../careless/project.js';
 import type { Running, ShellStage } from '../careless/stage.js';
 import type { FaultyStage } from '../data/faults.js';
 import { passUntil } from '../data/pass-until.js';
-import type { Note } from '../seed-run.test-helper.js';
+import type { Note } from '../harness/seed-run.test-helper.js';
 import { DataJudge, type Writer } from './judge.js';
 import { Repository } from './repository.js';
 import { ComposeSwarm, mountsOf, NODES } from './swarm.js';

@@ -1,5 +1,5 @@
-import type { ImageRecipe } from '../database-images.js';
-import { ETCD } from '../requirements.js';
+import type { ImageRecipe } from '../images/database-images.js';
+import { ETCD } from '../runner/requirements.js';
 
 const GITEA = '/var/cache/swarmkit-ts/gitea';
 

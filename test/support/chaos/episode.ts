@@ -9,7 +9,7 @@ import {
   VERSIONED_OBJECT,
   type Verdict,
 } from '../../scenarios/linearizability/index.js';
-import { waitFor } from '../wait.js';
+import { waitFor } from '../lab/wait.js';
 import { describeFault, inflict, randomFault, type Fault } from './faults.js';
 import type { ManagerCluster } from './manager-cluster.js';
 import { listObjects, Workload, type ObjectHistory } from './workload.js';

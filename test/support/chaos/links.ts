@@ -1,5 +1,5 @@
-import { runCommand } from '../docker-cli.js';
-import type { NetworkNamespace } from '../network.js';
+import { runCommand } from '../engines/docker-cli.js';
+import type { NetworkNamespace } from '../lab/network.js';
 
 /** Name of our firewall table in each namespace. */
 const TABLE = 'chaos';

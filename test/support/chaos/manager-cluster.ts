@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 
-import type { EngineClient } from '../engine-client.js';
-import type { Lab } from '../lab.js';
-import type { NetworkNamespace } from '../network.js';
-import { Dockerd } from '../dockerd.js';
-import type { Program } from '../program.js';
-import { Swarmd } from '../swarmd.js';
-import { waitFor } from '../wait.js';
+import type { EngineClient } from '../engines/engine-client.js';
+import type { Lab } from '../lab/lab.js';
+import type { NetworkNamespace } from '../lab/network.js';
+import { Dockerd } from '../engines/dockerd.js';
+import type { Program } from '../lab/program.js';
+import { Swarmd } from '../lab/swarmd.js';
+import { waitFor } from '../lab/wait.js';
 import { Links } from './links.js';
 import { StateDisk } from './state-disk.js';
 import { removeObjects } from './workload.js';

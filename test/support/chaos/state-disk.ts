@@ -11,8 +11,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 
-import { runCommand } from '../docker-cli.js';
-import { cgroupParent } from '../scratch.js';
+import { runCommand } from '../engines/docker-cli.js';
+import { cgroupParent } from '../runner/scratch.js';
 
 /** Enough for what an hour of faults writes. The file behind it only takes the space that is used. */
 const DISK_BYTES = 4 * 2 ** 30;

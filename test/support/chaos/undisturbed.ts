@@ -1,5 +1,5 @@
-import type { EngineClient } from '../engine-client.js';
-import { waitFor } from '../wait.js';
+import type { EngineClient } from '../engines/engine-client.js';
+import { waitFor } from '../lab/wait.js';
 import type { ManagerCluster } from './manager-cluster.js';
 
 const SERVICE = 'undisturbed';

@@ -8,7 +8,7 @@ import {
   type Operation,
 } from '../../scenarios/linearizability/index.js';
 import { SeededRandom } from '../../../src/sim/index.js';
-import type { EngineClient } from '../engine-client.js';
+import type { EngineClient } from '../engines/engine-client.js';
 
 /** Timeout of a request. */
 const ANSWER_MS = 4_000;

@@ -3,8 +3,8 @@ import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { DATA_PATH, PASSWORD } from '../../scenarios/careless/project.js';
-import { runCommand } from '../docker-cli.js';
-import { waitFor } from '../wait.js';
+import { runCommand } from '../engines/docker-cli.js';
+import { waitFor } from '../lab/wait.js';
 
 const ROW_PERIOD_MS = 100;
 const RECONNECT_MS = 500;

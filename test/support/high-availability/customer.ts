@@ -1,9 +1,9 @@
 import { fileURLToPath } from 'node:url';
 
-import { Program } from '../program.js';
-import type { Servers } from '../servers.js';
-import type { SystemdMachine } from '../systemd-machine.js';
-import { waitFor } from '../wait.js';
+import { Program } from '../lab/program.js';
+import type { Servers } from '../installation/servers.js';
+import type { SystemdMachine } from '../installation/systemd-machine.js';
+import { waitFor } from '../lab/wait.js';
 
 const SCRIPT = fileURLToPath(new URL('customer.mjs', import.meta.url));
 /** Only ends the wait for what never happens. */

@@ -4,14 +4,14 @@ import { expect } from 'vitest';
 
 import type { Finding } from '../../../src/api/index.js';
 import { DEFAULT_SETTINGS } from '../../../src/features/proxy/model/index.js';
-import { DockerCli } from '../docker-cli.js';
-import { ROOT } from '../package.js';
-import { eventually } from '../probes.js';
-import { makeTraefik } from '../proxy-lab.js';
-import { CLIS, MINIO, NEWEST_PLUGINS, PATRONI_BASE } from '../requirements.js';
-import { importRestic } from '../restic-image.js';
-import type { Servers } from '../servers.js';
-import type { SystemdMachine } from '../systemd-machine.js';
+import { DockerCli } from '../engines/docker-cli.js';
+import { ROOT } from '../installation/package.js';
+import { eventually } from '../networks/probes.js';
+import { makeTraefik } from '../proxy/proxy-lab.js';
+import { CLIS, MINIO, NEWEST_PLUGINS, PATRONI_BASE } from '../runner/requirements.js';
+import { importRestic } from '../images/restic-image.js';
+import type { Servers } from '../installation/servers.js';
+import type { SystemdMachine } from '../installation/systemd-machine.js';
 import { Customer, RECOVERY } from './customer.js';
 
 const PROJECT = '/root/shop-ha';

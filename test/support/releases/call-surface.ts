@@ -1,8 +1,8 @@
 import type { DescMethod } from '@bufbuild/protobuf';
 
-import type { Lab } from '../lab.js';
-import { frame, RawConnection } from '../raw-call.js';
-import type { Swarmd } from '../swarmd.js';
+import type { Lab } from '../lab/lab.js';
+import { frame, RawConnection } from '../lab/raw-call.js';
+import type { Swarmd } from '../lab/swarmd.js';
 import { ENGINE_CALLS } from './engine-calls.js';
 
 /** Address of the manager. */

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 
-import { runCommand, type CommandResult } from '../docker-cli.js';
-import { swarmctlInside } from '../swarmctl.js';
+import { runCommand, type CommandResult } from '../engines/docker-cli.js';
+import { swarmctlInside } from '../lab/swarmctl.js';
 
 const PROGRAMS = ['swarmd', 'swarmctl', 'swarm-rafttool'];
 

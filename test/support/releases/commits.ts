@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 
-import { REPOSITORY } from '../repository.js';
+import { REPOSITORY } from '../runner/repository.js';
 
 /** In 0.5.0, gossip and name servers are part of swarmd and containers use macvlan. */
 export const COMMITS = {

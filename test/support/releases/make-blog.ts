@@ -2,13 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
-import { words } from '../docker-cli.js';
-import type { Lab } from '../lab.js';
-import { startPebble } from '../pebble.js';
-import { importPostgres } from '../postgres-image.js';
-import { TRAEFIK_IMAGE } from '../proxy-lab.js';
-import { HEAVY } from '../time-limits.js';
-import { waitFor } from '../wait.js';
+import { words } from '../engines/docker-cli.js';
+import type { Lab } from '../lab/lab.js';
+import { startPebble } from '../proxy/pebble.js';
+import { importPostgres } from '../images/postgres-image.js';
+import { TRAEFIK_IMAGE } from '../proxy/proxy-lab.js';
+import { HEAVY } from '../runner/time-limits.js';
+import { waitFor } from '../lab/wait.js';
 import { CERTIFICATE_DAYS } from './manager-certificate.js';
 import { OUTSIDE_ADDRESS, STACKS_ADDRESS, STACKS_IMAGE, type StackHost } from './stored-stacks.js';
 

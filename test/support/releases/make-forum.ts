@@ -1,8 +1,8 @@
 import { rmSync, writeFileSync } from 'node:fs';
 
-import { words } from '../docker-cli.js';
-import { HEAVY } from '../time-limits.js';
-import { waitFor } from '../wait.js';
+import { words } from '../engines/docker-cli.js';
+import { HEAVY } from '../runner/time-limits.js';
+import { waitFor } from '../lab/wait.js';
 import { BUSYBOX, writeCheckout } from './make-blog.js';
 import { CERTIFICATE_DAYS } from './manager-certificate.js';
 import type { StackHost } from './stored-stacks.js';

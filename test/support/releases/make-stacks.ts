@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 
-import { words } from '../docker-cli.js';
-import type { Lab } from '../lab.js';
-import { HEAVY } from '../time-limits.js';
-import { waitFor } from '../wait.js';
+import { words } from '../engines/docker-cli.js';
+import type { Lab } from '../lab/lab.js';
+import { HEAVY } from '../runner/time-limits.js';
+import { waitFor } from '../lab/wait.js';
 import { makeBlog } from './make-blog.js';
 import { makeForum } from './make-forum.js';
 import { makeWiki } from './make-wiki.js';

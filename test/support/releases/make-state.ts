@@ -2,13 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { renameSync, writeFileSync } from 'node:fs';
 
-import { words, type DockerCli } from '../docker-cli.js';
-import type { Lab } from '../lab.js';
-import { installedClis } from '../requirements.js';
-import { converged, nodeIs } from '../swarm.js';
-import { swarmctl, swarmctlInside } from '../swarmctl.js';
-import type { Swarmd } from '../swarmd.js';
-import { waitFor } from '../wait.js';
+import { words, type DockerCli } from '../engines/docker-cli.js';
+import type { Lab } from '../lab/lab.js';
+import { installedClis } from '../runner/requirements.js';
+import { converged, nodeIs } from '../lab/swarm.js';
+import { swarmctl, swarmctlInside } from '../lab/swarmctl.js';
+import type { Swarmd } from '../lab/swarmd.js';
+import { waitFor } from '../lab/wait.js';
 import { MANAGER_ADDR, runningTasks, WORKER_ADDR, type StoredState } from './stored-state.js';
 import { storedObjects } from './stored-objects.js';
 

@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
 
-import { words } from '../docker-cli.js';
-import { HEAVY } from '../time-limits.js';
-import { waitFor } from '../wait.js';
+import { words } from '../engines/docker-cli.js';
+import { HEAVY } from '../runner/time-limits.js';
+import { waitFor } from '../lab/wait.js';
 import { BACKUP, BUSYBOX, writeCheckout } from './make-blog.js';
 import type { StackHost } from './stored-stacks.js';
 

@@ -8,7 +8,7 @@ import { readStoppedManager } from '../../../src/node/stopped-manager.js';
 import { AesGcm, CryptoRandom, isFileLocked, NodeDisk, SystemClock, WEB_CRYPTO } from '../../../src/platform/index.js';
 import { isConfChangeEntry } from '../../../src/raft/index.js';
 import { StoreDecoder } from '../../../src/store/index.js';
-import type { Lab } from '../lab.js';
+import type { Lab } from '../lab/lab.js';
 
 /** How long the certificates of a recording last. */
 export const CERTIFICATE_DAYS = 15 * 365;

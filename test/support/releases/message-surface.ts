@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { createFileRegistry, fromBinary, type DescMethod } from '@bufbuild/protobuf';
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 
-import { runCommand } from '../docker-cli.js';
+import { runCommand } from '../engines/docker-cli.js';
 
 const BUF = fileURLToPath(new URL('../../../node_modules/.bin/buf', import.meta.url));
 const PROTO = fileURLToPath(new URL('../../../proto', import.meta.url));

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 
 import { beforeAll, it } from 'vitest';
 
-import { useLab } from '../lab.js';
+import { useLab } from '../lab/lab.js';
 import { callSurface } from './call-surface.js';
 import { commandSurface } from './command-surface.js';
 import { makeStacks } from './make-stacks.js';

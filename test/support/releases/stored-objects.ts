@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { swarmctlInside } from '../swarmctl.js';
-import type { Swarmd } from '../swarmd.js';
+import { swarmctlInside } from '../lab/swarmctl.js';
+import type { Swarmd } from '../lab/swarmd.js';
 
 /** The visible state of each object, by its kind and name, such as `service web`. */
 export type StoredObjects = Readonly<Record<string, unknown>>;

@@ -1,15 +1,15 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 
-import { importDatabase } from '../database-images.js';
-import { runCommand, words } from '../docker-cli.js';
-import type { Lab } from '../lab.js';
-import { ask } from '../proxy-clients.js';
-import { makeTraefik, swarmdAsking, TRAEFIK_IMAGE } from '../proxy-lab.js';
-import { NEWEST_CLI, NEWEST_PLUGINS } from '../requirements.js';
-import { importRestic, startResticServer, type ResticServer } from '../restic-image.js';
-import { SWARMCTL, swarmctlInside } from '../swarmctl.js';
-import { HEAVY } from '../time-limits.js';
+import { importDatabase } from '../images/database-images.js';
+import { runCommand, words } from '../engines/docker-cli.js';
+import type { Lab } from '../lab/lab.js';
+import { ask } from '../proxy/proxy-clients.js';
+import { makeTraefik, swarmdAsking, TRAEFIK_IMAGE } from '../proxy/proxy-lab.js';
+import { NEWEST_CLI, NEWEST_PLUGINS } from '../runner/requirements.js';
+import { importRestic, startResticServer, type ResticServer } from '../images/restic-image.js';
+import { SWARMCTL, swarmctlInside } from '../lab/swarmctl.js';
+import { HEAVY } from '../runner/time-limits.js';
 import { Host } from '../traffic/host.js';
 import { extendCertificate } from './manager-certificate.js';
 import { recordedReleases, RELEASES } from './releases.js';

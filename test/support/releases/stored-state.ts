@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
-import type { Lab } from '../lab.js';
-import type { Swarmd } from '../swarmd.js';
+import type { Lab } from '../lab/lab.js';
+import type { Swarmd } from '../lab/swarmd.js';
 import { extendCertificate } from './manager-certificate.js';
 import { RELEASES } from './releases.js';
 import type { StoredObjects } from './stored-objects.js';

@@ -1,5 +1,5 @@
-import type { Lab } from '../lab.js';
-import { REPOSITORY } from '../repository.js';
+import type { Lab } from '../lab/lab.js';
+import { REPOSITORY } from '../runner/repository.js';
 import { shell } from './shell.js';
 
 export const SCRIPTS = `${REPOSITORY}/test/support/traffic`;

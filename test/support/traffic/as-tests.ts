@@ -1,6 +1,6 @@
 import { afterAll, expect, it } from 'vitest';
 
-import { requires } from '../requirements.js';
+import { requires } from '../runner/requirements.js';
 import { describeFailures } from './requests.js';
 import { REQUIREMENTS, Runner } from './runner.js';
 import type { Scenario } from './scenario.js';

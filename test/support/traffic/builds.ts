@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-import type { Lab } from '../lab.js';
+import type { Lab } from '../lab/lab.js';
 import { cacheOf, COMMITS, type Release } from '../releases/commits.js';
-import { REPOSITORY } from '../repository.js';
+import { REPOSITORY } from '../runner/repository.js';
 import { shell } from './shell.js';
 
 export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as Release;

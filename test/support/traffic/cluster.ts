@@ -1,7 +1,7 @@
-import { words, type DockerCli } from '../docker-cli.js';
-import type { Dockerd } from '../dockerd.js';
-import type { Lab } from '../lab.js';
-import { converged, nodeIs } from '../swarm.js';
+import { words, type DockerCli } from '../engines/docker-cli.js';
+import type { Dockerd } from '../engines/dockerd.js';
+import type { Lab } from '../lab/lab.js';
+import { converged, nodeIs } from '../lab/swarm.js';
 import { Application } from './application.js';
 import { Host } from './host.js';
 

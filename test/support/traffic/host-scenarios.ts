@@ -1,5 +1,5 @@
-import { words } from '../docker-cli.js';
-import { runningTasks } from '../swarm.js';
+import { words } from '../engines/docker-cli.js';
+import { runningTasks } from '../lab/swarm.js';
 import type { Host } from './host.js';
 import { along, outageSeconds, routesOf, type Request } from './requests.js';
 import type { Scenario } from './scenario.js';

@@ -1,15 +1,15 @@
 import { readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
-import type { DockerCli } from '../docker-cli.js';
-import type { Dockerd, EngineChoice } from '../dockerd.js';
-import type { Lab } from '../lab.js';
-import type { NetworkNamespace } from '../network.js';
-import { installedClis } from '../requirements.js';
-import { remainsOf, spacesOf, type Remains } from '../scratch.js';
-import type { Swarmd } from '../swarmd.js';
-import { HEAVY } from '../time-limits.js';
-import { waitFor } from '../wait.js';
+import type { DockerCli } from '../engines/docker-cli.js';
+import type { Dockerd, EngineChoice } from '../engines/dockerd.js';
+import type { Lab } from '../lab/lab.js';
+import type { NetworkNamespace } from '../lab/network.js';
+import { installedClis } from '../runner/requirements.js';
+import { remainsOf, spacesOf, type Remains } from '../runner/scratch.js';
+import type { Swarmd } from '../lab/swarmd.js';
+import { HEAVY } from '../runner/time-limits.js';
+import { waitFor } from '../lab/wait.js';
 import { shell } from './shell.js';
 
 /** A machine with an engine and swarmd, in a network namespace. */

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { nodeIs, runningTasks } from '../swarm.js';
-import { waitFor } from '../wait.js';
+import { nodeIs, runningTasks } from '../lab/swarm.js';
+import { waitFor } from '../lab/wait.js';
 import { WAIT_LIMIT } from './cluster.js';
 import { outageSeconds } from './requests.js';
 import type { Scenario } from './scenario.js';

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { Lab } from '../lab.js';
-import type { Requirements } from '../requirements.js';
-import { SWARMD } from '../swarmd.js';
+import { Lab } from '../lab/lab.js';
+import type { Requirements } from '../runner/requirements.js';
+import { SWARMD } from '../lab/swarmd.js';
 import { installEarlier } from './builds.js';
 import { startCluster } from './cluster.js';
 import { HOST_SCENARIOS } from './host-scenarios.js';

@@ -1,4 +1,4 @@
-import { waitFor } from '../wait.js';
+import { waitFor } from '../lab/wait.js';
 import { WAIT_LIMIT } from './cluster.js';
 import type { Scenario } from './scenario.js';
 import { replaceTasks, rollingUpdate } from './steps.js';

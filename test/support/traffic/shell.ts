@@ -1,4 +1,4 @@
-import { runCommand } from '../docker-cli.js';
+import { runCommand } from '../engines/docker-cli.js';
 
 /** Enough for a build on a busy machine. */
 const TIMEOUT_MS = 300_000;

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { words } from '../docker-cli.js';
-import { runInside, runningTasks } from '../swarm.js';
-import { waitFor } from '../wait.js';
+import { words } from '../engines/docker-cli.js';
+import { runInside, runningTasks } from '../lab/swarm.js';
+import { waitFor } from '../lab/wait.js';
 import { WAIT_LIMIT } from './cluster.js';
 import { containerPids, type Host } from './host.js';
 import type { Traffic } from './traffic.js';

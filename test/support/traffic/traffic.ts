@@ -1,7 +1,7 @@
-import { words } from '../docker-cli.js';
-import { Program } from '../program.js';
-import { nodes, tasksOf, type TaskLine } from '../swarm.js';
-import { waitFor } from '../wait.js';
+import { words } from '../engines/docker-cli.js';
+import { Program } from '../lab/program.js';
+import { nodes, tasksOf, type TaskLine } from '../lab/swarm.js';
+import { waitFor } from '../lab/wait.js';
 import { SCRIPTS } from './application.js';
 import { CREATE_SERVICE, WAIT_LIMIT, PUBLISHED_PORT, type Cluster } from './cluster.js';
 import type { Host } from './host.js';

@@ -1,5 +1,5 @@
-import { SWARMD } from '../swarmd.js';
-import { waitFor } from '../wait.js';
+import { SWARMD } from '../lab/swarmd.js';
+import { waitFor } from '../lab/wait.js';
 import { installPresent } from './builds.js';
 import { WAIT_LIMIT } from './cluster.js';
 import { beforePortOpens } from './host-scenarios.js';

@@ -84,7 +84,7 @@ async function forward(session: Session, target: Target, ports: string): Promise
     );
   // A refusal should end the command, and not only the first connection.
   (await connect(session.signal))[Symbol.dispose]();
-  const { forwardPort } = await import('../../../platform/port-forward.js');
+  const { forwardPort } = await import('../../../platform/sockets/port-forward.js');
   const onListening = (address: string): Promise<void> =>
     session.print(
       session.flags.json

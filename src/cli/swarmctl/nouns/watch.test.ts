@@ -11,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { bindService } from '../../../rpc/index.js';
-import { sampleObject } from '../../../store/test-objects.js';
+import { sampleObject } from '../../../store/objects.test-helper.js';
 import { TestWorld, workerNode } from '../world.test-helper.js';
 
 let world: TestWorld;

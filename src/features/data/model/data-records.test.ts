@@ -2,7 +2,7 @@ import { expect, it, vi } from 'vitest';
 
 import { create, Mount_Type, ServiceSchema, StoreSnapshotSchema } from '../../../api/index.js';
 import { MemoryStore } from '../../../store/index.js';
-import { fakeClock } from '../../../store/test-log.js';
+import { fakeClock } from '../../../store/log.test-helper.js';
 import { isOnEachNode, servicesOf, tasksOfVolume } from './data-records.js';
 
 /** A store with one service for each source. */

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 
 import { create, logReport, ReadChartRequestSchema, ReadTimelineRequestSchema } from '../../../api/index.js';
 import { DAY_MS, HOUR_MS, MINUTE_MS, NEVER, Pace } from '../../../base/index.js';
-import { SqliteHistoryFile } from '../../../platform/history-file.js';
+import { SqliteHistoryFile } from '../../../platform/storage/history-file.js';
 import { SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
 import { addSample, expireSamples, readChart } from './charts.js';

@@ -12,7 +12,7 @@ import {
 import { Code, makeDurableDirectory, SwarmError } from '../../../base/index.js';
 import { bindService } from '../../../rpc/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../../sim/backup-crypto.js';
-import { sampleObject } from '../../../store/test-objects.js';
+import { sampleObject } from '../../../store/objects.test-helper.js';
 import { encodeFileHeader, parseFileHeader, PIECE_FRAME_BYTES } from './backup-format.js';
 import { backupSecret, generateBackupKey, openingSecrets } from './backup-key.js';
 import { readBackup } from './backup-reader.js';

@@ -19,7 +19,7 @@ import {
 import { SIM_BACKUP_CRYPTO } from '../../../sim/backup-crypto.js';
 import { SeededRandom, SimClock, SimDisk } from '../../../sim/index.js';
 import { MemoryStore, TABLE_NAMES } from '../../../store/index.js';
-import { sampleObject } from '../../../store/test-objects.js';
+import { sampleObject } from '../../../store/objects.test-helper.js';
 import type { BackupSourceDeps } from './backup-source.js';
 
 export const NEVER = new AbortController().signal;

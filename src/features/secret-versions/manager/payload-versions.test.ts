@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { Code, SILENT_LOGGER } from '../../../base/index.js';
-import { CALL, failure, fixture, type Fixture } from '../../../manager/control-api/test-fixture.js';
+import { CALL, failure, fixture, type Fixture } from '../../../manager/control-api/fixture.test-helper.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
 import { Automation } from '../../../manager/automation.js';

@@ -27,7 +27,7 @@ import {
 import { AsyncQueue, SILENT_LOGGER, type Clock, type Random, type SwarmError } from '../../../base/index.js';
 import { createClient, LocalChannel, type CallOptions, type RpcClient } from '../../../rpc/index.js';
 import { MemoryStore, type Objects, type TableName } from '../../../store/index.js';
-import { FakeLog } from '../../../store/test-log.js';
+import { FakeLog } from '../../../store/log.test-helper.js';
 import { Dispatcher } from '../dispatcher.js';
 import type { DispatcherOptions } from '../options.js';
 

@@ -4,7 +4,7 @@ import type { Readable, Writable } from 'node:stream';
 import type { PassReport } from '../../../agent/exec/index.js';
 import { Code, orAborted, refusal, SwarmError } from '../../../base/index.js';
 import { OWN_NODE } from '../../network/tools.js';
-import { withUsualPriority } from '../../priority.js';
+import { withUsualPriority } from '../../system/priority.js';
 import { FrameDecoder } from '../../rpc/frames.js';
 import { FRAME, FRAME_BYTES_MAX, PASS, type Message, type Role } from './protocol.js';
 

@@ -1,5 +1,5 @@
 import type { StoreEvent } from '../../../../src/store/index.js';
-import { runSeed, type Note, type SeedOptions } from '../../seed-run.test-helper.js';
+import { runSeed, type Note, type SeedOptions } from '../../harness/seed-run.test-helper.js';
 import { Dice } from '../dice.js';
 import { fullSwarm } from '../full-swarm.js';
 import { Journal, ORDER_CHECKS } from '../journal.js';

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 
 import { ServiceSchema, withLabels, type Service } from '../../../../api/index.js';
 import { canceled, SILENT_LOGGER } from '../../../../base/index.js';
-import { CALL, failure, fixture, serviceSpec } from '../../../../manager/control-api/test-fixture.js';
+import { CALL, failure, fixture, serviceSpec } from '../../../../manager/control-api/fixture.test-helper.js';
 import { SeededRandom, SimClock } from '../../../../sim/index.js';
 import { by, MemoryStore } from '../../../../store/index.js';
 import { Acts } from '../../../automation/manager/acts.js';

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 
 import { withLabels, type ServiceSpec } from '../../../../api/index.js';
 import { SILENT_LOGGER } from '../../../../base/index.js';
-import { CALL, fixture, serviceSpec } from '../../../../manager/control-api/test-fixture.js';
+import { CALL, fixture, serviceSpec } from '../../../../manager/control-api/fixture.test-helper.js';
 import { SeededRandom, SimClock } from '../../../../sim/index.js';
 import { MemoryStore } from '../../../../store/index.js';
 import { Automation } from '../../../../manager/automation.js';

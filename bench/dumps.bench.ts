@@ -1,8 +1,0 @@
-import { runApart } from './apart.js';
-import { inRounds, type Row } from './row.js';
-
-/** The dump and the load of a database, beside the same programs piped by hand. */
-export function run(): Promise<readonly Row[]> {
-  const flags = process.argv.filter((argument) => argument === '--quick');
-  return inRounds(async () => (await runApart<readonly Row[]>(new URL('dumps/run.js', import.meta.url), flags)).flat());
-}

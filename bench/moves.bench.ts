@@ -1,8 +1,0 @@
-import { runApart } from './apart.js';
-import { inRounds, type Row } from './row.js';
-
-/** The outage and the rate of `data move`, beside `rsync` and `tar`. */
-export function run(): Promise<readonly Row[]> {
-  const flags = process.argv.filter((argument) => argument === '--quick');
-  return inRounds(() => runApart<Row>(new URL('moves/run.js', import.meta.url), flags));
-}

@@ -1,7 +1,0 @@
-import { runApart } from './apart.js';
-import type { Row } from './row.js';
-
-/** How evenly the proxy balances three replicas, and how soon it avoids a lost node. */
-export async function run(): Promise<readonly Row[]> {
-  return (await runApart<readonly Row[]>(new URL('proxy/run.js', import.meta.url), ['replicas'])).flat();
-}

@@ -1,8 +1,0 @@
-import { runApart } from './apart.js';
-import type { Row } from './row.js';
-
-/** `examples/shop` over a slow link under `swarmctl stack deploy`, beside `docker compose up --build --wait`. */
-export async function run(): Promise<readonly Row[]> {
-  const flags = process.argv.filter((argument) => argument === '--quick');
-  return (await runApart<readonly Row[]>(new URL('compose/by-ssh.js', import.meta.url), flags)).flat();
-}

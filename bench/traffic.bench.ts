@@ -1,7 +1,0 @@
-import { runApart } from './apart.js';
-import type { Row } from './row.js';
-
-/** Counts an application's requests while things happen to its cluster. `BENCH_SCENARIOS` chooses among them. */
-export async function run(): Promise<readonly Row[]> {
-  return (await runApart<readonly Row[]>(new URL('traffic/run.js', import.meta.url))).flat();
-}

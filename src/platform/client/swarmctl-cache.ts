@@ -1,0 +1,17 @@
+import { spawnSync } from 'node:child_process';
+import { dirname } from 'node:path';
+
+import { SECOND_MS } from '../../base/index.js';
+import { SWARMD_PATH } from '../product.js';
+
+const TIMEOUT_MS = 20 * SECOND_MS;
+
+/**
+ * Lets swarmctl save its compiled code, for the users who cannot write beside the program. The command finds no socket,
+ * but has compiled most of what other commands need by then. Without the cache, swarmctl merely starts more slowly.
+ */
+export function cacheSwarmctlCode(): void {
+  const bin = dirname(SWARMD_PATH);
+  const args = ['--socket', `${bin}/none`, 'service', 'ls'];
+  spawnSync(`${bin}/swarmctl`, args, { stdio: 'ignore', env: { PATH: process.env['PATH'] }, timeout: TIMEOUT_MS });
+}

@@ -1,0 +1,260 @@
+// Plays docs/operate/high-availability.md with its own commands. Each step begins and ends with a whole swarm, so `-t`
+// can choose any of them.
+import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
+
+import { DockerCli } from '../../support/engines/docker-cli.js';
+import { RECOVERY, type Customer } from '../../support/high-availability/customer.js';
+import { commandsOf, Shop } from '../../support/high-availability/shop.js';
+import { useSteps } from '../../support/lab/journey.js';
+import { importPostgres } from '../../support/images/postgres-image.js';
+import { eventually } from '../../support/networks/probes.js';
+import { CLIS, requires } from '../../support/runner/requirements.js';
+import { useServers } from '../../support/installation/servers.js';
+import type { SystemdMachine } from '../../support/installation/systemd-machine.js';
+
+const STEP_TIMEOUT_MS = 1_200_000;
+const UPLOAD = '/cgi-bin/uploads/logo.txt';
+
+const OLD_DATABASE = `services:
+  db:
+    image: postgres:17
+    environment: { POSTGRES_PASSWORD: old }
+    volumes: [pg:/var/lib/postgresql/data]
+    healthcheck: { test: pg_isready --host 127.0.0.1 }
+volumes:
+  pg:
+`;
+
+requires({
+  root: true,
+  dockerd: true,
+  netns: true,
+  systemd: true,
+  ssh: true,
+  newestClients: true,
+  newestEngine: true,
+  https: true,
+  restic: true,
+  postgres: true,
+  patroni: true,
+})('examples/shop-ha on three servers', () => {
+  const servers = useServers(3);
+  const shop = new Shop(servers);
+  const step = useSteps(STEP_TIMEOUT_MS);
+  /** Every order that the site has acknowledged. */
+  const acknowledged = ['tea'];
+  const figures: string[] = [];
+
+  async function expectAllOrders(node: SystemdMachine): Promise<void> {
+    const rows = new Set((await shop.curl(node)).split('\n'));
+    expect(acknowledged.filter((item) => !rows.has(item))).toEqual([]);
+  }
+
+  /** Lets a customer order through all servers during the event. Afterwards, no order may be missing. */
+  async function whileOrdering(event: string, play: (customer: Customer) => Promise<void>): Promise<void> {
+    await using customer = shop.startCustomer();
+    const nodes = shop.nodes;
+    await customer.isServedBy(nodes);
+    await play(customer);
+    await shop.isWhole();
+    await customer.isServedBy(shop.nodes.filter((node) => nodes.includes(node)));
+
+    const orders = customer.acknowledged;
+    acknowledged.push(...orders.map(({ item }) => item));
+    const figure = `${event}: ${orders.length} orders, longest pause ${customer.pauseSeconds.toFixed(1)} s\n`;
+    figures.push(figure);
+    process.stderr.write(figure);
+    for (const node of shop.nodes) await expectAllOrders(node);
+    await expectVerdict(shop.node(1), 'takes orders');
+  }
+
+  /** The doctor must report a critical problem exactly when this server takes no orders. */
+  function expectVerdict(node: SystemdMachine, verdict: 'takes orders' | 'warns' | 'is down'): Promise<void> {
+    return eventually(async () => {
+      const problems = await shop.problems(node);
+      const takesOrders = await shop.curl(node, '/', '--data probe').then(
+        () => true,
+        () => false,
+      );
+      const isCritical = problems.some(({ severity }) => severity === 'critical');
+      const isDown = verdict === 'is down';
+      const said = problems.map(({ severity, what }) => `${severity}: ${what}`).join('\n');
+      expect({ takesOrders, isCritical }, said).toEqual({ takesOrders: !isDown, isCritical: isDown });
+      if (verdict === 'warns') expect(said).toMatch(/shop_db\d/);
+    }, RECOVERY);
+  }
+
+  /** Waits until the others take orders, and the doctor has noticed the missing members. */
+  async function survives(customer: Customer, lost: SystemdMachine): Promise<void> {
+    const others = shop.without(lost);
+    await customer.isServedBy(others);
+    for (const node of others) await expectVerdict(node, 'warns');
+  }
+
+  beforeAll(async () => {
+    await shop.prepare();
+    await shop.follow(commandsOf('Deploy the example'));
+  }, STEP_TIMEOUT_MS);
+
+  beforeEach(({ onTestFailed }) => onTestFailed(() => shop.showState()));
+  afterAll(() => void process.stderr.write(figures.join('')));
+
+  step('has one member of each group on each node, shares uploads, and restores its backups in a test', async () => {
+    await shop.isWhole();
+    await shop.curl(shop.node(1), UPLOAD, '--data logo');
+    for (const node of shop.nodes) expect(await shop.curl(node, UPLOAD)).toBe('logo');
+    await shop.run('swarmctl data restore --test shop_db1');
+    // On a busy machine, the doctor may warn about stalled managers.
+    const problems = await shop.problems(shop.node(1));
+    expect(problems.filter(({ subject }) => subject.startsWith('shop'))).toEqual([]);
+  });
+
+  step('takes in an existing database', async () => {
+    const { lab } = servers;
+    const engines = shop.nodes.map(
+      (node) => new DockerCli(CLIS[0] ?? '', node.path('/run/docker.sock'), lab.makeDirectory()),
+    );
+    await importPostgres('postgres:17', lab.makeDirectory(), engines);
+    await shop.run(`cat >compose.override.yaml <<'END'\n${OLD_DATABASE}END
+      swarmctl stack deploy --yes shop
+      swarmctl stack exec shop db psql --username postgres --file - <app/migrations/1-orders.sql
+      swarmctl stack exec shop db psql --username postgres --command "INSERT INTO orders (item) VALUES ('tea'), ('old')"
+      rm compose.override.yaml`);
+
+    await shop.follow(commandsOf('Move an existing database in'));
+    expect(await shop.curl(shop.node(2), '/', '--data new')).toBe('shop 1\ntea\nold\nnew');
+    acknowledged.push('old', 'new');
+  });
+
+  step('survives a power cut of the leader with the primary, and gets a new version meanwhile', async () => {
+    const lost = await shop.leader();
+    const others = shop.without(lost);
+    await shop.movePrimaryTo(lost);
+    await whileOrdering('power cut of the leader with the primary', async (customer) => {
+      await lost.cutPower();
+      await survives(customer, lost);
+
+      const members = await shop.memberContainers(others);
+      await shop.run(`echo 'ALTER TABLE orders ADD IF NOT EXISTS paid bool;' >app/migrations/2-paid.sql
+        sed -i 's/shop 1/shop 2/; s/FROM orders/& WHERE paid IS NULL/' app/www/cgi-bin/index.cgi
+        swarmctl stack deploy --yes shop`);
+      for (const node of others) expect(await shop.curl(node)).toMatch(/^shop 2\n/);
+      expect(await shop.memberContainers(others)).toEqual(members);
+      await survives(customer, lost);
+
+      await servers.boot(lost);
+    });
+  });
+
+  step('survives a partition of the leader with the primary, which visitors still reach', async () => {
+    const lost = await shop.leader();
+    await shop.movePrimaryTo(lost);
+    await whileOrdering('partition of the leader with the primary', async (customer) => {
+      await shop.isolate(lost);
+      await survives(customer, lost);
+      await expectVerdict(lost, 'is down');
+      await shop.reconnect(lost);
+    });
+  });
+
+  step('survives a power cut of a follower with a standby', async () => {
+    const leader = await shop.leader();
+    const [lost = leader] = shop.without(leader);
+    await shop.movePrimaryTo(leader);
+    await whileOrdering('power cut of a follower with a standby', async (customer) => {
+      await lost.cutPower();
+      await survives(customer, lost);
+      await servers.boot(lost);
+    });
+  });
+
+  step('takes no orders while two servers are down, and loses none', async () => {
+    const left = shop.node(1);
+    await whileOrdering('power cut of two servers', async () => {
+      for (const node of shop.without(left)) await node.cutPower();
+      await expectVerdict(left, 'is down');
+      for (const node of shop.without(left)) await servers.boot(node);
+    });
+  });
+
+  step('keeps taking orders during an update of the database', async () => {
+    await whileOrdering('update of the database', () => shop.follow(commandsOf('Update the database')));
+    for (const node of shop.nodes) expect(await shop.inDatabase(node, "psql -Atc 'SHOW shared_buffers'")).toBe('256MB');
+  });
+
+  step("keeps taking orders during a drain of the primary's node, and an upgrade of every swarmd", async () => {
+    const [drain = '', activate = '', upgrade = ''] = commandsOf('Maintain a server');
+    const drained = shop.node(2);
+    await shop.movePrimaryTo(drained);
+    await whileOrdering("drain of the primary's node", async (customer) => {
+      await shop.follow([drain]);
+      expect(await shop.memberContainers([drained])).toEqual(['']);
+      await customer.isServedBy(shop.without(drained));
+      await expectVerdict(shop.node(1), 'takes orders');
+      await shop.follow([activate]);
+    });
+
+    const builds = () => Promise.all(shop.nodes.map((node) => node.ok('cat /opt/swarmkit-ts/build.json')));
+    const [earlier] = await builds();
+    const members = await shop.memberContainers();
+    await servers.makePackages();
+    await whileOrdering('upgrade of every swarmd', () => shop.follow([upgrade]));
+    expect(await builds()).not.toContain(earlier);
+    expect(await shop.memberContainers()).toEqual(members);
+  });
+
+  step('gets a new server for a lost one, with four commands', async () => {
+    const commands = commandsOf('Replace a lost node');
+    expect(commands.length).toBeLessThanOrEqual(4);
+    const lost = shop.node(3);
+    const added = await shop.addServer();
+    await lost.cutPower();
+    shop.nodes = shop.without(lost);
+    await expectVerdict(shop.node(1), 'warns');
+
+    await whileOrdering('replacement of a lost node', async () => {
+      await shop.follow(commands);
+      shop.nodes = [...shop.nodes, added];
+    });
+    const voters = await shop.run('swarmctl stack exec shop etcd1 etcdctl member list');
+    expect(voters.match(/, started, /g)).toHaveLength(3);
+  });
+
+  step('comes back on new servers with every row of the backup, and takes orders', async () => {
+    await shop.curl(shop.node(1), UPLOAD, '--data logo');
+    {
+      await using customer = shop.startCustomer();
+      await customer.isServedBy(shop.nodes);
+      acknowledged.push(...customer.acknowledged.map(({ item }) => item));
+      await shop.run('swarmctl data backup --stack shop; swarmctl cluster backup');
+    }
+    for (const node of shop.nodes) await node.cutPower();
+    while (servers.nodes.length < 7) await shop.addServer();
+    shop.nodes = [shop.node(5), shop.node(6), shop.node(7)];
+
+    const commands = commandsOf('Restore after the loss of all servers');
+    await shop.follow(commands.slice(0, -1));
+    await expectVerdict(shop.node(5), 'is down');
+    await shop.follow(commands.slice(-1));
+
+    await shop.isWhole();
+    for (const node of shop.nodes) {
+      await expectVerdict(node, 'takes orders');
+      await expectAllOrders(node);
+    }
+    expect(await shop.curl(shop.node(6), UPLOAD)).toBe('logo');
+  });
+
+  step('goes back to a backup after rows were deleted', async () => {
+    const [first = shop.node(1), second = first] = shop.nodes;
+    await shop.run('swarmctl data backup --stack shop');
+    await shop.movePrimaryTo(first);
+    await shop.movePrimaryTo(second);
+    await shop.inDatabase(second, "psql --command 'DELETE FROM orders' --command 'SELECT pg_switch_wal()'");
+
+    await shop.follow(commandsOf('Go back to a backup'));
+    await shop.isWhole();
+    await expectVerdict(first, 'takes orders');
+    await expectAllOrders(first);
+  });
+});

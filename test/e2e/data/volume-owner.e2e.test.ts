@@ -1,0 +1,112 @@
+import { symlink, writeFile } from 'node:fs/promises';
+
+import { beforeAll, expect, it } from 'vitest';
+
+import { runCommand, words, type CommandResult, type DockerCli } from '../../support/engines/docker-cli.js';
+import { useLab } from '../../support/lab/lab.js';
+import { MACHINES } from '../../support/installation/machines.js';
+import { importPostgres } from '../../support/images/postgres-image.js';
+import { NEWEST_CLI, NEWEST_PLUGINS, requires } from '../../support/runner/requirements.js';
+import { containersOf } from '../../support/lab/swarm.js';
+import { SWARMCTL } from '../../support/lab/swarmctl.js';
+import { SWARMD } from '../../support/lab/swarmd.js';
+import { HEAVY } from '../../support/runner/time-limits.js';
+import { Host } from '../../support/traffic/host.js';
+import { waitFor } from '../../support/lab/wait.js';
+
+/** Nothing listens at its registry. */
+const IMAGE = '127.0.0.1:1/postgres:17';
+
+const USUAL = '/var/lib/postgresql/data';
+
+requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a database', () => {
+  const lab = useLab();
+  let docker: DockerCli;
+  let directory: string;
+  let env: Record<string, string>;
+
+  const control = (line: string): Promise<CommandResult> =>
+    runCommand(SWARMCTL, words(line), { env, timeoutMs: HEAVY.timeoutMs });
+  const deploy = (stack: string) => control(`stack deploy ${stack} --yes --file ${directory}/compose.yaml`);
+  const deployWithDocker = (stack: string) =>
+    docker.run(words(`stack deploy --detach=true --resolve-image never -c ${directory}/compose.yaml ${stack}`));
+  const lastLine = ({ stderr }: CommandResult): string | undefined => stderr.trimEnd().split('\n').at(-1);
+  const query = (service: string, sql: string): Promise<string> =>
+    waitFor(`${service} to answer`, async () => {
+      const ids = (await containersOf(docker, service)).map(({ ID }) => ID);
+      return docker.ok(['exec', ...ids, 'psql', '--tuples-only', '--no-align', '--command', sql]);
+    });
+
+  function writeProject(pg: object, service = 'db', target = USUAL): Promise<void> {
+    const db = {
+      image: IMAGE,
+      environment: { POSTGRES_PASSWORD: 'p' },
+      volumes: [`pg:${target}`],
+      deploy: { labels: { 'com.swarmkit.data': 'stay' }, update_config: { monitor: '1s' } },
+    };
+    return writeFile(`${directory}/compose.yaml`, JSON.stringify({ services: { [service]: db }, volumes: { pg } }));
+  }
+
+  beforeAll(async () => {
+    const cliPath = NEWEST_CLI;
+    const host = await Host.start(lab, 'm1', await (await lab.network()).namespace(), SWARMD);
+    const ours = host.swarmd;
+    docker = lab.cli(cliPath, ours);
+    await importPostgres(IMAGE, lab.makeDirectory(), [docker]);
+    await docker.ok(words(`swarm init --advertise-addr ${host.namespace.address}`));
+    directory = lab.makeDirectory();
+    await symlink(cliPath, `${directory}/docker`);
+    await writeFile(`${directory}/config.json`, JSON.stringify({ cliPluginsExtraDirs: [NEWEST_PLUGINS] }));
+    env = {
+      PATH: `${directory}:${process.env['PATH']}`,
+      DOCKER_CONFIG: directory,
+      DOCKER_HOST: `unix://${ours.socketPath}`,
+      SWARM_SOCKET: ours.controlSocket,
+    };
+    await writeProject({ name: 'notes_pg2' });
+    const first = await deploy('notes');
+    expect(first.code, first.stderr).toBe(0);
+    await query('notes_db', 'CREATE TABLE t AS SELECT 7');
+  }, HEAVY.timeoutMs);
+
+  it('is refused to a second copy of its project by every command, unless it is external', async () => {
+    const refused = { code: 1, stderr: expect.stringContaining('volume notes_pg2 belongs to stack notes') };
+    expect(await deploy('staging')).toMatchObject(refused);
+    expect(await deployWithDocker('staging')).toMatchObject(refused);
+    await writeProject({ name: 'staging_pg2' });
+    expect(await deployWithDocker('staging')).toMatchObject({ code: 0 });
+    const update = `service update --detach --mount-add src=notes_pg2,dst=${USUAL} staging_db`;
+    expect(await docker.run(words(update))).toMatchObject(refused);
+    await writeProject({ name: 'notes_pg2', external: true });
+    expect(await deployWithDocker('viewer')).toMatchObject({
+      code: 0,
+      stderr: expect.not.stringContaining('belongs'),
+    });
+    await writeProject({ name: 'notes_pg2' }, 'reports');
+    // The docker command prints the warnings of an update, but not those of a new service.
+    await deployWithDocker('other');
+    expect(await deployWithDocker('other')).toMatchObject({ ...refused, code: 0 });
+    await docker.ok(words('stack rm staging other'));
+  });
+
+  it('gets no second server from a one-off command, which says so at once', async () => {
+    const { code, stderr } = await control('stack run -T notes db');
+    expect([code, stderr]).toEqual([1, expect.stringContaining('would start a second server')]);
+  });
+
+  it('is named above the result when it is left, and until the user goes back or forgets it', async () => {
+    await writeProject({ name: 'notes_pg3' });
+    const renamed = await deploy('notes');
+    expect(renamed).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/^warning: .* in volume notes_pg2 .*\nnotes is deployed/m),
+    });
+    expect(await control('cluster doctor')).toMatchObject({ code: 1, stdout: expect.stringContaining('notes_pg2') });
+    await docker.ok(words('stack rm viewer'));
+    await writeProject({ name: 'notes_pg2' });
+    expect(lastLine(await deployWithDocker('notes'))).toContain('what it wrote meanwhile is only in notes_pg3');
+    expect(await query('notes_db', 'TABLE t')).toBe('7');
+    expect(await control('data forget notes_pg3')).toMatchObject({ code: 0 });
+    expect((await control('cluster doctor --verbose')).stdout).not.toContain('has left its database');
+  });
+});

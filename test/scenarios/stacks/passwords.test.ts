@@ -1,0 +1,163 @@
+import { describe, expect, it } from 'vitest';
+
+import { SeededRandom } from '../../../src/sim/random.js';
+import { PasswordSwarm } from './password-swarm.js';
+
+/** Each seed is an order of `STEPS` moves. */
+const SEEDS = Number(process.env['PASSWORD_SEEDS'] ?? 2);
+const STEPS = 40;
+
+const PASSWORDS = ['first', 'second', 'third'];
+const WARNING = /warning: .*(password|first start)/i;
+
+/** The commands of the swarm. Each returns what it has said before it asked. */
+const COMMANDS: Readonly<Record<string, (shop: PasswordSwarm) => Promise<string>>> = {
+  deploy: (shop) => shop.deploy(),
+  'deploy web': (shop) => shop.deploy(['web']),
+  'deploy db': (shop) => shop.deploy(['db']),
+  stop: (shop) => shop.run('stack stop shop'),
+  start: (shop) => shop.run('stack start shop'),
+  backup: (shop) => shop.backUp(),
+  restore: (shop) => shop.restore(),
+  'restore files': (shop) => shop.restore('--method files'),
+  'restore dump': (shop) => shop.restore('--method dump'),
+  'restore oldest': (shop) => shop.restore(`--snapshot ${shop.swarm.snapshots[0]?.id}`),
+  undo: (shop) => shop.restore('--undo'),
+  rollback: (shop) => shop.run('stack rollback shop'),
+  'rollback web': (shop) => shop.run('service rollback shop_web'),
+  'rollback db': (shop) => shop.run('service rollback shop_db'),
+};
+
+/** Steps 1 and 2 of the guide. */
+async function changePassword(shop: PasswordSwarm, password: string): Promise<string> {
+  shop.inData = password;
+  await shop.store(password);
+  return shop.deploy();
+}
+
+it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
+  'locks the application out only after a warning, in the order of seed %i',
+  { timeout: 300_000 },
+  async (seed) => {
+    const random = new SeededRandom(seed);
+    const pick = <T>(all: readonly T[]): T => all[Math.floor(random.float() * all.length)] as T;
+    const shop = await PasswordSwarm.start();
+    const order: string[] = [];
+    let lockouts = 0;
+    for (let step = 0; step < STEPS; step++) {
+      if (random.float() < 0.3) {
+        await shop.store(pick(PASSWORDS));
+        order.push(`store ${shop.stored}`);
+      }
+      if (random.float() < 0.2 && !shop.isStopped) {
+        shop.inData = pick(PASSWORDS);
+        order.push(`alter ${shop.inData}`);
+      }
+      // Most users repair a lockout, in the database.
+      if (shop.isLockedOut && !shop.isStopped && random.float() < 0.7) {
+        for (const password of PASSWORDS) if (shop.isLockedOut) shop.inData = password;
+        order.push(`alter ${shop.inData}`);
+      }
+      const [name, command] = pick(Object.entries(COMMANDS));
+      order.push(name);
+      const worked = !shop.isLockedOut;
+      const said = await command(shop);
+      expect(said).not.toMatch(/second|third|=first|:first/);
+      if (!worked || !shop.isLockedOut) continue;
+      lockouts++;
+      expect(said, order.join(', ')).toMatch(WARNING);
+    }
+    expect(lockouts).toBeGreaterThan(0);
+    expect(shop.swarm.cluster.errors).toEqual([]);
+  },
+);
+
+describe('a restore', () => {
+  it('warns of nothing if no password has changed, or if its dump sets the new one', async () => {
+    const shop = await PasswordSwarm.start();
+    expect(await shop.deploy()).toBe('');
+    expect(await shop.restore()).toMatch(/^shop_pg on m1 gets snapshot f0001(?![^]*warning)/);
+    await changePassword(shop, 'second');
+    expect(await shop.restore()).toMatch(/^shop_pg on m1 gets snapshot d0001(?![^]*warning)/);
+    expect(shop.isLockedOut).toBe(false);
+    expect(await shop.restore('--method files')).toMatch(/warning: .*have changed since.*--method dump/);
+    expect(await shop.restore('--undo')).toMatch(/warning: .*passwords of its earlier files/);
+  });
+
+  it('names the newest dump if the backup is of a stopped database', async () => {
+    const shop = await PasswordSwarm.start();
+    await shop.run('stack stop shop');
+    await shop.backUp();
+    await shop.run('stack start shop');
+    await changePassword(shop, 'second');
+    expect(await shop.restore()).toMatch(/warning: .*unknown whether.*locked out: --snapshot d0001 takes the dump/);
+    expect(shop.isLockedOut).toBe(true);
+    await shop.restore('--snapshot d0001');
+    expect(shop.isLockedOut).toBe(false);
+  });
+
+  it('warns of files from a time when only the variable had changed', async () => {
+    const shop = await PasswordSwarm.start();
+    await shop.store('second');
+    await shop.deploy();
+    await shop.backUp();
+    shop.inData = 'second';
+    expect(await shop.restore()).toMatch(/warning: .*rejected those of the service's variables.*--method dump/);
+  });
+
+  it("warns of a client whose password the database's variables lack", async () => {
+    for (const changed of ['web', 'db'] as const) {
+      const shop = await PasswordSwarm.start();
+      await shop.store('second');
+      await shop.deploy([changed]);
+      expect(await shop.restore()).toContain('warning: the password of shop_web is not in the variables of shop_db');
+    }
+  });
+
+  it('warns if the stack is gone', async () => {
+    const shop = await PasswordSwarm.start();
+    await shop.swarm.succeed('service rm shop_db');
+    expect((await shop.swarm.run('data restore shop_pg', 'n')).err).toContain('deploy it with those');
+  });
+});
+
+describe('a new password of a database', () => {
+  const FIRST_START = 'shop_db reads POSTGRES_PASSWORD only at its first start';
+
+  it('gets a warning although the service has no task', async () => {
+    const shop = await PasswordSwarm.start();
+    await shop.swarm.succeed('service scale shop_db=0');
+    await shop.swarm.cluster.step(30_000);
+    expect(await changePassword(shop, 'second')).toContain(FIRST_START);
+  });
+
+  it('gets a warning if the stack was removed, and has left its volume', async () => {
+    const shop = await PasswordSwarm.start();
+    await shop.swarm.succeed('stack rm shop');
+    expect(await changePassword(shop, 'second')).toContain(FIRST_START);
+  });
+
+  it('gets none if the server has never run, and so has no files', async () => {
+    const { swarm } = await PasswordSwarm.start();
+    swarm.service = { prepareError: 'no password' };
+    await swarm.succeed('service create --name new --image postgres:17 --volume new:/var/lib/postgresql/data --detach');
+    await swarm.cluster.step(10_000);
+    expect((await swarm.succeed('service update new --env-add POSTGRES_PASSWORD=a --detach')).err).toBe('');
+  });
+
+  it('gets a warning of the automatic rollback', async () => {
+    const shop = await PasswordSwarm.start();
+    for (const flags of ['--update-on-failure rollback', '--label-add com.swarmkit.stack.on-failure=rollback']) {
+      const { err } = await shop.swarm.run(`service update shop_db --env-add POSTGRES_PASSWORD=b ${flags}`, 'n');
+      expect(err).toContain('rolls back to the old POSTGRES_PASSWORD, but its database does not');
+    }
+  });
+
+  it('gets a warning as the new data of a secret', async () => {
+    const { swarm } = await PasswordSwarm.start();
+    await swarm.succeed('secret create pw --file /restic.env --label com.swarmkit.versions=3');
+    await swarm.succeed('service update shop_db --secret-add pw --env POSTGRES_PASSWORD_FILE=/run/secrets/pw');
+    const { err } = await swarm.begin('secret update pw --file -', { input: 'other' }).end();
+    expect(err).toContain('shop_db reads POSTGRES_PASSWORD_FILE only at its first start');
+  });
+});
