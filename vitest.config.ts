@@ -96,7 +96,7 @@ export default defineConfig({
       {
         test: {
           name: 'record-release',
-          include: ['test/support/releases/record-release.ts'],
+          include: [PATTERNS['record-release']],
           globalSetup: ['test/support/runner/global-setup.ts'],
           testTimeout: 900_000,
           hookTimeout: 180_000,

@@ -7,7 +7,7 @@ import { rolldown } from 'rolldown';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const files = process.argv.slice(2);
 if (files.length === 0) {
-  process.stderr.write('usage: npm run -s raft:dialogue -- FILE…\n');
+  process.stderr.write('usage: npx node scripts/raft-dialogue.mjs FILE…\n');
   process.exit(2);
 }
 

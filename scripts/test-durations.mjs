@@ -1,4 +1,4 @@
-// Stores the durations that test runs have recorded: `npm run test:durations -- [FILE of another clone]`.
+// Stores the durations that test runs have recorded: `npx node scripts/test-durations.mjs [FILE of another clone]`.
 import { writeFileSync } from 'node:fs';
 
 import { fail, say } from './steps.mjs';

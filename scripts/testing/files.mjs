@@ -8,6 +8,7 @@ export const PATTERNS = {
   e2e: 'test/e2e/*/*.e2e.test.ts',
   kernel: 'test/kernel/*.test.ts',
   machine: 'test/machine/*.test.ts',
+  'record-release': 'test/support/releases/record-release.ts',
   setups: 'test/setups/*.test.ts',
   soak: 'test/soak/soak.ts',
   vm: 'test/vm/*.test.ts',

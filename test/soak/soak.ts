@@ -1,4 +1,4 @@
-// Three hosts under a busy team: `npm run test:soak`. SOAK_MINUTES makes the run longer.
+// Three hosts under a busy team: `npm test -- soak`. SOAK_MINUTES makes the run longer.
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { beforeAll, expect, it } from 'vitest';

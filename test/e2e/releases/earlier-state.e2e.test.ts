@@ -2,6 +2,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
+import { NEEDS_PRIVILEGES } from '../../../src/base/needs.test-helper.js';
 import { words, type DockerCli } from '../../support/engines/docker-cli.js';
 import { useLab, type Lab } from '../../support/lab/lab.js';
 import { MACHINES } from '../../support/installation/machines.js';
@@ -111,7 +112,8 @@ requires({ cli: true })('what users stored with an earlier release', () => {
       expect(lost(stored.objects, now, isHistory)).toBe('');
     });
 
-    it('replaces the tasks that ended when their machine stopped', async () => {
+    // The tasks of `web` have a host name, which only root can give to a process.
+    it('replaces the tasks that ended when their machine stopped', NEEDS_PRIVILEGES, async () => {
       await worker.startActive();
       await waitFor(
         'as many running tasks as before',
@@ -142,7 +144,7 @@ requires({ cli: true })('what users stored with an earlier release', () => {
       await waitFor('the digest', async () => (await docker.ok(['service', 'logs', 'reader'])).includes(stored.digest));
     });
 
-    it('can roll a service back to its previous version', async () => {
+    it('can roll a service back to its previous version', NEEDS_PRIVILEGES, async () => {
       const { Spec, PreviousSpec } = stored.objects['service web'] as Readonly<Record<string, unknown>>;
       expect(PreviousSpec).not.toEqual(Spec);
       await docker.ok(words('service rollback --detach web'));

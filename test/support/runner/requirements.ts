@@ -82,10 +82,10 @@ export interface Requirements {
   readonly virtualMachines?: readonly ('amd64' | 'arm64')[];
 }
 
-/** Debian's kernel and its modules. `npm run test:kernel` unpacks them. */
+/** Debian's kernel and its modules. `npm test -- kernel` unpacks them. */
 export const KERNEL = '/var/cache/swarmkit-ts/kernel';
 export const QEMU = '/usr/bin/qemu-system-x86_64';
-/** The start of the names of two folders with disk images. `npm run test:vm` makes them. */
+/** The start of the names of two folders with disk images. `npm test -- vm` makes them. */
 export const DEBIAN_13 = '/var/cache/swarmkit-ts/debian-13';
 export const QEMU_ARM = '/usr/bin/qemu-system-aarch64';
 export const TCPDUMP = '/usr/bin/tcpdump';
