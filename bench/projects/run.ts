@@ -6,7 +6,13 @@ import type { Project } from '../../src/features/compose/model/project.js';
 import { runCommand, words } from '../../test/support/engines/docker-cli.js';
 import { Lab } from '../../test/support/lab/lab.js';
 import { Laptop } from '../../test/support/lab/laptop.js';
-import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from '../../test/support/installation/machines.js';
+import {
+  addSwarmd,
+  joinWorker,
+  MACHINES,
+  startMachine,
+  type OurMachine,
+} from '../../test/support/installation/machines.js';
 import { COMPOSE_5, missing, NEWEST_CLI } from '../../test/support/runner/requirements.js';
 import { SWARMCTL } from '../../test/support/lab/swarmctl.js';
 import { HEAVY } from '../../test/support/runner/time-limits.js';

@@ -74,7 +74,8 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
     store && new LogKeeper({ store, tasks: workerTasks, isRestricted: usesSwarmKeys, clock, log: logOf('logs') });
   const worker: Worker = workerWith(taskSteps({ ...deps, reports, logs }, images, gate, workerTasks));
   const routes = new RouteKeeper({ worker, clock, log: logOf('proxy') });
-  const [storage, file] = [executor.storage, deps.imageFile];
+  const storage = executor.storage;
+  const file = deps.imageFile;
   const cleaner = storage && file && new Cleaner({ executor, storage, file, worker, clock, log: logOf('disks') });
   const prunes = new PruneQuestions();
   const projects =
@@ -153,7 +154,8 @@ function taskSteps(
   const pauses = new SharedPauses(deps.clock, tasks);
   return {
     before: (task, expanded, mountVolumes) => {
-      const [checkVolumes, checkServers] = [gate.stepFor(task), gate.serverStepFor(expanded)];
+      const checkVolumes = gate.stepFor(task);
+      const checkServers = gate.serverStepFor(expanded);
       const fetchImage = images.stepFor(task);
       // A prune may have removed the container of a waiting task, and then its image.
       return {

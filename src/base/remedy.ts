@@ -20,7 +20,8 @@ export interface Remedy {
  */
 export function remedy(...parts: readonly (string | Argv | Pick<Remedy, 'steps'> | false | undefined)[]): Remedy {
   const steps = parts.flatMap((part, at): readonly RemedyStep[] => {
-    const [before, after] = [parts[at - 1], parts[at + 1]];
+    const before = parts[at - 1];
+    const after = parts[at + 1];
     if (typeof part === 'string') return [{ sentence: part, ...(Array.isArray(after) && { command: after }) }];
     if (!part) return [];
     if ('steps' in part) return part.steps;

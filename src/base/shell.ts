@@ -8,7 +8,8 @@ export type Argv = readonly string[];
  * them. Values before the first flag are operands. A name that begins with a dash never becomes a flag.
  */
 export function argv(literals: TemplateStringsArray, ...values: readonly (string | number | Argv)[]): Argv {
-  const [words, guarded]: [string[], string[]] = [[], []];
+  const words: string[] = [];
+  const guarded: string[] = [];
   for (const [at, literal] of literals.entries()) {
     words.push(...literal.split(' ').filter((word) => word !== ''));
     const given = [values[at] ?? []].flat().map(String);

@@ -209,7 +209,7 @@ export class CertificateClient {
         createClient(NodeCA, manager.channel).issueNodeCertificate({ csr, token, availability }, options),
       );
       // Repeat until there is a certificate, a refusal, or an abort. The CA may be without a leader for long.
-      for (let [failures, others] = [1, 0]; ; failures++) {
+      for (let failures = 1, others = 0; ; failures++) {
         const answer = await this.#askStatus(manager, nodeId, signal);
         const certificate = answer === undefined ? undefined : issuedFor(answer, csr);
         if (certificate !== undefined) return certificate;

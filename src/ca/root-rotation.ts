@@ -245,6 +245,7 @@ export class RootRotationReconciler implements Component {
 }
 
 function sameRotation(one: RootCA | undefined, other: RootCA): boolean {
-  const [a, b] = [one?.rootRotation, other.rootRotation];
+  const a = one?.rootRotation;
+  const b = other.rootRotation;
   return a !== undefined && b !== undefined && sameBytes(a.caCert, b.caCert) && sameBytes(a.caKey, b.caKey);
 }

@@ -141,7 +141,9 @@ export class TlsRenewer implements Component {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    let [forced, failures, renewed] = [false, 0, false];
+    let forced = false;
+    let failures = 0;
+    let renewed = false;
     try {
       while (!signal.aborted) {
         const validity = await this.#readValidity();
@@ -176,7 +178,8 @@ export class TlsRenewer implements Component {
   /** Waits for the delay, or until a renewal is requested. Returns whether one was requested. */
   async #wait(delayMs: number, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#deps;
-    const [dueMs, dueMonotonicMs] = [clock.nowMs() + delayMs, clock.monotonicMs() + delayMs];
+    const dueMs = clock.nowMs() + delayMs;
+    const dueMonotonicMs = clock.monotonicMs() + delayMs;
     const restMs = (): number => Math.min(dueMs - clock.nowMs(), dueMonotonicMs - clock.monotonicMs());
     while (!this.#requested && restMs() > 0) {
       await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + Math.min(restMs(), RECHECK_MS), signal);

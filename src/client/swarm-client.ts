@@ -187,7 +187,8 @@ export class SwarmClient implements Client {
     review: Review,
     submit?: (ready: Ready) => Promise<Following>,
   ): Promise<Following | undefined> {
-    const [connection, machine] = [this.#connection, this.#machine];
+    const connection = this.#connection;
+    const machine = this.#machine;
     const { stack, prune = false } = source;
     if (!stack) throw new ClientError('refused', 'stack: give the name of the stack');
     if ('stackFiles' in source) {
@@ -210,7 +211,8 @@ export class SwarmClient implements Client {
   }
 
   async #planFiles({ stack, stackFiles, prune = false }: StackFiles, review: Review, isFirst: boolean) {
-    const [connection, machine] = [this.#connection, this.#machine];
+    const connection = this.#connection;
+    const machine = this.#machine;
     const flags = stackFiles.map((file) => `--compose-file=${file}`);
     const { items, messages } = await readStackFile(connection, { stack, flags, input: '' }, machine, this.#writer);
     const declared = create(DeclaredStackSchema, { items: [...items], prune });
@@ -238,7 +240,8 @@ export class SwarmClient implements Client {
 
   async #follow(following: Following, { onProgress, detach = false }: ChangeOptions): Promise<Deployment> {
     const connection = this.#connection;
-    let [seen, told] = [deploymentOf(following.deployment), ''];
+    let seen = deploymentOf(following.deployment);
+    let told = '';
     if (detach) return seen;
     const ended = await followDeployment(connection, following, ({ deployment }) => {
       seen = deploymentOf(deployment);

@@ -19,7 +19,8 @@ const NOTHING: Part = { steps: [], notes: [] };
 
 export async function chartData(context: ChartContext): Promise<ChartData> {
   const { request, manager, feed, clock } = context;
-  const [range, subject] = [rangeIn(request.query), subjectIn(request.query)];
+  const range = rangeIn(request.query);
+  const subject = subjectIn(request.query);
   const [stored, marks, live] = await Promise.all([
     manager()
       .history.readChart({ range, ...subject }, callOf(request))
@@ -28,7 +29,8 @@ export async function chartData(context: ChartContext): Promise<ChartData> {
     // Without a leader, the stored minutes are all there is.
     range === 'hour' ? liveHour(context).catch(() => NOTHING) : NOTHING,
   ]);
-  const [{ stepMs, steps: length }, startMs] = [RANGES[range], startOf(range, clock.nowMs())];
+  const { stepMs, steps: length } = RANGES[range];
+  const startMs = startOf(range, clock.nowMs());
   const steps = Array.from({ length }, (): ChartStep => ({}));
   const kept = (stored?.points ?? []).map((point) => [point.startMs, stepOf(point, range !== 'hour')] as const);
   for (const [atMs, step] of [...kept, ...live.steps]) {
@@ -50,7 +52,8 @@ export async function chartData(context: ChartContext): Promise<ChartData> {
 
 function stepOf({ measures }: ChartPoint, hasPeaks: boolean): ChartStep {
   const { seconds, ...shown } = measures;
-  const [all, requests] = [Object.entries(shown), measures['requests']?.sum ?? 0];
+  const all = Object.entries(shown);
+  const requests = measures['requests']?.sum ?? 0;
   const short = (amount: number): number => Number(amount.toPrecision(5));
   return {
     ...Object.fromEntries(all.map(([name, { sum, minutes }]) => [name, short(sum / minutes)])),
@@ -66,7 +69,9 @@ async function liveHour({ request, manager, feed, usage }: ChartContext): Promis
     const { history } = await manager().proxy.readProxy({ historyOf: stack }, callOf(request));
     const minutes = history?.minutes.some((counts) => requestsIn(counts) > 0) ? history.minutes : [];
     const steps = minutes.toReversed().map((counts, back) => {
-      const [requests, errors, duration] = [requestsIn(counts), counts.serverErrors, meanMs(counts)];
+      const requests = requestsIn(counts);
+      const errors = counts.serverErrors;
+      const duration = meanMs(counts);
       const atMs = msFromTimestamp(history?.lastMinuteAt) - back * MINUTE_MS;
       return [atMs, { requests, errors, ...(duration !== undefined && { duration }) }] as const;
     });

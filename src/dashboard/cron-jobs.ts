@@ -91,7 +91,8 @@ function runRow(run: CronRun): RunRow {
 
 export async function planRun(action: Run, context: ActionContext): Promise<Plan> {
   const job = await serviceOf(action, context);
-  const [name, settings] = [nameOf(job), cronSettings(job.spec)];
+  const name = nameOf(job);
+  const settings = cronSettings(job.spec);
   if (settings === undefined) {
     throw refusal(`service ${name} is not a cron job: it lacks the label ${CRON_LABEL}`);
   }

@@ -102,7 +102,8 @@ export class Dashboard implements Component {
     if (route === undefined) return refused(404, `there is no ${name}`);
     const users = this.#deps.users?.();
     checkRoute({ request, session, users }, route.role);
-    const [options, { clock, log, askLink }] = [this.#options, this.#deps];
+    const options = this.#options;
+    const { clock, log, askLink } = this.#deps;
     const parts = {
       session,
       users,

@@ -32,7 +32,8 @@ export async function historyList(context: HistoryContext, kinds: string[] = [])
   const sinceMs = numberIn(query, 'since') || startOf(rangeIn(query), untilMs || clock.nowMs());
   const limit = Math.min(ROWS_MAX, numberIn(query, 'limit') || ROWS_MAX);
   const stacks = new Map([...feed.swarm.services.values()].map(({ name, stack = '' }) => [name, stack]));
-  const [stack, isRestricted] = [stacks.get(subject.service) ?? subject.stack, !hasRight(session.role, 'operate')];
+  const stack = stacks.get(subject.service) ?? subject.stack;
+  const isRestricted = !hasRight(session.role, 'operate');
   const answer = await manager()
     .history.readTimeline({ ...subject, stack, sinceMs, untilMs, kinds, limit, isRestricted }, callOf(request))
     .catch(unlessUnknown);

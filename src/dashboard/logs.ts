@@ -18,7 +18,8 @@ export interface LogQuery {
 }
 
 export function parseLogQuery(query: URLSearchParams): LogQuery {
-  const [serviceIds, taskIds] = [query.getAll('service'), query.getAll('task')];
+  const serviceIds = query.getAll('service');
+  const taskIds = query.getAll('task');
   if (serviceIds.length + taskIds.length === 0) throw invalid('name a service or a task');
   const tail = query.get('tail') ?? String(TAIL_MAX);
   if (!/^\d{1,4}$/.test(tail) || Number(tail) > TAIL_MAX) throw invalid(`tail: must be a number from 0 to ${TAIL_MAX}`);

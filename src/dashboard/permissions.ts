@@ -32,7 +32,8 @@ export async function allowAction(
   action: Action,
   manager: MaskedManager,
 ): Promise<MaskedManager> {
-  const [right, call] = [ACTION_RIGHTS[action.kind], callOf(requestContext.request)];
+  const right = ACTION_RIGHTS[action.kind];
+  const call = callOf(requestContext.request);
   if (!hasRight(requestContext.session.role, right)) throw lackOf(requestContext.session, right);
   const guard = guardOf(requestContext);
   if (guard === undefined) return manager;
@@ -61,7 +62,8 @@ export async function audited<T>(
   object: string,
   work: () => Promise<T>,
 ): Promise<T> {
-  const [audit, auditEvent] = [requestContext.users?.audit, auditEventOf(requestContext, action, object)];
+  const audit = requestContext.users?.audit;
+  const auditEvent = auditEventOf(requestContext, action, object);
   const end =
     requestContext.session.pass === undefined ? audit?.begin(auditEvent) : await audit?.beginOrRefuse(auditEvent);
   try {

@@ -134,7 +134,8 @@ async function volumes({ request, manager, feed }: Asked): Promise<HttpResponse>
 }
 
 async function uses({ request: { headers, query, signal }, usage }: Asked): Promise<HttpResponse> {
-  const [node, service] = [query.get('node'), query.get('service')];
+  const node = query.get('node');
+  const service = query.get('service');
   if (node === null && service === null) return packedJson(await usage.readNodes(signal), headers);
   return json(await usage.read({ ...(node && { node }), ...(service && { service }) }, signal));
 }

@@ -160,7 +160,8 @@ function targetText(port: number, protocol: PortConfig_Protocol): string {
 function labelFields(service: Service): Pick<ServiceRow, 'labels' | 'stack' | 'isCron' | 'run'> {
   const labels = Object.entries(service.spec?.annotations?.labels ?? {});
   if (labels.length === 0) return {};
-  const [stack, job] = [stackOf(service.spec), runOf(service)];
+  const stack = stackOf(service.spec);
+  const job = runOf(service);
   return {
     labels: Object.fromEntries(labels.map(([key, value]) => [key, value.slice(0, LABEL_LENGTH_MAX)])),
     ...(stack !== undefined && { stack }),
@@ -209,7 +210,8 @@ export function taskRow(task: Task, before?: TaskRow): TaskRow | undefined {
   const error = status?.err || (taskWait(task)?.text ?? '');
   const ports = status?.portStatus?.ports ?? [];
   const reserved = heldReservations(spec);
-  const [cpus, memory] = [Number(reserved?.nanoCpus ?? 0n) / NANO, Number(reserved?.memoryBytes ?? 0n)];
+  const cpus = Number(reserved?.nanoCpus ?? 0n) / NANO;
+  const memory = Number(reserved?.memoryBytes ?? 0n);
   return {
     id: task.id,
     service: task.serviceId,

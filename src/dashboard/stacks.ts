@@ -37,7 +37,8 @@ export function stackRows(manager: MaskedManager, swarm: Swarm, signal: AbortSig
       access,
     );
     return stacks.map((stack) => {
-      const [present, preview] = [currentRevision(stack), previews.get(stack.name)];
+      const present = currentRevision(stack);
+      const preview = previews.get(stack.name);
       return {
         name: stack.name,
         revisions: stack.revisions.length,

@@ -43,7 +43,8 @@ export class Terminals {
   async open(asked: RequestContext & { readonly manager: () => Manager; readonly feed: Feed }): Promise<HttpResponse> {
     const { request, session, manager, feed } = asked;
     const body = (await bodyOf(request)) as Body;
-    const [taskId, size] = [textIn(body, 'task'), sizeIn(body)];
+    const taskId = textIn(body, 'task');
+    const size = sizeIn(body);
     const id = this.#reserve(session);
     try {
       const deps = { tunnels: manager().tunnels, clock: this.deps.clock, signal: request.signal };

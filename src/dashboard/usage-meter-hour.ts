@@ -81,7 +81,8 @@ export function usedIn(rounds: readonly Round[], containerIds: ReadonlySet<strin
 function take(rounds: Round[], { data, timestamp }: LogMessage, cpus: number): void {
   const text = Buffer.from(data).toString().trimEnd();
   const atMs = msFromTimestamp(timestamp);
-  const [before, last] = [rounds.at(-2), rounds.at(-1)];
+  const before = rounds.at(-2);
+  const last = rounds.at(-1);
   const line = parseMeterLine(text);
   if (line !== undefined)
     rounds.push({ line, machine: readingOf(last?.line, line, cpus, atMs), containers: new Map() });

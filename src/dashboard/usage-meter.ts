@@ -93,7 +93,8 @@ export class UsageMeter implements Component {
   async #readMeter(signal: AbortSignal): Promise<void> {
     const { clock, manager } = this.#deps;
     for (;;) {
-      const [service, logs] = [meterService(this.#deps.feed.swarm), manager()?.logs];
+      const service = meterService(this.#deps.feed.swarm);
+      const logs = manager()?.logs;
       const isLive = clock.monotonicMs() - this.#wantedMs < WANTED_MS;
       if (!isLive) {
         this.#metered.clear();

@@ -84,7 +84,8 @@ export class UsageReader implements Component {
 
   async #ask(): Promise<Answer> {
     const { clock, manager } = this.#deps;
-    const [metered, meteredTasks] = [this.#meter.nodes(), this.#meter.tasks()];
+    const metered = this.#meter.nodes();
+    const meteredTasks = this.#meter.tasks();
     try {
       const { nodes } = (await manager()?.usage.readUsage({}, { signal: NEVER, timeoutMs: CALL_TIMEOUT_MS })) ?? {
         nodes: [],

@@ -172,7 +172,8 @@ export class Confirmer {
       for (const { time, resolve } of round.calls)
         if (behind(time).length === 0) resolve(able.length === answering.length);
     }
-    const [nowMs, asked] = [clock.monotonicMs(), behind(round.time)];
+    const nowMs = clock.monotonicMs();
+    const asked = behind(round.time);
     const isAwaited = round.calls.size > 0;
     round.isOpen = isAwaited || asked.length > 0;
     if (!round.isOpen) return undefined;

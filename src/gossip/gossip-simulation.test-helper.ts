@@ -1,6 +1,11 @@
 import { randomInt, within } from '../base/index.js';
 import { SimProcessors } from '../sim/processors.js';
-import { runSeed, tracingLogger, type Note, type SeedOptions } from '../../test/scenarios/harness/seed-run.test-helper.js';
+import {
+  runSeed,
+  tracingLogger,
+  type Note,
+  type SeedOptions,
+} from '../../test/scenarios/harness/seed-run.test-helper.js';
 import type { GossipSnapshot } from './snapshot.js';
 import { gossipKey, hostOf, snapshotOf, startMember, TestHosts, type TestMember } from './world.test-helper.js';
 

@@ -119,7 +119,8 @@ export class Silence {
 
   /** Pings a member until it answers. `ticks` is the time for which it has not answered another member. */
   check(name: string, ticks = 0): void {
-    const [member, watch] = [this.deps.members.other(name), this.#watches.get(name)];
+    const member = this.deps.members.other(name);
+    const watch = this.#watches.get(name);
     if (member === undefined || !this.deps.budget.hasReserve) return;
     if (watch === undefined) this.#watch(member, ticks);
     else watch.ticks = Math.max(watch.ticks, ticks);

@@ -55,7 +55,8 @@ export class Upkeep {
 
   /** The time from now until the place has rested for this multiple of the time that a change takes. */
   restMs(factor: number): number {
-    const [nowMs, { tookMs, endMs }] = [this.deps.clock.monotonicMs(), this.#lastChange];
+    const nowMs = this.deps.clock.monotonicMs();
+    const { tookMs, endMs } = this.#lastChange;
     if (this.#applyingSinceMs !== undefined) return factor * Math.max(tookMs, nowMs - this.#applyingSinceMs);
     return Math.max(endMs + factor * tookMs - nowMs, 0);
   }
@@ -107,7 +108,8 @@ export class Upkeep {
       signal.throwIfAborted();
       onRead(this.place);
     }
-    const [{ place, items }, revision] = [this.#wanted, this.#revision];
+    const { place, items } = this.#wanted;
+    const revision = this.#revision;
     if (items === undefined) return false;
     const changes = difference(items, this.found ?? []);
     const differs = changes.put.length + changes.remove.length > 0;

@@ -205,7 +205,8 @@ export class SimVolumes implements LocalVolumes {
   }
 
   async transfer(from: string, to: string, signal: AbortSignal): Promise<boolean> {
-    const [source, target] = [this.ensure(from).files, this.ensure(to).files];
+    const source = this.ensure(from).files;
+    const target = this.ensure(to).files;
     while (source.length > 0) {
       await sleep(this.clock, FILE_MS, signal);
       if (this.disk === 'full') throw new SwarmError(Code.INTERNAL, 'no space left on device');

@@ -63,7 +63,11 @@ export class Workstation {
     const { home } = this;
     const contexts = { SWARM_CONTEXT: 'prod', DOCKER_CONTEXT: 'prod', DOCKER_CONFIG: home };
     const env = { PATH: `${home}:${ROOT}bin:${process.env['PATH']}`, HOME: home, COLUMNS: '10000', ...contexts };
-    return runCommand(`${ROOT}test/support/runner/without-linux.sh`, ['sh', '-ec', script], { cwd: home, env, ...SLOW });
+    return runCommand(`${ROOT}test/support/runner/without-linux.sh`, ['sh', '-ec', script], {
+      cwd: home,
+      env,
+      ...SLOW,
+    });
   }
 
   /** Returns all that the script has printed. */

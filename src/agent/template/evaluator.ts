@@ -206,7 +206,8 @@ class Evaluator {
     if (list === undefined) return this.#fail(`template ${quote(name)} not defined`);
     if (this.#depth >= DEPTH_MAX) this.#fail(`exceeded maximum template depth (${DEPTH_MAX})`);
     const data = pipeline === undefined ? undefined : this.#pipeline(dot, pipeline);
-    const [variables, current] = [this.#variables, this.#current];
+    const variables = this.#variables;
+    const current = this.#current;
     this.#variables = [{ name: '$', value: data }];
     this.#current = name;
     this.#depth += 1;

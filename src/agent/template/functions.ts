@@ -180,13 +180,15 @@ function isEqualToAny(value: Value, others: readonly Value[]): boolean {
 }
 
 function isEqual(a: Value, b: Value): boolean {
-  const [kind, other] = [basicKind(a), basicKind(b)];
+  const kind = basicKind(a);
+  const other = basicKind(b);
   if (kind !== other) return a === undefined || b === undefined ? false : fail('incompatible types for comparison');
   if (a instanceof Complex && b instanceof Complex) return a.real === b.real && a.imaginary === b.imaginary;
   if (kind !== undefined || a === undefined || b === undefined) return a === b;
   if (!isComparable(a)) return fail(`non-comparable type ${fromGoString(sprint([a]))}: ${typeName(a)}`);
   if (!isComparable(b)) return fail(`non-comparable type ${fromGoString(sprint([b]))}: ${typeName(b)}`);
-  const [left, right] = [a as Struct, b as Struct];
+  const left = a as Struct;
+  const right = b as Struct;
   return (
     left.typeName === right.typeName &&
     [...left.fields].every(([name, field]) => isEqual(field, right.fields.get(name)))
@@ -199,7 +201,8 @@ function isComparable(value: Value): boolean {
 }
 
 function isLess(a: Value, b: Value): boolean {
-  const [kind, other] = [basicKind(a), basicKind(b)];
+  const kind = basicKind(a);
+  const other = basicKind(b);
   if (kind === undefined || other === undefined) return fail('invalid type for comparison');
   if (kind !== other) return fail('incompatible types for comparison');
   if (kind === 'boolean' || kind === 'complex') return fail('invalid type for comparison');

@@ -173,7 +173,8 @@ class Parser {
 
   /** Parses the body of a separate template, which sees no variables or loops from outside. */
   #body(context: string): List {
-    const [variables, rangeDepth] = [this.#variables, this.#rangeDepth];
+    const variables = this.#variables;
+    const rangeDepth = this.#rangeDepth;
     [this.#variables, this.#rangeDepth] = [['$'], 0];
     const [list, end] = this.#list();
     if (end !== 'end') this.#fail(`unexpected {{else}} in ${context}`);

@@ -21,7 +21,8 @@ export function engineArchitecture(name: string): string {
 
 /** Whether a node runs an image without emulation. Each may be named either way. What is not known counts as yes. */
 export function runsArchitecture(node: string, image: string): boolean {
-  const [own, wanted] = [engineArchitecture(node), engineArchitecture(image)];
+  const own = engineArchitecture(node);
+  const wanted = engineArchitecture(image);
   const isNarrower = ALSO_RUNS.some(([machines, narrow]) => machines.test(own) && wanted === narrow);
   return own === '' || wanted === '' || own === wanted || isNarrower;
 }

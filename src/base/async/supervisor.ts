@@ -58,7 +58,8 @@ export class Supervisor {
   /** Returns how many errors the feature has had since it last recovered. */
   report(feature: FeatureName, error: unknown): number {
     const { clock, log } = this.deps;
-    const [nowMs, last] = [clock.nowMs(), this.#failures.get(feature)];
+    const nowMs = clock.nowMs();
+    const last = this.#failures.get(feature);
     const { sinceMs = nowMs, count = 0 } = last !== undefined && last.untilMs > nowMs ? last : {};
     this.#failures.set(feature, { sinceMs, untilMs: nowMs + RECOVERY_MS, count: count + 1 });
     logFailure(log, feature, error);

@@ -90,7 +90,8 @@ export function hasName(image: ImageRecord): boolean {
 function withReferences(image: ImageRecord, references: readonly RegExp[]): ImageRecord | undefined {
   const isFitting = (name: string): boolean =>
     references.length === 0 || references.some((pattern) => pattern.test(name) || pattern.test(repositoryOf(name)));
-  const [RepoTags, RepoDigests] = [tagsOf(image).filter(isFitting), digestsOf(image).filter(isFitting)];
+  const RepoTags = tagsOf(image).filter(isFitting);
+  const RepoDigests = digestsOf(image).filter(isFitting);
   if (references.length > 0 && RepoTags.length + RepoDigests.length === 0) return undefined;
   return { ...image, RepoTags, RepoDigests };
 }

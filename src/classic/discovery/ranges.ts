@@ -13,7 +13,9 @@ const RANGE = /\[(\d+):(\d+)\]/;
 export function expandRanges(pattern: string): readonly string[] {
   const match = RANGE.exec(pattern);
   if (match === null) return [pattern];
-  const [range, from, to] = [match[0], Number(match[1]), Number(match[2])];
+  const range = match[0];
+  const from = Number(match[1]);
+  const to = Number(match[2]);
   if (from > to) throw invalid(`range ${range} in ${pattern} runs backwards: write [${to}:${from}]`);
   const count = to - from + 1;
   const rest = count > ADDRESSES_MAX ? [] : expandRanges(pattern.slice(match.index + range.length));

@@ -88,7 +88,8 @@ export class EngineContents {
 
   /** The current contents. The containers on each network are only worked out on access. */
   shown(): Contents {
-    const [containers, raw] = [this.containers.all, this.#networks];
+    const containers = this.containers.all;
+    const raw = this.#networks;
     let networks: readonly NetworkRecord[] | undefined;
     return {
       containers,

@@ -90,7 +90,8 @@ function readLabels(who: string, info: Readonly<Record<string, unknown>>): Pick<
     if (at < 0) {
       throw refusal(`${who} contains an invalid label (${label}) not formatted as "key=value".`);
     }
-    const [key, value] = [label.slice(0, at), label.slice(at + 1)];
+    const key = label.slice(0, at);
+    const value = label.slice(at + 1);
     // Constraints on `node` match the engine's name.
     if (key === 'node')
       warnings.push(`${who} has a label (${label}) that cannot be used: \`node\` stands for its name`);

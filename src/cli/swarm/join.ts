@@ -72,7 +72,8 @@ export function heartbeatOf(text: string): number {
 export function durationText(ms: number): string {
   if (ms === 0) return '0s';
   if (ms < SECOND_MS) return `${ms}ms`;
-  const [hours, minutes] = [Math.floor(ms / 3_600_000), Math.floor(ms / 60_000) % 60];
+  const hours = Math.floor(ms / 3_600_000);
+  const minutes = Math.floor(ms / 60_000) % 60;
   const seconds = (ms % 60_000) / SECOND_MS;
   return `${hours > 0 ? `${hours}h` : ''}${hours + minutes > 0 ? `${minutes}m` : ''}${seconds}s`;
 }

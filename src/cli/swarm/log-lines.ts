@@ -76,7 +76,8 @@ function localTime(nowMs: number): string {
   const offset = -new Date(nowMs).getTimezoneOffset();
   const time = new Date(nowMs + offset * 60_000).toISOString().slice(0, 19);
   if (offset === 0) return `${time}Z`;
-  const [hours, minutes] = [Math.floor(Math.abs(offset) / 60), Math.abs(offset) % 60];
+  const hours = Math.floor(Math.abs(offset) / 60);
+  const minutes = Math.abs(offset) % 60;
   return `${time}${offset < 0 ? '-' : '+'}${two(hours)}:${two(minutes)}`;
 }
 

@@ -14,7 +14,8 @@ export function sharedOutOfService(
   return {
     load: async (signal) => {
       try {
-        const [there, here] = [await shared.load(signal), await own.load(signal)];
+        const there = await shared.load(signal);
+        const here = await own.load(signal);
         known = [...new Set([...there, ...here])];
         if (here.length > 0) {
           await shared.save(known);

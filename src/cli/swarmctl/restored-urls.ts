@@ -23,7 +23,8 @@ export async function checkRestoredUrls(session: Session, wait: UrlWait): Promis
   );
   await session.report.tell(urls.filter(({ state }) => state === UrlCheck_State.ANSWERED).map(answerText));
   for (const warning of urlWarnings(urls)) session.report.warn(warning);
-  const [[failed], [pending]] = [failedUrls(urls), pendingUrls(urls)];
+  const [failed] = failedUrls(urls);
+  const [pending] = pendingUrls(urls);
   if (failed !== undefined) {
     await session.report.note(CHECK_ADVICE);
     const logs = `${session.command} service logs ${failed.service}`;

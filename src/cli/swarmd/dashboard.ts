@@ -94,7 +94,8 @@ function grantFor({ name, role, forMs }: Grant, isRoleGiven: boolean, node: Node
 function managerOf(node: () => Node | undefined): () => Manager | undefined {
   let known: { readonly channel: object; readonly manager: Manager } | undefined;
   return () => {
-    const [channel, store] = [node()?.control(), node()?.store()];
+    const channel = node()?.control();
+    const store = node()?.store();
     if (channel === undefined) return undefined;
     if (known?.channel !== channel) known = { channel, manager: managerAt(channel, store) };
     return known.manager;

@@ -25,7 +25,8 @@ export function flagsToServe(all: readonly ManagerListeners[], ownHost: string):
     return [`--listen-${kind}`, isEverywhere ? address : joinHostPort(ownHost, port)];
   };
   const each = (flag: string, values: readonly string[]) => [...new Set(values)].flatMap((value) => [flag, value]);
-  const [names, origins] = [all.flatMap((one) => one.usersNames), all.flatMap((one) => one.dashboardOrigins)];
+  const names = all.flatMap((one) => one.usersNames);
+  const origins = all.flatMap((one) => one.dashboardOrigins);
   return [
     ...listen('users'),
     ...each('--users-name', names),

@@ -48,7 +48,8 @@ export async function runRestore(file: string, flags: RestoreCommandFlags): Prom
 
 /** It may be repeated: a state of the same swarm stays as it is. */
 async function restoreSwarm(file: string, flags: RestoreCommandFlags, scratch: string): Promise<RestoredSwarm> {
-  const [disk, backupCrypto] = [new NodeDisk(), new BackupCipher()];
+  const disk = new NodeDisk();
+  const backupCrypto = new BackupCipher();
   const advertiseAddr = completeAddress(flags.advertiseAddr, '--advertise-addr');
   const stateDir = resolve(flags.stateDir, ENGINE_NODE_DIRECTORY);
   const source = await openSource({ ...flags, file, name: flags.name ?? file, scratch }, disk);
@@ -93,7 +94,8 @@ async function loadImages(
   { store }: ReadBackup,
   source: BackupSource,
 ): Promise<Pick<RestoredSwarm, 'images' | 'missingImages'>> {
-  const [images, missingImages]: [string[], string[]] = [[], []];
+  const images: string[] = [];
+  const missingImages: string[] = [];
   for (const image of builtImages(store.services))
     ((await source.loadImage(image)) ? images : missingImages).push(image);
   return { images, missingImages };

@@ -58,7 +58,8 @@ async function setAddress({ stateDir, advertiseAddr, dataPathAddr, manager = '',
   if (Object.values(change).every((value) => value === '')) {
     throw invalid('nothing to change: give --advertise-addr, --data-path-addr or --manager');
   }
-  const [directory, disk] = [resolve(stateDir, ENGINE_NODE_DIRECTORY), new NodeDisk()];
+  const directory = resolve(stateDir, ENGINE_NODE_DIRECTORY);
+  const disk = new NodeDisk();
   if (!(await new StateFile(directory, { disk }).exists())) {
     throw refusal(
       `${stateDir} holds no node of a swarmd with --engine-api: check --state-dir, and run this as root. ` +

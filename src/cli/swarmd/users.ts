@@ -37,7 +37,8 @@ export async function serveUsers(
 function listenerTls(names: readonly string[], { node, clock, random, crypto, log }: Deps): TlsByAddress {
   const made = new Map<string, Promise<ServerTls | undefined>>();
   return async (localAddress) => {
-    const [ca, nowMs] = [node()?.users()?.ca(), clock.nowMs()];
+    const ca = node()?.users()?.ca();
+    const nowMs = clock.nowMs();
     const advertised = splitHostPort(node()?.view().advertiseAddr || ':0').host;
     const key = [Math.floor(nowMs / DAY_MS), localAddress, advertised, ca?.cert].join();
     const make = async (): Promise<ServerTls | undefined> => {

@@ -17,7 +17,8 @@ export interface PushWriter {
 
 /** Shows at most one line per period. */
 export function transferLines(clock: Clock, what: string, show: Report<string>): Report<TransferEvent> {
-  let [startMs, shownMs] = [0, 0];
+  let startMs = 0;
+  let shownMs = 0;
   return async ({ bytes, isOver }) => {
     if (bytes === 0) startMs = shownMs = clock.monotonicMs();
     if (isOver || clock.monotonicMs() - shownMs < LOG_PERIOD_MS) return;

@@ -429,7 +429,9 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
   }
 
   async #release(): Promise<void> {
-    const [member, segments, lock] = [this.#member, this.#segments, this.#lock];
+    const member = this.#member;
+    const segments = this.#segments;
+    const lock = this.#lock;
     this.#member = undefined;
     this.#segments = undefined;
     this.#lock = undefined;

@@ -1,7 +1,12 @@
 import { deepEqual, equal, fail, ok } from 'node:assert/strict';
 
 import { type Clock, errorText, type SwarmError } from '../../base/index.js';
-import { runSeed, tracingLogger, type Note, type SeedOptions } from '../../../test/scenarios/harness/seed-run.test-helper.js';
+import {
+  runSeed,
+  tracingLogger,
+  type Note,
+  type SeedOptions,
+} from '../../../test/scenarios/harness/seed-run.test-helper.js';
 import { creation } from './fakes.test-helper.js';
 import { TestGroup } from './raft-group.test-helper.js';
 

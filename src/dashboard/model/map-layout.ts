@@ -182,7 +182,8 @@ export function boxOf({ size, tiles }: MapLayout, { tile: at, cell }: Place): Bo
   if (tile === undefined || cell < 0) return tile;
   const { cellWidth, cellHeight } = SIZES[size];
   const width = Math.min(cellWidth, tile.node === undefined ? SIZES[size].tile : tile.width - 2 * PAD);
-  const [column, line] = [cell % tile.columns, Math.floor(cell / tile.columns)];
+  const column = cell % tile.columns;
+  const line = Math.floor(cell / tile.columns);
   return {
     x: tile.x + PAD + column * width,
     y: tile.y + headOf(size) + line * cellHeight,

@@ -1,7 +1,8 @@
 import type { PackedTask, PackedTasks, TaskRow } from './rows.js';
 
 export function packTasks(tasks: Iterable<TaskRow>, beforeMs: number): PackedTasks {
-  const [services, nodes] = [new Places(), new Places()];
+  const services = new Places();
+  const nodes = new Places();
   const packed = Array.from(tasks, (task): PackedTask => {
     const { id, service, slot, node, state, desired, atMs, madeMs, version, ...rest } = task;
     const places = [services.of(service), slot, nodes.of(node)] as const;

@@ -56,7 +56,9 @@ function roundTop(amount: number): number {
 
 /** SVG paths in a box of 100 by 100. They break at gaps; a lone value is a short dash. */
 export function pathsOf(values: readonly (number | undefined)[], top: number): { line: string; area: string } {
-  let [line, area, run] = ['', '', ''];
+  let line = '';
+  let area = '';
+  let run = '';
   let startX = 0;
   for (const [index, value] of values.entries()) {
     if (value === undefined) continue;

@@ -50,7 +50,9 @@ export interface Reserved {
 }
 
 export function reservedOn(swarm: Swarm, node: Pick<NodeRow, 'id'>): Reserved {
-  let [cpus, memory, tasks] = [0, 0, 0];
+  let cpus = 0;
+  let memory = 0;
+  let tasks = 0;
   for (const task of swarm.tasksOfNode(node.id).values()) {
     if (!isLive(task)) continue;
     cpus += task.cpus ?? 0;

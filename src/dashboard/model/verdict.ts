@@ -66,7 +66,8 @@ function headline(swarm: Swarm, problems: readonly OpenFinding[]): string {
 function problemsOf(finding: Finding, swarm: Swarm, socket: string | undefined): readonly OpenFinding[] {
   const { id: key, severity, what, sinceMs, nodeId: node, serviceId: service, taskId, event } = finding;
   if (severity === 'note') return [];
-  const [task, href] = [swarm.tasks.get(taskId ?? ''), hrefOf(finding, swarm)];
+  const task = swarm.tasks.get(taskId ?? '');
+  const href = hrefOf(finding, swarm);
   const about = { ...(node && { node }), ...(service && { service }), ...(task && { task: task.id }) };
   // The leader's explanation of a waiting task also names what a node lacks.
   const why = task?.why ?? finding.why;

@@ -22,7 +22,8 @@ const COLUMNS: readonly Column<HistoryRow>[] = [
 /** What happened in the swarm, the newest first. */
 export function History({ query }: { readonly query: URLSearchParams }): JSX.Element {
   const range = PERIODS.find((one) => one === query.get('range')) ?? 'day';
-  const [filter, until] = [query.get('filter') ?? '', query.get('until') ?? ''];
+  const filter = query.get('filter') ?? '';
+  const until = query.get('until') ?? '';
   const hrefOf = (fields: Readonly<Record<string, string>>): string =>
     `#/history?${new URLSearchParams({ range, ...(filter && { filter }), ...fields }).toString()}`;
   const list = useHistory({ range, until }, POLL_MS[range]);

@@ -201,7 +201,8 @@ function useWidth(box: { readonly current: HTMLElement | null }): number {
 
 /** Setting the size of a canvas clears it, even if the size stays the same. */
 function resize(canvas: HTMLCanvasElement, width: number, height: number): void {
-  const [across, down] = [Math.round(width * devicePixelRatio), Math.round(height * devicePixelRatio)];
+  const across = Math.round(width * devicePixelRatio);
+  const down = Math.round(height * devicePixelRatio);
   if (canvas.width === across && canvas.height === down) return;
   Object.assign(canvas, { width: across, height: down });
   canvas.style.height = `${height}px`;
@@ -218,10 +219,12 @@ function useCanvas(
   const colours = useRef<ReturnType<typeof coloursOf> | undefined>(undefined);
   const draw = useRef<() => void>(() => undefined);
   draw.current = () => {
-    const [frame, target] = [box.current?.getBoundingClientRect(), canvas.current];
+    const frame = box.current?.getBoundingClientRect();
+    const target = canvas.current;
     const context = target?.getContext('2d');
     if (frame === undefined || target === null || context === null || context === undefined) return;
-    const [width, height] = [frame.width, Math.min(layout.height, innerHeight)];
+    const width = frame.width;
+    const height = Math.min(layout.height, innerHeight);
     resize(target, width, height);
     context.setTransform(devicePixelRatio, 0, 0, devicePixelRatio, 0, 0);
     const labels = {

@@ -13,7 +13,8 @@ export function Payloads(
   props: ViewProps & { readonly title: 'Secret' | 'Config'; readonly filter: string },
 ): JSX.Element {
   const { title, nowMs, filter } = props;
-  const [kind, wanted] = [title.toLowerCase(), parseFilter(filter)];
+  const kind = title.toLowerCase();
+  const wanted = parseFilter(filter);
   const columns: readonly Column<PayloadRow>[] = [
     { title, class: 'name', cell: (row) => <Name {...row} /> },
     { title: 'Version', cell: ({ version, versionOf }) => version && `${version} (${versionOf ? 'old' : 'current'})` },

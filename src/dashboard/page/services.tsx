@@ -18,7 +18,8 @@ interface Row {
 
 export function Services(props: ViewProps & { readonly filter: string }): JSX.Element {
   const { swarm, verdict, filter } = props;
-  const [wanted, troubled] = [parseFilter(filter), new Set(verdict.problems.map(({ service }) => service))];
+  const wanted = parseFilter(filter);
+  const troubled = new Set(verdict.problems.map(({ service }) => service));
   const listed = listedServices(swarm);
   const services = listed.filter((each) => serviceFits(wanted, swarm, each, troubled.has(each.id)));
   if (services.length === 0) return <Nothing what="services" filter={filter} />;

@@ -59,7 +59,8 @@ function standingOf(name: string, all: readonly ServiceRow[], { swarm, verdict }
 
 export function Stacks(props: ViewProps & { readonly filter: string }): JSX.Element {
   const { swarm, nowMs, filter } = props;
-  const [wanted, all] = [parseFilter(filter), listedServices(swarm)];
+  const wanted = parseFilter(filter);
+  const all = listedServices(swarm);
   const columns: readonly Column<StackRow & Standing>[] = [
     {
       title: 'Stack',

@@ -29,14 +29,17 @@ interface ChartProps {
 export function Chart(props: ChartProps): JSX.Element {
   const { data, measure, chosen } = props;
   const { field, title, text, detail } = measure;
-  const [values, peaks] = [data.steps.map((step) => step[field]), data.steps.map((step) => step.peaks?.[field])];
-  const [peak, capacity] = [Math.max(...[...values, ...peaks].map((value) => value ?? 0)), data.capacity[field] ?? 0];
+  const values = data.steps.map((step) => step[field]);
+  const peaks = data.steps.map((step) => step.peaks?.[field]);
+  const peak = Math.max(...[...values, ...peaks].map((value) => value ?? 0));
+  const capacity = data.capacity[field] ?? 0;
   const top = capacity > 0 ? Math.max(capacity, peak) : measure.top(peak);
   const index = chosen ?? values.findLastIndex((value) => value !== undefined);
   const value = values[index];
   const amount = value === undefined ? 'not measured' : text(value);
   const when = [stepText(data, index), detail?.(data.steps[index] ?? {})].filter(Boolean).join(', ');
-  const [x, yOf] = [`${xOf(index, values.length)}%`, (some: number) => `${100 - (100 * some) / top}%`];
+  const x = `${xOf(index, values.length)}%`;
+  const yOf = (some: number) => `${100 - (100 * some) / top}%`;
   return (
     <figure class={`chart chart-${field}`}>
       <figcaption>

@@ -175,7 +175,8 @@ export class LocalNode {
   }
 
   async #changeAddresses(signal: AbortSignal): Promise<void> {
-    const [runner, change] = [this.#runner, await this.#addressChange.load()];
+    const runner = this.#runner;
+    const change = await this.#addressChange.load();
     let start = this.#start;
     if (runner === undefined || start === undefined || change === undefined) return;
     await runner.stop();

@@ -130,7 +130,8 @@ function carryContainer(version: ApiVersion, given: ContainerSpec, current: Cont
 /** Name servers that were shown empty stay while the list is unchanged, so no task is replaced. Any change drops them. */
 function carryNameServers({ dnsConfig }: ContainerSpec, current: ContainerSpec): Partial<ContainerSpec> {
   if (dnsConfig === undefined) return {};
-  const [given, stored] = [dnsConfig.nameservers, current.dnsConfig?.nameservers ?? []];
+  const given = dnsConfig.nameservers;
+  const stored = current.dnsConfig?.nameservers ?? [];
   const isUnchanged = isDeepStrictEqual(given, shownNameServers(stored));
   return { dnsConfig: { ...dnsConfig, nameservers: isUnchanged ? stored : given.filter((server) => server !== '') } };
 }
@@ -218,7 +219,8 @@ function withUnknown<T extends Message>(schema: DescMessage, given: T, current: 
   for (const field of schema.fields) {
     if (field.fieldKind !== 'message') continue;
     if (field.oneof === undefined) {
-      const [own, other] = [result[field.localName], before[field.localName]];
+      const own = result[field.localName];
+      const other = before[field.localName];
       if (isMessage(own) && isMessage(other)) result[field.localName] = withUnknown(field.message, own, other);
       continue;
     }

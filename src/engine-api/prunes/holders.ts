@@ -39,7 +39,8 @@ export class Holders {
       signal,
     );
     for (const { Id, Names, ImageID, Labels } of listed) {
-      const [name, image] = [Names?.[0]?.slice(1) ?? '', Labels[PRUNE_LABEL] ?? ''];
+      const name = Names?.[0]?.slice(1) ?? '';
+      const image = Labels[PRUNE_LABEL] ?? '';
       if (!name.startsWith(NAME_PREFIX)) continue;
       if (image !== '') await this.#restoreName(image, ImageID, signal);
       await this.#call({ method: 'DELETE', path: `/containers/${Id}`, query: new URLSearchParams({ v: '1' }) }, signal);

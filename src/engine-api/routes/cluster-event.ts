@@ -72,7 +72,8 @@ function nodeChanges(node: Node, old: Node): Record<string, string> {
     ...difference('role', roleWord(old.role), roleWord(node.role)),
     ...difference('state', stateOf(old), stateOf(node)),
   };
-  const [before, after] = [old.managerStatus, node.managerStatus];
+  const before = old.managerStatus;
+  const after = node.managerStatus;
   if (before === undefined || after === undefined) return changes;
   return {
     ...changes,

@@ -27,7 +27,8 @@ async function streamEvents(context: RouteContext, log: EventLog, request: HttpR
   const sinceNs = timeOf(request, 'since');
   const untilNs = timeOf(request, 'until');
   if (untilNs !== undefined && untilNs < (sinceNs ?? 0n)) {
-    const [since, until] = [request.query.get('since') ?? '', request.query.get('until') ?? ''];
+    const since = request.query.get('since') ?? '';
+    const until = request.query.get('until') ?? '';
     throw new ApiError('invalid-parameter', `\`since\` time (${since}) cannot be after \`until\` time (${until})`);
   }
   const filters = Filters.parse(request.query);

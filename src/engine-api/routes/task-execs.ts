@@ -46,7 +46,8 @@ export async function startExec(call: TaskCall, exec: RemoteExec): Promise<HttpR
   const { execs, request } = call;
   const id = request.params['id'] ?? '';
   const body = await readJsonBody(request);
-  const [detach, tty] = [body.boolean('Detach'), body.boolean('Tty')];
+  const detach = body.boolean('Detach');
+  const tty = body.boolean('Tty');
   const takesInput = exec.request.takesInput && request.rawInput !== undefined;
   const action = { case: 'exec', value: { ...exec.request, ...consoleSize(body), detach, takesInput } } as const;
   if (exec.state.kind !== 'created') throw new ApiError('conflict', `exec command ${id} has already been started`);

@@ -33,7 +33,8 @@ export function limitedRoutes(whole: RouteContext, events: EventLog, pass: Pass)
   const { machine: _, ...context } = withMachine;
   const handlers = new Map(engineRoutes(context, events).map((route) => [nameOf(route), route.handler]));
   return engineRoutes(withMachine, events).map((route) => {
-    const [name, role] = [nameOf(route), roleOfRoute(nameOf(route))];
+    const name = nameOf(route);
+    const role = roleOfRoute(nameOf(route));
     const handle = WITH_MACHINE.includes(name) ? route.handler : onlyInSwarm(handlers.get(name), pass);
     const entersTask = role === 'deploy' && route.path.startsWith('/containers/');
     const hint = ASKED_BY_LOGS.includes(name) ? '; every role may read logs with docker service logs SERVICE' : '';

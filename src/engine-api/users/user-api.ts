@@ -50,7 +50,8 @@ export class UserApi {
   }
 
   async #answer(request: IncomingRequest): Promise<HttpAnswer> {
-    const [{ peer }, users] = [request, this.#deps.users()];
+    const { peer } = request;
+    const users = this.#deps.users();
     if (users === undefined) throw new ApiError('unavailable', 'this node is not a manager now: use another one');
     if (peer?.certificate === undefined) throw new ApiError('forbidden', noCertificate(peer?.isExpired === true));
     const { name, fingerprint } = peer.certificate;

@@ -24,7 +24,8 @@ export function machineAddresses(): readonly string[] {
 }
 
 function resolve(wanted: string, own: readonly string[] | undefined): readonly string[] {
-  const [single, subnet] = [parseIp(wanted), parseSubnet(wanted)];
+  const single = parseIp(wanted);
+  const subnet = parseSubnet(wanted);
   // Every address of 127.0.0.0/8 is local, although only one is listed.
   if (single !== undefined && (own === undefined || wanted.startsWith('127.'))) return [wanted];
   if (own === undefined) throw refusal(`the engine is on another machine: name its address instead of ${wanted}`);

@@ -7,7 +7,8 @@ import { copyName, endpointIn } from './overlay-copy.js';
 /** What the network process must know about a task's container. */
 export function seenContainer(task: Task, container: ContainerInspect): SeenContainer {
   const { Id, Name = '', State, NetworkSettings } = container;
-  const [name, sandbox] = [Name.slice(1), NetworkSettings?.SandboxKey ?? ''];
+  const name = Name.slice(1);
+  const sandbox = NetworkSettings?.SandboxKey ?? '';
   const runs = State.Pid > 0 && sandbox !== '';
   const endpoints = overlaysOf(task).flatMap(({ id: networkId }) => {
     const found = endpointIn(container, { name: copyName(networkId), networkId });

@@ -25,7 +25,8 @@ export async function classifyFiles(
 ): Promise<VolumeContent> {
   const state = await identityOf(stateDir);
   const directories = [{ path: root, holdsUploads: UPLOADS.test(name) }];
-  let [content, count] = [VolumeContent.OTHER, 0];
+  let content = VolumeContent.OTHER;
+  let count = 0;
   for (const { path, holdsUploads } of directories) {
     if ((await identityOf(path)) === state) continue;
     for (const entry of await firstEntries(path).catch(() => [])) {

@@ -27,7 +27,8 @@ export class AwaitedReports<Report> {
   async ask(listener: Listener, question: Question, clock: Clock, signal: AbortSignal): Promise<Report | undefined> {
     signal.throwIfAborted();
     const { id, request, timeoutMs, canStillCome = () => true } = question;
-    const [key, untilMs] = [`${listener.nodeId} ${id}`, clock.monotonicMs() + timeoutMs];
+    const key = `${listener.nodeId} ${id}`;
+    const untilMs = clock.monotonicMs() + timeoutMs;
     const wait: Wait<Report> = { wakeUp: new WakeUp() };
     this.#awaited.set(key, wait);
     try {

@@ -101,11 +101,9 @@ export class AllocationWork implements Reconciler {
     private readonly deps: AllocationDeps,
     tx: ReadTransaction,
   ) {
-    const [networks, nodes, services] = [
-      tx.find('network', by.all()),
-      tx.find('node', by.all()),
-      tx.find('service', by.all()),
-    ];
+    const networks = tx.find('network', by.all());
+    const nodes = tx.find('node', by.all());
+    const services = tx.find('service', by.all());
     const tasks = tx.find('task', by.all()).filter((task) => !hasEnded(task));
     this.#networks = new ClusterNetworks(clusterPools(tx.find('cluster', by.all())[0]));
     this.#networks.restore({ networks, nodes, services, tasks });
@@ -352,10 +350,8 @@ export class AllocationWork implements Reconciler {
         const told = wave.waiting(task, this.#previews.explain(attachments));
         if (told === undefined) return;
         // In a full network, a replacement can only get the address of the old task.
-        const [fullId, old] = [
-          networkOfAddress(attachments.cause),
-          task.standby && tx.get('task', task.standby.taskId),
-        ];
+        const fullId = networkOfAddress(attachments.cause);
+        const old = task.standby && tx.get('task', task.standby.taskId);
         const needsRoom = fullId !== undefined && old?.networks.some(({ network }) => network?.id === fullId) === true;
         tx.update('task', needsRoom ? needingCapacity(told) : told);
         return;

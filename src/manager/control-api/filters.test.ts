@@ -15,7 +15,17 @@ import {
   type AnnotationsSchema,
   type TaskSpecSchema,
 } from '../../api/index.js';
-import { CALL, cluster, fixture, network, node, serviceSpec, task, type Fixture, type Init } from './fixture.test-helper.js';
+import {
+  CALL,
+  cluster,
+  fixture,
+  network,
+  node,
+  serviceSpec,
+  task,
+  type Fixture,
+  type Init,
+} from './fixture.test-helper.js';
 
 interface Filters {
   readonly names?: string[];

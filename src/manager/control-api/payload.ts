@@ -30,7 +30,8 @@ export function createPayload<T extends Table>(
   given: Spec,
 ): Objects[T] {
   validate(given);
-  const [id, name] = [newId(random), given.annotations?.name ?? ''];
+  const id = newId(random);
+  const name = given.annotations?.name ?? '';
   const spec = automation?.preparedPayload(given, undefined) ?? given;
   if (tx.find(table, by.name(name)).length > 0) throw alreadyExists(`${table} ${name} already exists`);
   if (isSecretSpec(spec)) tx.create('secret', create(SecretSchema, { id, spec }));

@@ -21,7 +21,16 @@ import {
 import { Code } from '../../base/index.js';
 import { changedByItself } from '../../features/automation/model/index.js';
 import { TRANSACTION_BYTES_MAX } from '../../store/index.js';
-import { CALL, NOW_MS, failure, fixture, network, serviceSpec, type Fixture, type Init } from './fixture.test-helper.js';
+import {
+  CALL,
+  NOW_MS,
+  failure,
+  fixture,
+  network,
+  serviceSpec,
+  type Fixture,
+  type Init,
+} from './fixture.test-helper.js';
 
 type ServiceInit = Init<typeof ServiceSpecSchema>;
 

@@ -53,7 +53,8 @@ export class Handovers {
   observe(event: ObjectEvent): void {
     if (event.table === 'service') for (const id of this.#standbys.get(event.object.id)) this.#due.add(id);
     if (event.table !== 'task') return;
-    const [task, isGone] = [event.object, event.kind === 'remove'];
+    const task = event.object;
+    const isGone = event.kind === 'remove';
     if (event.kind === 'update' && event.oldObject.standby?.taskId !== task.standby?.taskId)
       this.#forget(event.oldObject);
     if (isStandingBy(task) && !isGone) this.#note(task);

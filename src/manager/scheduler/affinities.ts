@@ -66,7 +66,8 @@ export class Affinities {
   /** Returns whether a refused task may fit now. */
   observe(change: Change): boolean {
     const { table, kind, object } = change;
-    const [isGone, wasUnread] = [kind === 'remove', this.#unread.delete(object.id)];
+    const isGone = kind === 'remove';
+    const wasUnread = this.#unread.delete(object.id);
     try {
       if (table === 'resource') {
         this.data.update(object, isGone);

@@ -96,7 +96,8 @@ export class NodeInfo {
   /** Old tasks and their replacements, where both are on this node. The two never run at the same time. */
   #pairs(): readonly (readonly [Task, Task])[] {
     return [...this.#standbys].flatMap(([id, oldId]) => {
-      const [task, old] = [this.#tasks.get(id), this.#tasks.get(oldId)];
+      const task = this.#tasks.get(id);
+      const old = this.#tasks.get(oldId);
       return task === undefined || old === undefined ? [] : [[old, task] as const];
     });
   }

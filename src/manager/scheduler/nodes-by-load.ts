@@ -69,7 +69,8 @@ export class NodesByLoad {
 
   #swap(level: NodeInfo[], one: number, other: number): void {
     if (one === other) return;
-    const [a, b] = [level[one] as NodeInfo, level[other] as NodeInfo];
+    const a = level[one] as NodeInfo;
+    const b = level[other] as NodeInfo;
     this.#put(level, a, other);
     this.#put(level, b, one);
   }

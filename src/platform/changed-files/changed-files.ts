@@ -64,7 +64,8 @@ export class ChangedFiles implements Disposable {
     this.#space = new ScratchSpace(options.scratch);
     this.#pieces = SparsePieces.ifRequested(this.#source, this.#scratch, this.#space);
     this.#canReflink = this.#tryReflink();
-    const [seconds, busySinceMs] = [options.limitMs / 1_000, Date.now() - BUSY_MS];
+    const seconds = options.limitMs / 1_000;
+    const busySinceMs = Date.now() - BUSY_MS;
     const filesMax = Math.ceil(seconds * RATES_MAX.files);
     let busyBytes = 0;
     scanFiles(this.#source, options.skippedSuffix, (path, stats) => {
@@ -134,10 +135,12 @@ export class ChangedFiles implements Disposable {
   /** The changed entries, each before its directory. Pipes and devices have no content, and are never copied. */
   #scan(): ReadonlyMap<string, Stats> {
     const changed = new Map<string, Stats>();
-    const [withChanged, withUnchanged] = [new Set(['']), new Set([''])];
+    const withChanged = new Set(['']);
+    const withUnchanged = new Set(['']);
     this.#unchanged = [];
     scanFiles(this.#source, this.options.skippedSuffix, (path, stats) => {
-      const [first, isDirectory] = [this.#first.get(path), stats.isDirectory()];
+      const first = this.#first.get(path);
+      const isDirectory = stats.isDirectory();
       const isCopyable = isDirectory || stats.isFile() || stats.isSymbolicLink();
       const isSame = isCopyable ? isSameVersion(first, stats) : first?.ino === stats.ino && first.mode === stats.mode;
       this.#checkTime();
@@ -167,7 +170,9 @@ export class ChangedFiles implements Disposable {
     using from = this.#source.descend(parent);
     using to = this.#scratch.descend(parent);
     for (const [path, stats] of entries) {
-      const [copy, name, firstName] = [this.#copies.get(path), nameOf(path), firstNames.get(stats.ino)];
+      const copy = this.#copies.get(path);
+      const name = nameOf(path);
+      const firstName = firstNames.get(stats.ino);
       const isCurrent = stats.isDirectory() ? copy !== undefined : copy?.isReliable && isSameVersion(copy, stats);
       this.#unlessVanished(path, () => {
         if (stats.isFile() && stats.nlink > 1 && firstName !== undefined) {
@@ -205,7 +210,8 @@ export class ChangedFiles implements Disposable {
   }
 
   #copyLink(from: Descriptor, to: Descriptor, path: string, stats: Stats): void {
-    const [target, copy] = [readlinkSync(from.entry(nameOf(path)), 'buffer'), to.entry(nameOf(path))];
+    const target = readlinkSync(from.entry(nameOf(path)), 'buffer');
+    const copy = to.entry(nameOf(path));
     this.#replace(to, path, stats, () => symlinkSync(target, copy));
     lchownSync(copy, stats.uid, stats.gid);
     lutimesSync(copy, stats.atime, stats.mtime);

@@ -19,7 +19,8 @@ const READ_BYTES = 256 * 1024;
 const BLOCK_BYTES = 4_096;
 
 const system = SystemCalls.load();
-const [wanted, found] = [Buffer.alloc(READ_BYTES), Buffer.alloc(READ_BYTES)];
+const wanted = Buffer.alloc(READ_BYTES);
+const found = Buffer.alloc(READ_BYTES);
 
 /** Lets the copy share the blocks of the source. False if the file system cannot. */
 export function reflink(source: Descriptor, copy: Descriptor): boolean {
@@ -63,7 +64,8 @@ function differences(length: number): readonly Range[] {
   const ranges: [number, number][] = [];
   if (wanted.compare(found, 0, length, 0, length) === 0) return ranges;
   for (let start = 0; start < length; start += BLOCK_BYTES) {
-    const [end, last] = [Math.min(length, start + BLOCK_BYTES), ranges.at(-1)];
+    const end = Math.min(length, start + BLOCK_BYTES);
+    const last = ranges.at(-1);
     if (wanted.compare(found, start, end, start, end) === 0) continue;
     if (last?.[1] === start) last[1] = end;
     else ranges.push([start, end]);

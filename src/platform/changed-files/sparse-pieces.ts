@@ -64,7 +64,8 @@ export class SparsePieces {
     // The last piece gives the file its size.
     const ranges: Range[] = [...dataRanges(this.system, file), [size - 1, size]];
     const aligned = mergeRanges(ranges.map(([start, end]) => [start - (start % BLOCK_BYTES), end]));
-    const [pieces, buffer] = [[...splitRanges(aligned, PIECE_BYTES_MAX)], Buffer.allocUnsafe(PIECE_BYTES_MAX)];
+    const pieces = [...splitRanges(aligned, PIECE_BYTES_MAX)];
+    const buffer = Buffer.allocUnsafe(PIECE_BYTES_MAX);
     this.space.check(0, pieces.length);
     for (const [start, end] of pieces.reverse()) {
       using piece = createPiece(start / BLOCK_BYTES);

@@ -52,7 +52,8 @@ export class SystemCalls {
 
   /** Returns the names of those that the file system or the rights of this process do not allow. */
   replaceAttributes(file: Descriptor, attributes: readonly (readonly [string, string])[]): readonly string[] {
-    const [path, refusals] = [text(file.path), ['ENOTSUP', 'EPERM', 'EACCES'] as const];
+    const path = text(file.path);
+    const refusals = ['ENOTSUP', 'EPERM', 'EACCES'] as const;
     for (const [name] of this.attributesOf(file)) {
       this.#call('int removexattr(void *, void *)', [path, text(name)], [...refusals, 'ENODATA']);
     }

@@ -16,7 +16,9 @@ export async function firstToAnswer<T>(
   discard: (late: T) => void,
   signal: AbortSignal,
 ): Promise<T> {
-  const [lives, running, ended] = [new Set<LinkedController>(), [] as Promise<T>[], new WakeUp()];
+  const lives = new Set<LinkedController>();
+  const running = [] as Promise<T>[];
+  const ended = new WakeUp();
   const race = { isWon: false };
   const run = async (attempt: (inner: AbortSignal) => Promise<T>): Promise<T> => {
     using life = new LinkedController(signal);

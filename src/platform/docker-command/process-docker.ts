@@ -51,10 +51,8 @@ export function processDocker(memory = '/dev/shm'): DockerCommand {
           client.close();
           carried[Symbol.dispose]();
         };
-        const [working, reading] = [
-          commandWith(carried.variables(usual, context)),
-          commandWith(withContext(usual, context)),
-        ];
+        const working = commandWith(carried.variables(usual, context));
+        const reading = commandWith(withContext(usual, context));
         // A project may use the variable DOCKER_HOST, and must not get a socket of this run.
         const run: DockerCommand['run'] = (args, ...rest) =>
           args.filter((word) => !word.startsWith('-'))[1] === 'config'
@@ -87,7 +85,8 @@ interface Loan {
 
 /** The file loses its name before it gets the text: even a killed process leaves nothing. Only Linux can do that. */
 function inMemory(memory: string, text: string | Uint8Array): Loan | undefined {
-  const [path, descriptors] = [`${memory}/swarmctl-${randomUUID()}`, `/proc/${process.pid}/fd`];
+  const path = `${memory}/swarmctl-${randomUUID()}`;
+  const descriptors = `/proc/${process.pid}/fd`;
   if (!existsSync(descriptors)) return undefined;
   let descriptor: number;
   try {

@@ -53,7 +53,8 @@ export function spawnDocker(
       signal,
       stdio: [input === undefined ? 'inherit' : 'pipe', output, output],
     });
-    let [out, err] = ['', ''];
+    let out = '';
+    let err = '';
     child.stdout?.setEncoding('utf8').on('data', (text: string) => {
       out += text;
     });

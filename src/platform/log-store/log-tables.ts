@@ -115,7 +115,8 @@ export class LogTables {
 
   scan(scan: Scan): Scanned {
     const blocks: Scanned['blocks'][number][] = [];
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     for (const row of this.#blocksOf(scan)) {
       const { id, firstMs, taskId, name } = row;
       if (count++ === BATCH_BLOCKS || bytes >= BLOCK_BYTES) return { blocks, next: { id, firstMs } };
@@ -154,7 +155,8 @@ export class LogTables {
   }
 
   #blocksOf({ replica, lastBlock, sinceMs, untilMs, from, isBackward = false }: Scan): Iterable<BlockRow> {
-    const [earliestMs, fromMs] = [sinceMs - BLOCK_SPAN_MS, from?.firstMs];
+    const earliestMs = sinceMs - BLOCK_SPAN_MS;
+    const fromMs = from?.firstMs;
     const range = isBackward ? [earliestMs, fromMs ?? untilMs] : [fromMs ?? earliestMs, untilMs];
     const [order, isPassed] = isBackward ? ['DESC', '>'] : ['ASC', '<'];
     const rows: Iterable<unknown> = this.#prepared(

@@ -19,7 +19,8 @@ export async function* dockerOutput(
   await once(child, 'spawn').catch((error: unknown) => {
     throw refusal(`cannot run docker (${errorText(error)}): install the Docker Engine`);
   });
-  const [closed, errors] = [once(child, 'close'), text(child.stderr)];
+  const closed = once(child, 'close');
+  const errors = text(child.stderr);
   let inputError: unknown;
   async function* source(): AsyncGenerator<Uint8Array | string, void, undefined> {
     try {

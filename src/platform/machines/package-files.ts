@@ -40,7 +40,8 @@ function packageAt(path: string): readonly PackageFile[] {
 }
 
 async function verified(path: string): ReturnType<PackageFile['open']> {
-  const [sha256, list] = [await sha256Of(path), join(dirname(path), 'SHA256SUMS')];
+  const sha256 = await sha256Of(path);
+  const list = join(dirname(path), 'SHA256SUMS');
   const sums = [...(await readFile(list, 'utf8').catch(() => '')).matchAll(/^(\w+) [ *](.*?)\r?$/gm)];
   const listed = sums.find(([, , name]) => name === basename(path))?.[1] ?? sha256;
   if (listed.toLowerCase() === sha256) return { path, sha256 };

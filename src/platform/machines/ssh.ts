@@ -147,7 +147,8 @@ async function spawnSsh(
 ): Promise<ScriptResult> {
   const child = spawn('ssh', args, { env, detached: isDetached, ...(signal === NEVER ? {} : { signal }) });
   const { promise: ended, resolve, reject } = Promise.withResolvers<number>();
-  let [out, err] = ['', ''];
+  let out = '';
+  let err = '';
   let work: Promise<void> | undefined;
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
     out = (out + text).slice(-OUTPUT_CHARACTERS_MAX);

@@ -63,7 +63,8 @@ function run([program = '', ...args]: readonly string[], signal: AbortSignal): P
     const env = { ...process.env, PATH: `${process.env['PATH'] ?? '/usr/bin:/bin'}:/usr/local/sbin:/usr/sbin:/sbin` };
     // Detached, so that a second Ctrl-C does not end the commands that bring Docker back.
     const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, env, signal });
-    let [stdout, stderr] = ['', ''];
+    let stdout = '';
+    let stderr = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text));
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
     child.on('error', (error) => reject(signal.aborted ? (signal.reason as Error) : error));

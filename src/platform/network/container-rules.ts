@@ -102,7 +102,8 @@ function nameRules({ address, gateway, diversions }: ItemOf<'names'>): Rules {
   const zone = 1 + (Number(parseIp(address)?.value ?? 0n) % ZONES);
   // The kernel picks a destination once for each flow, so the excess of a flow needs another zone.
   const excessZone = 1 + ((zone + (ZONES >> 1)) % ZONES);
-  const [query, excess] = [`ip daddr ${RESOLVER} udp dport 53`, excessPort(DNS_PORT)];
+  const query = `ip daddr ${RESOLVER} udp dport 53`;
+  const excess = excessPort(DNS_PORT);
   const chains = [
     chain('zones', 'filter hook output priority raw', [
       `${query} limit rate over ${QUERY_SHARE} ct original zone set ${excessZone} accept`,
@@ -127,7 +128,8 @@ function nameRules({ address, gateway, diversions }: ItemOf<'names'>): Rules {
 
 /** They use no set, which a packet could find empty while the table is replaced. */
 function diversionChains(diversions: readonly Diversion[]): Rules['chains'] {
-  const [diverted, refused]: [string[], string[]] = [[], []];
+  const diverted: string[] = [];
+  const refused: string[] = [];
   for (const { address, port, to, isGone } of diversions) {
     const match = `ip daddr ${address} ${port === undefined ? 'meta l4proto tcp' : `tcp dport ${port}`}`;
     if (to === undefined) refused.push(`${match} ct state new reject with icmp type host-unreachable`);

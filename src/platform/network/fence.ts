@@ -15,7 +15,8 @@ export class Fence {
 }
 
 function fenceRules({ bridge, containers }: ItemOf<'fence'>): Rules {
-  const [direct, bridged] = [new Set<string>(), new Set<string>()];
+  const direct = new Set<string>();
+  const bridged = new Set<string>();
   for (const { addresses, ports } of containers) {
     const toPorts = `meta l4proto . th dport { ${ports.map(({ protocol, port }) => `${protocol} . ${port}`).join(', ')} }`;
     for (const address of addresses) {

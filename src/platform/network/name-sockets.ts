@@ -72,8 +72,10 @@ export async function openNameSockets(
     return { fd };
   };
   try {
-    const [forwarder, server] = [open('udp', 0), open('tcp', port)];
-    const [excess, questions] = [open('udp', excessPort(port)), open('udp', port)];
+    const forwarder = open('udp', 0);
+    const server = open('tcp', port);
+    const excess = open('udp', excessPort(port));
+    const questions = open('udp', port);
     return {
       forwarder: createSocket('udp4').bind(forwarder),
       connections: createServer().listen(server),

@@ -13,7 +13,8 @@ const OURS = `-m connmark --mark ${MARK} -j `;
 export function passSteps(listed: string): readonly string[] {
   const forward = listed.split('\n').flatMap((line) => /^-A FORWARD (.*)/.exec(line)?.[1] ?? []);
   const others = forward.filter((rule) => !rule.startsWith(OURS));
-  const [user, engine] = [others.indexOf(`-j ${USER_CHAIN}`), others.indexOf('-j DOCKER-FORWARD')];
+  const user = others.indexOf(`-j ${USER_CHAIN}`);
+  const engine = others.indexOf('-j DOCKER-FORWARD');
   // A starting engine moves its own chain to the top, and the operator's only later.
   const isInOrder = user >= 0 && (engine < 0 || user < engine);
   const at = isInOrder ? user + 1 : Math.max(engine, 0);

@@ -132,7 +132,8 @@ function keptSources(ports: readonly PublishedPort[]): readonly string[] {
  * So a rule without a map follows, which leads to the first task.
  */
 function destinationRules(services: readonly BalancedService[], ports: readonly PublishedPort[]): readonly string[] {
-  const [balanced, direct]: [string[], string[]] = [[], []];
+  const balanced: string[] = [];
+  const direct: string[] = [];
   for (const { virtualAddress, backends } of services) {
     const dnat = `iifname "${BRIDGE}" ip daddr ${virtualAddress} ct mark set ${MARK} dnat`;
     if (backends.length > 1) balanced.push(`${dnat} to ${inTurn(backends)}`);

@@ -34,7 +34,8 @@ function socketFrom([program = '', ...args]: readonly string[]): Promise<Socket>
   return new Promise((resolve, reject) => {
     const stdio = ['ignore', 'ignore', 'ignore', 'ipc'] as const;
     const child = spawn(program, args, { env: TOOL_ENVIRONMENT, stdio: [...stdio], timeout: TIMEOUT_MS });
-    let [reason, socket]: [string, unknown] = ['its process has ended', undefined];
+    let reason = 'its process has ended';
+    let socket: unknown;
     child.on('error', reject);
     child.on('message', (text, handle) => ([reason, socket] = [text as string, handle]));
     child.on('disconnect', () => {

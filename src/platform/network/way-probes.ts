@@ -93,7 +93,9 @@ async function routeOutside(): Promise<Route | undefined> {
 
 /** All programs have ended when it resolves, so no probe can slip out after the rules are gone. */
 async function follow(ends: WayEnds, ways: readonly Way[], route: Route): Promise<Map<Way, Fate | Error>> {
-  const [trace, programs, ended] = [new Trace(), new Programs(), Promise.withResolvers<void>()];
+  const trace = new Trace();
+  const programs = new Programs();
+  const ended = Promise.withResolvers<void>();
   const failures = new Map<Way, Error>();
   const poll = (): void => {
     if (ways.every((way) => trace.fates.has(way) || failures.has(way))) ended.resolve();

@@ -27,7 +27,8 @@ const SENT_PACKETS_MAX = 2 ** 31;
  * replaced, and then the kernel drops its packets.
  */
 export function xfrmSteps({ put, remove }: Changes): readonly string[] {
-  const [added, removed] = [new Set(namesOf(put, 'association')), new Set(namesOf(remove, 'association'))];
+  const added = new Set(namesOf(put, 'association'));
+  const removed = new Set(namesOf(remove, 'association'));
   return [
     ...itemsOf(put, 'association').flatMap((state) => [
       ...(removed.has(state.name) ? [stateDeletion(state.name)] : []),

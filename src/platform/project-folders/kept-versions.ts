@@ -95,8 +95,10 @@ export class KeptVersions implements AsyncDisposable {
   }
 
   async #take({ id, path, kept }: FileConflict, parent: OpenFolder, name: string): Promise<void> {
-    const [folder, list] = [await this.#open(), await SentList.of(this.root)];
-    const [content, digest] = [await folder.read(id, SENT_BYTES_MAX), await folder.digestOf(id)];
+    const folder = await this.#open();
+    const list = await SentList.of(this.root);
+    const content = await folder.read(id, SENT_BYTES_MAX);
+    const digest = await folder.digestOf(id);
     await using edited = content && (await parent.edit(name));
     if ((await parent.stat(name)) !== undefined) {
       const written = list.get(path)?.written;

@@ -49,7 +49,8 @@ export interface Renewal {
 /** Brings the settings of an archive into a volume, and loses nothing that a service wrote. A crash does no harm. */
 export async function renewFiles(archive: Uint8Array, renewal: Renewal): Promise<void> {
   const { root, isNewer, nowMs } = renewal;
-  const [list, digest] = [await SentList.of(root), digestOfPacked(archive)];
+  const list = await SentList.of(root);
+  const digest = digestOfPacked(archive);
   if (list.digest === digest || (list.digest !== undefined && !(await isNewer(archiveIdOf(list.digest))))) return;
   const content = await unpacked(archive);
   await renewal.additions?.note(content.files);

@@ -7,7 +7,8 @@ import { containerCgroup } from './cgroup-usage.js';
 import { unlessMissing } from '../project-folders/open-folder.js';
 
 const ROOT = '/sys/fs/cgroup';
-const [V1_FILE, V2_FILE] = ['freezer.state', 'cgroup.freeze'];
+const V1_FILE = 'freezer.state';
+const V2_FILE = 'cgroup.freeze';
 
 const POLL_MS = 2;
 

@@ -7,7 +7,14 @@ import type { Case } from '../../support/compose-comparison/case.js';
 import { homeWith, TriedProject, type Setting } from '../../support/compose-comparison/project.js';
 import { runCommand, words, type CommandResult } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
-import { addSwarmd, inside, joinWorker, MACHINES, startMachine, type OurMachine } from '../../support/installation/machines.js';
+import {
+  addSwarmd,
+  inside,
+  joinWorker,
+  MACHINES,
+  startMachine,
+  type OurMachine,
+} from '../../support/installation/machines.js';
 import { eventually } from '../../support/networks/probes.js';
 import { COMPOSE_5, requires, TRAEFIK } from '../../support/runner/requirements.js';
 import { converged } from '../../support/lab/swarm.js';

@@ -4,7 +4,14 @@ import type { Case } from '../../support/compose-comparison/case.js';
 import { homeWith, TriedProject } from '../../support/compose-comparison/project.js';
 import { words } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
-import { addSwarmd, inside, joinWorker, MACHINES, startMachine, type OurMachine } from '../../support/installation/machines.js';
+import {
+  addSwarmd,
+  inside,
+  joinWorker,
+  MACHINES,
+  startMachine,
+  type OurMachine,
+} from '../../support/installation/machines.js';
 import { eventually, OUTSIDE } from '../../support/networks/probes.js';
 import { COMPOSE_5, requires } from '../../support/runner/requirements.js';
 import { converged } from '../../support/lab/swarm.js';

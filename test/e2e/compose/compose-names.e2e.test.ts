@@ -5,7 +5,14 @@ import { inside as observation, type Case } from '../../support/compose-comparis
 import { homeWith, TriedProject, type Setting } from '../../support/compose-comparison/project.js';
 import { words, type CommandResult } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
-import { addSwarmd, inside, joinWorker, MACHINES, startMachine, type OurMachine } from '../../support/installation/machines.js';
+import {
+  addSwarmd,
+  inside,
+  joinWorker,
+  MACHINES,
+  startMachine,
+  type OurMachine,
+} from '../../support/installation/machines.js';
 import { eventually, OUTSIDE } from '../../support/networks/probes.js';
 import { importPrograms } from '../../support/images/programs-image.js';
 import { COMPOSE_5, ETCD, NGINX, REDIS, requires } from '../../support/runner/requirements.js';

@@ -2,7 +2,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { beforeAll, describe, expect, it } from 'vitest';
 
-import { ENGINE_ADDRESS, isStockOld, normalizeText, startPair, TODAYS_API } from '../../support/differential/differential.js';
+import {
+  ENGINE_ADDRESS,
+  isStockOld,
+  normalizeText,
+  startPair,
+  TODAYS_API,
+} from '../../support/differential/differential.js';
 import { SERVICE_COMMANDS, STACK_COMMANDS, STACK_DEPLOYMENT } from '../../support/differential/commands.js';
 import type { DockerCli } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';

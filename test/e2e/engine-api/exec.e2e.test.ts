@@ -4,7 +4,13 @@ import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { beforeAll, describe, expect, it } from 'vitest';
 
 import { terminalTests } from '../../support/monitoring/dashboard-terminal.js';
-import { runCommand, words, type CommandResult, type DockerCli, type TerminalStep } from '../../support/engines/docker-cli.js';
+import {
+  runCommand,
+  words,
+  type CommandResult,
+  type DockerCli,
+  type TerminalStep,
+} from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
 import { leavingTests } from '../../support/engine-api/leaving-clients.js';
 import type { Program } from '../../support/lab/program.js';

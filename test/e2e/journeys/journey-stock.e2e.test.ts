@@ -3,7 +3,13 @@ import { beforeAll, expect } from 'vitest';
 import { words } from '../../support/engines/docker-cli.js';
 import { STEP_TIMEOUT_MS, useSteps } from '../../support/lab/journey.js';
 import { useLab } from '../../support/lab/lab.js';
-import { addSwarmd, MACHINES, startMachine, type Machine, type OurMachine } from '../../support/installation/machines.js';
+import {
+  addSwarmd,
+  MACHINES,
+  startMachine,
+  type Machine,
+  type OurMachine,
+} from '../../support/installation/machines.js';
 import { eventually } from '../../support/networks/probes.js';
 import { requires } from '../../support/runner/requirements.js';
 import { BRISK, nodeIs, nodes } from '../../support/lab/swarm.js';

@@ -4,7 +4,14 @@ import type { Finding } from '../../../src/api/index.js';
 import { commandLine } from '../../../src/base/index.js';
 import { words } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
-import { addSwarmd, MACHINES, startMachine, startSite, viewFrom, type OurMachine } from '../../support/installation/machines.js';
+import {
+  addSwarmd,
+  MACHINES,
+  startMachine,
+  startSite,
+  viewFrom,
+  type OurMachine,
+} from '../../support/installation/machines.js';
 import { eventually, OUTSIDE, type Viewpoint } from '../../support/networks/probes.js';
 import { Program } from '../../support/lab/program.js';
 import { requires } from '../../support/runner/requirements.js';

@@ -19,7 +19,13 @@ import {
   type Machine,
   type OurMachine,
 } from '../../support/installation/machines.js';
-import { eventually, OUTSIDE, watchPackets, type ExpectedOutputs, type Viewpoint } from '../../support/networks/probes.js';
+import {
+  eventually,
+  OUTSIDE,
+  watchPackets,
+  type ExpectedOutputs,
+  type Viewpoint,
+} from '../../support/networks/probes.js';
 import type { Program } from '../../support/lab/program.js';
 import { requires } from '../../support/runner/requirements.js';
 import { remainsOf, spacesOf } from '../../support/runner/scratch.js';

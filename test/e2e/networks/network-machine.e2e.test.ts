@@ -12,7 +12,12 @@ import { LinuxMachine } from '../../../src/platform/network/index.js';
 import { namespacePath, ownNamespaceId } from '../../../src/platform/network/namespaces.js';
 import { NativeSockets } from '../../../src/platform/network/native-sockets.js';
 import { Shells } from '../../../src/platform/network/shells.js';
-import { testNetworkMachine, GATEWAY_BRIDGE, SAMPLES, type MachineFixture } from '../../support/networks/network-machine-suite.js';
+import {
+  testNetworkMachine,
+  GATEWAY_BRIDGE,
+  SAMPLES,
+  type MachineFixture,
+} from '../../support/networks/network-machine-suite.js';
 import { hasEsp, requires } from '../../support/runner/requirements.js';
 import { OWN_NETWORK } from '../../support/runner/scratch.js';
 import { waitFor } from '../../support/lab/wait.js';

@@ -5,7 +5,14 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { words } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
-import { addSwarmd, joinWorker, MACHINES, startMachine, type Machine, type OurMachine } from '../../support/installation/machines.js';
+import {
+  addSwarmd,
+  joinWorker,
+  MACHINES,
+  startMachine,
+  type Machine,
+  type OurMachine,
+} from '../../support/installation/machines.js';
 import type { TestNetwork } from '../../support/lab/network.js';
 import { curl, startPebble, type Pebble } from '../../support/proxy/pebble.js';
 import { eventually } from '../../support/networks/probes.js';

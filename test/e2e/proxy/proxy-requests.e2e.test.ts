@@ -23,7 +23,13 @@ import { CertificateWorld, NODES } from '../../../src/features/proxy/manager/cer
 import { PROBE_PREFIX } from '../../../src/features/proxy/manager/host-probe.js';
 import { proxyServiceSpec } from '../../../src/features/proxy/manager/proxy-service.js';
 import { tableOf } from '../../../src/features/proxy/manager/table.js';
-import { AUTH_LABEL, HOST_LABEL, HTTP2_LABEL, HTTPS_LABEL, REDIRECT_LABEL } from '../../../src/features/proxy/model/index.js';
+import {
+  AUTH_LABEL,
+  HOST_LABEL,
+  HTTP2_LABEL,
+  HTTPS_LABEL,
+  REDIRECT_LABEL,
+} from '../../../src/features/proxy/model/index.js';
 import { sumOf } from '../../../src/features/proxy/model/request-counts.js';
 import { METRICS_URL } from '../../../src/features/proxy/model/traefik-monitoring.js';
 import {

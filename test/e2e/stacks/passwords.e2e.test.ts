@@ -1,6 +1,12 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 
-import { BUSY_DATABASES, databaseOf, PG_DATA, startBackupHost, type BackupHost } from '../../support/backups/busy-databases.js';
+import {
+  BUSY_DATABASES,
+  databaseOf,
+  PG_DATA,
+  startBackupHost,
+  type BackupHost,
+} from '../../support/backups/busy-databases.js';
 import { importDatabase } from '../../support/images/database-images.js';
 import { useLab } from '../../support/lab/lab.js';
 import { eventually } from '../../support/networks/probes.js';

@@ -5,7 +5,14 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { runCommand, words, type CommandResult, type DockerCli } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
-import { addSwarmd, joinWorker, MACHINES, startMachine, type Machine, type OurMachine } from '../../support/installation/machines.js';
+import {
+  addSwarmd,
+  joinWorker,
+  MACHINES,
+  startMachine,
+  type Machine,
+  type OurMachine,
+} from '../../support/installation/machines.js';
 import type { Program } from '../../support/lab/program.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from '../../support/runner/requirements.js';
 import { runningTasks, tasksOf } from '../../support/lab/swarm.js';

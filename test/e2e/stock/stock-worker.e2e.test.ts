@@ -6,7 +6,15 @@ import { olderFor, startEngines, type PlacedEngine } from '../../support/engines
 import { useLab } from '../../support/lab/lab.js';
 import type { TestNetwork } from '../../support/lab/network.js';
 import { installedClis, requires } from '../../support/runner/requirements.js';
-import { BRISK, containersOf, converged, nodeIs, nodes, runningTasks, SHORT_HEARTBEAT } from '../../support/lab/swarm.js';
+import {
+  BRISK,
+  containersOf,
+  converged,
+  nodeIs,
+  nodes,
+  runningTasks,
+  SHORT_HEARTBEAT,
+} from '../../support/lab/swarm.js';
 import type { Swarmd } from '../../support/lab/swarmd.js';
 import { waitFor } from '../../support/lab/wait.js';
 

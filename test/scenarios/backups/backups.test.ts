@@ -1,6 +1,12 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
-import { Control, create, Mount_Type, RestartPolicy_RestartCondition, ServiceSpecSchema } from '../../../src/api/index.js';
+import {
+  Control,
+  create,
+  Mount_Type,
+  RestartPolicy_RestartCondition,
+  ServiceSpecSchema,
+} from '../../../src/api/index.js';
 import { lastBackups } from '../../../src/features/backups/model/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import type { SimScript } from '../../../src/sim/index.js';

@@ -25,7 +25,8 @@ export class ContainerIndex {
   /** Updates the index to the current view. */
   follow(containers: ReadonlyMap<string, ContainerRecord>): this {
     if (containers === this.#seen) return this;
-    const [[oldBase, oldAdded], [base, added]] = [partsOf(this.#seen), partsOf(containers)];
+    const [oldBase, oldAdded] = partsOf(this.#seen);
+    const [base, added] = partsOf(containers);
     if (base === oldBase) this.#change(oldAdded, added);
     else this.#change(this.#seen, containers);
     this.#seen = containers;

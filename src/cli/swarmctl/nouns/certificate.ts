@@ -132,7 +132,8 @@ function rowOf(
   { id, names, own, used, issuer, expiresAt, nextOrderAt, lastError, dnsProvider }: ListedCertificate,
   nowMs: number,
 ): string[] {
-  const [expiresMs, orderMs] = [msFromTimestamp(expiresAt), msFromTimestamp(nextOrderAt)];
+  const expiresMs = msFromTimestamp(expiresAt);
+  const orderMs = msFromTimestamp(nextOrderAt);
   return [
     names.join(', '),
     `${own ? `own ${id}` : 'ordered'}${dnsProvider && ` through ${dnsProvider}`}${used ? '' : ', unused'}`,

@@ -178,7 +178,8 @@ async function move(session: Session, volumes: readonly string[], flags: MoveFla
   if (flags.to === undefined) throw new UsageError('--to: name the new node, such as --to w2');
   const stallMs = stallMsOf(flags);
   const node = await resolveReadyNode(session, flags.to);
-  const [replace, ignoreRoom] = [flags.replace === true, flags.ignoreRoom === true];
+  const replace = flags.replace === true;
+  const ignoreRoom = flags.ignoreRoom === true;
   const request = { volumes: [...volumes], nodeId: node.id, replace, ignoreRoom, stallMs };
   await moveAndShow(session, request, flags.to, { detach: flags.detach === true, isResult: true });
 }

@@ -59,7 +59,8 @@ function rowOf({ startMs, endMs, isOngoing, count, what, why, author }: Timeline
 
 function jsonOf(entry: TimelineEntry) {
   const { kind, tone, count, what, why, author, stack, service, nodeId, taskId } = entry;
-  const [since, until] = [new Date(entry.startMs).toISOString(), new Date(entry.endMs).toISOString()];
+  const since = new Date(entry.startMs).toISOString();
+  const until = new Date(entry.endMs).toISOString();
   const about = { stack, service, nodeId, taskId };
   return { since, until: entry.isOngoing ? null : until, kind, tone, count, what, why, author, ...about };
 }

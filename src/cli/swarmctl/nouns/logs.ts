@@ -85,7 +85,8 @@ async function queryOf(session: Session, flags: LogFlags): Promise<Omit<LogQuery
 }
 
 function prefixes(session: Session, sources: LogSources): (line: LogMessage) => Promise<string> {
-  const [known, nodes] = [new WeakMap<LogSource, string>(), new Map<string, string>()];
+  const known = new WeakMap<LogSource, string>();
+  const nodes = new Map<string, string>();
   return async (line) => {
     const source = await sources.of(line);
     const { taskId, nodeId } = source;

@@ -30,7 +30,8 @@ export function kindText(kind: string): string {
 export function snapshotLines({ snapshot, isForeign, skipsUnfinished }: Choice, name = snapshot.volume): string[] {
   const { time, state, kind, files, bytes } = snapshot;
   const size = `${kind === 'files' ? counted(files, 'file') : kindText(kind)}, ${humanSize(BigInt(bytes))}`;
-  const [id, origin] = [shortId(snapshot as Snapshot), originOf(snapshot as Snapshot)];
+  const id = shortId(snapshot as Snapshot);
+  const origin = originOf(snapshot as Snapshot);
   return [
     `snapshot ${id}${name === '' ? '' : ` of ${name}`}, taken at ${time}: ${size}`,
     ...(isForeign ? [`note: this snapshot is from another stack or swarm: ${origin}`] : []),

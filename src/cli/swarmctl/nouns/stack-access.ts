@@ -70,7 +70,8 @@ export function addStackAccessCommands(noun: Noun): void {
 
 async function forward(session: Session, target: Target, ports: string): Promise<void> {
   const [, given, remote] = /^(?:(\d*):)?(\d+)$/.exec(ports) ?? [];
-  const [localPort, port] = [Number(given ?? remote), Number(remote)];
+  const localPort = Number(given ?? remote);
+  const port = Number(remote);
   if (!(port >= 1 && port <= PORT_MAX && localPort <= PORT_MAX)) {
     throw new UsageError(`${ports}: must be a TCP port, or LOCAL_PORT:PORT, as in 5432 or 15432:5432`);
   }

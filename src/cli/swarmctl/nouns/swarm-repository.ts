@@ -98,7 +98,8 @@ async function readKeys({ terminal }: Session, path: string): Promise<string> {
 
 /** Only this swarm's own recovery file is replaced: any other may be the only copy of some keys. */
 async function checkWritable(session: Session, files: BackupFiles, name: string): Promise<void> {
-  const [{ disk }, path] = [files, files.absolute(name)];
+  const { disk } = files;
+  const path = files.absolute(name);
   if (!(await disk.exists(dirname(path)))) throw new UsageError(`--recovery-file: there is no folder ${dirname(name)}`);
   if (!(await disk.exists(path))) return;
   const { id } = await readCluster(session);

@@ -32,7 +32,8 @@ export async function copy(
   naming: Naming,
 ): Promise<void> {
   const { terminal } = session;
-  const [from, to] = [placeOf(operands[0] ?? '', naming), placeOf(operands[1] ?? '', naming)];
+  const from = placeOf(operands[0] ?? '', naming);
+  const to = placeOf(operands[1] ?? '', naming);
   const given = from.task ?? to.task;
   if (given === undefined || (from.task !== undefined && to.task !== undefined)) {
     const example = `as in ${naming.example}:/etc/app.conf; write a local name with a colon as ./a:b`;

@@ -67,7 +67,7 @@ function addTop(noun: Noun, description: string, columns: readonly Column[], row
     async (session, _args, { once }) => {
       const first = await firstReports(session);
       if (session.flags.json) return session.print(renderJson(messageJson(ReadUsageResponseSchema, first)));
-      for (let [usage, drawn] = [first, 0]; ; usage = await readUsage(session)) {
+      for (let usage = first, drawn = 0; ; usage = await readUsage(session)) {
         const lines = session
           .table(columns, await rows(session, usage))
           .split('\n')

@@ -3,7 +3,8 @@ import { backupStateOf } from '../../../features/data/client/volumes.js';
 import { ago } from './human.js';
 
 export function backupText(volume: DataVolume, nowMs: number): string {
-  const [state, good] = [backupStateOf(volume), ago(volume.backedUpAt, nowMs)];
+  const state = backupStateOf(volume);
+  const good = ago(volume.backedUpAt, nowMs);
   if (state === 'good') return good;
   return state === 'failed' && good !== '' ? `failed; last good ${good}` : state;
 }

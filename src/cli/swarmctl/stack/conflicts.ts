@@ -39,7 +39,8 @@ export async function conflictsCommand(session: Session, stack: string, flags: C
       `stack ${stack} has no conflict ${id}: ${conflictsCommandLine(stack)} lists the IDs`,
     );
   };
-  const [taken, discarded] = [take.map(find), discard.map(find)];
+  const taken = take.map(find);
+  const discarded = discard.map(find);
   for (const conflict of new Set([...taken, ...discarded])) {
     const isTaken = taken.includes(conflict);
     await resolveConflict(session, conflict, !isTaken);

@@ -13,7 +13,8 @@ export async function importedVariables(
   world: DeployTools,
 ): Promise<StackVariable[]> {
   using toolchain = await openToolchain(composeDeps(session, world));
-  const [compose, remarks] = [await ComposeCli.open(toolchain, { ...wanted, profile: ['*'] }), new Remarks()];
+  const compose = await ComposeCli.open(toolchain, { ...wanted, profile: ['*'] });
+  const remarks = new Remarks();
   const variables = await localVariables({ ...toolchain, compose }, wanted, remarks);
   await session.notes(remarks.notes, 'note: ');
   return variables;

@@ -111,7 +111,8 @@ export class Ledger {
     const image = await storage.findImage(name, signal).catch(unknown);
     const before = image?.id === old?.id ? [old] : await listing;
     if (image === undefined || before === undefined) return;
-    const [was, record] = [before.find((each) => each?.id === image.id), this.#records.get(image.id)];
+    const was = before.find((each) => each?.id === image.id);
+    const record = this.#records.get(image.id);
     if (was !== undefined && record === undefined) return;
     const added = image.names.filter((each) => was?.names.includes(each) !== true);
     const names = [...new Set([...(record?.names ?? []), ...added])];

@@ -89,7 +89,8 @@ export class UsageReports implements RequestTaker {
   async #report(channel: RpcChannel, isPast: boolean, signal: AbortSignal): Promise<void> {
     const { executor, clock } = this.#deps;
     const sample = await executor.usage?.(signal);
-    const [last, next] = [this.#last, sample && { sample, atMs: clock.monotonicMs() }];
+    const last = this.#last;
+    const next = sample && { sample, atMs: clock.monotonicMs() };
     this.#last = next;
     if (last === undefined || next === undefined) return;
     const report = { ...usageBetween(last, next), isPast };
@@ -118,7 +119,8 @@ function usageBetween(last: Measurement, next: Measurement): ReportUsageRequest 
   const elapsedMs = Math.max(1, next.atMs - last.atMs);
   const nanoCpus = (before: TaskSample | undefined, now: TaskSample): bigint =>
     BigInt(Math.round((Math.max(0, now.cpuMs - (before?.cpuMs ?? 0)) / elapsedMs) * NANO_CPUS_PER_CPU));
-  const [before, machine] = [last.sample.machine, next.sample.machine];
+  const before = last.sample.machine;
+  const machine = next.sample.machine;
   const tasks = [...next.sample.tasks].map(([taskId, now]) =>
     create(TaskUsageSchema, {
       taskId,

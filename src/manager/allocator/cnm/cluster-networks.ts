@@ -118,7 +118,8 @@ export class ClusterNetworks {
   /** Follows the label of an allocated network that reserves addresses. */
   reserve(network: Network): void {
     const { id } = network;
-    const [before, wanted] = [this.#reserved.get(id) ?? [], [...new Set(reservedAddressesOf(network))]];
+    const before = this.#reserved.get(id) ?? [];
+    const wanted = [...new Set(reservedAddressesOf(network))];
     for (const address of wanted) this.#table.holdAddress(id, address);
     for (const address of before) this.#release(id, address);
     this.#keep(this.#reserved, id, wanted);

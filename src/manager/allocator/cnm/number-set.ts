@@ -82,7 +82,8 @@ export class NumberSet {
   count(first: bigint, last: bigint): bigint {
     let count = 0;
     for (const [key, { taken }] of this.#chunks) {
-      const [start, end] = [key << CHUNK_BITS, (key << CHUNK_BITS) + CHUNK_MASK];
+      const start = key << CHUNK_BITS;
+      const end = (key << CHUNK_BITS) + CHUNK_MASK;
       if (first <= start && end <= last) count += taken;
       else
         for (let number = start; number <= end; number++)

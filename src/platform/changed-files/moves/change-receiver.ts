@@ -137,7 +137,8 @@ export class ChangeReceiver implements Disposable {
   /** The order matters: a change of the owner clears capabilities and the setuid bit. */
   #setMetadata(file: Descriptor, path: string, wanted: Metadata): void {
     const { system } = this.deps;
-    const [state, mtimeNs] = [this.#stateAt(path), BigInt(wanted.mtimeNs)];
+    const state = this.#stateAt(path);
+    const mtimeNs = BigInt(wanted.mtimeNs);
     if (typeOf(state.mode) === S_IFREG && fstatSync(file.fd).size !== wanted.size) ftruncateSync(file.fd, wanted.size);
     chownSync(file.path, wanted.uid, wanted.gid);
     const dropped = system.replaceAttributes(file, wanted.attributes).filter((name) => name !== REQUIRED_ATTRIBUTE);
@@ -188,7 +189,8 @@ export class ChangeReceiver implements Disposable {
   }
 
   #checkUntouched(path: string, stats: Stats): void {
-    const [left, found] = [this.#stateAt(path), stateOf(stats)];
+    const left = this.#stateAt(path);
+    const found = stateOf(stats);
     if (left.mtimeMs !== found.mtimeMs) throw differs(path, 'was changed by another program');
     compare(path, left, found);
   }

@@ -84,10 +84,13 @@ export class ChangeSender implements Disposable {
   }
 
   #scan(): { readonly changed: string[]; readonly inodes: ReadonlySet<number>; readonly digest: string } {
-    const [changed, inodes] = [new Array<string>(), new Set<number>()];
-    let [entries, bytes] = [0, 0];
+    const changed = new Array<string>();
+    const inodes = new Set<number>();
+    let entries = 0;
+    let bytes = 0;
     scanFiles(this.#root, undefined, (path, stats) => {
-      const [entry, size] = [this.#entries.get(path), stats.isFile() ? stats.size : 0];
+      const entry = this.#entries.get(path);
+      const size = stats.isFile() ? stats.size : 0;
       entries++;
       bytes += size;
       this.deps.progress(0, 0);
@@ -142,7 +145,8 @@ export class ChangeSender implements Disposable {
     // A directory above it was renamed.
     if (isSameVersion(file.version, stats)) return this.#count(stats.isFile() ? dataBytesOf(stats) : 0);
     const isReliable = !this.#pass.isFinal && stats.ctimeMs < settledMs && this.#hasReliableTimes(found, stats);
-    const [attributes, { mtimeNs }] = [system.attributesOf(found), fstatSync(found.fd, { bigint: true })];
+    const attributes = system.attributesOf(found);
+    const { mtimeNs } = fstatSync(found.fd, { bigint: true });
     if (stats.isFile()) {
       using content = found.reopen('r');
       if (isReliable) system.finishWrites(content);

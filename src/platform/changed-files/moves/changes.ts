@@ -49,9 +49,11 @@ export function encodeChange(change: Change, data: Uint8Array = new Uint8Array()
  * @param fill fills the whole buffer, and returns false at the end of the input.
  */
 export function* decodeChanges(fill: (buffer: Buffer) => boolean): Generator<readonly [Change, Buffer], void> {
-  const [head, body] = [Buffer.alloc(HEAD_BYTES), Buffer.allocUnsafeSlow(JSON_BYTES_MAX + DATA_BYTES_MAX)];
+  const head = Buffer.alloc(HEAD_BYTES);
+  const body = Buffer.allocUnsafeSlow(JSON_BYTES_MAX + DATA_BYTES_MAX);
   while (fill(head)) {
-    const [jsonBytes, dataBytes] = [head.readUInt32BE(0), head.readUInt32BE(4)];
+    const jsonBytes = head.readUInt32BE(0);
+    const dataBytes = head.readUInt32BE(4);
     if (jsonBytes > JSON_BYTES_MAX || dataBytes > DATA_BYTES_MAX) throw new Error('the source sent too large a change');
     if (!fill(body.subarray(0, jsonBytes + dataBytes))) return;
     yield [JSON.parse(body.toString('utf8', 0, jsonBytes)) as Change, body.subarray(jsonBytes, jsonBytes + dataBytes)];

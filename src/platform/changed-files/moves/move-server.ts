@@ -7,7 +7,8 @@ import { ChangeSender } from './change-sender.js';
 import { decodeChanges, encodeChange } from './changes.js';
 import { FRAME, FRAME_BYTES_MAX, PASS, type Message, type Role } from './protocol.js';
 
-const [STDIN, STDOUT] = [0, 1];
+const STDIN = 0;
+const STDOUT = 1;
 
 const PROGRESS_PERIOD_MS = 250;
 

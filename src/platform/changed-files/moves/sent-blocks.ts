@@ -63,10 +63,12 @@ export class BlockComparer {
 
   /** @param ranges where `data` has no holes. */
   #compare(data: Buffer, ranges: readonly Range[], known: string, isSparse: boolean) {
-    const [blocks, changed] = [groupRanges(ranges, BLOCK_BYTES), new Array<Range>()];
+    const blocks = groupRanges(ranges, BLOCK_BYTES);
+    const changed = new Array<Range>();
     let at = 0;
     for (let start = 0; start < data.length; start += BLOCK_BYTES, at += CHECKSUM_BYTES) {
-      const [block, filled] = [data.subarray(start, start + BLOCK_BYTES), blocks.get(start / BLOCK_BYTES) ?? []];
+      const block = data.subarray(start, start + BLOCK_BYTES);
+      const filled = blocks.get(start / BLOCK_BYTES) ?? [];
       const isHole = filled.length === 0 || (isSparse && block.compare(ZEROS, 0, block.length) === 0);
       const checksum = isHole ? HOLE : checksumOf(block, this.#key).toString(RAW, 0, CHECKSUM_BYTES);
       const before = known.slice(at, at + CHECKSUM_BYTES) || HOLE;
