@@ -10,24 +10,29 @@ import { HiddenValues } from './hidden-values.js';
 /** Minimum poll interval. */
 const POLL_PERIOD_MS = 250;
 
-/** Minimum ratio of pause to poll duration, so that a large service is polled less often. */
+/** The pause after a poll is at least this many times the poll's duration, so a large service is polled less often. */
 const PAUSE_PER_POLL = 4;
 
 /** What `awaitService` waits for, and how long. */
 export interface FollowOptions {
+  /** What the user has done with the service, such as an update or a rollback. It decides what counts as success. */
   readonly aim: Aim;
-  /** Give up if the service is not settled by then. The connection's time limit applies too. */
+  /**
+   * How long to wait for the service to settle, that is, to run as its spec says. The connection's time limit applies
+   * too.
+   */
   readonly timeoutMs?: number | undefined;
-  /** Sees the tasks at each poll, and may throw. While it returns false, the service does not count as settled. */
+  /**
+   * A further condition, called with the tasks at each poll. While it returns false, the wait continues. It may throw.
+   */
   readonly isSteady?: (tasks: readonly Task[]) => boolean;
-  /** Returns what running tasks are waiting for, which their status does not tell. */
+  /** Returns further reasons to report: what running tasks are waiting for, where their status does not say so. */
   readonly waitsOf?: (tasks: readonly Task[]) => Promise<readonly string[]>;
 }
 
 /**
- * Reports the progress of a service until it is as declared.
- * @throws SwarmError if it cannot get there: the update was paused or rolled back, tasks failed permanently, or the
- * time is up.
+ * Polls one service and reports its progress, until its tasks run as its spec says.
+ * @throws SwarmError if the update was paused or rolled back, tasks failed permanently, or the timeout has passed.
  */
 export async function awaitService(
   connection: Connection,
@@ -72,8 +77,8 @@ export async function awaitService(
 }
 
 /**
- * Says in the headline which version it counts. "0/3 running" alone would look like an outage while the other version
- * serves.
+ * During an update or rollback, puts "new version" or "previous version" before the headline. "0/3 running" alone would
+ * look like an outage, although tasks of the other version still run.
  */
 function withVersion(progress: Progress, service: Service): Progress {
   if (isJob(service) || !progress.isChanging) return progress;
@@ -98,7 +103,10 @@ function detailsOf({ reasons }: Progress): string {
   return reasons.length === 0 ? '' : ` (${reasons.join('; ')})`;
 }
 
-/** Why a rollback began. The status loses this message when the rollback ends. */
+/**
+ * Why the service is rolling back. The caller must remember the text: the update status loses it when the rollback
+ * ends.
+ */
 function rollbackCause({ updateStatus }: Service): string | undefined {
   return updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED ? updateStatus.message : undefined;
 }

@@ -22,7 +22,7 @@ import {
 import { HiddenValues } from './hidden-values.js';
 import { readRecord, readDeployments, type ReadDeployment } from './records.js';
 
-/** Polling interval. It grows with the time that the deployment has taken. */
+/** The polling interval starts at the minimum, and grows by `POLL_MS_PER_MS` for each millisecond of waiting. */
 const POLL_MS_MIN = 100;
 const POLL_MS_MAX = SECOND_MS;
 const POLL_MS_PER_MS = 0.02;
@@ -31,9 +31,12 @@ const POLL_MS_PER_MS = 0.02;
 export interface Following {
   readonly deployment: Deployment;
   readonly reread: ReadDeployment;
-  /** On the monotonic clock. */
+  /** When the client gives up waiting, on the monotonic clock. */
   readonly deadlineMs: number;
-  /** Whether the user may use the Watch API, which tells of the end at once. Only admins may, and refusals are audited. */
+  /**
+   * Whether the user may use the Watch API, which reports the deployment's end sooner than polling. Only admins may.
+   * Other users do not try, because each refused call is written to the audit log.
+   */
   readonly mayWatch?: boolean;
 }
 
@@ -42,7 +45,9 @@ export interface FailedTask {
   readonly service: string;
   /** The task's id, or its service and slot, such as `shop_web.2`. */
   readonly task: string;
+  /** The end of the task's log. */
   readonly lastLines: readonly string[];
+  /** Why the log could not be read. */
   readonly logError?: string;
 }
 
@@ -51,7 +56,10 @@ export function followingRecord(connection: Connection, deployment: Deployment, 
   return { deployment, reread: readRecord, deadlineMs: connection.timeLimit.deadlineMs(timeoutMs) };
 }
 
-/** Reports the record after each check, without hidden values, and returns it when the deployment has ended, well or not. */
+/**
+ * Polls a deployment until it has ended, and returns its final record, also if it has failed. Each poll reports the
+ * record. The values of the stack's variables are masked in all of these records.
+ */
 export async function followDeployment(
   connection: Connection,
   { deployment, reread, deadlineMs, mayWatch = false }: Following,
@@ -61,7 +69,7 @@ export async function followDeployment(
   const hidden = new HiddenValues(deployment.stack);
   const startMs = clock.monotonicMs();
   const ended = new WakeUp();
-  // Under a stock or older leader, the deployment has no record, and so the number 0.
+  // The number 0 means that a stock or older leader has stored no record, so there is nothing to watch.
   await using _watch = mayWatch && deployment.number > 0 ? watchForEnd(connection, deployment, ended) : undefined;
   for (let record = deployment; ; record = await pollBy(connection, deadlineMs, (limited) => reread(limited, record))) {
     const shown = await pollBy(connection, deadlineMs, (limited) => hidden.deployment(limited, record));
@@ -74,7 +82,10 @@ export async function followDeployment(
   }
 }
 
-/** Notifies `ended` when the deployment's record is final. The watch may fail or miss that: the next poll then finds it. */
+/**
+ * Watches the deployment's record, and notifies `ended` when the deployment has ended. Errors of the watch are ignored,
+ * because the next poll finds the end anyway.
+ */
 function watchForEnd({ watch, signal }: Connection, { stack, number }: Deployment, ended: WakeUp): AsyncDisposable {
   const stop = new LinkedController(signal);
   const filters = [{ By: { case: 'name' as const, value: deploymentResourceName(stack, number) } }];
@@ -120,8 +131,8 @@ export async function examineFailure(
     const request = { filters: { serviceIds: [failed.serviceId] } };
     const { tasks } = await withRetries(connection, () => connection.control.listTasks(request, connection.call));
     const culprit = failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : failedTaskOf(failed, tasks);
-    // Restarts delete the failed task, so its slot is the better reference. After a rollback, though, the slot runs
-    // another version.
+    // Users get the task's slot, such as `shop_web.2`, because further restarts soon delete the failed task. They get
+    // its id if the slot runs another version after a rollback, or if only a URL has failed.
     const isUndone =
       goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === culprit?.specVersion?.index);
     const task =

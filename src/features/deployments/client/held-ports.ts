@@ -5,7 +5,10 @@ import { listInventory } from '../../inventory/client/index.js';
 import { checkPorts, refusalText } from '../../inventory/model/port-conflicts.js';
 import { localPorts, meshPorts, newPortUses } from '../../inventory/model/port-uses.js';
 
-/** Gives the plan of a stack file an obstacle for new ports that a container or a program holds. */
+/**
+ * Checks whether a plain container or a program on a node already uses a port that the stack would newly publish.
+ * Returns the plan with one more obstacle for each conflict, and the warnings of that check.
+ */
 export async function withHeldPorts(
   connection: Connection,
   plan: StackPlan,

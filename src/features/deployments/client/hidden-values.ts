@@ -6,22 +6,27 @@ import { unlessUnknown } from '../../leader-abilities.js';
 type Mask = (text: string) => string;
 
 /**
- * Masks the values of a stack's variables in the errors and logs of its tasks. Plans hide these values too, because all
- * of this ends up in the logs of CI jobs.
+ * Masks the values of a stack's variables in the errors and logs of its tasks, because the command's output often ends
+ * up in the logs of CI jobs. Nothing is masked if the connection has `showsValues` set.
  */
 export class HiddenValues {
   /**
-   * The services seen so far, by id and version. A failed change is often rolled back, and its specs are gone, before
-   * its errors are shown.
+   * Every version of a service that was read so far, by id and spec version. Old versions are kept because a failed
+   * change is often rolled back before its errors are shown, and the swarm then no longer has the values to mask.
    */
   readonly #services = new Map<string, Service>();
+  /** The reasons in deployment records for which the services have been read already. */
   readonly #seenTexts = new Set<string>();
+  /** The values of the variables that the swarm stores for the stack. They are read once. */
   #stored: readonly string[] | undefined;
 
   /** @param stack undefined for a service outside all stacks. */
   constructor(private readonly stack: string | undefined) {}
 
-  /** A mask for the texts of these services, and of those that were seen before. */
+  /**
+   * Returns a function that masks the stored variables, and the values in these services and in all that were read
+   * before.
+   */
   async #maskOf(connection: Connection, services: readonly Service[]): Promise<Mask> {
     if (connection.showsValues) return (text) => text;
     for (const service of services) this.#services.set(`${service.id} ${service.specVersion?.index}`, service);
@@ -31,23 +36,26 @@ export class HiddenValues {
     return valueMask(all, taskSpecs, { values: this.#stored, names: all.map(nameOf) });
   }
 
+  /** Masks the texts that say why the tasks of a service do not run. */
   async reasons(connection: Connection, service: Service, reasons: readonly string[]): Promise<readonly string[]> {
     return reasons.length === 0 ? [] : reasons.map(await this.#maskOf(connection, [service]));
   }
 
+  /** Masks lines of a task's log. */
   async lines(connection: Connection, lines: readonly string[]): Promise<string[]> {
     return lines.length === 0 ? [] : lines.map(await this.maskOfStack(connection));
   }
 
+  /** Reads the stack's services, and returns a function that masks their values in any text. */
   async maskOfStack(connection: Connection): Promise<Mask> {
     const filters = { labels: { [NAMESPACE_LABEL]: this.stack ?? '' } };
     const list = () => connection.control.listServices({ filters }, connection.call);
     return this.#maskOf(connection, connection.showsValues ? [] : (await withRetries(connection, list)).services);
   }
 
-  /** The record without values. It reads the services again only for a reason that is new. */
+  /** Masks the reasons in a deployment's record. The services are read again only when a new reason appears. */
   async deployment(connection: Connection, deployment: Deployment): Promise<Deployment> {
-    // A reason that equals the leader's masked one contains no value.
+    // The leader also stores each reason in masked form. If both forms are equal, the reason contains nothing to mask.
     const quotingTasks = deployment.services.filter(
       ({ reason, maskedReason }) => reason !== '' && reason !== maskedReason,
     );
@@ -67,7 +75,10 @@ export class HiddenValues {
     return { ...deployment, reason: verdict, services };
   }
 
-  /** Reads the stack's stored variables. A user who may not read them gets masked errors from the manager anyway. */
+  /**
+   * Reads the values of the stack's stored variables. Returns none if the user may not read them: the manager already
+   * masks the errors that it sends to such a user.
+   */
   async #readStored(connection: Connection): Promise<readonly string[]> {
     const { stack } = this;
     if (stack === undefined) return [];

@@ -3,35 +3,39 @@ import type { Connection } from '../../connection.js';
 import { recordedVolumes } from '../../data/client/node-volumes.js';
 import { byLastUse, localVolumesOf, mountsVolume, sourcesWith } from '../../data/model/index.js';
 
-/** A volume whose data stay when its stack is removed. */
+/**
+ * A volume whose data stay when its stack is removed. A `local` volume is on a node's disk, a `shared` one on storage
+ * that several nodes mount, and a `cluster` volume belongs to a CSI plugin.
+ */
 export type KeptVolume =
   | { readonly kind: 'shared' | 'cluster'; readonly name: string }
   | {
       readonly kind: 'local';
       readonly name: string;
-      /** The node that holds the data, if the volume has a data record. */
+      /** The node that holds the data. Undefined unless the swarm has recorded the volume's node. */
       readonly hostname: string | undefined;
-      /** Where tasks have used it. */
+      /** The nodes on which the stack's tasks have mounted the volume. */
       readonly nodeIds: readonly string[];
-      /** A service that stays, and uses it. */
+      /** The name of a service outside the stack that also mounts the volume. */
       readonly user: string | undefined;
     };
 
 interface Removal {
   readonly stack: string;
-  /** What is left of the stack. */
+  /** The stack's services and tasks. An earlier, interrupted removal may have removed some already. */
   readonly services: readonly Service[];
   readonly tasks: readonly Task[];
-  /** The services that stay. */
+  /** The services outside the stack. */
   readonly others: readonly Service[];
 }
 
-/** The volumes that the stack leaves behind. */
+/** Lists the volumes of a stack that is about to be removed, so that the user learns where its data stay. */
 export async function keptVolumes(connection: Connection, removal: Removal): Promise<readonly KeptVolume[]> {
   const { stack, services, others } = removal;
   const tasks = byLastUse(removal.tasks);
   const records = await recordedVolumes(connection);
-  // After an interrupted removal, only its name ties a volume to the stack.
+  // After an interrupted removal, no service may mount the volume any more. It is then recognized by the prefix of its
+  // name.
   const isOwn = ({ name, services: users }: DataVolume): boolean =>
     services.some((service) => mountsVolume(service, name)) || (users.length === 0 && name.startsWith(`${stack}_`));
   const local = new Set([...records.filter(isOwn).map(({ name }) => name), ...tasks.flatMap(localVolumesOf)]);

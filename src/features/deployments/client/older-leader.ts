@@ -31,8 +31,9 @@ import { stackSurroundings, storeOf, wholeSwarm } from './swarm-copy.js';
 const { CREATED, UPDATED, REMOVED } = DeployedService_Change;
 
 /**
- * Plans a stack for a stock or older leader, which has no Deployments service. The planner and the judge run in this
- * process, the changes are made one by one, and the record is not stored.
+ * Plans a stack for a stock or older leader, which has no Deployments service. The client does the leader's work: it
+ * plans on a copy of the swarm, makes the changes one by one, and judges their progress. The deployment's record exists
+ * only in the client's memory.
  */
 export async function planForOlderLeader(
   connection: Connection,
@@ -66,8 +67,9 @@ export async function planForOlderLeader(
 }
 
 /**
- * Fills in the declared data of a stored secret, unless the leader says that they differ. Clients cannot read a
- * secret's data. A stock leader cannot compare them, and refuses different data later.
+ * Returns a stored secret with data for the copy of the swarm. Clients cannot read a secret's data, so the declared
+ * data are assumed to be the stored ones, unless the leader says that they differ. A stock leader cannot compare them.
+ * If they do differ, it refuses the update of the secret during the deployment.
  */
 async function withKnownData(
   { explain, call }: Connection,
@@ -89,7 +91,7 @@ async function writeOneByOne(connection: Connection, { stack, declared }: StackT
   const items = before.view((tx) => itemsToWrite(tx, stack, declared));
   const entries: DeployedService[] = [];
   for (const item of items) entries.push(...(await before.view((tx) => writeOther(connection, tx, item))));
-  // Now the services can find the ids of what they refer to.
+  // Read the swarm again: the services need the ids of the networks, secrets and configs that were just created.
   const after = storeOf(connection, await stackSurroundings(connection, stack, declared.items));
   const { control, call } = connection;
   for (const { object } of items) {
@@ -104,7 +106,10 @@ async function writeOneByOne(connection: Connection, { stack, declared }: StackT
   return entries.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Writes anything but a declared service. It reads the transaction only before its first call. */
+/**
+ * Writes a network, secret or config, or removes a service. Other items are ignored. Returns the entries of removed
+ * services. `tx` is read only before the first `await`, because it is not valid afterwards.
+ */
 async function writeOther(
   { control, call }: Connection,
   tx: ReadTransaction,
@@ -142,7 +147,8 @@ async function judgeFromApi({ control, call, clock }: Connection, deployment: De
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
   return judgeDeployment(deployment, {
     serviceOf: (id) => services.find((service) => service.id === id),
-    // Such a leader updates all members of a replicated group at once, so none waits for another.
+    // The list is needed only to find members of a replicated group that wait for each other. A stock or older leader
+    // updates all members at once, so the list can stay empty.
     services: () => [],
     tasksOf: (id) => byService.get(id) ?? [],
     nodes: new Map(nodes.map((node) => [node.id, node])),

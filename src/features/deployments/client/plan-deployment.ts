@@ -19,11 +19,12 @@ import { unchangeableNetworks } from './stored-networks.js';
 import { stackSurroundings, storeOf } from './swarm-copy.js';
 
 /**
- * The size after which a request's items continue in a new message. A manager takes 4 MiB, and one item may have 1.5.
+ * Once a message of a request has this size, further items go into the next message. A manager accepts messages of 4
+ * MiB, and the last item may add 1.5 MiB.
  */
 const MESSAGE_BYTES_MAX = 2 ** 20;
 
-/** Has the leader plan the stack. Under a stock or older leader, this process plans it. */
+/** Asks the leader to plan the stack. Under a stock or older leader, the client makes the plan itself. */
 export async function planDeployment(
   connection: Connection,
   wanted: StackToPlan,
@@ -40,13 +41,15 @@ export async function planDeployment(
       isOutdated: async () => (await askForPlan(connection, emptyStack(stack, declared.previewMs))).basis !== basis,
       deploy: async (order, takeOver) => {
         const header = { stack, order, takeOver, basis, adoption, variableSources };
-        // The leader limits how long Compose's containers may take to stop.
+        // An adoption gets a call without a timeout, because the leader first waits for Compose's containers to stop.
+        // The leader limits that wait itself.
         const call = adoption === undefined ? longCall(connection) : connection.stream;
         const send = () => connection.deployments.deployStack(inMessages(header, declared), call);
         return (await withRetries(connection, send)).outcome;
       },
       reread: readRecord,
     };
+    // An empty basis comes from an older leader that plans stacks, but does not check whether a plan is outdated.
     return basis === '' ? await withClientSideChecks(connection, wanted, planned) : planned;
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED) || wanted.adoption !== undefined) throw error;
@@ -65,7 +68,10 @@ function askForPlan(connection: Connection, { stack, declared, claims }: StackTo
   return withRetries(connection, ask);
 }
 
-/** A stock or older leader compares no networks, and checks no basis. So this program does both. */
+/**
+ * Adds two checks that a stock or older leader does not make: whether the settings of an existing network would have to
+ * change, and whether the stack has changed between the plan and the deployment.
+ */
 async function withClientSideChecks(
   connection: Connection,
   { stack, declared }: StackToPlan,
@@ -87,6 +93,7 @@ async function withClientSideChecks(
   };
 }
 
+/** Splits a request into the messages of a stream. The first has the header, and the others only have further items. */
 async function* inMessages<T extends object>(
   header: T,
   declared: DeclaredStack,

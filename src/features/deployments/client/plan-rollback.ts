@@ -23,7 +23,10 @@ import {
 import { STACK_ROLLBACK_LABEL, type StackRevision } from '../../stacks/model/index.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 
-/** With more services, an older leader has no capacity for the record of a rollback in its transaction. */
+/**
+ * The most services with which an older leader can fit a rollback and its record into one transaction. A larger
+ * rollback is requested by a label instead, and gets no record.
+ */
 const OLDER_RECORDED_SERVICES_MAX = 180;
 
 /** How swarmctl and the dashboard reach a manager. */
@@ -34,9 +37,11 @@ export interface RollbackAccess extends ControlAccess {
 
 export interface RollbackRequest {
   readonly stack: string;
+  /** The number of the revision to return to. */
   readonly revision: number;
+  /** Whether to remove the services that the revision lacks. */
   readonly prune: boolean;
-  /** The user whose role must allow it. */
+  /** The user whose role must allow the rollback. */
   readonly user?: string;
 }
 
@@ -46,23 +51,24 @@ export interface PlannedRollback {
   readonly target: StackRevision;
   readonly changes: RollbackChanges;
   readonly basis: string;
-  /** What the rollback may break, such as a volume that takes the place of another. */
+  /** Warnings about what the rollback may break, such as a service that would mount another volume than now. */
   readonly risks: readonly string[];
-  /** Empty if the rollback would be accepted. */
+  /** Why the rollback would be refused. Empty if it would be accepted. */
   readonly obstacle: string;
   /**
-   * Repeating it with the same order does no harm. The outcome has no case if an older leader has rolled back without a
-   * record.
-   * @param basis that of the plan which the user has seen.
+   * Starts the rollback. Repeating the call with the same order does no harm. The outcome's `case` is undefined if an
+   * older leader has rolled back without storing a deployment record.
+   * @param basis the basis of the plan that the user has agreed to.
    */
   send(order: DeploymentOrder, basis: string): Promise<Acceptance['outcome']>;
 }
 
-/** Has the leader plan a rollback. Nothing changes until `send` is called. */
+/** Asks the leader to plan a rollback. Nothing changes until `send` is called. */
 export async function planRollback(access: RollbackAccess, request: RollbackRequest): Promise<PlannedRollback> {
   const { deployments, call } = access;
   const plan = await deployments.planRollback(request, call).catch(unlessUnknown);
-  // If the stack changes before it is read, the basis is the older of the two, and the leader refuses it.
+  // The stack is read after the leader has planned. If it changes in between, the plan's basis is outdated, so the
+  // leader refuses the rollback rather than do something that the user has not seen.
   const stack = await readStack(access, request.stack);
   const target = rollbackTarget(stack, request.revision);
   const read = { stack, target, changes: rollbackChanges(target, stack.services) };
@@ -74,7 +80,7 @@ export async function planRollback(access: RollbackAccess, request: RollbackRequ
   return { ...read, basis, risks, obstacle, send };
 }
 
-/** Plans a rollback in this process, because an older leader cannot. */
+/** Plans a rollback on the client, for an older leader that has no `PlanRollback` call. */
 async function planForOlderLeader(
   access: RollbackAccess,
   request: RollbackRequest,
@@ -97,7 +103,10 @@ async function planForOlderLeader(
   return { ...read, basis: basisOf(stack.name, stack), risks: verdict.switches, obstacle, send };
 }
 
-/** Asks for the rollback by a label on one service, for a leader that cannot take it as a deployment. */
+/**
+ * Requests the rollback by setting the rollback label on any service of the stack. This is for an older leader that has
+ * no `RollbackStack` call, or for which the rollback is too large for that call.
+ */
 async function rollBackByLabel(
   access: RollbackAccess,
   { stack, revision, prune }: RollbackRequest,

@@ -6,20 +6,21 @@ import type { FileChange } from '../../folders/model/changes.js';
 /** A step of a plan, prepared for display. */
 export interface ShownStep extends PlannedStep {
   readonly plan?: ShownPlan | undefined;
-  /** This field and `backupOf` are set only for a Compose project. */
+  /** Whether the step is about a job. This field and `backupOf` are set only for a Compose project. */
   readonly isJob?: boolean;
-  /** For the job of a backup: its volume, as the project names it. */
+  /** If the step is about a backup job: the volume that it backs up, by its name in the Compose file. */
   readonly backupOf?: string | undefined;
 }
 
 /** Options for displaying a plan. */
 export interface PlanView {
+  /** Whether to show the values of variables, which are hidden by default. */
   readonly showValues?: boolean | undefined;
-  /** The services whose profile is not selected. */
+  /** The services that `--prune` does not remove, because their Compose profile is not selected. */
   readonly spared?: readonly string[];
-  /** What happens to the files of a project. */
+  /** The changes to the files of the Compose project that services mount. */
   readonly files?: readonly FileChange[];
-  /** Adapts a step to the kind of file that is deployed. */
+  /** Changes each step before it is shown. A Compose project uses this to set `isJob` and `backupOf`. */
   readonly adapt?: (step: ShownStep) => ShownStep;
 }
 

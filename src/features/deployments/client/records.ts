@@ -6,6 +6,7 @@ import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../../st
 /** Reads the record of a deployment as it is now. */
 export type ReadDeployment = (connection: Connection, deployment: Deployment) => Promise<Deployment>;
 
+/** Reads the record from the swarm's store. Throws if the stack has been removed. */
 export const readRecord: ReadDeployment = async (connection, { stack, number }) => {
   const [found] = await readRecords(connection, { names: [deploymentResourceName(stack, number)] });
   if (found === undefined) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} was removed meanwhile`);

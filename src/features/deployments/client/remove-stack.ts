@@ -16,7 +16,7 @@ import { type KeptVolume, keptVolumes } from './kept-volumes.js';
 
 const POLL_PERIOD_MS = 250;
 
-/** A wait that takes longer gets a note. */
+/** If the tasks take longer than this to stop, the event `waiting` is reported once. */
 const SLOW_END_MS = 2 * SECOND_MS;
 
 interface Removal {
@@ -31,20 +31,23 @@ type Removals = ReadonlyMap<string, Removal>;
 /** What `removeStack` reports while it works. */
 export type RemovalEvent =
   | { readonly kind: 'nothing-to-remove' }
-  /** All checks have passed. */
+  /** The user may remove everything, and the removal begins. `keptVolumes` are the volumes whose data stay. */
   | { readonly kind: 'begun'; readonly keptVolumes: readonly KeptVolume[] }
-  /** `what`: such as `secret shop_db`. */
+  /** One object was removed. `what` is its kind and name, such as `secret shop_db`. */
   | { readonly kind: 'removed'; readonly what: string }
   | { readonly kind: 'refused'; readonly error: SwarmError }
+  /** Tasks of these services are slow to stop. */
   | { readonly kind: 'waiting'; readonly services: readonly string[] }
+  /** The node still has tasks of the stack, but is down, so the removal does not wait for them. */
   | { readonly kind: 'node-down'; readonly node: Node };
 
 /** Thrown if the swarm has refused some removals. Each refusal has been reported as an event. */
 export class RemovalsRefused extends Error {}
 
 /**
- * Removes what `docker stack rm` does, and waits until the tasks have ended. Each step reads what is left, so the
- * command can be repeated after an interrupt.
+ * Removes a stack's services, waits until their tasks have ended, and then removes its secrets, configs and networks.
+ * Volumes stay, as with `docker stack rm`. The function can be called again after an interruption, and removes the
+ * rest.
  */
 export async function removeStack(connection: Connection, stack: string, report: Report<RemovalEvent>): Promise<void> {
   const { control, call } = connection;
@@ -59,7 +62,8 @@ export async function removeStack(connection: Connection, stack: string, report:
   const volumes = await keptVolumes(connection, { stack, services, tasks, others });
   if (services.length + payloadsAndNetworks.size === 0 && !tasks.some(isOnNode))
     await report({ kind: 'nothing-to-remove' });
-  // An older leader does not remove one-off commands with their service.
+  // A one-off command runs as a job that is derived from a service. An older leader does not remove that job together
+  // with the service, so it is removed here.
   const oneOffJobs = all.filter((job) => oneOffOf(job.spec?.annotations) !== undefined && !others.includes(job));
   const serviceRemovalList = serviceRemovals(connection, [...oneOffJobs, ...services]);
   await checkRights(connection, stack, [...serviceRemovalList.values(), ...payloadsAndNetworks.values()]);
@@ -69,7 +73,10 @@ export async function removeStack(connection: Connection, stack: string, report:
   await removeAll(connection, payloadsAndNetworks, report);
 }
 
-/** Throws unless the user may make all the removals. An older manager cannot tell, and refuses them one by one. */
+/**
+ * Throws unless the user's role allows all the removals, so that no stack is left half removed. An older manager lacks
+ * this check: the function then passes, and each forbidden removal is refused later.
+ */
 async function checkRights(connection: Connection, stack: string, removals: readonly Removal[]): Promise<void> {
   if (removals.length === 0) return;
   const idsOf = (wanted: Removal['kind']): string[] => removals.flatMap(({ kind, id }) => (kind === wanted ? id : []));
@@ -117,7 +124,7 @@ function removalsOf(
     .sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-/** Makes the removals in turn. After a refusal, it continues with the others. */
+/** Removes the objects one after the other. If one is refused, it still tries the others, and throws at the end. */
 async function removeAll({ signal }: Connection, removals: Removals, report: Report<RemovalEvent>): Promise<void> {
   let isRefused = false;
   for (const [what, { remove }] of removals) {

@@ -11,7 +11,9 @@ interface RollbackSubmission extends RollbackRequest {
   readonly agree: (planned: PlannedRollback) => Promise<void>;
 }
 
-/** Waits for a leader, and for its plan of a large stack. */
+/**
+ * Calls `planRollback` with retries while there is no leader, and with a timeout that is long enough for a large stack.
+ */
 export function awaitRollbackPlan(connection: Connection, request: RollbackRequest): Promise<PlannedRollback> {
   const { control, deployments, explain } = connection;
   return withRetries(connection, () =>
@@ -20,8 +22,9 @@ export function awaitRollbackPlan(connection: Connection, request: RollbackReque
 }
 
 /**
- * Has the leader accept a rollback that the user has seen. A new plan keeps the revision, so two users who roll back at
- * once do not go back two steps. An older leader may keep no record of the deployment.
+ * Plans a rollback, asks the user, and sends it to the leader. If the stack has changed meanwhile, it plans again with
+ * the same target revision, so two users who roll back at once do not go back two steps. The returned `deployment` is
+ * undefined if an older leader has stored no record.
  */
 export function submitRollback(
   connection: Connection,
@@ -38,7 +41,10 @@ export function submitRollback(
   }, report);
 }
 
-/** The services to follow after a rollback of which an older leader keeps no record. */
+/**
+ * The ids of the services that a rollback has changed or created. If an older leader has stored no deployment record,
+ * the client waits for each of these services instead.
+ */
 export async function* rolledBackIds(
   connection: Connection,
   { changed, created }: RollbackChanges,

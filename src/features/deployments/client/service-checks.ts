@@ -2,7 +2,7 @@ import type { Explain, ServiceSpec } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 
-/** After these errors nobody has looked at the change, so it must not count as checked. */
+/** The errors which mean that the leader has not answered. They are thrown, so the change does not pass as checked. */
 const NO_ANSWER: readonly Code[] = [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELED];
 
 interface CheckAccess {
@@ -19,8 +19,8 @@ export interface ServiceVerdict {
 }
 
 /**
- * Has the leader check a change of one service. The verdict is empty if the leader is too old for that, or would refuse
- * the change anyway, which it then explains itself.
+ * Asks the leader to check a change of one service. The verdict is empty if the leader is too old for this call, or
+ * answers with an error. In the second case the leader will refuse the change itself too, and say why.
  */
 export async function checkServiceChange(
   { explain, call }: CheckAccess,

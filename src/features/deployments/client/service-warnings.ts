@@ -4,7 +4,9 @@ import { askOlderManagerWarnings } from '../../labels/model/label-losses.js';
 import type { Connection } from '../../connection.js';
 import { orderWarnings } from '../../start-order/model/index.js';
 
-/** Warns of settings of a stored service that will not work as its spec says. */
+/**
+ * Warns of parts of a stored service's spec that will not work as written: labels, name servers and the start order.
+ */
 export async function serviceWarnings({ control, call }: Connection, { spec }: Service): Promise<readonly string[]> {
   const olderManagerWarnings = await askOlderManagerWarnings(spec, (wanted) => control.listNodes(wanted, call));
   const startOrderWarnings = await orderWarnings(control, spec, call);
@@ -12,8 +14,10 @@ export async function serviceWarnings({ control, call }: Connection, { spec }: S
 }
 
 /**
- * Warns about published ports if there is no routing mesh.
- * @param hostMode the flag that gives each task a port of its own.
+ * Warns if the service publishes ports through the routing mesh, but the swarm has no mesh, because all its nodes run
+ * tasks as plain processes.
+ * @param hostMode how the user's command publishes a port in host mode, such as `--publish-mode host`. The warning
+ * suggests that.
  */
 export async function portWarnings(
   { control, call }: Pick<Connection, 'control' | 'call'>,
@@ -21,7 +25,7 @@ export async function portWarnings(
   hostMode: string,
 ): Promise<readonly string[]> {
   if (!needsIngress(spec)) return [];
-  // The service is stored anyway: a failed look-up must not look like a refusal.
+  // The service has been stored already. An error here is ignored, because it would look as if the change were refused.
   const { nodes } = await control.listNodes({}, call).catch(() => ({ nodes: [] }));
   const warning = withoutMesh(spec, nodes, hostMode);
   return warning === undefined ? [] : [warning];

@@ -13,8 +13,9 @@ import { hasSameLabels, networkObstacle } from '../manager/index.js';
 const { NONE, REFUSE } = PlannedStep_Action;
 
 /**
- * Plans the stack's existing networks for a stock or older leader, which cannot even change their labels. Returns the
- * steps by the network's name.
+ * Compares the declared networks with those that the stack has already, and returns a plan step for each, by network
+ * name. It is for a stock or older leader, which cannot change a network at all: other labels give a warning, and any
+ * other difference refuses the step.
  */
 export function unchangeableNetworks(
   tx: ReadTransaction,

@@ -17,19 +17,22 @@ import { readDeployments } from './records.js';
 
 const POLL_PERIOD_MS = 500;
 
-/** A swarm without a leader answers with UNKNOWN, as stock does, also when a call that was accepted is repeated. */
+/**
+ * The errors after which the client cannot know whether its request was accepted. UNKNOWN is among them because a swarm
+ * without a leader answers with it, as stock Docker does, even to the retry of a request that was accepted.
+ */
 const WITHOUT_ANSWER = [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.UNKNOWN];
 
 /**
- * The most plans that one command makes. A command that waits for its turn needs a new plan after each other
- * deployment.
+ * How often one command plans before it gives up. The limit is high because a command that waits for its turn must plan
+ * again after each deployment that runs before it.
  */
 const PLANS_MAX = 20;
 
-/** The leader takes 200 characters. */
+/** The account is cut to this length, which is safely below the leader's limit of 200 characters. */
 const ACCOUNT_LENGTH_MAX = 128;
 
-/** The volumes that a plan expects on a node, with that node's id and name. */
+/** Volumes that the client assigns to a node just before it deploys, with that node's id and name. */
 export interface VolumeClaim {
   readonly volumes: readonly string[];
   readonly nodeId: string;
@@ -45,20 +48,27 @@ export interface Agreed {
 /** What `submitDeployment` needs to plan a stack, ask the user and deploy. */
 export interface Submission {
   readonly stack: string;
-  /** All plans are sent with the same order, so at most one of them is carried out. */
+  /** Every attempt is sent with this same order, so the leader carries out at most one of them. */
   readonly order: DeploymentOrder;
+  /** Whether to overtake a running deployment of the stack, instead of waiting for it (`--take-over`). */
   readonly takeOver: boolean;
   /** Makes a plan, and throws unless the user agrees to it. */
   readonly agree: (isFirst: boolean) => Promise<Agreed>;
-  /** Takes the backups that precede the deployment, once it is its turn. Throws if they fail. */
+  /**
+   * Backs up volumes once no other deployment is in the way, and returns the snapshot ids by volume. Throws if that
+   * fails.
+   */
   readonly backUp?: (() => Promise<DeploymentOrder['snapshots']>) | undefined;
-  /** For the wait for the stack's turn and for the deployment together. */
+  /** One timeout for both: the wait for other deployments of the stack, and the deployment itself. */
   readonly timeoutMs?: number | undefined;
-  /** Whether `agree` asks somebody. The time then starts over after each answer. */
+  /** Whether `agree` prompts the user. If so, the timeout starts again after each answer. */
   readonly asks: boolean;
 }
 
-/** What is reported until the leader has accepted a deployment. */
+/**
+ * What is reported until the leader has accepted a deployment. `stopped-waiting` means that the command was interrupted
+ * while it waited for another deployment. `answer-lost` means that the leader may or may not have accepted the request.
+ */
 export type SubmitEvent =
   | { readonly kind: 'plan-outdated' | 'stopped-waiting' | 'answer-lost' }
   | { readonly kind: 'waiting-for-turn'; readonly other: Deployment }
@@ -72,7 +82,7 @@ export class PlanOutdated extends SwarmError {
   }
 }
 
-/** The time has run out before the stack's turn came. */
+/** Thrown if the timeout passes while another deployment of the stack is still running. */
 export class StackBusy extends SwarmError {
   constructor(readonly other: Deployment) {
     const by = deployedBy(other) || 'somebody';
@@ -87,17 +97,19 @@ export function orderOf(id: string, account: string, commit = ''): DeploymentOrd
   return create(DeploymentOrderSchema, { id, account: printable(account).trim().slice(0, ACCOUNT_LENGTH_MAX), commit });
 }
 
+/** Who runs the client, such as `ann@laptop`, and the git commit that is deployed. */
 export type ClientFacts = Pick<DeploymentOrder, 'account' | 'commit'>;
 
+/** What `newOrder` needs. */
 export interface OrderDeps {
-  /** Who runs this program, and the git commit of a directory. Absent where there is no machine. */
+  /** Finds out who runs this program, and the git commit of a directory. Without it, the order names neither. */
   readonly describeClient?: (directory: string | undefined, signal: AbortSignal) => Promise<ClientFacts>;
   readonly files: { readonly random: Random };
 }
 
 /**
  * Makes a `DeploymentOrder` with a new id.
- * @param directory that of the project, if the deployment comes from one.
+ * @param directory the directory of the Compose project, if there is one. The order gets its git commit.
  */
 export async function newOrder(
   { signal }: Connection,
@@ -108,7 +120,11 @@ export async function newOrder(
   return orderOf(newId(files.random), account, commit);
 }
 
-/** Has the leader accept a plan that the user has seen. Whenever the stack has changed since, it begins again. */
+/**
+ * Plans a stack, gets the user's agreement, waits for other deployments of the stack, and sends the deployment to the
+ * leader. If the stack has changed since the plan, it starts again with a new plan. Returns once the leader has
+ * accepted.
+ */
 export async function submitDeployment(
   connection: Connection,
   submission: Submission,
@@ -125,7 +141,7 @@ export async function submitDeployment(
       if (!takeOver) await awaitTurn(connection, stack, deadlineMs, report);
       const snapshots = (await backUp?.()) ?? {};
       if (!isClaimed && claims.length > 0) {
-        // Another deployment may have put these volumes to use on another node.
+        // Check the plan before assigning the volumes: a deployment that ran meanwhile may use them on another node.
         if (await planned.isOutdated()) throw new PlanOutdated(stack);
         for (const { volumes, nodeId, node } of claims) {
           await connection.data.assignData({ volumes: [...volumes], nodeId, keepOutdated: true }, connection.call);

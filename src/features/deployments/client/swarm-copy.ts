@@ -12,8 +12,8 @@ import { DATA_KIND } from '../../data/model/index.js';
 import { MemoryStore } from '../../../store/index.js';
 
 /**
- * The stack, and what it may refer to. Secrets come without their data. Configs come with theirs, so only those of the
- * stack and those that the items name are read.
+ * Reads the stack's services and the objects that they may refer to: nodes, networks, secrets and configs. Configs are
+ * listed with their data, which may be large, so only the stack's own and those that `items` name are read.
  */
 export async function stackSurroundings(
   { control, call }: Connection,
@@ -21,7 +21,7 @@ export async function stackSurroundings(
   items: readonly StackItem[] = [],
 ): Promise<StoreSnapshot> {
   const ofStack = { filters: { labels: { [NAMESPACE_LABEL]: stack } } };
-  // The names of old versions begin with that of their config.
+  // Filter by prefix to get the old versions of a config too, which have names such as `site.v1`.
   const namePrefixes = [...new Set(items.flatMap(configNamesIn))];
   const [{ nodes }, { services }, { networks }, { secrets }, own, named] = await Promise.all([
     control.listNodes({}, call),
@@ -32,7 +32,8 @@ export async function stackSurroundings(
     namePrefixes.length === 0 ? { configs: [] } : control.listConfigs({ filters: { namePrefixes } }, call),
   ]);
   const configs = [...own.configs, ...named.configs.filter(({ spec }) => stackOf(spec) !== stack)];
-  // The real cluster object would come with the join tokens, and reading those is audited.
+  // Use a placeholder for the cluster. The real object contains the join tokens, so reading it is written to the audit
+  // log.
   const clusters = [{ id: 'copy', spec: { annotations: { name: 'default' } } }];
   return create(StoreSnapshotSchema, { nodes, services, networks, clusters, secrets, configs });
 }
@@ -43,7 +44,7 @@ function configNamesIn({ object }: StackItem): readonly string[] {
   return containerOfSpec(object.value.task)?.configs.map(({ configName }) => configName) ?? [];
 }
 
-/** Reads all objects that a plan depends on. */
+/** Reads all objects that a plan depends on: `stackSurroundings`, the cluster, and all services, tasks and volumes. */
 export async function wholeSwarm(
   connection: Connection,
   stack: string,

@@ -8,12 +8,13 @@ import { digestOf } from './history/stack-deployments.js';
 
 type Kind = 'services' | 'networks' | 'secrets' | 'configs';
 
-/** Objects of a swarm. Those of other stacks may be among them. */
+/** The objects from which a basis is computed. Objects of other stacks may be included, and are ignored. */
 type Contents = { readonly [K in Kind]?: Readonly<StoreSnapshot[K]> };
 
 /**
- * Identifies what users have made of a stack. A plan holds for as long as this stays the same. The swarm's own
- * bookkeeping does not change it: runs of cron jobs, the status of updates, pins, and the removal of old secrets.
+ * Computes a stack's basis: a hash of its services' specs, and of the ids of its networks, secrets and configs. A plan
+ * is valid as long as the basis stays the same. What the swarm does by itself does not change it: runs of cron jobs,
+ * the status of updates, pinning a service to the node of its data, and removing old versions of secrets.
  */
 export function basisOf(stack: string, { services = [], networks = [], secrets = [], configs = [] }: Contents): string {
   const serviceDigests = services

@@ -8,17 +8,17 @@ import { rollbackChanges } from './history/stack-rollback.js';
 import type { Change } from './checks/change.js';
 import { checkChange, verdictOf } from './checks/checks.js';
 
-/** A request to create, update or roll back one service, and what would come of it. */
+/** A request to create, update or roll back one service, with the service as it is and as it would be stored. */
 interface ServiceRequest {
   readonly before: Service | undefined;
   readonly after: Service;
   readonly requested: ServiceSpec | undefined;
   readonly rollback: boolean;
-  /** Empty without a forecast. */
+  /** Where the scheduler would place the new tasks. Empty if it was not asked. */
   readonly slots: readonly PlannedSlot[];
 }
 
-/** Runs the checks for a request to the Control service. */
+/** Runs the checks of `checks/checks.ts` on a request to create, update or roll back one service. */
 export function checkServiceRequest(tx: ReadTransaction, request: ServiceRequest): ReturnType<typeof verdictOf> {
   const restored = restoredByLabel(tx, request);
   const written = restored ?? [request.after];
@@ -42,7 +42,10 @@ export function checkServiceRequest(tx: ReadTransaction, request: ServiceRequest
   return verdictOf(checkChange(change));
 }
 
-/** The services that go back if the request's label asks for a rollback of the whole stack. */
+/**
+ * If the request has the label that asks for a rollback of the whole stack, returns the services as that rollback would
+ * write them. Returns undefined for any other request.
+ */
 function restoredByLabel(tx: ReadTransaction, { requested, before }: ServiceRequest): readonly Service[] | undefined {
   const toRevision = requestedRollback(requested, before);
   const stack = stackOf(requested);

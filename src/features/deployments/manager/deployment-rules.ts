@@ -33,15 +33,15 @@ import { wasRequested } from './way-back.js';
 
 const { FAILED, HELD_BACK } = DeployedService_State;
 
-/** The most names that a finding lists, because an alert has 500 bytes for each text. */
+/** The most service names that a finding lists, because each text of an alert is limited to 500 bytes. */
 const NAMES_MAX = 4;
 
-/** The swarm, and what the other rules have found in it. */
+/** The store, and the findings that the rules for single services and stacks have already made. */
 interface FindingsContext {
   readonly tx: ReadTransaction;
-  /** By id. */
+  /** The existing findings, by their id. */
   readonly findings: ReadonlyMap<string, Finding>;
-  /** By the id of the service. */
+  /** The services that lack tasks, by service id. `downSinceMs` is set if the service is down. */
   readonly shortages: ReadonlyMap<string, { readonly downSinceMs: number | undefined }>;
 }
 
@@ -49,12 +49,14 @@ interface FindingsContext {
 interface Cause {
   readonly entry: DeployedService;
   readonly service: Service;
+  /** The existing finding about this service, if any. */
   readonly own: Finding | undefined;
 }
 
 /**
- * One finding in place of those that a failed deployment has caused. It takes the id of the failed service's finding,
- * so an alert that began before the deployment ended, or lasts beyond the next one, stays one alert.
+ * Returns a finding for each stack whose deployment has failed. It replaces the findings about single services that the
+ * failure has caused. It reuses the id of the failed service's finding, so that the user gets one continuous alert,
+ * even if the service's alert began before the deployment ended or lasts beyond the next deployment.
  */
 export function deploymentFindings(
   tx: ReadTransaction,
@@ -100,13 +102,13 @@ function stackFinding({ stack }: Deployment, code: FindingCode, { findings }: Fi
 }
 
 /**
- * The services that made the deployment fail and are not fixed yet. Those that want alerts come first, because the
- * finding is exempt from alerts if its first service is.
+ * The services that made the deployment fail and are not fixed yet. Services with alerts turned off come last, because
+ * the first service decides whether the finding sends an alert.
  */
 function causesOf(deployment: Deployment, { tx, findings, shortages }: FindingsContext): readonly Cause[] {
   const { stack, revision, services } = deployment;
   const blamed = services.some(({ state }) => state === FAILED) ? FAILED : HELD_BACK;
-  // Once a revision since the deployment has been good, a service's trouble has another cause.
+  // If this revision or a later one has become good, the deployment is not to blame for what goes wrong afterwards.
   const hasRecovered =
     revision > 0 && revisionsOf(tx, stack).some(({ number, state }) => number >= revision && state === 'good');
   const causes = services.flatMap((entry) => {
@@ -135,14 +137,15 @@ function onlyWaits(tx: ReadTransaction, finding: Finding, causes: readonly Cause
 interface FailureDetails {
   readonly first: Cause;
   readonly others: readonly Cause[];
+  /** The findings about services that only wait for a failed service. */
   readonly held: readonly Finding[];
-  /** Tells why the stack cannot roll back automatically. */
+  /** The finding that says why the stack cannot roll back automatically, if there is one. */
   readonly stuck: Finding | undefined;
 }
 
 /**
- * Words the finding. The record's reasons quote errors as they are, so the error comes from the tasks, with its values
- * hidden.
+ * Builds the texts of the finding. It avoids the `reason` fields of the deployment's record, because they may contain
+ * the values of variables. The error is taken in masked form from the service's finding, a task or `maskedReason`.
  */
 function describeFailure(
   deployment: Deployment,
@@ -202,8 +205,9 @@ function partlyAppliedFinding(deployment: Deployment): Finding {
 }
 
 /**
- * The findings about a failed deployment that has been rolled back. Jobs are not rolled back, so one that failed is
- * still worth a note.
+ * The findings about a failed deployment that has been rolled back. The finding about a failed job is lowered to a
+ * note: jobs are not rolled back, so it still shows its failure. The finding about the rollback also names who
+ * deployed.
  */
 function undoneFindings(failed: Deployment, rollback: Deployment, context: FindingsContext): readonly Finding[] {
   const notes = failed.services.flatMap(({ name, serviceId, state, specVersion }): Finding | [] => {

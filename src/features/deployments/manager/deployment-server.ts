@@ -30,10 +30,15 @@ import { planStack, refusalOf, type DesiredStack } from './plan-stack.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 import { replaceTasks } from './write-service.js';
 
-/** The limit for all specs, secrets and configs of one deployment, which the leader holds in memory twice. */
+/**
+ * The size limit for all specs, secrets and configs of one deployment, because the leader holds them in memory twice.
+ */
 const STACK_BYTES_MAX = 64 * 2 ** 20;
 
-/** The limit for the account and the commit that a client names, because every record keeps them. */
+/**
+ * The most characters in an order's `account` and `commit`, and in its list of backup snapshots. Every record stores
+ * them.
+ */
 const ORDER_TEXT_MAX = 200;
 const SNAPSHOTS_TEXT_MAX = 20_000;
 
@@ -41,11 +46,13 @@ export interface DeploymentDeps extends Omit<WatchDeps, 'pendingRequestIds'>, Pi
   readonly store: Store & { save(): StoreSnapshot };
   readonly automation: StackAutomation;
   readonly rehearse: (...given: [...Parameters<Rehearse>, AbortSignal]) => Promise<Rehearsal>;
-  /** Resolves when this manager is the leader, and has all that was acknowledged before. */
+  /**
+   * Resolves once this manager is confirmed as the leader, and its store has every write that was acknowledged so far.
+   */
   readonly readBarrier: (signal: AbortSignal) => Promise<unknown>;
   /**
-   * Wraps the writing of a deployment that has passed its checks, and may refuse it. Adoption stops Compose's
-   * containers here.
+   * A hook that is called instead of `deploy` for a deployment that has passed its checks. It calls `deploy` itself, or
+   * refuses the request. The adoption feature uses it to stop Compose's containers first.
    */
   readonly around?: (
     request: DeployStackRequest,
@@ -54,7 +61,7 @@ export interface DeploymentDeps extends Omit<WatchDeps, 'pendingRequestIds'>, Pi
   ) => Promise<IntakeResult>;
 }
 
-/** The Deployments service, and the component that follows what it has accepted. */
+/** Implements the gRPC service `Deployments`. `run` follows the accepted deployments until they end. */
 export class DeploymentServer implements Component {
   readonly #deps: DeploymentDeps;
   readonly #intake: Intake;
@@ -97,6 +104,7 @@ export class DeploymentServer implements Component {
     });
   }
 
+  /** Stops, starts or restarts services of a stack. */
   async #apply(verb: Verb, request: StackServicesRequest, signal: AbortSignal): Promise<StackServicesResponse> {
     const { store, permitsOf, readBarrier } = this.#deps;
     await readBarrier(signal);
@@ -148,7 +156,8 @@ export class DeploymentServer implements Component {
     signal.throwIfAborted();
     const deploy = () => this.#intake.deploy(request, signal);
     if (refusal === undefined) return around?.(request, deploy, signal) ?? deploy();
-    // The stack may have changed while it was planned. The user should then see a new plan, not this refusal.
+    // The plan was refused, perhaps only because the stack changed during planning. If it has changed, answer
+    // `outdated` or `busy` instead of the refusal, so that the client plans again.
     const answerAfterPlan = knownAnswer();
     if (answerAfterPlan === undefined) throw refusal;
     return answerAfterPlan;
@@ -162,7 +171,9 @@ export class DeploymentServer implements Component {
   }
 }
 
-/** The first message, with the items of all. */
+/**
+ * Joins the messages of a streamed request into one: the fields of the first message, with the items of all messages.
+ */
 async function joinMessages<T extends { readonly declared?: DeclaredStack | undefined }>(
   requests: AsyncIterable<T>,
 ): Promise<T & { readonly declared: DeclaredStack }> {

@@ -11,23 +11,27 @@ import type { Automation, ChangeContext } from '../../../manager/control-api/ind
 import type { Objects, ReadTransaction, Store } from '../../../store/index.js';
 import type { Acts, AutomationDeps } from '../../automation/manager/index.js';
 
+/** The kinds of objects that a stack declares by name. */
 export type NamedTable = 'service' | 'network' | 'secret' | 'config';
 
-/** What a user's role allows. Each method returns, or throws the refusal. */
+/** Checks changes against a user's role. Each method throws if the role does not allow the change. */
 export interface Permits {
-  /** @param old undefined for a new object. */
+  /** Checks the creation or update of an object. `old` is undefined for a new object. */
   change<T extends NamedTable>(table: T, old: Objects[T] | undefined, spec: Objects[T]['spec']): void;
-  /** The spec as it is stored: a backup job names the user who wrote it. */
+  /** Returns the spec to store. If the service is a backup job, the user is noted in it as its author. */
   signed(spec: ServiceSpec, old: Service | undefined): ServiceSpec;
   removal(serviceId: string): void;
   rollback(revision: number): void;
   deployment(isPreview: boolean): void;
 }
 
-/** Undefined if everything is allowed. Throws if the user may not deploy the stack at all. */
+/**
+ * Returns the checks for a user's role, or undefined if the user may do everything. Throws if the user may not deploy
+ * the stack at all.
+ */
 export type PermitsOf = (tx: ReadTransaction, user: string, stack: string) => Permits | undefined;
 
-/** The stack that a deployment writes to, and the rights of its user. */
+/** What writing an item needs: the stack, the context of the Control service's functions, and the user's rights. */
 export interface Writer {
   readonly stack: string;
   readonly context: ChangeContext;
@@ -38,10 +42,11 @@ export interface Writer {
 export interface WriteResult {
   readonly action: PlannedStep_Action;
   readonly detail?: string;
-  /** The entry for the deployment's record, if the item is about a service. */
+  /** The service's entry for the deployment's record, if the item declares or removes a service. */
   readonly entry?: DeployedService;
 }
 
+/** Appends the warning, if there is one, to the result's `detail`. */
 export function withWarning(outcome: WriteResult, warning: string | undefined): WriteResult {
   if (warning === undefined) return outcome;
   return { ...outcome, detail: `${outcome.detail ? `${outcome.detail}; ` : ''}warning: ${warning}` };
@@ -51,34 +56,46 @@ export function withWarning(outcome: WriteResult, warning: string | undefined): 
 export interface Rehearsal {
   readonly store: Store;
   readonly context: ChangeContext & { readonly automation: StackAutomation };
-  /** From now on, the store refuses a transaction that would be too large for the log. */
+  /** Makes the copy refuse transactions that are too large for the Raft log, as the real store does. */
   limitTransactions(): void;
-  /** Plans a change of a service. Its tasks find the nodes as the changes planned before leave them. */
+  /**
+   * Predicts where the tasks of a changed service would run. The tasks of earlier calls keep the resources that they
+   * got.
+   */
   plan(serviceId: string, spec: ServiceSpec): Promise<PlanServiceResponse>;
-  /** The first task of a group chooses a node for all members, so the plan must know them before it begins. */
+  /**
+   * For services that must share a node. The first task of such a group chooses the node for all of them, so every
+   * service is announced with `foresee` before any is planned. `groupNodeOf` returns the id of the chosen node.
+   */
   readonly groups: {
     foresee(service: Service, isGone?: boolean): void;
     groupNodeOf(serviceName: string): string | undefined;
   };
   /**
-   * Places the planned tasks that found no node, now that later changes may have freed space. Returns those that fit.
+   * Tries again to place the planned tasks that found no node, because later changes may have freed resources. Returns
+   * the tasks that now fit.
    */
   placeWaiting(): Promise<readonly Task[]>;
 }
 
+/**
+ * Makes a rehearsal from a snapshot of the swarm. `successorOf` returns the spec that a service is about to get, so
+ * that one service can take a port that another gives up in the same deployment.
+ */
 export type Rehearse = (
   swarm: StoreSnapshot,
   successorOf: NonNullable<ChangeContext['successorOf']>,
 ) => Promise<Rehearsal>;
 
-/** What a rollback of a stack needs from the rules for single services. */
+/** What a rollback of a stack needs in order to write a service as an ordinary update would. */
 export interface RollbackDeps extends Pick<AutomationDeps, 'random'> {
-  /** Adds what managers write into a spec. */
+  /** Returns the spec with the additions that managers make to every spec before they store it. */
   readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
 }
 
-/** The leader's automation of services, with what the history of stacks needs of it. */
+/** The leader's code for automatic changes of services, with the parts that revisions and automatic rollbacks use. */
 export interface StackAutomation extends Automation {
+  /** Counts and logs each automatic action, such as a new revision or a rollback. */
   readonly acts: Acts;
   readonly rollbackDeps: AutomationDeps & RollbackDeps;
 }

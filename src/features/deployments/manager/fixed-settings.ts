@@ -17,12 +17,15 @@ import {
 import { refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 
-// Some settings count only when an object is created. A deployment must not report a change of them as deployed.
+// Some settings of networks, secrets, configs and volumes take effect only when the object is created. If a file
+// changes such a setting, the deployment refuses or warns, rather than appear to have applied it.
 
 /** Labels that the docker command and the swarm put on volumes. */
 const OWN_LABEL = /^com\.(docker|swarmkit)\./;
 
-/** Words how a setting differs between the file and the swarm. The list is empty if it does not. */
+/**
+ * Returns one sentence if a setting differs between the file (`given`) and the swarm (`actual`), and none otherwise.
+ */
 export function difference(key: string, given: string | boolean | undefined, actual: typeof given): readonly string[] {
   const text = (value: typeof given): string => {
     if (value === undefined) return 'not set';
@@ -31,7 +34,7 @@ export function difference(key: string, given: string | boolean | undefined, act
   return given === actual ? [] : [`${key} is ${text(given)} in the file, but ${text(actual)} in the swarm`];
 }
 
-/** The name with the next free number, as in `shop_back2`. */
+/** Suggests a name for a new object by adding or raising a number: `shop_back2` for `shop_back`. */
 export function unusedName(name: string, isTaken: (name: string) => boolean): string {
   const stem = name.replace(/\d+$/, '');
   let number = stem === name ? 2n : BigInt(name.slice(stem.length)) + 1n;
@@ -39,7 +42,7 @@ export function unusedName(name: string, isTaken: (name: string) => boolean): st
   return `${stem}${number}`;
 }
 
-/** Refuses another driver for a secret or config that stays the same object. */
+/** Throws if the file changes the driver, driver options or template driver of an existing secret or config. */
 export function checkSameDrivers(
   tx: ReadTransaction,
   table: 'secret' | 'config',
@@ -61,8 +64,9 @@ export function checkSameDrivers(
 }
 
 /**
- * An engine keeps the driver, options and labels with which it has created a volume. Refuses other options for a local
- * volume that a running task mounts, and which therefore exists. Returns a warning for the other differences.
+ * Checks whether a service's new spec changes the driver, options or labels of a volume. Docker Engine ignores such
+ * changes for a volume that exists. Throws if the driver or options of a local volume change while a running task
+ * mounts it, because that volume certainly exists. Returns a warning for all other differences.
  */
 export function checkSameVolumes(tx: ReadTransaction, old: Service, spec: ServiceSpec): string | undefined {
   const before = declaredVolumes(old.spec?.task);
@@ -80,14 +84,18 @@ export function checkSameVolumes(tx: ReadTransaction, old: Service, spec: Servic
       const runs = taskState(task) >= TaskState.RUNNING && !hasEnded(task);
       return runs && used !== undefined && storageDifferences(mount, used).length > 0;
     });
-    // Another driver may take new options, and each task may get a volume of its own.
+    // Only warn if the change may work: the volume may not exist yet, a driver other than `local` may accept new
+    // options, and a name with a template may give each task a new volume.
     if (!isInUse || driverName(earlier) !== 'local' || name.includes('{{')) return `${text}: ${remedy}`;
     throw refusal(`${text}: ${remedy}; to keep this one, write it as before, or declare it as external`);
   });
   return warnings.length === 0 ? undefined : warnings.join('; ');
 }
 
-/** By name. The mount of an external volume has no labels and no driver. */
+/**
+ * The mounts of the volumes that the stack itself declares, by volume name. External volumes are left out: their mounts
+ * have neither labels nor a driver.
+ */
 function declaredVolumes(task: TaskSpec | undefined): ReadonlyMap<string, Mount> {
   const isDeclared = ({ type, source, volumeOptions }: Mount): boolean =>
     type === Mount_Type.VOLUME &&
@@ -115,7 +123,9 @@ function usersLabels({ volumeOptions }: Mount): Readonly<Record<string, string>>
   return Object.fromEntries(Object.entries(volumeOptions?.labels ?? {}).filter(([key]) => !OWN_LABEL.test(key)));
 }
 
-/** Names only the keys, because the values may hold passwords. */
+/**
+ * Returns a sentence for each key whose value differs. The values are not shown, because they may contain passwords.
+ */
 function differingKeys(
   field: string,
   given: Readonly<Record<string, string>> = {},

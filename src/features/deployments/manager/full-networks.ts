@@ -18,9 +18,10 @@ import { routedPreviews } from '../../previews/model/size.js';
 import { storedSettings } from '../../proxy/model/index.js';
 
 /**
- * The networks that the deployment would overfill, whose last tasks would wait forever. It counts only the addresses
- * that are certain to be needed.
- * @param tx has the networks after the change.
+ * Returns a message for each network that would have too few IP addresses after a change, so that some tasks would wait
+ * forever. Only addresses that are certain to be needed are counted.
+ * @param tx must contain the networks as they are after the change.
+ * @param before all services before the change. A network is reported only if the change raises its demand.
  */
 export function fullNetworks(
   tx: ReadTransaction,
@@ -37,7 +38,7 @@ export function fullNetworks(
   return networks.flatMap((network) => {
     const needed = later.get(network.id) ?? 0;
     const capacity = capacityOf(network, subnetSize);
-    // At least one node needs an address too.
+    // `needed` must stay below the capacity, because at least one node needs an address in the network too.
     if (needed < capacity || needed <= (earlier.get(network.id) ?? 0)) return [];
     return `network ${networkName(network)} has ${capacity} addresses, but its services need ${needed}, and each node one: ${remedyFor(tx, network)}`;
   });
@@ -71,8 +72,8 @@ function addressesOf(spec: ServiceSpec | undefined, tasks: number): number {
 }
 
 /**
- * The number of IPv4 addresses that a network can give out: all but each subnet's first and last address and its
- * gateway. Ranges are ignored, because fixed addresses may lie outside them.
+ * The number of IPv4 addresses that a network can assign: all but each subnet's first address, last address and
+ * gateway. An `ip_range` does not lower the count, because static addresses may lie outside it.
  */
 function capacityOf({ ipam, spec }: Network, defaultLength: number): number {
   const configs = (ipam?.configs.length ? ipam : spec?.ipam)?.configs ?? [];

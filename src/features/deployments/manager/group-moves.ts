@@ -5,7 +5,10 @@ import { dataOfTask } from '../../data/model/index.js';
 import type { Rehearsal } from './deps.js';
 import { itemName } from './items.js';
 
-/** Tells the rehearsal about all services before the first is planned, so that it can place each group as a whole. */
+/**
+ * Announces all changed and removed services to the rehearsal, before the first is planned. The rehearsal needs them to
+ * choose one node for each group of services that must share a node.
+ */
 export function foreseeGroups({ store, groups }: Rehearsal, items: readonly StackItem[]): void {
   for (const item of items) {
     const { object } = item;
@@ -15,7 +18,10 @@ export function foreseeGroups({ store, groups }: Rehearsal, items: readonly Stac
   }
 }
 
-/** Marks the services whose tasks no update replaces, but which will follow their group to another node. */
+/**
+ * Adds "it moves to NODE with its group" to the steps of services whose own change replaces no task, but whose tasks
+ * will move because they must share a node with other services.
+ */
 export function withGroupMoves(
   steps: readonly PlannedStep[],
   { groups }: Rehearsal,

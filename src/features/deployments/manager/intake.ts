@@ -52,22 +52,33 @@ type IntakeRequest = Pick<
   'stack' | 'user' | 'order' | 'takeOver' | 'declared' | 'basis' | 'variableSources'
 >;
 
+/** Makes the changes of a deployment, and returns its record. `begun` is the record before the first change. */
 type Write = (tx: WriteTransaction, begun: Deployment) => Deployment;
 
-/** Accepts deployments and rollbacks into a store, which may be that of a rehearsal. */
+/**
+ * Accepts deployments and rollbacks, and writes them to a store. Plans of rollbacks use it on the store of a rehearsal.
+ */
 export class Intake {
-  /** The ids of the requests whose parts are still being stored. These parts are not orphans. */
+  /**
+   * The order ids of the requests whose parts are being stored right now. No record refers to these parts yet, so
+   * `DeploymentWatch` would otherwise remove them as leftovers.
+   */
   readonly pendingRequestIds = new Set<string>();
-  /** Notified when such a request is accepted or given up. */
+  /**
+   * Notified when an id leaves `pendingRequestIds`, so that `DeploymentWatch` removes parts that are no longer needed.
+   */
   readonly wakeUp = new WakeUp();
 
   constructor(private readonly deps: IntakeDeps) {}
 
-  /** The answer to a repeated call, to one whose turn has not come, and to one whose plan is outdated. */
+  /**
+   * Returns the answer if the request must not be written: it repeats an accepted request, another deployment is still
+   * running, or its plan is outdated. Returns undefined otherwise. Throws if the user may not deploy the stack.
+   */
   knownAnswer(tx: ReadTransaction, { stack, user, order, takeOver, basis }: IntakeRequest): IntakeResult | undefined {
     this.deps.permitsOf(tx, user, stack);
     const deployments = deploymentsOf(tx, stack);
-    // This comes first, because the first call has changed the basis.
+    // Look for a repeated request before checking the basis, because the original request has changed the basis.
     const repeated = order && deployments.find((deployment) => deployment.order?.id === order.id);
     if (repeated !== undefined) return { case: 'accepted', value: repeated };
     const other = takeOver ? undefined : deployments.findLast(isInTheWay);
@@ -76,6 +87,7 @@ export class Intake {
     return { case: 'outdated', value: create(OutdatedPlanSchema) };
   }
 
+  /** Writes a deployment in one transaction. If it is too large for that, it is accepted in parts. */
   async deploy(
     request: IntakeRequest & { readonly declared: DeclaredStack },
     signal: AbortSignal,
@@ -108,7 +120,10 @@ export class Intake {
     }
   }
 
-  /** The services still go back in one transaction. The records and the removals get transactions of their own. */
+  /**
+   * Makes a rollback that is too large for one transaction. All services are still restored in one transaction. The
+   * current revision is recorded before it, and the removals of `--prune` (`laterItems`) follow as parts.
+   */
   async #rollBackInSteps(
     request: RollbackStackRequest,
     laterItems: readonly StackItem[],
@@ -135,7 +150,11 @@ export class Intake {
     }
   }
 
-  /** @param prune gets the removals before any service goes back, and returns the record with those that it has made. */
+  /**
+   * Restores the revision's services, and returns the record with their entries.
+   * @param prune is called with the removals for `--prune` before any service is restored. It may make them or postpone
+   * them, and returns the record with the entries of those that it has made.
+   */
   #writeRollback(
     tx: WriteTransaction,
     begun: Deployment,
@@ -160,7 +179,8 @@ export class Intake {
     for (const service of servicesOfStack(tx, stack)) {
       if (names.has(nameOf(service)) && isStopped(service)) tx.update('service', resumed(service));
     }
-    // Jobs do not go back, so what came of their last run is no part of this.
+    // Jobs get no entry: they are not rolled back, so the result of their last run must not decide the rollback's
+    // success.
     const services = servicesOfStack(tx, stack)
       .filter((service) => names.has(nameOf(service)) && !isJob(service))
       .map((service) => {
@@ -171,7 +191,10 @@ export class Intake {
     return { ...pruned, services: [...pruned.services, ...services], volumeSwitches: [...switches] };
   }
 
-  /** Stores the items for later before it accepts the deployment, so that any leader can write them. */
+  /**
+   * Stores `laterItems` as parts, and only then accepts the deployment, so that any later leader can finish writing it.
+   * `writeFirst` runs in the transaction that accepts the deployment.
+   */
   async #acceptInParts(
     request: IntakeRequest,
     origin: Deployment_Origin,
@@ -200,7 +223,10 @@ export class Intake {
     }
   }
 
-  /** One transaction decides whether it is this deployment's turn and its plan still holds, and writes it. */
+  /**
+   * In one transaction: checks that no other deployment is in the way and the plan is still valid, and then calls
+   * `write`.
+   */
   #accept(request: IntakeRequest, origin: Deployment_Origin, signal: AbortSignal, write: Write): Promise<IntakeResult> {
     const { store, random, clock } = this.deps;
     const { stack, user, order } = request;

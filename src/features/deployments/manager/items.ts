@@ -15,7 +15,10 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { afterNames, namesMeant } from '../../start-order/model/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 
-/** The changes of a deployment in the order in which they are made, so that each finds what it refers to. */
+/**
+ * Returns the items in the sequence in which they must be written: removals, including those of `--prune`, then
+ * networks, secrets and configs, and last the services, which refer to them.
+ */
 export function itemsToWrite(tx: ReadTransaction, stack: string, declared: DeclaredStack): readonly StackItem[] {
   const { items, prune, spared } = declared;
   checkItems(stack, items);
@@ -32,7 +35,10 @@ export function itemsToWrite(tx: ReadTransaction, stack: string, declared: Decla
   ];
 }
 
-/** Names of the stack's services that no item is about. Runs of cron jobs are no part of a file. */
+/**
+ * The names of the stack's services that the items neither declare nor remove. The services that are runs of cron jobs
+ * are left out, because the swarm creates them and no file declares them.
+ */
 export function undeclared(tx: ReadTransaction, stack: string, items: readonly StackItem[]): readonly string[] {
   const named = new Set(items.filter(({ object }) => ['service', 'removal'].includes(object.case ?? '')).map(itemName));
   return servicesOfStack(tx, stack)
@@ -40,6 +46,7 @@ export function undeclared(tx: ReadTransaction, stack: string, items: readonly S
     .map(nameOf);
 }
 
+/** The item that removes the service with this name. */
 export function removalOf(name: string): StackItem {
   return create(StackItemSchema, { object: { case: 'removal', value: name } });
 }
@@ -48,7 +55,7 @@ export function itemName({ object }: StackItem): string {
   return object.case === 'removal' ? object.value : (object.value?.annotations?.name ?? '');
 }
 
-/** Finds the spec that the items give a stored service. */
+/** Returns a function that finds the new spec of a stored service among the items. */
 export function successorsIn(items: readonly StackItem[]): (service: Service) => ServiceSpec | undefined {
   const specs = new Map(
     items.flatMap((item) => (item.object.case === 'service' ? [[itemName(item), item.object.value]] : [])),
@@ -72,8 +79,8 @@ function checkItems(stack: string, items: readonly StackItem[]): void {
 }
 
 /**
- * Sorts services after those that they start after. Two services can then exchange their places in the start order
- * without a cycle in between.
+ * Sorts the services so that each is written after those that it waits for at its start. If a deployment reverses a
+ * dependency between two services, the stored specs then never form a cycle, which would be refused.
  */
 function inStartOrder(services: readonly StackItem[]): readonly StackItem[] {
   const byName = new Map(services.map((item) => [itemName(item), item]));

@@ -35,42 +35,54 @@ import { digestOf } from './history/stack-deployments.js';
 
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
 
-/** The time that a returning node gets to report the states of its tasks. */
+/**
+ * After a node's object has changed, as when the node reconnects, the states of its tasks are distrusted for this long.
+ */
 const REPORT_MS = 500;
 
-/** A task that has no ports and addresses after this time will not get them by itself. */
+/**
+ * A task that is still NEW after this time is taken to be stuck: the allocator cannot give it its ports or addresses.
+ */
 const ALLOCATION_MS = 15 * SECOND_MS;
 
-/** The swarm at one moment. */
+/** What judging reads of the swarm at one moment. */
 export interface SwarmSnapshot {
   readonly serviceOf: (id: string) => Service | undefined;
-  /** At least those of the stack. */
+  /** Returns at least the stack's services. They are searched for the other members of a replicated group. */
   readonly services: () => readonly Service[];
   readonly tasksOf: (serviceId: string) => readonly Task[];
   readonly nodes: ReadonlyMap<string, Node>;
   readonly nowMs: number;
 }
 
-/** What the verdict on a service needs to know about its deployment. */
+/** What `judgeService` needs to know about the deployment as a whole. */
 export interface DeploymentContext {
   readonly startedMs: number;
   /** Whether a failed update rolls the whole stack back. */
   readonly goesBack: boolean;
 }
 
-/** The tasks of a service, sorted by what they say about the deployment. */
+/** The tasks of a service, grouped by what they say about the deployment. */
 interface ClassifiedTasks {
   readonly all: readonly Task[];
-  /** Of the deployed version, and not ended. */
+  /** The tasks that have the deployed spec and have not ended. */
   readonly current: readonly Task[];
-  /** They were made for this deployment, and have ended by themselves although they should not. */
+  /**
+   * The tasks of this deployment that have failed or exited without being stopped. A job's completed tasks do not
+   * count.
+   */
   readonly ended: readonly Task[];
-  /** A task that has never been healthy, and for which the deployment waits no longer. */
+  /** A task that has not become healthy in the time that the deployment allows. */
   readonly neverHealthy: Task | undefined;
-  /** A task that does not listen on a routed port, and for which the deployment waits no longer. */
+  /**
+   * A task that does not listen on the port to which the proxy routes requests, after the time that the deployment
+   * allows.
+   */
   readonly unreachable: Task | undefined;
   readonly hasStopping: boolean;
+  /** Whether the stored state of some task may be outdated; see `hasStaleStatus`. */
   readonly hasStaleTask: boolean;
+  /** Whether a task runs, and has either passed a health check or run for some seconds. */
   readonly isSteady: (task: Task) => boolean;
 }
 
@@ -122,8 +134,9 @@ function overtaken(entry: DeployedService, reason: string): DeployedService {
 }
 
 /**
- * What the service must reach to be done. A rollback to the deployed spec is no failure if a user has asked for it, or
- * if it came before the deployment.
+ * Tells `judgeProgress` what counts as success. With `forward`, a rolled-back update is a failure, and with `rollback`
+ * it is not. `rollback` applies if the service has the deployed spec, unless it has rolled itself back during this
+ * deployment. A job must run to its `end`.
  */
 function aimOf({ isJob, change }: DeployedService, service: Service, hasDeployedSpec: boolean): Aim {
   if (isJob) return 'end';
@@ -145,8 +158,8 @@ function judgeRemoval(entry: DeployedService, snapshot: SwarmSnapshot): Deployed
 }
 
 /**
- * Whether the task's node has not yet reported to a new leader. The task may have crashed meanwhile, or not have
- * stopped.
+ * Whether the task's stored state may be outdated, because its node has not yet reported to a new leader, or has only
+ * just reconnected. A task that is stored as running may have crashed meanwhile.
  */
 function hasStaleStatus(task: Task, { nodes, nowMs }: Pick<SwarmSnapshot, 'nodes' | 'nowMs'>): boolean {
   const node = nodes.get(task.nodeId);
@@ -165,7 +178,8 @@ function classifyTasks(
   const run = service.jobStatus?.jobIteration?.index ?? 0n;
   const all = tasksOf(service.id).filter((task) => !isJob || jobRunOf(task) === run);
   const check = new DirtyCheck();
-  // After the service has rolled itself back, the tasks that differ from it are the deployed ones.
+  // The deployed tasks are normally those that match the service's spec. If the service has rolled itself back, it has
+  // the old spec again, so they are those that differ from it.
   const deployed = all.filter((task) => check.isDirty(service, task, nodes.get(task.nodeId)) !== hasDeployedSpec);
   const isWritten = hasDeployedSpec && change !== DeployedService_Change.UNCHANGED;
   const isNew = (task: Task): boolean =>
@@ -185,7 +199,11 @@ function classifyTasks(
   };
 }
 
-/** Healthy tasks need not sit out the default time for monitoring, unless a failure in it would undo the update. */
+/**
+ * Hides the update status of a service with a health check, so that the service counts as done as soon as its tasks are
+ * healthy, without the update's default monitor period. The status stays if the spec sets a monitor period, or if a
+ * failure within the period would roll back the service or the stack.
+ */
 function withoutNeedlessMonitoring(service: Service, { goesBack }: DeploymentContext): Service {
   const { task: spec, update } = service.spec ?? {};
   const isWanted =
@@ -197,8 +215,8 @@ function withoutNeedlessMonitoring(service: Service, { goesBack }: DeploymentCon
 }
 
 /**
- * The slot whose tasks have ended most often, with their ids. The record remembers them, because the task history is
- * too short.
+ * Finds the slot whose tasks have ended most often, and the ids of those tasks. It adds to the ids in the service's
+ * entry, because the swarm's task history keeps too few ended tasks to count them there.
  */
 function mostRestartedSlot(
   known: DeployedService,
@@ -216,13 +234,19 @@ function mostRestartedSlot(
   return most;
 }
 
-/** The progress in a few words. "0/2 running" alone would look like an outage while the old tasks serve. */
+/**
+ * The progress in a few words. An update says "new version", because "0/2 running" alone would look like an outage
+ * while the old tasks still run.
+ */
 function summaryOf({ state, headline }: Progress, { isJob, change }: DeployedService): string {
   if (state === 'settled') return isJob ? 'completed' : headline;
   return isJob || change !== DeployedService_Change.UPDATED ? headline : `new version ${headline}`;
 }
 
-/** The verdict on a service that only waits for other members of its replicated group, or for nodes. */
+/**
+ * Judges a service that only waits for another member of its replicated group, or for a node that is down or drained.
+ * In the second case it may count as DONE, with a reason that names the node. Returns undefined for all other services.
+ */
 function verdictWhileWaiting(
   { change, wanted, isJob }: DeployedService,
   service: Service,
@@ -232,21 +256,22 @@ function verdictWhileWaiting(
   if (waitOf(service, all) !== undefined) return undefined;
   const swarm = { services, tasksOf, nodes: () => [...nodes.values()] };
   const blocker = memberInTheWay(service, swarm, nowMs);
-  // In a replicated group, the verdict belongs to the member that does not get healthy.
+  // A member of a replicated group that waits for another member has not failed. If the unhealthy member is this
+  // service itself, its tasks are judged as usual.
   if (blocker !== undefined && (blocker.service.id !== service.id || blocker.kind === 'without node'))
     return { state: isStuck(blocker) ? STALLED : WAITING, reason: `waits for ${memberWords(blocker)}` };
   const waiting = replicasWithoutNode(service, tasksOf(service.id), swarm.nodes);
   const steady = current.filter(isSteady).length;
   const isRestDone = steady + waiting.length === wanted && all.filter(isLive).length === wanted;
   if (waiting[0] === undefined || !isRestDone || hasStopping || hasStaleTask) return undefined;
-  // A version that has run nowhere needs the node.
+  // A changed service is done without the node only if its new version has run somewhere and its update is over.
   const isUnchanged = change === DeployedService_Change.UNCHANGED;
   const hasRun = (steady > 0 && !isJob) || waiting.every((replica) => hasRunBefore(service, replica, nowMs));
   if (!isUnchanged && (!hasRun || isUpdating(service))) return undefined;
   return { state: DONE, reason: `${steady > 0 ? 'lacks a replica on' : 'waits for'} ${waiting[0].awaited}` };
 }
 
-/** The verdict on a service by its start order and its tasks. */
+/** Judges a service: first by whether it waits for others in the start order, and then by the states of its tasks. */
 function verdictOf(
   { endedTaskIds }: DeployedService,
   service: Service,
@@ -276,7 +301,10 @@ function verdictOf(
   return { state: current.some(isStalled) && !hasStopping ? STALLED : WORKING, reason: details };
 }
 
-/** Words a restart loop as a failure, unless the restart policy has a limit of attempts, which then decides. */
+/**
+ * The failure message for a service whose tasks keep ending. Returns undefined if the restart policy has
+ * `max_attempts`: the service then fails only when those attempts are used up.
+ */
 function loopFailure({ spec }: Service, last: Task | undefined): string | undefined {
   if ((spec?.task?.restart?.maxAttempts ?? 0n) > 0n) return undefined;
   return last !== undefined && isComplete(last)

@@ -13,10 +13,13 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { failedUrls, failureText, pendingUrls, waitText } from '../../proxy/model/url-checks.js';
 import { lacksNode, revisionsOf, servicesOfStack } from '../../stacks/model/index.js';
 
-/** The most URLs in a record. URLs that work are the first to be left out. */
+/** The most URL checks that a deployment's record stores. If there are more, URLs that work are left out first. */
 const RECORDED_MAX = 100;
 
-/** Returns what the services' URLs have answered since the first call with this id. */
+/**
+ * Starts or continues the checks of the services' URLs, and returns the results so far. A new `id` starts them again.
+ * @param changedMs when the services were changed. A URL that was already failing before then gives only a warning.
+ */
 export type CheckUrls = (
   tx: ReadTransaction,
   id: string,
@@ -24,16 +27,21 @@ export type CheckUrls = (
   changedMs: number,
 ) => readonly UrlCheck[];
 
-/** A deployment whose services are done continues until its URLs have answered, and fails if one no longer works. */
+/**
+ * Checks the URLs of a deployment whose services are all done. The deployment goes back to RUNNING while answers are
+ * pending, and fails if a URL has stopped working. A deployment in any other state is returned unchanged.
+ */
 export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckUrls | undefined): Deployment {
   if (judged.state !== Deployment_State.SUCCEEDED || check === undefined) return judged;
   const { stack, number, order, services: entries } = judged;
-  // Single changes and automatic rollbacks list only the services that they change.
+  // Choose the services whose URLs are checked. A record without an order (single changes, automatic rollbacks) has
+  // entries only for changed services, so the stack's other services are added. A service that runs no task because its
+  // node is down is left out.
   const services = servicesOfStack(tx, stack).filter(({ id }) => {
     const entry = entries.find(({ serviceId }) => serviceId === id);
     return entry === undefined ? order === undefined : !lacksNode(entry) || entry.running > 0;
   });
-  // A further change or a crash starts the wait again.
+  // These values are part of the checks' id, so a further change of a service or a crash of a task restarts the checks.
   const versions = entries.map((one) => `${one.serviceId} ${one.digest} ${one.endedTaskIds.length}`);
   const all = check(
     tx,
@@ -56,7 +64,10 @@ export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckU
   return { ...judged, urls, services: waiting, state: Deployment_State.RUNNING, endedAt: undefined };
 }
 
-/** Whether the deployment only repeats a failed one. Its URLs must still answer, although it has changed nothing. */
+/**
+ * Whether the deployment changes nothing, and the stack's newest revision has failed. URLs that were already failing
+ * then fail this deployment too. Otherwise deploying a broken version twice would succeed.
+ */
 function isRetry(tx: ReadTransaction, { stack, services }: Deployment): boolean {
   const isUnchanged = services.every(({ change }) => change === DeployedService_Change.UNCHANGED);
   return isUnchanged && revisionsOf(tx, stack).at(-1)?.state === 'failed';

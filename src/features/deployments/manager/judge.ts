@@ -16,7 +16,10 @@ const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = Deploy
 /** How long a deployment continues after a failure, so that its record tells what became of the other services. */
 const FAILURE_GRACE_MS = 5 * SECOND_MS;
 
-/** The record of a running deployment as it should be now. It has succeeded if all its services are done at once. */
+/**
+ * Judges each service of a running deployment, and returns the record with the new states. The deployment has succeeded
+ * once all its services are done at the same moment.
+ */
 export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot): Deployment {
   const { nowMs } = snapshot;
   const current = deployment.services.flatMap(({ serviceId }) => snapshot.serviceOf(serviceId) ?? []);
@@ -25,7 +28,8 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
     goesBack: stackSettings(current)?.goesBack === true,
   };
   const judged = deployment.services.map((entry) => judgeService(entry, snapshot, context));
-  // Others may still turn out to need a service that waits for its node.
+  // A service that waits for a node that is down counts as done only once all others are done, because they may depend
+  // on it. Until then it is stalled.
   const areAllDone = judged.every(({ state }) => state === DONE);
   const services = judged.map((one) => (lacksNode(one) && !areAllDone ? { ...one, state: STALLED } : one));
   const inState = (...states: readonly DeployedService_State[]): readonly DeployedService[] =>
@@ -41,7 +45,8 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
   if (inState(DONE).length === services.length) return ended(Deployment_State.SUCCEEDED, []);
   if (inState(FAILED, HELD_BACK).length === 0) return { ...deployment, services, failedAt: undefined };
   const failedAt = deployment.failedAt ?? timestampFromMs(nowMs);
-  // A service may still be held back from an earlier deployment, so that alone ends nothing at once.
+  // Fail at once if a service has FAILED and no other is still in progress. Otherwise wait for the grace period. That
+  // includes the case of only HELD_BACK services, because their state may be left over from an earlier deployment.
   const causes = inState(FAILED);
   const isFailureFinal = causes.length > 0 && inState(WORKING, WAITING).length === 0;
   if (!isFailureFinal && Math.abs(nowMs - msFromTimestamp(failedAt)) < FAILURE_GRACE_MS)

@@ -17,12 +17,13 @@ import { itemName, itemsToWrite, undeclared } from './items.js';
 
 const { CREATED, UPDATED } = DeployedService_Change;
 
-// A service that is not in the file stays without --prune. If it still waits for a job that the file replaces, it starts
-// after that version of the job, and its code may then run without its own migration.
+// This file is about one hazard. Without --prune, a service stays although the new file no longer declares it. If that
+// service still waits for a job, such as a migration, and the file changes the job, then the service starts after the
+// job's new version. Its code may then run without the migration that it was deployed with.
 
 /**
- * The plan's warning about such a service, or an empty text. It is no refusal: a file with only the corrected job may
- * intend this.
+ * Returns the plan's warning if the undeclared service `name` waits for a job that the plan updates, and '' otherwise.
+ * It is only a warning, because the user may deploy a file with only the corrected job on purpose.
  */
 export function leftWaiting(name: string, { services, tasks }: StoreSnapshot, steps: readonly PlannedStep[]): string {
   const own = services.find((service) => nameOf(service) === name);
@@ -39,7 +40,10 @@ export function leftWaiting(name: string, { services, tasks }: StoreSnapshot, st
     : '';
 }
 
-/** Refuses to take over from a running deployment if that would leave such a service behind. */
+/**
+ * Refuses a deployment with `--take-over` if it replaces an unfinished job of the running deployment, and neither
+ * declares nor removes a service that waits for that job.
+ */
 export function checkTakeOver(tx: ReadTransaction, stack: string, declared: DeclaredStack): void {
   const running = deploymentsOf(tx, stack).findLast(isInTheWay);
   if (running === undefined) return;

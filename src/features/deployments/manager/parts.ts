@@ -21,15 +21,21 @@ import type { PermitsOf } from './deps.js';
 import { itemName, successorsIn } from './items.js';
 import { writeItem } from './write-item.js';
 
-// A deployment that exceeds one transaction is stored in parts first, so that any leader can finish it. They are
-// internal secrets, because they hold the data of secrets.
+// A deployment that is too large for one transaction is first stored in parts, so that any leader can finish it. Each
+// part is stored as an internal secret, because its items may contain the data of secrets.
 
 const PART_PREFIX = 'com.swarmkit.deployment.part/';
 
-/** An item makes up to three changes. The rest of a transaction's 200 is for the runs of removed cron jobs. */
+/**
+ * The most items in a part. A transaction may change 200 objects, and an item changes up to three. The remainder is
+ * reserved for removed cron jobs, whose runs are removed with them.
+ */
 const PART_ITEMS_MAX = 40;
 
-/** Of the items and of what they replace, which stays as the previous spec or version. */
+/**
+ * The size limit of a part. It counts the items and the specs or data that they replace, because the transaction writes
+ * those again as the previous spec or version.
+ */
 const PART_BYTES_MAX = 512 * 2 ** 10;
 
 export interface WriteDeps extends ChangeContext {
@@ -37,8 +43,8 @@ export interface WriteDeps extends ChangeContext {
 }
 
 /**
- * Makes the changes, and adds their services to the record.
- * @param later the items of the parts that follow. Their services may give up a port that one of these takes.
+ * Writes the items, and returns the deployment's record with an entry for each service among them.
+ * @param later the items of the parts that follow. A service in `items` may take a port that a later service gives up.
  */
 export function writeItems(
   tx: WriteTransaction,
@@ -49,7 +55,8 @@ export function writeItems(
 ): Deployment {
   const { stack, user, services } = deployment;
   const declaredFor = successorsIn([...items, ...later]);
-  // A service of an earlier part may still hold a port that its new spec has given up.
+  // A service from an earlier part may still have a port allocated that its new spec has given up. Giving its stored
+  // spec as its successor lets a service of this part take that port.
   const written = new Set(services.map(({ serviceId }) => serviceId));
   const successorOf = (one: Service) => declaredFor(one) ?? (written.has(one.id) ? one.spec : undefined);
   const context = { ...deps, successorOf };
@@ -91,7 +98,7 @@ export function storePart(
   { id, at, items }: { readonly id: string; readonly at: number; readonly items: readonly StackItem[] },
 ): void {
   const name = `${PART_PREFIX}${id}/${at}`;
-  // An earlier attempt of the same call may have left it.
+  // An earlier attempt of the same request may have stored this part already, so replace it.
   for (const old of tx.find('secret', by.name(name))) tx.remove('secret', old.id);
   const data = toBinary(DeclaredStackSchema, create(DeclaredStackSchema, { items: [...items] }));
   tx.create(
@@ -119,7 +126,7 @@ function itemsOfPart(tx: ReadTransaction, id: string, at: number): readonly Stac
   return decoded(part.spec.data);
 }
 
-/** The stored parts that belong to none of the requests with these ids. */
+/** The stored parts that can be removed: those whose request's order id is not in `needed`. */
 export function orphanedParts(tx: ReadTransaction, needed: ReadonlySet<string>): readonly Secret[] {
   return tx
     .find('secret', by.namePrefix(PART_PREFIX))

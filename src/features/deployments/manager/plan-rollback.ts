@@ -22,7 +22,7 @@ interface PlanDeps {
   readonly permitsOf: PermitsOf;
 }
 
-/** Makes the rollback on a copy of the swarm, so that the plan is refused for the same reasons as the rollback. */
+/** Plans a rollback by making it on a copy of the swarm, so the plan finds the same refusals as the real rollback. */
 export async function planRollback(
   swarm: StoreSnapshot,
   request: RollbackStackRequest,
@@ -46,9 +46,9 @@ export async function planRollback(
 }
 
 interface Rehearsed extends Pick<PlanDeps, 'rehearse'> {
-  /** Before the rollback. */
+  /** The swarm before the rollback. */
   readonly swarm: StoreSnapshot;
-  /** After it. */
+  /** The copy of the swarm after the rollback. */
   readonly store: Store;
 }
 
@@ -67,7 +67,10 @@ async function risksOf({ stack, services }: Deployment, rehearsed: Rehearsed): P
   return store.view((tx) => verdictOf(checkChange({ ...change, tx, forecasts })).risks);
 }
 
-/** The scheduler plans on a second copy, which has lost the services that the rollback removes. */
+/**
+ * Predicts where the restored services' tasks would run. That needs a second copy of the swarm, which is as before the
+ * rollback, but without the services that the rollback removes.
+ */
 async function forecast(
   change: Pick<Change, 'before' | 'after' | 'written'>,
   { swarm, rehearse }: Rehearsed,
@@ -79,7 +82,8 @@ async function forecast(
   const rehearsal = await rehearse({ ...swarm, services: remaining }, ({ id }) => successors.get(id));
   const slots = new Map<string, readonly PlannedSlot[]>();
   for (const { name, next } of moving) {
-    // An update is refused for some labels that a rollback may bring back.
+    // `plan` treats the spec as an ordinary update, and so refuses some labels that a rollback may restore. Such a
+    // service gets no prediction.
     const plan = await (next.spec && rehearsal.plan(next.id, next.spec))?.catch((error: unknown) => {
       if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
     });

@@ -34,11 +34,11 @@ export interface DesiredStack {
   readonly stack: string;
   readonly user: string;
   readonly declared: DeclaredStack;
-  /** Ids of nodes by volume. */
+  /** Node ids by volume name, for the volumes that the client will assign to nodes before it deploys. */
   readonly claims?: Readonly<Record<string, string>>;
 }
 
-/** Deploys the stack into a copy of the swarm, and tells what came of each change. */
+/** Plans a stack by deploying it into a copy of the swarm. The plan has one step with the result of each item. */
 export async function planStack(
   swarm: StoreSnapshot,
   { stack, user, declared, claims = {} }: DesiredStack,
@@ -52,7 +52,7 @@ export async function planStack(
   foreseeGroups(rehearsal, items);
   const steps: PlannedStep[] = [];
   for (const item of items) {
-    // After a refused network, secret or config, the services would only be refused for lacking it.
+    // If a network, secret or config was refused, skip the services: they would be refused only because it is missing.
     const isRefusedDependency = ({ kind, action }: PlannedStep): boolean => kind !== SERVICE && action === REFUSE;
     if (item.object.case === 'service' && steps.some(isRefusedDependency)) break;
     steps.push(await planItem(item, rehearsal, writerIn));
@@ -78,15 +78,16 @@ export async function planStack(
     const judged = steps.map((step) => withResults(step, byStep.get(step) ?? []));
     return create(StackPlanSchema, {
       steps: [...withGroupMoves(judged, rehearsal, tx), ...kept],
-      // Clients word the refusal for stranded tasks themselves.
+      // Stranded tasks are left out here. Their number is in each step's `stranded`, from which clients build the
+      // message.
       obstacles: verdictOf(results.filter(({ stranded }) => stranded === undefined)).obstacles,
     });
   });
 }
 
 /**
- * Adds the results of the checks to a step. Older clients know no risks, so they find each among the warnings or the
- * volume switches too.
+ * Adds the results of the checks to a step. Older clients do not read `risks`, so each risk is also put into
+ * `plan.warnings` or `volumeSwitches`, which they do show.
  */
 function withResults(step: PlannedStep, own: readonly CheckResult[]): PlannedStep {
   const volumeSwitches = own.filter(({ check }) => check === 'volume').map(({ text }) => text);
@@ -132,7 +133,7 @@ function withClaims(swarm: StoreSnapshot, claims: Readonly<Record<string, string
   return { ...swarm, resources: [...swarm.resources, ...records] };
 }
 
-/** Why the plan must not be carried out; undefined if it may. */
+/** The error with which a deployment of this plan is refused. Undefined if the plan can be deployed. */
 export function refusalOf({ steps, obstacles }: StackPlan): SwarmError | undefined {
   const refused = steps
     .filter(({ action }) => action === REFUSE)

@@ -42,25 +42,33 @@ import { judgeUrls, type CheckUrls } from './judge-urls.js';
 import { judgeIn } from './judge.js';
 import { orphanedParts, writeNextPart, type WriteDeps } from './parts.js';
 
-/** Polling interval for a deployment. It grows with its age, and with the tasks that a check reads. */
+/**
+ * The interval at which a running deployment is judged. It grows with the deployment's age (`POLL_MS_PER_MS`) and with
+ * its number of tasks (`POLL_MS_PER_TASK`).
+ */
 const POLL_MS_MIN = 100;
 const POLL_MS_MAX = 5 * SECOND_MS;
 const POLL_MS_PER_MS = 0.05;
 const POLL_MS_PER_TASK = 0.5;
 
-/** When one of its tasks runs or ends, a small deployment is judged at once, but no sooner than this after the last time. */
+/**
+ * A small deployment is also judged whenever one of its tasks runs or ends, but with at least this pause in between.
+ */
 const EVENT_PAUSE_MS = 10;
 
-/** Failures wait for the next poll, by which the orchestrator has decided whether the task restarts. */
+/**
+ * The task states that have a deployment judged early. FAILED is not among them: it waits for the next poll, by which
+ * time the orchestrator has decided whether to restart the task.
+ */
 const PROGRESS_STATES = [TaskState.RUNNING, TaskState.COMPLETE, TaskState.SHUTDOWN];
 
-/** A part may have half a megabyte, so others get a turn before the next one. */
+/** The pause between writing two parts. A part may have half a megabyte, so other writes get a turn in between. */
 const PART_PAUSE_MS = 1;
 
 export interface WatchDeps extends WriteDeps {
   readonly store: Store;
   readonly log: Logger;
-  /** The ids of the requests whose parts are still being stored. */
+  /** The order ids of the requests whose parts are still being stored. These parts must not be removed. */
   readonly pendingRequestIds: ReadonlySet<string>;
   readonly checkUrls?: CheckUrls;
 }
@@ -70,7 +78,10 @@ interface Watched {
   readonly stack: string;
   readonly number: number;
   readonly sinceMs: number;
-  /** When the checks of its URLs began. Their answers usually come at once, so the checks become frequent again. */
+  /**
+   * When the checks of the deployment's URLs began. The polling interval starts again from its minimum at that time,
+   * because URLs usually answer at once.
+   */
   checkedSinceMs?: number;
   dueMs: number;
   /** The earliest time to which a change of a task may advance `dueMs`. */
@@ -128,7 +139,10 @@ export class DeploymentWatch implements Reconciler {
     return times.length === 0 ? undefined : Math.min(...times);
   }
 
-  /** Returns the pause before the next check; undefined if the deployment has ended. */
+  /**
+   * Writes the deployment's next part, or judges it. Returns the pause until the next call, or undefined once it has
+   * ended.
+   */
   async #reconcile(watched: Watched): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     const stored = store.view((tx) => recordOf(tx, watched));
@@ -175,7 +189,8 @@ export class DeploymentWatch implements Reconciler {
     try {
       await whileWriting((tx, deployment) => writeNextPart(tx, deployment, this.deps));
     } catch (error) {
-      // Without the leadership the next change fails too, and the next leader continues.
+      // A transient error, such as a lost leadership, does not fail the deployment. This or the next leader tries
+      // again.
       if (!isSwarmError(error) || isTransient(error)) throw error;
       const reason = `it is only partly applied, because the swarm has changed since its check: ${errorText(error)}`;
       const endedAt = timestampFromMs(clock.nowMs());
@@ -199,8 +214,8 @@ export class DeploymentWatch implements Reconciler {
 }
 
 /**
- * Whether the stack's services that the deployment has left alone run too. Only then has its revision run, which
- * exempts a rollback to it from the start order.
+ * Whether the stack's services that have no entry in the deployment run too. Only then may the revision be marked as
+ * having run. That mark matters: a rollback to such a revision starts its services without waiting for the start order.
  */
 function doOthersRun(tx: ReadTransaction, { stack, services }: Deployment, nowMs: number): boolean {
   const members = new Set(services.map(({ serviceId }) => serviceId));

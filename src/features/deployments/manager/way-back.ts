@@ -6,8 +6,9 @@ import { digestOf } from './history/stack-deployments.js';
 import { deploymentsOf, revisionsOf, servicesIn, wayBackCommand } from '../../stacks/model/index.js';
 
 /**
- * The command that undoes the last change of a service. `service rollback` leaves the other services of a deployment on
- * their new version, and after two bad attempts it leads to the first.
+ * The command to suggest for undoing the last change of a service. That is `stack rollback` if the stack has a suitable
+ * revision, unless `service rollback` would do the same. `service rollback` is the second choice because it leaves the
+ * deployment's other services on their new version, and after two bad updates it returns to the first bad one.
  */
 export function wayBackOf(tx: ReadTransaction, service: Service): Argv {
   const serviceRollback = ownWayBack(service);
@@ -31,7 +32,7 @@ export function ownWayBack(service: Service): Argv {
   return argv`swarmctl service rollback ${nameOf(service)}`;
 }
 
-/** Whether swarmctl or the dashboard has asked for the deployment as a whole. */
+/** Whether a client has requested the deployment as a whole. Single changes and automatic rollbacks have no order. */
 export function wasRequested({ order }: Deployment): boolean {
   return order !== undefined;
 }

@@ -27,8 +27,9 @@ import { writeService } from './write-service.js';
 const { NONE, CREATE, UPDATE, REMOVE } = PlannedStep_Action;
 
 /**
- * Checks the user's right to deploy, and renews the stack's preview. It is the first step of a deployment and of its
- * plan, because the rules for all items depend on it.
+ * Checks that the user may deploy the stack. If the stack is a preview, it also stores the new expiry time. A
+ * deployment and its plan do this before any item, because the rules for the items depend on whether the stack is a
+ * preview.
  */
 export function writePreview(
   tx: WriteTransaction,
@@ -39,7 +40,10 @@ export function writePreview(
   renewPreview(tx, stack, previewMs, { random, nowMs: clock.nowMs() });
 }
 
-/** Makes one change of a deployment, by the rules of the Control service. Plans make it too, on a copy of the swarm. */
+/**
+ * Writes one item of a deployment, with the same rules as the Control service. Plans call this too, on a copy of the
+ * swarm.
+ */
 export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: Writer): WriteResult {
   switch (object.case) {
     case 'network':

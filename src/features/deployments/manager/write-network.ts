@@ -22,10 +22,13 @@ import { difference, unusedName } from './fixed-settings.js';
 
 const { NONE, CREATE, UPDATE } = PlannedStep_Action;
 
-/** The options that a network may have got from the swarm's defaults, and not from its file. */
+/** The driver options that a network may have got from the swarm's default options rather than from the user's file. */
 const DEFAULTABLE: readonly string[] = [ENCRYPTED_OPTION, MTU_OPTION];
 
-/** Only the labels of a network can change: the nodes have built it from its other settings. */
+/**
+ * Creates a declared network, or updates its labels. Any other change is refused, because the nodes have already set
+ * the network up with those settings.
+ */
 export function writeNetwork(
   tx: WriteTransaction,
   spec: NetworkSpec,
@@ -50,7 +53,9 @@ export function hasSameLabels(old: Network, spec: NetworkSpec): boolean {
   return isDeepStrictEqual({ ...old.spec?.annotations?.labels }, { ...spec.annotations?.labels });
 }
 
-/** Why the network cannot become what is declared, with the remedies. Undefined if at most its labels differ. */
+/**
+ * Why an existing network cannot be changed to the declared spec, with advice. Undefined if at most its labels differ.
+ */
 export function networkObstacle(tx: ReadTransaction, old: Network, spec: NetworkSpec): string | undefined {
   const driverOf = (one: NetworkSpec | undefined) => one?.driverConfig?.name.toLowerCase() || OVERLAY_DRIVER;
   const differences = [
@@ -80,7 +85,7 @@ function optionDifferences(old: Network, spec: NetworkSpec): readonly string[] {
     ...old.driverState?.options,
     ...stored,
   };
-  // Any value turns encryption on.
+  // The option `encrypted` turns encryption on whatever its value is, so only its presence is compared.
   const meaning = (key: string, value: string | undefined) =>
     key === ENCRYPTED_OPTION && value !== undefined ? 'set' : value;
   const keys = new Set([...Object.keys(given), ...Object.keys(stored).filter((key) => !DEFAULTABLE.includes(key))]);
@@ -90,8 +95,8 @@ function optionDifferences(old: Network, spec: NetworkSpec): readonly string[] {
 }
 
 /**
- * Warns of options that the network keeps although they are no longer asked for. It is no refusal, because an earlier
- * default may have set them, and not the file.
+ * Warns if the network has encryption or an MTU that neither the file nor the swarm's defaults ask for any more. It is
+ * only a warning, because the option may come from an earlier default, so that the file has not changed at all.
  */
 function keptOptions(tx: ReadTransaction, old: Network, spec: NetworkSpec): string | undefined {
   const wanted = { ...defaultNetworkOptions(tx.find('cluster', by.all())[0]), ...spec.driverConfig?.options };
@@ -103,8 +108,9 @@ function keptOptions(tx: ReadTransaction, old: Network, spec: NetworkSpec): stri
 }
 
 /**
- * Compares the subnets. What the file leaves open is as the allocator has chosen it. A stock allocator writes its
- * choice into the spec.
+ * Returns a sentence if the declared subnets differ from the network's. A subnet or gateway that the file does not give
+ * matches whatever the allocator has chosen, even though stock Docker's allocator writes its choice into the stored
+ * spec.
  */
 function subnetDifferences(old: Network, spec: NetworkSpec): readonly string[] {
   const given = spec.ipam?.configs ?? [];
@@ -142,7 +148,8 @@ function checkSubnetsFree(tx: ReadTransaction, { id, spec }: Network): void {
 }
 
 /**
- * The subnet of the spec that overlaps with the other network. Networks may share a subnet if they name ranges of it.
+ * The first subnet of the spec that overlaps with the other network. A subnet with an `ip_range` does not count,
+ * because networks may share a subnet by using ranges of it.
  */
 function takenSubnet(spec: NetworkSpec, other: Network): string | undefined {
   const overlap = (one: string, another: string): boolean => {

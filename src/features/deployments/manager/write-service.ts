@@ -36,7 +36,10 @@ import type { WriteResult, Writer } from './deps.js';
 
 const { UNCHANGED, CREATED, UPDATED, REPEATED } = DeployedService_Change;
 
-/** The update or creation that a declared service stands for. An empty id means a new service. */
+/**
+ * Turns a declared service into the id and the spec to write. The id is empty if the service is new. Throws if the user
+ * may not make the change, or if a service outside all stacks has the name.
+ */
 export function desiredServiceOf(
   tx: ReadTransaction,
   declared: ServiceSpec,
@@ -68,14 +71,17 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
   return { ...result, detail: 'it is stopped, and starts again' };
 }
 
-/** Starts an update that changes nothing, as `service restart` does. */
+/** Replaces a service's tasks by raising its `forceUpdate` counter, as `service restart` does. */
 export function replaceTasks(tx: WriteTransaction, context: Writer['context'], { id, spec }: Service): void {
   if (spec === undefined) return;
   const desired = { serviceId: id, spec: withForceUpdate(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
   storeService(tx, context, draftService(tx, context, desired));
 }
 
-/** Stores the declared spec. A healthy service that is as declared is left alone, so it keeps its previous spec. */
+/**
+ * Stores the declared spec. A healthy service that already has this spec is not written, so that its previous spec
+ * stays available for a rollback. Jobs and failed services are written even if unchanged, so that they run again.
+ */
 function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
   const { context } = writer;
   const { serviceId, spec } = desiredServiceOf(tx, declared, writer);
@@ -102,7 +108,8 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
   if (isJob(before)) return { action, detail: 'the job runs again', entry: store(REPEATED) };
   if (needsForce || isPaused(before))
     return { action, detail: 'it has failed, and is retried', entry: store(REPEATED) };
-  // Its last update has failed, which holds back those who start after it.
+  // The service has rolled itself back to the spec that is now declared. Writing it clears the status of the failed
+  // update, which would otherwise block the services that start after it.
   if (hasRolledItselfBack(before)) return { action, entry: store(UNCHANGED) };
   checkService(tx, context, draft);
   const detail = hasCompleted(before, tasks) ? 'it has completed, and does not run again' : '';
@@ -110,8 +117,9 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
 }
 
 /**
- * Whether the service fails so that only new tasks give it another try. One that still serves is not restarted for one
- * bad replica.
+ * Whether the service has failed so that an unchanged deployment must force new tasks: a replica has failed and does
+ * not run, and either the update is paused or no task runs at all. A service that still runs is not restarted for one
+ * replica.
  */
 function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
   if (isJob(service) || isStopped(service)) return false;
@@ -131,8 +139,8 @@ function withForceUpdate(spec: ServiceSpec, forceUpdate: bigint): ServiceSpec {
 }
 
 /**
- * Resolves the names of networks, secrets and configs. The client cannot know the ids of what the same deployment
- * creates.
+ * Fills in the ids of the networks, secrets and configs that the spec refers to by name. The client cannot do that,
+ * because the same deployment may only just have created them.
  */
 function withIds(tx: ReadTransaction, declared: ServiceSpec): ServiceSpec {
   const spec = withReferences(declared, (table, reference) => {

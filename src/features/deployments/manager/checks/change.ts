@@ -1,7 +1,10 @@
 import { nameOf, type PlannedSlot, type Service, type StoreSnapshot, type Task } from '../../../../api/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 
-/** How services are changed. An update is also the creation, scaling or restart of one service. */
+/**
+ * How services are changed. `update` and `rollback` are about one service. `update` includes creating, scaling and
+ * restarting it.
+ */
 export type ChangeKind = 'deployment' | 'stack rollback' | 'update' | 'rollback';
 
 /** A change of services as the checks see it: what runs now, and what will run. */
@@ -9,12 +12,14 @@ export interface Change {
   readonly kind: ChangeKind;
   /** Undefined for a service that is in no stack. */
   readonly stack: string | undefined;
-  /** All services of the swarm. */
+  /** All services of the swarm, before and after the change. */
   readonly before: readonly Service[];
   readonly after: readonly Service[];
   /** Names of the services that the change declares, even if they stay as they are. */
   readonly written: ReadonlySet<string>;
-  /** For all objects except services. It has the networks, secrets and configs that the change creates. */
+  /**
+   * For reading all objects except services. It already has the networks, secrets and configs that the change creates.
+   */
   readonly tx: ReadTransaction;
   /** The nodes, the records of volumes and the tasks of the written services, as they are before the change. */
   readonly facts: Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
@@ -22,19 +27,20 @@ export interface Change {
   readonly forecasts: ReadonlyMap<string, Forecast>;
 }
 
+/** The scheduler's prediction for the new tasks of one service. */
 interface Forecast {
   readonly slots: readonly PlannedSlot[];
-  /** Tasks that have no node in `slots`, but find one when the other services have been changed too. */
+  /** The number of tasks that have no node in `slots`, but find one once the other services have been changed too. */
   readonly placedLate: number;
 }
 
 /** A problem that a check has found. */
 export interface Problem {
-  /** The name of the service that it is about. */
+  /** The name of the service that has the problem. */
   readonly service: string;
-  /** What would happen, and the remedy. It names the service, and quotes no value. */
+  /** What would happen, and how to avoid it. The text names the service, and never contains the value of a variable. */
   readonly text: string;
-  /** Whether the change is sure to fail. Only then may it be refused. */
+  /** Whether the problem is certain to occur. A problem that is not certain gives only a warning. */
   readonly isCertain?: boolean;
   /** How many running tasks would stop without a replacement. */
   readonly stranded?: number;
@@ -48,6 +54,7 @@ export interface WrittenService {
   readonly next: Service;
 }
 
+/** Pairs each service that the change declares with its version before the change. */
 export function writtenServices({
   before,
   after,
@@ -59,8 +66,8 @@ export function writtenServices({
 }
 
 /**
- * Combines the planned slots of each service with its tasks that were placed late.
- * @param late the tasks that find a node once all services are changed.
+ * Builds the forecast of each service from its planned slots and from the number of its tasks in `late`.
+ * @param late the tasks that found a node only after all services were changed.
  */
 export function forecastsOf(
   slots: ReadonlyMap<string, readonly PlannedSlot[]>,

@@ -14,13 +14,16 @@ import { changedVolumes } from './volumes.js';
 interface Check {
   readonly find: (change: Change) => readonly Problem[];
   /**
-   * The kinds of change that are refused if the problem is certain. The others get a warning: a rollback or a scaling
-   * often ends an outage, and scripts rely on them.
+   * The kinds of change that are refused if the problem is certain. Other kinds get only a warning, because a rollback
+   * or a scaling often ends an outage, and scripts rely on these commands to succeed.
    */
   readonly refuses: readonly ChangeKind[];
 }
 
-/** The checks that every change of a service passes. What must never be stored is refused by the admission instead. */
+/**
+ * The checks that run before every change of services. They look for harm that a valid spec would do. Invalid specs are
+ * refused elsewhere: by the Control service, whenever it stores a service.
+ */
 export const CHECKS = {
   'missing object': { find: missingObjects, refuses: ['rollback'] },
   'second server': { find: secondServers, refuses: ['deployment', 'update', 'rollback'] },
@@ -39,6 +42,7 @@ export const CHECKS = {
 
 export type CheckName = keyof typeof CHECKS;
 
+/** A problem, with the check that found it and whether it refuses the change. */
 export interface CheckResult extends Problem {
   readonly check: CheckName;
   readonly refuses: boolean;
@@ -55,7 +59,7 @@ export function checkChange(change: Change): readonly CheckResult[] {
   );
 }
 
-/** The texts of the results: why the change is refused, and what its user must know before. */
+/** Splits the results' texts into `obstacles`, which refuse the change, and `risks`, which are shown as warnings. */
 export function verdictOf(results: readonly CheckResult[]): { obstacles: string[]; risks: string[] } {
   const textsOf = (some: readonly CheckResult[]): string[] => [...new Set(some.map(({ text }) => text))];
   return {

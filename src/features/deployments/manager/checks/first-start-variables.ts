@@ -15,7 +15,10 @@ import { firstStartVariablesOf } from '../../../data/model/passwords.js';
 import { revisionsOf, servicesIn, stackSettings } from '../../../stacks/model/index.js';
 import { isRollback, writtenServices, type Change, type Problem, type WrittenService } from './change.js';
 
-/** Warns of variables that a database's image reads only while its directory is empty, if they may not fit its files. */
+/**
+ * Warns if a change sets variables such as `POSTGRES_PASSWORD` to values that an existing database may not have.
+ * Database images read these variables only at their first start, when the data directory is empty.
+ */
 export function firstStartVariables(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap((written) =>
     warningsFor(written, change).map((text) => ({ service: written.name, text })),
@@ -23,8 +26,8 @@ export function firstStartVariables(change: Change): readonly Problem[] {
 }
 
 /**
- * Warns if databases read a secret only at their first start. The swarm gives a secret's new data to its services
- * automatically.
+ * The warnings for giving a secret new data: one for each database that reads the secret only at its first start. The
+ * swarm passes the new data to all services that use the secret, but the database would keep its old password.
  */
 export function firstStartSecretWarnings(services: readonly Service[], secretId: string): readonly string[] {
   return services.flatMap(({ spec }) => {
@@ -41,10 +44,10 @@ function warningsFor({ name, old, next }: WrittenService, change: Change): reado
     const own = servedFiles(spec);
     return own?.source === files.source && own.directory === files.directory;
   };
-  // A renamed service takes over the files of the old one.
+  // Find the service that has run the database on these files so far. After a rename, that is another service.
   const server = old !== undefined && servesTheFiles(old) ? old : change.before.find(servesTheFiles);
   if (server === undefined) {
-    // Nothing tells the variables of a server that was removed.
+    // No service runs the database now. If one did earlier, its variables are unknown, so warn of all variables.
     const record = dataRecord(change.tx, files.source);
     const hasDatabase = record !== undefined && lastServer(record) !== undefined;
     return hasDatabase ? [warningOf(next.spec, [...variables.keys()])] : [];
@@ -64,8 +67,8 @@ function warningOf(spec: ServiceSpec | undefined, variables: readonly string[]):
 }
 
 /**
- * Whether all tasks of a database server have failed, as for lack of a password, so that it has no database yet. A
- * server without tasks may well have one.
+ * Whether a database server has never started successfully, for example because it had no password. It then has no
+ * database yet, so its variables may still change. False for a service without tasks, which may well have a database.
  */
 function hasOnlyFailed(tx: ReadTransaction, server: Service, volume: string): boolean {
   const tasks = tx.find('task', by.service(server.id));

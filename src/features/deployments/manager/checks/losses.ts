@@ -20,8 +20,8 @@ export function losses({ kind, stack, before, after, written }: Change): readonl
 }
 
 /**
- * One warning for each password, domain and backup schedule that `before` has and `after` lacks.
- * @param subject what makes the change, such as "deployment".
+ * Returns one warning for each password, domain and backup schedule that `before` has and `after` lacks.
+ * @param subject the word for the change in the warning, such as "deployment" or "rollback".
  */
 export function lossWarnings(
   before: readonly ServiceSpec[],

@@ -3,7 +3,10 @@ import { MEMBER_OF_LABEL } from '../../../../specs/labels.js';
 import { fellowMembers, memberCount, memberOf } from '../../../../specs/members.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 
-/** Warns of a replicated group that cannot give what its label promises, when the group is made or changes its size. */
+/**
+ * Warns of a replicated group that could not stay available: it has fewer than three members, more members than nodes,
+ * or a member without a health check. It warns only when a service joins the group or the group's size changes.
+ */
 export function weakGroups(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap(({ name, old, next }) => {
     const group = memberOf(next);

@@ -3,7 +3,10 @@ import { listOf } from '../../../../base/index.js';
 import { referencesOf } from '../../../secret-versions/manager/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 
-/** Finds secrets, configs and networks that were removed. The admission checks them in all specs but a previous one. */
+/**
+ * Finds services that would refer to a secret, config or network that was removed. This matters for rollbacks: the
+ * Control service checks the references of a new spec, but not those of the previous spec that a rollback restores.
+ */
 export function missingObjects(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap(({ name, next }) => {
     const networks = serviceNetworks(next.spec).map(({ target }) => ({

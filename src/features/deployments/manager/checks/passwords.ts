@@ -11,7 +11,7 @@ interface ChangedPassword {
   readonly after: string;
 }
 
-/** Warns if a service gives up a password that another service of its stack keeps. */
+/** Warns if a service's password changes, while another service of its stack still has the old password. */
 export function sharedPasswords(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap((written) => {
     const { name, next } = written;
@@ -28,7 +28,10 @@ export function sharedPasswords(change: Change): readonly Problem[] {
   });
 }
 
-/** Warns if only the client of a database gets another password. Whatever the database's variables say, it may reject it. */
+/**
+ * Warns if a client of a database gets a new password, but the database's service does not. It warns even if that
+ * service's variables already have the new password, because a database reads them only at its first start.
+ */
 export function clientPasswords(change: Change): readonly Problem[] {
   const changed = writtenServices(change).flatMap((written) =>
     changedPasswords(written).map((password) => ({ ...password, client: written.next })),
@@ -37,7 +40,8 @@ export function clientPasswords(change: Change): readonly Problem[] {
   const databases = change.after.filter(
     ({ spec }) => stackOf(spec) === change.stack && firstStartVariablesOf(spec).size > 0,
   );
-  // If a database's password changes too, or is the one that the client gives up, another check says so.
+  // Skip two cases that other checks report: a database whose password changes too (`firstStartVariables`), and one
+  // that still has the client's old password (`sharedPasswords`).
   const unchanged = databases.filter((database) => !changed.some(({ client }) => client === database));
   return changed.flatMap(({ client, variable, before, after }) => {
     if (databases.includes(client) || databases.some((database) => hasPassword(database, before))) return [];
@@ -53,7 +57,10 @@ export function clientPasswords(change: Change): readonly Problem[] {
   });
 }
 
-/** Warns if a password no longer is the one that a deployment takes from the stored variables or from `.env`. */
+/**
+ * Warns if an update or rollback changes a password in a service, but not in the stack's stored variables or in `.env`.
+ * The next deployment takes the password from there, and would undo the change.
+ */
 export function unsavedPasswords(change: Change): readonly Problem[] {
   const { kind, stack, tx } = change;
   if (kind === 'deployment' || stack === undefined) return [];
@@ -71,7 +78,8 @@ export function unsavedPasswords(change: Change): readonly Problem[] {
     const text = `${subject}, but not the stored ${listOf(outdated)}, so the next deployment undoes that: run ${set}`;
     return [{ service, text }];
   }
-  // An update may be a part of `docker stack deploy`, which has just read the files.
+  // Only rollbacks get the warning about files. An update may come from `docker stack deploy`, which has just read
+  // them.
   if (!isRollback(kind)) return [];
   return [{ service, text: `${subject}, but not your files, such as .env, nor the password that a database expects` }];
 }

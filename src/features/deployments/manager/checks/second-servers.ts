@@ -10,7 +10,10 @@ import {
 } from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 
-/** Finds services that would write to a volume while another service still uses the same files. */
+/**
+ * Finds services that would write to a volume while another service still uses the same files: a second server for one
+ * database, or a renamed service whose old version stays because `--prune` was not given.
+ */
 export function secondServers(change: Change): readonly Problem[] {
   const { kind, stack, after, written, tx } = change;
   const writers = writtenServices(change).filter(({ next }) => volumePatterns(next).length > 0);
@@ -24,7 +27,8 @@ export function secondServers(change: Change): readonly Problem[] {
   const pruneAdvice = (old: DeclaredService): string => `add --prune, which stops ${nameOf(old)} first`;
 
   /**
-   * Finds a writer of the same volume that is no longer in the file. This covers any files, such as those of SQLite.
+   * Returns a message if the service would write to the same volume as a service that the file no longer declares.
+   * Unlike the check for database servers, this one applies to any kind of files, such as those of SQLite.
    */
   const conflictWithUndeclared = (service: Service, stored: Service | undefined): string | undefined => {
     for (const { old, volume } of undeclaredWriters) {
@@ -42,8 +46,8 @@ export function secondServers(change: Change): readonly Problem[] {
     const second = foreseenSecondServer(next, stored, {
       services: () => after,
       recordOf: (volume) => records.get(volume),
-      // An update cannot tell whether two services of a stack were declared together. If not, the node holds the task
-      // back.
+      // An update of one service does not show which services the file declares, so two services of one stack are
+      // assumed to be declared together. If that is wrong, the node still keeps the second server's task from starting.
       wereDeclaredTogether: (...both) =>
         declaresStack
           ? both.every(isWritten)

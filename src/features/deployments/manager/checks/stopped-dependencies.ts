@@ -10,7 +10,8 @@ import { writtenServices, type Change, type Problem, type WrittenService } from 
 /** Finds services that get new tasks, while a service that they depend on stays stopped. */
 export function stoppedDependencies(change: Change): readonly Problem[] {
   if (!change.after.some(isStopped)) return [];
-  // A deployment starts all that it declares, unless the plan has refused one for another reason.
+  // A deployment starts every stopped service that it declares, so those do not count. Such a service can still be
+  // stopped in `after`, if the plan has refused its step for another reason.
   const staysStopped = (service: Service): boolean => isStopped(service) && !change.written.has(nameOf(service));
   const byName = new Map(change.after.map((service) => [nameOf(service), service]));
   return writtenServices(change).flatMap((written) => {

@@ -4,8 +4,9 @@ import { containerOfSpec, NodeStatus_State, taskState, TaskState, type Service }
 import type { Change, Problem } from './change.js';
 
 /**
- * Finds the services with running tasks whose replacements find no node. Tasks that wait already
- * do not count, and it does not matter which slots get the capacity that there is.
+ * Finds services whose running tasks would be stopped although no node can take their replacements. It compares only
+ * numbers, stopped tasks against placed ones: tasks that are pending already do not count, nor does it matter which
+ * slots get a node.
  */
 export function strandedTasks({ facts: { tasks, nodes }, forecasts }: Change): readonly Problem[] {
   const ready = new Set(nodes.flatMap(({ id, status }) => (status?.state === NodeStatus_State.READY ? id : [])));
@@ -14,7 +15,7 @@ export function strandedTasks({ facts: { tasks, nodes }, forecasts }: Change): r
   );
   return [...forecasts].flatMap(([service, { slots, placedLate }]) => {
     const starting = slots.filter(({ start }) => start !== undefined);
-    // With start-first, the old task runs until the new one does.
+    // With `start-first`, the old task keeps running until the new one runs, so it cannot be stranded.
     const stopped = starting.filter(
       ({ start, stops }) => !start?.first && stops.some(({ taskId }) => running.has(taskId)),
     );
@@ -27,8 +28,8 @@ export function strandedTasks({ facts: { tasks, nodes }, forecasts }: Change): r
 }
 
 /**
- * Whether a change alters what the service needs of its nodes. Only then are its tasks placed on trial, which takes a
- * copy of the scheduler.
+ * Whether a change alters what the service needs of a node: placement, reservations, ports or mounts. Only then is the
+ * scheduler asked where the new tasks would run, because that prediction is expensive.
  */
 export function needsForecast(old: Service | undefined, next: Service): boolean {
   const needsOf = ({ spec }: Service): unknown => [

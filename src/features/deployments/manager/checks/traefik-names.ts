@@ -1,4 +1,5 @@
-// A Traefik of the user's has one set of names for all services. It drops what is defined twice in different ways.
+// These checks are for users who run their own Traefik. Traefik reads the names of routers, middlewares and services
+// from the labels of all stacks into one namespace. If two swarm services define a name differently, their sites break.
 
 import { isDeepStrictEqual } from 'node:util';
 
@@ -23,6 +24,7 @@ const REMEDY =
 
 /** A router, middleware or service of Traefik, as the labels of one service define it. */
 interface Definition {
+  /** The swarm service that has the labels. */
   readonly owner: Service;
   /** Traefik's provider `swarm` reads the labels of services, and `docker` those of containers. */
   readonly provider: 'swarm' | 'docker';
@@ -34,16 +36,20 @@ interface Definition {
   readonly isEnabled: boolean;
 }
 
+/** Two swarm services that define the same Traefik name in conflicting ways. */
 interface Clash {
   readonly id: string;
   readonly services: readonly string[];
   readonly what: string;
   readonly effect: string;
-  /** False if the clash may be intended, or the two services may be for different Traefiks. */
+  /** False if the clash may be intended, or if the two services may be read by different instances of Traefik. */
   readonly isCertain: boolean;
 }
 
-/** Finds the clashes of the written services. A deployment also repeats those that the swarm has already. */
+/**
+ * Finds the Traefik names that a changed service and another service define in conflicting ways. A clash that existed
+ * before the change is reported only for a deployment, and only as a warning.
+ */
 export function traefikClashes({
   kind,
   before,
@@ -91,7 +97,7 @@ function clashesIn(services: readonly Service[]): readonly Clash[] {
     all
       .toSorted((a, b) => nameOf(a.owner).localeCompare(nameOf(b.owner)))
       .flatMap((one, at, sorted) => {
-        // One clash for each service says enough, however many share the name.
+        // Report only a service's first clash for this name, however many other services define it too.
         for (const other of sorted.slice(0, at)) {
           const clash = clashOf(other, one, traefiks);
           if (clash !== undefined) return { ...clash, id: [key, ...clash.services].join() };
@@ -132,7 +138,8 @@ function definitionsOf(owner: Service, provider: Definition['provider']): readon
   const groups = Map.groupBy(entries, ({ protocol, kind, name }) => [protocol, kind, name].join());
   return [...groups.values()].map((own) => {
     const { protocol = '', kind = '', name = '' } = own[0] ?? {};
-    // A router that names no service leads to that of its owner.
+    // A router without a `service` setting routes to its owner's Traefik service. Fill in that default, so that two
+    // routers with the same labels but different targets count as different.
     const service = entries.find((one) => one.kind === 'service' && one.protocol === protocol)?.name ?? nameOf(owner);
     const given = Object.fromEntries(own.map(({ setting, value }) => [setting, value]));
     const settings = kind === 'router' ? { service, ...given } : given;
@@ -147,7 +154,10 @@ function isTraefik({ spec }: Service): boolean {
   );
 }
 
-/** Whether its flags or variables show that it reads these labels of all services. A file may say anything. */
+/**
+ * Whether this Traefik's flags or variables show that it reads the provider's labels on all services. False if it is
+ * configured by a file, whose content is not known here.
+ */
 function readsAll({ spec }: Service, provider: Definition['provider']): boolean {
   const words = flagsAndVariables(spec).filter((word) => /providers[._](swarm|docker)/i.test(word));
   if (words.length === 0 || words.some((word) => /constraints/i.test(word))) return false;

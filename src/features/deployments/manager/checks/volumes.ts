@@ -8,7 +8,10 @@ import {
 } from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 
-/** Warns of each volume that takes the place of another, and of each database that is left without such a volume. */
+/**
+ * Warns if a service would mount a different volume in place of its current one, or would stop using the volume that
+ * holds its database without getting another.
+ */
 export function changedVolumes(change: Change): readonly Problem[] {
   const switches = writtenServices(change).flatMap(({ name, old, next }) =>
     old === undefined ? [] : volumeSwitches(old, next.spec, change.facts).map(({ text }) => ({ service: name, text })),

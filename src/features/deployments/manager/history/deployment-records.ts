@@ -15,13 +15,16 @@ import { deploymentsOf, putDeployment, removeDeployment, revisionsOf } from '../
 import { oldRecordOf, withOldRecord } from './old-record.js';
 import type { LatestDeployment } from './stack-deployments.js';
 
-/** How many of the newest records are kept, besides the last one of each revision. */
+/** How many of a stack's newest deployment records are kept. The last record of each stored revision is kept too. */
 const NEWEST_KEPT = 10;
 
-/** Old records to remove in one transaction, which has other changes too. */
+/** The most records that one call trims. The limit leaves space for other changes in the same transaction. */
 const REMOVALS_MAX = 50;
 
-/** The deployments of a stack, oldest first. */
+/**
+ * The deployments of a stack, oldest first.
+ * @param old the stack's status record from release 0.9.0 or 0.10.0, if it has one. Its content is merged in.
+ */
 export function historyOf(tx: ReadTransaction, stack: string, old: Resource | undefined): readonly Deployment[] {
   const stored = deploymentsOf(tx, stack);
   return (old && withOldRecord(tx, stored, latestIn(stored, stack), old)) ?? stored;
@@ -33,8 +36,8 @@ export function latestOf(tx: ReadTransaction, stack: string): LatestDeployment {
 }
 
 /**
- * The newest deployment of a history, with the stack's status. One that is still being written has none, and borrows
- * the last one.
+ * The newest deployment of a history, with the stack's status. A deployment that is still being written has no status,
+ * so it gets that of the last deployment that has one.
  */
 export function latestIn(history: readonly Deployment[], stack: string): LatestDeployment {
   const newest = history.at(-1) ?? create(DeploymentSchema, { stack });
@@ -42,7 +45,10 @@ export function latestIn(history: readonly Deployment[], stack: string): LatestD
   return { ...newest, stackStatus: newest.stackStatus ?? { ...earlier, changedMs: 0 } };
 }
 
-/** Stores the newest deployment, and what was imported with it. Writes only what has changed. */
+/**
+ * Stores the newest deployment, and any records that `historyOf` has derived from the status record of release 0.9.0 or
+ * 0.10.0. Unchanged records are not written. The old status record is removed once the stack's status differs from it.
+ */
 export function storeLatest(tx: WriteTransaction, random: Random, latest: LatestDeployment): void {
   const { stack, number } = latest;
   if (number === 0) return;
@@ -61,7 +67,8 @@ export function storeLatest(tx: WriteTransaction, random: Random, latest: Latest
 }
 
 /**
- * Whether there is nothing to store but what was imported from an older release's record, which then stays as it is.
+ * Whether the history differs from the stored records only by the status that was imported from an older release's
+ * record. Nothing is written then, and that record stays.
  */
 function isOnlyImported(
   history: readonly Deployment[],
@@ -75,8 +82,8 @@ function isOnlyImported(
 }
 
 /**
- * The last automatic rollback, unless somebody has deployed since. If only secrets and configs were rolled back, new
- * data count as a deployment.
+ * The stack's last automatic rollback, unless somebody has deployed since. If that rollback restored only secrets and
+ * configs, then giving them new data also counts as deploying.
  */
 export function standingRollback(history: readonly Deployment[]): WentBack | undefined {
   const newest = history.slice(-NEWEST_KEPT);
@@ -90,8 +97,8 @@ export function standingRollback(history: readonly Deployment[]): WentBack | und
 }
 
 /**
- * Removes old records, and the status from all but the newest. The last deployment by swarmctl always stays: it is why
- * a stack without a label has revisions.
+ * Removes old deployment records, and the stack's status from all records but the newest. The last deployment by
+ * swarmctl always stays, because a stack without the revisions label keeps a history only while it has such a record.
  */
 export function trimDeployments(tx: WriteTransaction, random: Random, stack: string): void {
   const deployments = deploymentsOf(tx, stack);

@@ -25,22 +25,27 @@ import {
   type LatestDeployment,
 } from './stack-deployments.js';
 
-/** Kind of the resources in which releases 0.9.0 and 0.10.0 keep the status of a stack, as deflated JSON. */
+/**
+ * The resource kind of an "old record": the deflated JSON in which releases 0.9.0 and 0.10.0 keep a stack's status.
+ * This file imports such records, which also appear whenever a manager of those releases leads a mixed swarm.
+ */
 export const OLD_RECORD_KIND = 'com.swarmkit.stack.record';
 
-/** A larger record is damaged: it would describe some 50,000 services. */
+/**
+ * The size limit for an inflated record. A larger one must be damaged, because it would describe some 50,000 services.
+ */
 const UNPACKED_BYTES_MAX = 16 * 2 ** 20;
 
 const { UPDATES, NEW_DATA, ROLLBACK, AUTOMATIC_ROLLBACK } = Deployment_Origin;
 const ORIGINS = { person: UPDATES, data: NEW_DATA, rollback: ROLLBACK } as const;
 
-/** A deployment as the old record names it. */
+/** A deployment as the old record stores it: its number and its origin. */
 interface OldDeployment {
   readonly number: number;
   readonly by: keyof typeof ORIGINS;
 }
 
-/** The stored JSON. A `version` is a service's id and spec version. */
+/** The JSON of an old record. `members` are the stack's services. A member's `version` is "SERVICE_ID SPEC_VERSION". */
 interface OldRecord<Member = TrackedService> {
   readonly last: OldDeployment;
   readonly lastMs: number;
@@ -61,9 +66,10 @@ export function oldRecordOf(tx: ReadTransaction, stack: string): Resource | unde
 }
 
 /**
- * The history with what an older leader has noted. Importing the same record again changes nothing, so the record may
- * stay until the history moves on. Until then, an older leader that returns finds it correct.
- * @param known the newest stored deployment, with the last status that one of our leaders has stored.
+ * Merges an old record into the stored deployments, and returns the resulting history. Returns undefined if the record
+ * cannot be decoded. Merging the same record twice changes nothing, so the record can stay until the stack's status
+ * changes. A manager of an older release that becomes the leader before then can still use it.
+ * @param known the newest stored deployment, with the last status that a leader of a release after 0.10.0 has stored.
  */
 export function withOldRecord(
   tx: ReadTransaction,
@@ -82,7 +88,8 @@ export function withOldRecord(
   const repeated = isRepeated ? first : undefined;
   const history = stored.filter((one) => one !== repeated);
   const removedNumber = repeated?.number ?? known.stackStatus.removedNumber;
-  // Release 0.9.0 stores no deployments, and counts from 1 if it finds no record.
+  // Release 0.9.0 stores no deployment records, so its last deployment may be missing from the history (`isListed`). It
+  // also numbers deployments from 1 if it finds no old record, so `shift` moves its numbers past the stored ones.
   const isListed = missedUpdates.length === 0 || (byOlderLeader.at(-1)?.number ?? 0) >= old.last.number;
   const next = nextDeployment(known, ORIGINS[old.last.by], old.lastMs);
   const shift =
@@ -109,8 +116,8 @@ export function withOldRecord(
 }
 
 /**
- * Whether the old record tells of an update that the history lacks. An older leader that finds no record regards every
- * service as just updated.
+ * Whether the old record has an update of this service that the stored status (`own`) lacks. The service itself is
+ * checked too, because an older leader that finds no old record notes every service as just updated.
  */
 function isMissedUpdate(tx: ReadTransaction, member: TrackedService, own: TrackedService | undefined): boolean {
   if (own === undefined) return true;
@@ -120,8 +127,8 @@ function isMissedUpdate(tx: ReadTransaction, member: TrackedService, own: Tracke
 }
 
 /**
- * Whether a deployment only repeats known changes. A leader of 0.10.0 that finds no record stores the last changes once
- * more.
+ * Whether a deployment record only repeats changes that the history has already. A leader of 0.10.0 stores such a
+ * duplicate if it finds no old record.
  */
 function isRepetition(
   { order, state, services }: Deployment,
@@ -172,7 +179,10 @@ function withWentBack(history: readonly Deployment[], { wentBack }: OldRecord): 
   );
 }
 
-/** Decodes an old record. Returns undefined if the payload is something else, since users may change any resource. */
+/**
+ * Decodes an old record. Returns undefined if the payload is not valid, which can happen because users may edit
+ * resources.
+ */
 function unpacked({ payload }: Resource): Unpacked | undefined {
   try {
     const text = inflateRawSync(payload?.value ?? new Uint8Array(), { maxOutputLength: UNPACKED_BYTES_MAX }).toString();
@@ -183,7 +193,7 @@ function unpacked({ payload }: Resource): Unpacked | undefined {
       return create(TrackedServiceSchema, { ...member, ...changed, serviceId, specVersion: BigInt(index) });
     });
     const updatedLast = members.filter((_, at) => record.members[at]?.updatedIn === record.last.number);
-    // What cannot be encoded must not reach the store.
+    // Encode the values once as a test. That throws for values of the wrong type, which must not reach the store.
     encodedLength(
       DeploymentSchema,
       create(DeploymentSchema, { wentBack: record.wentBack, stackStatus: { services: members } }),

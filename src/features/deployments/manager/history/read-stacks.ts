@@ -38,13 +38,17 @@ export interface Stack extends ListedStack {
   readonly names: Names;
 }
 
+/** Reads one stack through the Control service. Throws NOT_FOUND if it has no services. */
 export async function readStack(access: ControlAccess, name: string): Promise<Stack> {
   const stack = (await readStacks(access, { [NAMESPACE_LABEL]: name })).find((each) => each.name === name);
   if (stack === undefined) throw new SwarmError(Code.NOT_FOUND, `stack ${name} not found`);
   return { ...stack, names: await readNames(access, stack) };
 }
 
-/** The networks, secrets and configs that the stack and its revisions refer to. Configs come with their data. */
+/**
+ * Reads the networks, secrets and configs that the stack and its revisions refer to. Secrets and configs are filtered
+ * by id, because a list of all configs would include all their data.
+ */
 async function readNames({ control, call }: ControlAccess, { services, revisions }: ListedStack): Promise<Names> {
   const all = [...services, ...revisions.flatMap(servicesIn)];
   const filters = { idPrefixes: [...new Set(all.flatMap(({ spec }) => referencedIds(spec)))] };
@@ -58,6 +62,7 @@ async function readNames({ control, call }: ControlAccess, { services, revisions
   return { get: (_table: string, id: string) => objects.get(id) } as Names;
 }
 
+/** Reads all stacks through the Control service, sorted by name. `labels` filters their services and records. */
 export async function readStacks(
   { control, call }: ControlAccess,
   labels: Record<string, string> = {},
@@ -80,7 +85,10 @@ export async function readStacks(
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** The deployments, oldest first, with one for each revision that no record leads to, as under an older leader. */
+/**
+ * The stack's deployments, oldest first. For each revision without a deployment record, such as one that an older
+ * leader has made, the list gets a record that is derived from the revision.
+ */
 export function wholeHistory({ deployments, revisions }: Stack): readonly Deployment[] {
   const { SUCCEEDED, FAILED, RUNNING, OVERTAKEN } = Deployment_State;
   const recorded = new Set(deployments.map(({ revision }) => revision));
@@ -107,7 +115,8 @@ export function currentRevision({ revisions, services }: ListedStack): StackRevi
 }
 
 /**
- * The revision with this number, or else the newest good one before the current one. @throws SwarmError without one.
+ * The revision to roll back to: the one with this number, or without a number the last that ran before the current one.
+ * @throws SwarmError if there is no such revision.
  */
 export function rollbackTarget({ name, services, revisions }: Stack, number: number | undefined): StackRevision {
   if (revisions.length === 0) throw noRevisions(name);

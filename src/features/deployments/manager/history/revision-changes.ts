@@ -4,14 +4,14 @@ import type { Names } from '../../../secret-versions/manager/index.js';
 import { servicesIn, type StackRevision } from '../../../stacks/model/index.js';
 import { asInRevision } from './stack-revision.js';
 
-/** A service in two revisions. One of them may lack it. */
+/** A service as it is in two revisions. `before` or `after` is undefined if that revision lacks the service. */
 export interface ServicePair {
   readonly name: string;
   readonly before: Service | undefined;
   readonly after: Service | undefined;
 }
 
-/** The services of both revisions. Removed ones come last. */
+/** Pairs the services of two revisions by name. Services that only `before` has come last. */
 export function servicePairs(before: StackRevision, after: StackRevision): readonly ServicePair[] {
   const old = byName(before);
   const now = byName(after);
@@ -19,7 +19,7 @@ export function servicePairs(before: StackRevision, after: StackRevision): reado
   return [...names].map((name) => ({ name, before: old.get(name), after: now.get(name) }));
 }
 
-/** The differences in what a revision keeps of a service. */
+/** Lists the differences between two versions of a service. Only the fields that a revision stores are compared. */
 export function serviceChanges(names: Names, before: Service, after: Service, showValues = false): readonly Change[] {
   const networkName = (id: string): string => names.get('network', id)?.spec?.annotations?.name ?? '(removed)';
   return specChanges(asInRevision(names, before).spec, asInRevision(names, after).spec, { showValues, networkName });

@@ -11,25 +11,30 @@ import {
 } from '../../../data/model/index.js';
 import type { RollbackChanges } from './stack-revision.js';
 
-/** Services that one rollback may change or create. Its transaction needs three more changes for the stack's records. */
+/**
+ * The most services that one rollback may change or create. Its transaction needs three more changes for the stack's
+ * records.
+ */
 const SERVICES_MAX = TRANSACTION_CHANGES_MAX - 3;
 
 /** The advice for a rollback that does not fit into one transaction. */
 export const TOO_LARGE_REMEDY = 'deploy the files of that version with swarmctl stack deploy, which has no such limit';
 
-/** The records of volumes, the nodes, and the tasks of the services that change. */
+/** What the checks read: the swarm's records of where volumes are, the nodes, and the tasks of the changed services. */
 export type VolumeFacts = Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
 
+/** The result of `checkRollback`. */
 export interface RollbackVerdict {
-  /** One sentence for each volume that a service would mount in the place of another. */
+  /** One warning for each volume that a service would mount instead of its current one. */
   readonly switches: readonly string[];
-  /** Why the rollback must not be made. */
+  /** Why the rollback is refused. Undefined if it is allowed. */
   readonly obstacle: string | undefined;
 }
 
 /**
- * The checks that every rollback of a stack must pass, whoever asks for it.
- * @param isAutomatic nobody reads its warning, so it may only return to a volume that was in use just before.
+ * Runs the checks that every rollback of a stack must pass, whether a user or the swarm starts it.
+ * @param isAutomatic whether the swarm starts it. Nobody then reads the warnings beforehand, so a service may only
+ * return to volumes of its current or previous spec.
  */
 export function checkRollback(plan: RollbackChanges, facts: VolumeFacts, isAutomatic = false): RollbackVerdict {
   const tasks = Map.groupBy(facts.tasks, ({ serviceId }) => serviceId);
@@ -49,6 +54,7 @@ export function checkRollback(plan: RollbackChanges, facts: VolumeFacts, isAutom
   };
 }
 
+/** The changed services that currently mount local volumes. */
 export function withLocalVolumes({ changed }: RollbackChanges): RollbackChanges['changed'] {
   return changed.filter(({ now }) => mountsLocalVolumes(now));
 }
@@ -80,8 +86,8 @@ function lostVolume({ text, volume }: { readonly text: string; readonly volume: 
 }
 
 /**
- * Refuses to return to a volume that a service had neither before its last update nor after it. A restore may have
- * replaced that volume.
+ * Returns an obstacle if a service would return to a volume that neither its current nor its previous spec mounts. Such
+ * a volume may have outdated data, for example because a restore from a backup has replaced it with a new volume.
  */
 function abandonedVolumes({ changed }: RollbackChanges): string | undefined {
   const [first] = changed.flatMap(({ earlier, now }) => {

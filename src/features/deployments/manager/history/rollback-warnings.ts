@@ -7,8 +7,8 @@ import { PREVIOUS, requestedRollback } from './stack-requests.js';
 import { rollbackChanges } from './stack-rollback.js';
 
 /**
- * The warnings of the rollback that an update asks for by its label. Call it before the update: the Control service's
- * answer has no space for them.
+ * If a service update has the label that asks for a rollback of the stack, returns that rollback's warnings about
+ * volumes. Clients call this before the update, because the Control service's response has no field for warnings.
  */
 export async function rollbackWarnings(
   access: ControlAccess,
@@ -24,7 +24,7 @@ export async function rollbackWarnings(
     const plan = rollbackChanges(target, stack.services);
     return checkRollback(plan, await readVolumeFacts(access, plan)).switches;
   } catch (error) {
-    // The update gives the reason in its own words.
+    // Ignore the error: if the rollback is impossible, the update itself is refused and says why.
     if (isSwarmError(error)) return [];
     throw error;
   }

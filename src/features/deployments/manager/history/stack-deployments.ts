@@ -36,10 +36,13 @@ import {
 import { isWaiting } from './start-order.js';
 import { asInRevision } from './stack-revision.js';
 
-/** Crashing specs to remember for each service: as many as a stack keeps revisions by default. */
+/** How many crashing specs are remembered for each service. It equals the default number of revisions of a stack. */
 export const CRASHES_MAX = 10;
 
-/** A failure that is this much older than the stack's history was dealt with, or accepted, under an earlier release. */
+/**
+ * When a service is first tracked, a failed update that is older than this starts no automatic rollback. It happened
+ * before the stack had a history, and the user has presumably dealt with it or accepted it.
+ */
 const OLD_FAILURE_MS = 2 * MINUTE_MS;
 
 const { CREATED, UPDATED, REPEATED, UNCHANGED, REMOVED } = DeployedService_Change;
@@ -48,22 +51,26 @@ const { UPDATES, DEPLOY, ROLLBACK, NEW_DATA } = Deployment_Origin;
 /** The newest deployment of a stack, which carries the stack's status. */
 export type LatestDeployment = Deployment & { readonly stackStatus: StackStatus };
 
-/** An update, creation or removal of a service that no leader has noted yet. */
+/** An update, creation or removal of a service that the stack's status does not have yet. */
 interface Update extends Pick<TrackedService, 'name' | 'serviceId' | 'specVersion' | 'digest' | 'updatedMs'> {
   readonly origin: Deployment_Origin;
+  /** False if the service was written again with the same spec. */
   readonly isChange: boolean;
 }
 
 interface StackState {
   readonly services: readonly Service[];
   readonly nowMs: number;
-  /** Whether the given deployment has made all the updates. If not, they are grouped by their times. */
+  /**
+   * Whether all updates belong to the deployment that is passed in. If not, they are grouped into deployments by time.
+   */
   readonly isSingleRequest?: boolean;
 }
 
 /**
- * Brings the history up to date with the services, and returns the newest deployment. An update joins the known
- * deployment if it follows it closely, and otherwise starts a new one.
+ * Adds the service updates that the stack's status lacks, and returns the newest deployment, without storing it. An
+ * update joins the `known` deployment if it comes within the quiet time, has the same origin, and is of a service that
+ * has no entry there yet. Otherwise it starts a new deployment.
  */
 export function withServiceUpdates(
   tx: ReadTransaction,
@@ -89,7 +96,9 @@ export function withServiceUpdates(
       entries = new Map();
     }
     if (!isSingleRequest) changedMs = updatedMs;
-    // Corrected data give a failed deployment another try. Data that arrive during a wait join its deployment.
+    // New data of a secret or config do not count as a change of their own if the service's update has failed, or still
+    // waits for its start order. The service stays assigned to the earlier deployment, and would be rolled back with
+    // it.
     const isRetry =
       origin === NEW_DATA && old && (hasUnhandledFailure(old) || (service !== undefined && isWaiting(tx, service)));
     const isNew = old === undefined || (isChange && !isRetry);
@@ -102,7 +111,8 @@ export function withServiceUpdates(
     if (!isWriting) entries.set(name, entryOf(old ?? update, service, changedIn === latest.number));
   }
   if (updates.length > 0 && !isWriting) latest = reopened(latest, [...entries.values()]);
-  // A removed service stays tracked as long as the deployment that removed it still matters.
+  // Keep a removed service in the status while its deployment is the newest, or the last to have changed some other
+  // service. A rollback of that deployment must create the service again.
   const deploymentsInUse = new Set([
     latest.number,
     ...services.map((service) => tracked.get(nameOf(service))?.changedIn),
@@ -124,7 +134,7 @@ function updatesSince(status: StackStatus, services: readonly Service[], nowMs: 
   return [...updates, ...removals].sort((a, b) => a.updatedMs - b.updatedMs);
 }
 
-/** A deployment without services, which takes over the status of the stack. */
+/** Makes the record of the stack's next deployment. It has no entries yet, and inherits the stack's status. */
 export function nextDeployment(
   { stack, number, stackStatus }: LatestDeployment,
   origin: Deployment_Origin,
@@ -139,13 +149,20 @@ export function nextDeployment(
   return { ...create(DeploymentSchema, next), stackStatus: { ...stackStatus, changedMs: 0 } };
 }
 
-/** The deployment as running again, because a change has joined it after its verdict. */
+/**
+ * Sets the deployment back to RUNNING with these entries, because a further change has joined it, perhaps after its
+ * end.
+ */
 function reopened(latest: LatestDeployment, services: readonly DeployedService[]): LatestDeployment {
   const running = { state: Deployment_State.RUNNING, reason: '', endedAt: undefined, failedAt: undefined, revision: 0 };
   return { ...latest, ...running, urls: [], services: services.toSorted((a, b) => (a.name < b.name ? -1 : 1)) };
 }
 
-/** The entry for one service in a deployment that consists of single changes. */
+/**
+ * The entry for one service in a deployment that consists of single changes.
+ * @param service undefined if the service was removed.
+ * @param isChanged false if the service was only written again with the same spec.
+ */
 export function entryOf(
   { name, serviceId }: Pick<TrackedService, 'name' | 'serviceId'>,
   service: Service | undefined,
@@ -175,7 +192,8 @@ export function updateOf(service: Service, old: TrackedService | undefined): Upd
   const isRolledBack = hasRolledItselfBack(service);
   if (old !== undefined) {
     const isSame = isSameVersion(old, version);
-    // A service's own rollback is no update, but may be all that is left of one that no leader has noted.
+    // When a service rolls itself back, that is normally not a new update. It does count if the failed update was never
+    // tracked, because the rollback is then the only trace of that update.
     const isRollbackKnown =
       old.failure?.startedMs === updatedMs || (!isSame && isWithinQuietTime(old.updatedMs, updatedMs));
     if (isRolledBack ? isRollbackKnown : isSame) return undefined;
@@ -223,8 +241,9 @@ function failureAt(startedMs: number | undefined, isHandled: boolean): TrackedSe
 }
 
 /**
- * When the newest deployment started, if it came as one request and this service made it fail. A failed URL counts
- * against every changed service.
+ * If the newest deployment was made by `swarmctl stack deploy` and has failed because of this service, returns its
+ * start time, which identifies the failure. If a URL has failed, every service that the deployment changed counts as a
+ * cause.
  */
 function failedDeploymentMs({ name, changedIn }: TrackedService, latest: Deployment): number | undefined {
   if (changedIn !== latest.number || latest.origin !== DEPLOY || latest.state !== Deployment_State.FAILED)
@@ -235,7 +254,10 @@ function failedDeploymentMs({ name, changedIn }: TrackedService, latest: Deploym
 
 type Crashes = TrackedService['crashes'];
 
-/** The specs of the service that were seen crashing. One is forgotten once it has run for its recovery time. */
+/**
+ * Updates the list of the service's specs that were seen crashing. The current spec is added if it crashes, and removed
+ * once its tasks have run for the crash's `recoveryMs`.
+ */
 function crashesOf(tx: ReadTransaction, service: Service, known: Crashes, nowMs: number): Crashes {
   const digest = taskDigest(service.spec?.task);
   const crash = known.find((each) => each.digest === digest);
@@ -254,12 +276,15 @@ export function isCrashing({ stackStatus }: LatestDeployment, service: Service):
   return tracked?.crashes.some(({ digest }) => digest === taskDigest(service.spec?.task)) === true;
 }
 
-/** Whether an update of the service has failed, and nothing was decided about it yet. */
+/** Whether an update of the service has failed, and the leader has not yet decided whether to roll the stack back. */
 export function hasUnhandledFailure({ failure }: TrackedService): boolean {
   return failure?.isHandled === false;
 }
 
-/** Notes that the failures of these services need no decision any more. */
+/**
+ * Marks the failures of the selected services as handled, so that they start no automatic rollback any more.
+ * @param refusal why the stack could not roll back, if that was the decision.
+ */
 export function withFailuresHandled(
   latest: LatestDeployment,
   isSelected: (tracked: TrackedService) => boolean,
@@ -290,10 +315,10 @@ export function isSameVersion(one: ServiceVersion, other: ServiceVersion | undef
 
 const DIGESTS = new WeakMap<ServiceSpec, string>();
 
-/** Identifies what users have asked of a service. What the swarm adds to its spec does not count. */
+/** A hash of a service's spec as the user wrote it. What the swarm adds to the spec does not change the hash. */
 export function digestOf(service: Service): string {
   if (service.spec === undefined) return '';
-  // Digests leave out the names of secrets and configs.
+  // The hash ignores the names of secrets and configs, so `asInRevision` gets a lookup that finds none.
   const digest =
     DIGESTS.get(service.spec) ?? specDigest(asInRevision({ get: () => undefined }, service).spec as ServiceSpec);
   DIGESTS.set(service.spec, digest);

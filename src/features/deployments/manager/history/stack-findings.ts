@@ -8,7 +8,10 @@ import { REVISIONS_BYTES_MAX } from './stack-revision.js';
 
 type StackFinding = Omit<Finding, 'id' | 'severity' | 'subject'>;
 
-/** At most one finding for each stack with revisions. */
+/**
+ * The findings about stacks that have a history. A stack gets at most one, the first that applies: it cannot roll back,
+ * it was rolled back automatically, or it is too large for revisions.
+ */
 export function stackFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const old = new Map(tx.find('resource', by.resourceKind(OLD_RECORD_KIND)).map((one) => [stackOf(one) ?? '', one]));
   return [...new Set([...allDeployments(tx).map(({ stack }) => stack), ...old.keys()])].flatMap((stack) => {

@@ -32,16 +32,19 @@ export interface StackView {
   readonly tx: ReadTransaction;
   readonly services: readonly Service[];
   readonly revisions: readonly StackRevision[];
-  /** The newest revision, if the services are as in it. */
+  /** The newest revision, if it matches the current services. */
   readonly current: StackRevision | undefined;
-  /** The newest deployment with all updates so far, which may not be stored yet. */
+  /** The newest deployment, including all service updates so far. It may be ahead of the stored record. */
   readonly latest: LatestDeployment;
   /** Whether a service was updated since the newest deployment was stored. */
   readonly isUpdated: boolean;
   readonly nowMs: number;
 }
 
-/** What to do about a failed update. */
+/**
+ * What to do about a failed update: decide later (`wait`), nothing (`none`), report that the stack cannot roll back
+ * (`refuse`), or roll it back (`go-back`).
+ */
 export type Remedy =
   | { readonly kind: 'wait' | 'none' }
   | { readonly kind: 'refuse'; readonly why: string }
@@ -59,8 +62,9 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   const service = services.find((each) => nameOf(each) === failed.name);
   if (service?.spec === undefined) return { kind: 'none' };
   if (isRollback(failed.changedBy)) return { kind: 'refuse', why: 'that update was already a rollback of the stack' };
-  // A rollback has followed the failure already.
+  // The stack has already been rolled back since the failure.
   if (view.current?.from !== undefined && isRollback(latest.origin)) return { kind: 'none' };
+  // The service is about to get new data of a secret or config, which may fix it.
   if (withDueData(tx, service.spec) !== service.spec) return { kind: 'wait' };
   const areAllRolledBack =
     services.length === names.size && services.every((each) => hasRolledItselfBack(each) && !isBroken(view, each));
@@ -70,11 +74,13 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   }
   for (const target of rollbackCandidates(view.revisions)) {
     const plan = rollbackLimitedTo(view, target, names, failed.changedBy === Deployment_Origin.NEW_DATA);
-    // A service that has rolled itself back may be crashing only because another one is broken.
+    // If the rollback changes a broken service, check only the changed services for earlier crashes. Another service,
+    // which has rolled itself back already, may be crashing only because of the broken one.
     const fixesCause = plan.changed.some(({ now }) => isBroken(view, now));
     const changed = new Set([...plan.changed.map(({ now }) => now), ...plan.created].map(nameOf));
     const restored = servicesIn(target).filter((each) => (fixesCause ? changed : names).has(nameOf(each)));
-    // The task history also knows of crashes while an earlier release led.
+    // Skip a revision whose specs are known to crash. Besides the stack's status, ask the task history, which also has
+    // the crashes from the time when an older release was the leader.
     if (restored.some((each) => isCrashing(latest, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
     if (isBroken(view, service) && !fixesCause) break;
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
@@ -82,14 +88,20 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   return { kind: 'refuse', why: 'no earlier revision with that service has stayed healthy' };
 }
 
-/** Good revisions, newest first, without those that a rollback has left behind. */
+/**
+ * The good revisions, newest first. Those that a rollback has skipped are left out: after a rollback from 5 to 3, these
+ * are 4 and 5.
+ */
 function rollbackCandidates(revisions: readonly StackRevision[]): readonly StackRevision[] {
   const isAbandoned = ({ number }: StackRevision): boolean =>
     revisions.some((later) => later.number > number && (later.from ?? Infinity) < number);
   return revisions.filter((revision) => revision.state === 'good' && !isAbandoned(revision)).reverse();
 }
 
-/** The part of a rollback that concerns these services, or only their secrets and configs. */
+/**
+ * The changes of a rollback to `target`, limited to the services in `names`. With `isData`, only their secrets and
+ * configs are restored.
+ */
 function rollbackLimitedTo(
   { tx, services }: StackView,
   target: StackRevision,
@@ -118,13 +130,14 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackCh
   return created.length === 0 && changed.every(isSameOtherwise);
 }
 
-/** The mark that the current revision should get; undefined if it keeps the one it has. */
+/** Judges the current revision by its services, tasks and URLs. Returns undefined if its mark should stay as it is. */
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, current, nowMs } = view;
   if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';
   const urlFailure = urlFailureOf(tx, services);
   if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
-  // Tasks that are missing without a crash have lost their node, which is not the revision's fault.
+  // A good revision stays good here: nothing has crashed, so missing tasks have only lost their node, which is not the
+  // revision's fault. While a failed update awaits a decision, the mark does not change either.
   if (current?.state === 'good' || latest.stackStatus.services.some(hasUnhandledFailure)) return undefined;
   const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
   if (leastMs < 0) return undefined;
@@ -145,8 +158,8 @@ function isBroken({ latest }: StackView, service: Service): boolean {
 }
 
 /**
- * Whether two services publish the same ingress port. A service may roll itself back to a port that another one has
- * taken. No rollback could restore that state.
+ * Whether two services publish the same ingress port. That happens if a service rolls itself back to a port that
+ * another has taken meanwhile. Such a revision counts as failed, because a rollback to it would be refused.
  */
 function shareAPort(services: readonly Service[]): boolean {
   const keys = services.flatMap(({ spec }) => (spec ? [...publishedPorts(spec, PortConfig_PublishMode.INGRESS)] : []));
@@ -154,7 +167,8 @@ function shareAPort(services: readonly Service[]): boolean {
 }
 
 /**
- * Whether a global service fits no node since its constraints changed. It then has no task that could show the mistake.
+ * Whether a global service matches no node, and its constraints differ from those in the last good revision. Such a
+ * service has no task that could fail, so without this check the revision would become good.
  */
 function hasLostAllNodes({ tx, revisions, nowMs }: StackView, service: Service): boolean {
   if (service.spec?.mode.case !== 'global' || runningMs(tx, service, nowMs) !== Infinity) return false;

@@ -7,13 +7,17 @@ import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { defaultTarget, writeRollback, type Rollback } from './stack-rollback.js';
 
-/** The value of the rollback label that asks for the default target. */
+/** The value of the rollback label that asks for the last revision that ran before the current one. */
 export const PREVIOUS = 'previous';
 
-/** The revision that an update asks for with the rollback label: a number, `previous`, or undefined. */
+/**
+ * The revision to which a service update asks to roll its stack back, with the label `com.swarmkit.stack.rollback`: a
+ * number or `previous`. Undefined if the update asks for no rollback.
+ */
 export function requestedRollback(requested: ServiceSpec | undefined, before: Service | undefined): string | undefined {
   const toRevision = requested?.annotations?.labels[STACK_ROLLBACK_LABEL];
-  // A manager that does not know the label has stored it. It is then in every request and means nothing.
+  // Ignore a value that the stored spec has already. A manager that does not know the label stores it instead of acting
+  // on it, and clients then send it back with every later update.
   return toRevision === before?.spec?.annotations?.labels[STACK_ROLLBACK_LABEL] ? undefined : toRevision;
 }
 
@@ -24,7 +28,7 @@ export function findRevision(tx: ReadTransaction, stack: string, toRevision: str
   return revisions.find(({ number }) => number === Number(toRevision));
 }
 
-/** Rolls the stack back if the request asks for it. */
+/** Rolls the whole stack back if the spec of a service update (`requested`) has the rollback label. */
 export function goBackIfWanted(
   tx: WriteTransaction,
   requested: ServiceSpec | undefined,
@@ -41,7 +45,8 @@ export function goBackIfWanted(
 }
 
 /**
- * Rolls the stack back. Returns one sentence for each volume that takes the place of another.
+ * Rolls the stack back on a user's request. Returns a warning for each volume that a service now mounts instead of
+ * another.
  * @param toRevision the number of a revision, or `previous`.
  */
 export function rollBackTo(

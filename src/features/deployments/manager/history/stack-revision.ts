@@ -39,26 +39,38 @@ import {
   type StackRevision,
 } from '../../../stacks/model/index.js';
 
-/** Maximum size of all revisions of one stack: they are part of snapshots, and every manager keeps them in memory. */
+/**
+ * The size limit for all revisions of one stack, because they are in every Raft snapshot and in every manager's memory.
+ */
 export const REVISIONS_BYTES_MAX = 256 * 2 ** 10;
 
-/** What is known of a revision: its services have all run, have stayed healthy, or have failed. */
+/**
+ * What is known of a revision: its services have all run (`ran`), have also stayed healthy (`good`), or have `failed`.
+ */
 export type RevisionMark = 'ran' | 'good' | 'failed';
 
 /** What a rollback to a revision changes. */
 export interface RollbackChanges {
+  /** The services that differ, each as it is in the revision (`earlier`) and as it is now. */
   readonly changed: readonly { readonly earlier: Service; readonly now: Service }[];
+  /** The revision's services that have been removed since, and are created again. */
   readonly created: readonly Service[];
-  /** Services that are not in the revision. They are kept. */
+  /** The current services that the revision lacks. They stay, unless the user gives `--prune`. */
   readonly kept: readonly Service[];
 }
 
-/** Labels that say nothing about the service: notes of managers, and requests that a manager without support for them has stored. */
+/**
+ * The labels that a revision does not store: the managers' own bookkeeping, and labels that request a one-time action
+ * such as a rollback. A spec has the latter only if a manager that does not know them has stored it.
+ */
 const LABELS_LEFT_OUT = Object.fromEntries(
   [CRON_SINCE_LABEL, FALLBACK_LABEL, ...REQUEST_LABELS].map((label) => [label, undefined]),
 );
 
-/** The service as a revision stores it, without registry credentials: they expire, and are confidential. */
+/**
+ * The service as a revision stores it: its id, its update status, and its spec without what the swarm has added.
+ * Registry credentials are left out too, because they expire and are confidential.
+ */
 export function asInRevision(tx: Names, service: Service): Service {
   return {
     ...create(ServiceSchema, { id: service.id }),
@@ -101,7 +113,10 @@ function withoutNames(spec: ServiceSpec): ServiceSpec {
   return withReferences(spec, (_table, { id }) => ({ id, name: '' }));
 }
 
-/** Stores the current state of the stack as its newest revision, unless that alone would be too large. */
+/**
+ * Stores the services as the stack's newest revision, and returns it. A revision above `REVISIONS_BYTES_MAX` is
+ * returned but not stored. If a rollback has led to this state, `from` is the number of its target.
+ */
 export function recordRevision(
   tx: WriteTransaction,
   random: Random,
@@ -140,7 +155,8 @@ export function recordRevision(
 export function markRevision(tx: WriteTransaction, { resource }: StackRevision, mark: RevisionMark): void {
   const annotations = resource.annotations ?? create(AnnotationsSchema);
   const { [STACK_UNPROVEN_LABEL]: unproven, ...labels } = annotations.labels;
-  // Stored as `good`, so that earlier releases can choose the revision.
+  // Earlier releases do not know the mark `ran`. It is stored as `good` with an extra label, so that they can still
+  // choose the revision for a rollback.
   labels[STACK_STATE_LABEL] = mark === 'ran' ? 'good' : mark;
   if (mark === 'ran') labels[STACK_UNPROVEN_LABEL] = 'true';
   const isUnchanged =

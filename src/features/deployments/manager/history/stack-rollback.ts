@@ -61,7 +61,8 @@ export function defaultTarget(
 ): StackRevision | undefined {
   const newest = revisions.at(-1);
   let before = newest === undefined || !matchesServices(newest, services) ? Infinity : newest.number;
-  // After a rollback from 5 to 3, the next rollback leads to 2.
+  // If the current revision came from a rollback, search before that rollback's target: after 5 to 3, the next leads to
+  // 2.
   for (let at = newest; at !== undefined && at.number === before && at.from !== undefined; ) {
     const { from } = at;
     before = from;
@@ -73,15 +74,17 @@ export function defaultTarget(
 }
 
 /**
- * The revision that undoes the last deployment, and whether that rollback needs `--prune`: a service that stayed could
- * hold a port or a volume of the old one.
+ * Returns the revision that undoes the last deployment (0 if there is none), and whether a rollback to it needs
+ * `--prune`. It does if the stack has services that the revision lacks, because they could hold a port or volume that a
+ * restored service needs. `--prune` is not advised if it would remove a database.
  */
 export function undoTarget(
   revisions: readonly StackRevision[],
   services: readonly Service[],
 ): Pick<Deployment, 'wayBack' | 'wayBackPrunes'> {
   const newest = revisions.at(-1);
-  // A rollback is undone by the revision that ran last. Its default target would lead even further back.
+  // If the last deployment was itself a rollback, the revision that ran before it undoes it. `defaultTarget` would lead
+  // even further back.
   const isRollback = newest?.from !== undefined && matchesServices(newest, services);
   const last = isRollback
     ? revisions.slice(0, -1).findLast(({ hasRun }) => hasRun)
@@ -94,8 +97,9 @@ export function undoTarget(
 }
 
 /**
- * Whether pruning would remove a database that is newer than the target, and not just renamed. Earlier versions of a
- * service count too, because a wrong command or mount may be the very mistake.
+ * Whether `--prune` would remove a database server whose volume no database server of the target revision uses. The
+ * versions of the service in other revisions are checked too, because the failed deployment may have broken its command
+ * or mount, so that it no longer looks like a database.
  */
 function losesDatabase(kept: readonly Service[], target: StackRevision, revisions: readonly StackRevision[]): boolean {
   const names = new Set(kept.map(nameOf));
@@ -106,7 +110,7 @@ function losesDatabase(kept: readonly Service[], target: StackRevision, revision
   });
 }
 
-/** The refusal of a rollback. Trying again does not change it. */
+/** Thrown if a rollback is impossible, so that retrying it is pointless. */
 export class RollbackRefused extends SwarmError {
   constructor(message: string) {
     super(Code.FAILED_PRECONDITION, message);
@@ -117,18 +121,24 @@ export class RollbackRefused extends SwarmError {
 export interface Rollback {
   readonly stack: string;
   readonly target: StackRevision;
+  /** Why the stack is rolled back. The text is noted on the restored services. */
   readonly reason: string;
-  /** The service whose update asks for this, as it was before that update. */
+  /** If a service update asks for the rollback with the rollback label: that service as it was before the update. */
   readonly before?: Service | undefined;
-  /** The changes that undo a failed deployment. Without them, the whole stack is rolled back. */
+  /**
+   * For an automatic rollback: the changes that undo the failed deployment. If absent, the whole stack is rolled back.
+   */
   readonly failure?: RollbackChanges;
-  /** Removes services, before those of the revision need their ports and volumes. */
+  /**
+   * Called before any service is restored, to remove services that may hold ports or volumes that the revision needs.
+   */
   readonly removeConflicting?: ((target: StackRevision) => void) | undefined;
 }
 
 /**
- * Rolls a stack back in one transaction. Returns one sentence for each volume that takes the place of another.
- * @throws RollbackRefused if it cannot be restored completely.
+ * Rolls a stack back in one transaction. Returns a warning for each volume that a service now mounts instead of
+ * another.
+ * @throws RollbackRefused if any service cannot be restored.
  */
 export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: RollbackDeps): readonly string[] {
   const { stack, target, failure } = wanted;
@@ -153,7 +163,11 @@ export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: Roll
   return switches;
 }
 
-/** The spec of a revision's service, with the secrets and configs that it refers to now. */
+/**
+ * The spec to restore from a revision. Its secrets and configs get their current names, because old versions are
+ * renamed. After a failure, the spec also notes which new data have failed, so that the swarm does not hand them out
+ * again.
+ */
 function restoredSpec(
   tx: WriteTransaction,
   earlier: Service,
@@ -182,8 +196,9 @@ function draftUpdate(
   const withCredentials = withPullOptions(restoredSpec(tx, earlier, now, wanted), credentialsOf(now));
   const prepared = deps.prepare(withProxyNetwork(tx, withCredentials), now);
   const spec = withStoredRequests(withKeptVolumes(tx, prepared, now.spec), now);
-  // An object that is written twice in a transaction already has its new version, which the next change uses for its
-  // own spec. Two specs with the same version would count as one.
+  // If this service's own update asked for the rollback, the transaction has written the service once already. Start
+  // from the service as it was before that. Otherwise the restored spec would get the same version as the next update's
+  // spec, and the two would be taken for the same spec.
   const old = before?.id === now.id ? before : now;
   const cause = causeFor(tx, old, spec, wanted);
   const next = changedByItself(old, spec, cause, old.spec && asFallback(tx, old.spec, spec));
@@ -208,14 +223,15 @@ function storeRestored(
   stackBefore: readonly Service[],
   { stack, target }: Rollback,
 ): void {
-  // Services may exchange ports, which the allocator takes from them only after this transaction.
+  // Services may exchange ports, but the allocator releases the old ones only after this transaction. So the check for
+  // port conflicts gets each service's restored spec through `successorOf`.
   const specs = new Map(drafts.map(({ after, spec }) => [after.id, spec]));
   const successorOf = ({ id, spec }: Service) => specs.get(id) ?? spec;
   for (const draft of drafts) {
     try {
       storeService(tx, { successorOf, stackBefore }, draft);
     } catch (error) {
-      // The caller may repeat a rollback that is too large in several parts.
+      // Pass this error on unchanged, so that the caller can try again with several transactions.
       if (isTooLarge(error)) throw error;
       throw cannotGoBack(stack, target, `service ${nameOf(draft.after)}: ${errorText(error)}`);
     }
@@ -246,14 +262,15 @@ function checkNoSecondWriter(
   }
 }
 
-/** The error for a rollback that is refused for good. */
+/** Makes the `RollbackRefused` error that says why the stack cannot roll back to the revision. */
 export function cannotGoBack(stack: string, { number }: StackRevision, why: string): SwarmError {
   return new RollbackRefused(`stack ${stack} cannot roll back to revision ${number}: ${why}`);
 }
 
 /**
- * Keeps the request labels that are stored on the service. A client that has read them may send them back in a later
- * update, where they would otherwise count as new requests.
+ * Copies the labels that request a one-time action, such as a rollback, from the stored service to the restored spec. A
+ * client that has read such a label may send it back in a later update. It is ignored only while it is still stored,
+ * and would otherwise count as a new request.
  */
 function withStoredRequests(spec: ServiceSpec, now: Service): ServiceSpec {
   const labels = now.spec?.annotations?.labels ?? {};

@@ -11,7 +11,10 @@ import { isOnlyData, markFor, remedyFor, type StackView } from './stack-plan.js'
 import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
 import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 
-/** One pass over one stack. Each step below is one transaction, and decides from what that reads. */
+/**
+ * The inputs for one run of the reconciler (`stacks.ts`) over one stack. The exported functions below are its steps.
+ * Each runs in a transaction of its own, and reads the stack again.
+ */
 export interface StackPass {
   readonly stack: string;
   readonly settings: StackSettings;
@@ -33,7 +36,10 @@ export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<StackPass, 's
   return { tx, services, revisions, current, latest, isUpdated, nowMs };
 }
 
-/** Notes deployments and crashes. Returns the services whose failed updates need a decision. */
+/**
+ * Stores new service updates and crashes in the newest deployment, and marks the current revision if it has failed.
+ * Returns the names of the services whose failed updates may need a rollback, and whether there were new updates.
+ */
 export function recordUpdates(
   tx: WriteTransaction,
   pass: StackPass,
@@ -48,7 +54,10 @@ export function recordUpdates(
   };
 }
 
-/** Records the stack if it has changed, and removes the oldest revisions above the limits. */
+/**
+ * Stores a new revision if the services differ from the newest one, and removes the oldest revisions above the limits
+ * for their number and size. Returns whether the current revision was `known`, is `new`, or is `too large` to store.
+ */
 export function updateRevisions(tx: WriteTransaction, pass: StackPass): 'known' | 'new' | 'too large' {
   const { stack, settings, deps, nowMs } = pass;
   const { services, current, latest } = viewOf(tx, pass);
@@ -81,7 +90,8 @@ export function updateRevisions(tx: WriteTransaction, pass: StackPass): 'known' 
 }
 
 /**
- * Marks the current revision. Returns true if it is good, so that the stack needs no polling until a change or a crash.
+ * Updates the mark of the current revision. Returns true if it is good: the stack then needs no polling until a service
+ * changes or a task fails.
  */
 export function judgeRevision(tx: WriteTransaction, pass: StackPass): boolean {
   const view = viewOf(tx, pass);
@@ -89,7 +99,7 @@ export function judgeRevision(tx: WriteTransaction, pass: StackPass): boolean {
   if (view.current !== undefined && mark !== undefined) markRevision(tx, view.current, mark);
   if ((mark ?? view.current?.state) !== 'good' || view.latest.stackStatus.services.some(hasUnhandledFailure))
     return false;
-  // A good stack no longer needs to go back.
+  // The stack is healthy, so clear the reasons why earlier rollbacks were refused.
   storeLatest(
     tx,
     pass.deps.random,
@@ -99,14 +109,15 @@ export function judgeRevision(tx: WriteTransaction, pass: StackPass): boolean {
 }
 
 /**
- * Deals with the failed update of a service. Returns the revision that its deployment went back to, if it did.
- * @throws RollbackRefused
+ * Decides what to do about the failed update of the service `name`, and rolls its deployment back if that is the
+ * decision. Returns the number of the restored revision, or undefined if nothing was rolled back.
+ * @throws RollbackRefused if a rollback is needed but impossible.
  */
 export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name: string): number | undefined {
   const { stack, deps, nowMs } = pass;
   const view = viewOf(tx, pass);
   const failed = view.latest.stackStatus.services.find((one) => one.name === name && hasUnhandledFailure(one));
-  // A user may have begun to correct it since the stack was found quiet.
+  // Do nothing if a service has been updated since the quiet time ended: a user may be correcting the failure.
   if (failed === undefined || view.isUpdated) return undefined;
   const remedy = remedyFor(view, failed);
   if (remedy.kind === 'wait') return undefined;
@@ -133,7 +144,7 @@ export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name
   return target.number;
 }
 
-/** Records why the failed update of a service cannot be rolled back. It is not tried again. */
+/** Records why the failed update of a service cannot be rolled back. The rollback is not tried again. */
 export function recordRefusal(tx: WriteTransaction, { stack, deps }: StackPass, name: string, why: string): void {
   storeLatest(
     tx,

@@ -45,12 +45,17 @@ import {
   type StackPass,
 } from './stack-steps.js';
 
-/** How often to look at the tasks of a stack that is not good. Less often in a large swarm, where looks cost more. */
+/**
+ * The polling interval for a stack whose revision is not good yet. It grows with the number of tasks in the swarm,
+ * because each poll then costs more.
+ */
 const POLL_MS = 5 * SECOND_MS;
 const POLL_MS_PER_TASK = 0.5;
 const POLL_MS_MAX = MINUTE_MS;
 
-/** Failed tasks are looked at together, as thousands may fail at a time. */
+/**
+ * The delay between a task's failure and the check of its stack, so that thousands of failures at once cause one check.
+ */
 const CRASH_POLL_MS = SECOND_MS;
 
 /** Records revisions of stacks, determines which ones are good, and rolls failed deployments back. */
@@ -67,7 +72,9 @@ export class StackRevisions implements Component {
 
 class StackReconciler implements Reconciler {
   readonly tables: readonly TableName[] = ['service', 'task', 'secret', 'config', 'cluster', 'resource'];
-  /** When to look at each stack that has or wants revisions. Infinity: when something happens to it. */
+  /**
+   * For each stack that has or should have revisions: when to reconcile it next. Infinity means only after an event.
+   */
   readonly #dueMs = new Map<string, number>();
   readonly #quiet: Quiet;
 
@@ -84,7 +91,10 @@ class StackReconciler implements Reconciler {
     }
   }
 
-  /** Schedules a look at a stack. Unless `mayBeNew` is set, it ignores stacks that it does not know. */
+  /**
+   * Has a stack reconciled at `atMs` or earlier. A stack that is not in `#dueMs` yet is added only if `mayBeNew` is
+   * set.
+   */
   #schedule(stack: string | undefined, atMs: number, mayBeNew = false): void {
     if (stack === undefined || !(mayBeNew || this.#dueMs.has(stack))) return;
     this.#dueMs.set(stack, Math.min(atMs, this.#dueMs.get(stack) ?? Infinity));
@@ -93,7 +103,8 @@ class StackReconciler implements Reconciler {
   readonly filter = (event: ObjectEvent): boolean => {
     if (event.table === 'task') return this.#dueMs.size > 0 && taskState(event.object) === TaskState.FAILED;
     if (event.table === 'resource') return event.kind !== 'remove' && hasNewState(event);
-    // The swarm removes old data by itself, which is no deployment.
+    // Ignore removals of secrets and configs: the swarm removes their old versions by itself, and that is no
+    // deployment.
     if (event.table !== 'service') return event.kind !== 'remove';
     if (event.kind !== 'update') return stackOf(event.object.spec) !== undefined;
     const { object, oldObject } = event;
@@ -130,7 +141,10 @@ class StackReconciler implements Reconciler {
     return wakeAtMs === Infinity ? undefined : wakeAtMs;
   }
 
-  /** Does what is due for a stack. Returns when to look again; undefined if nothing is kept about it. */
+  /**
+   * Records a stack's updates, rolls failed ones back, and stores and marks its revision. Returns when to do that next,
+   * or undefined if the stack has no history to maintain.
+   */
   async #reconcile(stack: string): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     const services = store.view((tx) => servicesOfStack(tx, stack));
@@ -142,15 +156,17 @@ class StackReconciler implements Reconciler {
     const noted = pass && (await store.update((tx) => recordUpdates(tx, pass)));
     const tasks = store.view((tx) => tx.count('task'));
     const nextPollMs = clock.monotonicMs() + Math.min(POLL_MS_MAX, Math.max(POLL_MS, tasks * POLL_MS_PER_TASK));
+    // While `swarmctl cluster hold` suspends automatic changes, updates are recorded, but nothing else is done.
     if (store.view((tx) => isHeld(tx.find('cluster', by.all())[0]))) return nextPollMs;
     const newest = store.view((tx) => deploymentsOf(tx, stack).at(-1));
     const wholeDeployment = pass !== undefined && newest !== undefined && isSingleRequest(newest) ? newest : undefined;
-    // Wait for the deployment's verdict, which names the cause of a failure.
+    // Do not roll back before `DeploymentWatch` has ended the deployment, so that its record names the cause of the
+    // failure.
     if (wholeDeployment?.origin === Deployment_Origin.DEPLOY && !isFinished(wholeDeployment)) return nextPollMs;
     const quietAtMs = wholeDeployment === undefined ? this.#quiet.untilStackMs(stack) : 0;
     if (quietAtMs > clock.monotonicMs()) return Math.min(quietAtMs, nextPollMs);
     if (pass === undefined || noted === undefined) return this.#forget(stack, services.length === 0);
-    // The event of this update is still on its way, and will end the quiet time.
+    // A service was just updated, but its event has not arrived yet. That event will restart the quiet time, so wait.
     if (noted.isUpdated) return nextPollMs;
     let wentBack = false;
     for (const name of noted.failed) if (await this.#rollBackTo(pass, name)) wentBack = true;
@@ -164,7 +180,10 @@ class StackReconciler implements Reconciler {
     return (await store.update((tx) => judgeRevision(tx, pass))) ? Infinity : nextPollMs;
   }
 
-  /** Removes the history of a stack that no longer wants one. Its revisions stay as long as it has services. */
+  /**
+   * Removes the deployment records of a stack that should no longer have a history. Its revisions are removed only if
+   * the stack has no services left (`isGone`).
+   */
   async #forget(stack: string, isGone: boolean): Promise<number | undefined> {
     const { store } = this.deps;
     const [record, revisions] = store.view((tx) => [oldRecordOf(tx, stack), revisionsOf(tx, stack)] as const);

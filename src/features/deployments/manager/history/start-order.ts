@@ -5,7 +5,10 @@ import { withDataOf } from '../../../secret-versions/manager/index.js';
 import { afterNames, isCleared } from '../../../start-order/model/index.js';
 import { madeByItself, type AutomaticCause } from '../../../automation/model/index.js';
 
-/** Ends the reason if the service is not exempt from its start order. A leader of 0.9.0 looks for these words. */
+/**
+ * The suffix of a rollback's reason if the service must still wait for its start order. Do not change the text: a
+ * leader of release 0.9.0 looks for it.
+ */
 const NOT_EXEMPT = '; the start order applies';
 
 interface Rollback {
@@ -19,8 +22,9 @@ export function isWaiting(tx: ReadTransaction, service: Service): boolean {
 }
 
 /**
- * The cause to note on a service that is rolled back. It exempts the service from its start order, unless that would
- * start code that has never run.
+ * The note to store on a service that a rollback changes: the reason, and whether the service may start without waiting
+ * for its start order (`isExempt`). It may, unless that would start code that has never run: the target revision has
+ * never run, or the service is still waiting and the rollback does not change its program.
  */
 export function causeFor(
   tx: ReadTransaction,
@@ -34,7 +38,10 @@ export function causeFor(
   return { kind: 'rollback', isExempt, reason: isExempt ? reason : reason + NOT_EXEMPT };
 }
 
-/** Notes the cause on a service that the rollback creates, if that exempts it from its start order. */
+/**
+ * For a service that a rollback creates again: if the target revision has run before, adds the note that lets the
+ * service start without waiting for its start order.
+ */
 export function withCause(service: Service, { reason, target }: Rollback): Service {
   const isExempt = afterNames(service.spec).length > 0 && target.hasRun;
   return isExempt ? madeByItself(service, { kind: 'rollback', isExempt, reason }) : service;

@@ -23,8 +23,9 @@ interface Moment {
 }
 
 /**
- * Begins a deployment that comes as one request, before its first change. Deployments that still run are overtaken. The
- * caller stores the result.
+ * Begins a deployment that a client has sent as one request. Call it before the first change. It records the current
+ * revision, marks unfinished deployments of the stack as OVERTAKEN, and returns the new record, which the caller
+ * stores.
  */
 export function startWriting(
   tx: WriteTransaction,
@@ -51,12 +52,13 @@ export function recordCurrentRevision(tx: WriteTransaction, stack: string, { ran
   const current = view.current ?? recordRevision(tx, random, { stack, services });
   const fits = current.bytes <= REVISIONS_BYTES_MAX;
   const mark = markFor({ ...view, current });
-  // The tasks of a deployment without a verdict may be about to crash.
+  // While a deployment is unfinished, its tasks may be about to crash. So its revision is not yet marked as having run.
   const isEarly =
     mark === 'ran' &&
     deploymentsOf(tx, stack).some((one) => one.origin === Deployment_Origin.DEPLOY && !isFinished(one));
   if (mark !== undefined && !isEarly && fits) markRevision(tx, current, mark);
-  // Changes of a stack that had no history are noted only now, and may have ended long ago.
+  // If the stack had no history, its last changes are recorded only now. They may have ended long ago, so judge them at
+  // once.
   const judged = view.isUpdated ? judgeIn(tx, latest, nowMs) : latest;
   storeLatest(tx, random, {
     ...judged,
@@ -65,7 +67,10 @@ export function recordCurrentRevision(tx: WriteTransaction, stack: string, { ran
   });
 }
 
-/** Stores the deployment after its last change, with the revision that the stack is now. */
+/**
+ * Ends the writing of a deployment: stores the stack's services as a revision if they differ from the newest one, and
+ * stores the deployment as RUNNING.
+ */
 export function finishWriting(tx: WriteTransaction, written: Deployment, { random, nowMs }: Moment): Deployment {
   const { stack } = written;
   const services = servicesOfStack(tx, stack);
@@ -78,7 +83,7 @@ export function finishWriting(tx: WriteTransaction, written: Deployment, { rando
     state: Deployment_State.RUNNING,
     services: written.services.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
     revision: revision.bytes > REVISIONS_BYTES_MAX ? 0 : revision.number,
-    // If it has changed nothing in a stack that ran, there is nothing to undo.
+    // If the revision has run before, the deployment has changed nothing in a working stack, so it gets no way back.
     ...(!revision.hasRun && undoTarget(revisionsOf(tx, stack), services)),
   };
   storeLatest(tx, random, deployment);
