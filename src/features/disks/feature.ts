@@ -2,6 +2,7 @@ import { Cleanup, Prunes } from '../../api/index.js';
 import type { Feature } from '../feature.js';
 import { DISK_FREE_LABEL, DISK_LABEL, KEEP_IMAGES_LABEL, PRUNE_LABEL } from './model/index.js';
 
+/** Removes unneeded images from nodes, and reports full disks. See docs/reference/disks.md. */
 export const disks: Feature = {
   labels: {
     [DISK_LABEL]: { deploy: 'admin' },

@@ -62,7 +62,8 @@ export async function awaitService(
     const nowMs = clock.monotonicMs();
     const { state, reasons } = progress;
     if (lastStatus.state !== state) stateSinceMs = nowMs;
-    // A failed task's error disappears while its replacement runs, however briefly, so keep the last reasons.
+    // Remember the last reasons for the final error message. A failed task's error is not reported while its
+    // replacement runs, so the current list may be empty although the service keeps crashing.
     if (lastStatus.state !== state || reasons.length > 0) lastStatus = { state, reasons };
     const mayEnd = (options.isSteady?.(view.tasks) ?? true) || state !== 'settled';
     const isLasting = nowMs - stateSinceMs >= THRESHOLDS.command.steadyMs;

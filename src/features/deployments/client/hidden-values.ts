@@ -20,7 +20,7 @@ export class HiddenValues {
   /** The values of the variables that the swarm stores for the stack. They are read once. */
   #stored: readonly string[] | undefined;
 
-  /** @param stack undefined for a service outside all stacks. */
+  /** @param stack the stack's name, or undefined for a service that is in no stack. */
   constructor(private readonly stack: string | undefined) {}
 
   /**

@@ -113,7 +113,7 @@ export class DeploymentServer implements Component {
       const { services, rolling, notes } = batch.update((tx) => {
         const permits = permitsOf(tx, request.user, request.stack);
         const plan = planVerb(tx, verb, request);
-        // Whoever may remove a service may also stop and start it.
+        // Stopping, starting and restarting have no permission of their own: they need the right to remove the service.
         for (const { id } of plan.services) permits?.removal(id);
         return plan;
       });

@@ -98,7 +98,9 @@ function withResults(step: PlannedStep, own: readonly CheckResult[]): PlannedSte
   return { ...step, plan, risks, volumeSwitches, stranded };
 }
 
-/** The step that shows a problem of this service. If the plan has none for it, that is the last step. */
+/**
+ * The step of the plan under which a problem of this service is shown: its own step, or the last one if it has none.
+ */
 function stepFor(service: string, steps: readonly PlannedStep[]): PlannedStep | undefined {
   return steps.find(({ kind, name }) => kind === SERVICE && name === service) ?? steps.at(-1);
 }
@@ -124,7 +126,7 @@ async function planItem(
   }
 }
 
-/** The swarm as it will be once the claimed volumes are assigned to their nodes. */
+/** The swarm as it will be once the client has assigned the volumes in `claims` to their nodes. */
 function withClaims(swarm: StoreSnapshot, claims: Readonly<Record<string, string>>): StoreSnapshot {
   const recorded = new Set(swarm.resources.flatMap((one) => (one.kind === DATA_KIND ? dataRecordIn(one).volume : [])));
   const records = Object.entries(claims)

@@ -84,7 +84,9 @@ interface Watched {
    */
   checkedSinceMs?: number;
   dueMs: number;
-  /** The earliest time to which a change of a task may advance `dueMs`. */
+  /**
+   * When a task runs or ends, `dueMs` is moved up to this time. Infinity for a large deployment, which is only polled.
+   */
   earliestMs: number;
 }
 

@@ -21,15 +21,18 @@ import { graceMs, planCleanup, previewRemovals, type Removal, type Survey } from
 import { measureImages, type DiskWatchDeps } from './disk-watch.js';
 import { Ledger, type LedgerDeps } from './ledger.js';
 
-/** Above the first share of the disk, images go before their time, down to the second. */
+/**
+ * When more than `USED_HIGH` of the disk is used, unneeded images are removed before their retention period is over,
+ * until at most `USED_LOW` is used.
+ */
 const USED_HIGH = 0.85;
 const USED_LOW = 0.75;
 
-/** Time between rounds while the disk is that full, or after a failure. */
+/** The time between two rounds of cleanup while the disk is above `USED_HIGH`, or after a round has failed. */
 const SOON_MS = 60_000;
-/** Time between two checks whether a round is due. */
+/** How often to check whether a round of cleanup is due. */
 const CHECK_PERIOD_MS = 10_000;
-/** Ends a round whose engine hangs. */
+/** The timeout of one round of cleanup, in case Docker Engine hangs. */
 const ROUND_MS_MAX = 20 * 60_000;
 
 export interface CleanerDeps extends LedgerDeps, DiskWatchDeps {
@@ -38,14 +41,20 @@ export interface CleanerDeps extends LedgerDeps, DiskWatchDeps {
 
 type Leader = RpcClient<typeof Cleanup>;
 
-/** Removes old images and containers of this node. Without an answer of the leader it removes nothing. */
+/**
+ * Removes this node's unneeded images and the containers of ended tasks. A round of cleanup runs periodically, and
+ * whenever the leader sends a prune order, as for `swarmctl node prune`. Each round first asks the leader which images
+ * the swarm still needs, and removes nothing if there is no answer.
+ */
 export class Cleaner implements RequestTaker {
   readonly abilities = ['cleansUp'] as const;
   readonly takes = { cleanupOrder: this.take.bind(this) };
   readonly #ledger: Ledger;
   readonly #wakeUp = new WakeUp();
   readonly #orders: PruneOrder[] = [];
-  /** As announced in this session. 0: no rounds. */
+  /**
+   * How long unneeded images are kept, as the leader has announced in this session. 0 turns the periodic rounds off.
+   */
   #keepMs = 0;
   #last = { atMs: -Infinity, hasFailed: false };
   #removedImages = 0;
@@ -55,18 +64,26 @@ export class Cleaner implements RequestTaker {
     this.#ledger = new Ledger(deps);
   }
 
+  /** The number of images that this process has removed. */
   get removedImages(): number {
     return this.#removedImages;
   }
 
-  /** Whether somebody waits for a result, which a new session would lose. */
+  /**
+   * Whether a prune order is being carried out. The agent then delays a new session, which would lose the order's
+   * result.
+   */
   get isPruning(): boolean {
     return this.#isPruning;
   }
 
+  /** Wraps each pull or other download of an image, to record that swarmd has brought the image to this node. */
   readonly fetching: FetchWatcher = (name, fetch, signal) => this.#ledger.fetching(name, fetch, signal);
 
-  /** Call it before any task starts. */
+  /**
+   * Loads the image records, and starts to note pulls and new tasks. Call it before any task starts, so that none is
+   * missed.
+   */
   async open(): Promise<void> {
     await this.#ledger.load();
     this.deps.storage.watchPulls(this.fetching);
@@ -79,13 +96,14 @@ export class Cleaner implements RequestTaker {
     if (this.#ledger.records.size > 0) await this.#ledger.save();
   }
 
+  /** Takes a message from the leader: a new retention period, or an order to prune now. */
   take({ order }: CleanupOrder): void {
     if (order.case === 'keepMs') this.#keepMs = Number(order.value);
     if (order.case === 'prune') this.#orders.push(order.value);
     this.#wakeUp.notify();
   }
 
-  /** Runs for one session. */
+  /** Runs rounds of cleanup for as long as the agent's session with the leader lasts. */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<never> {
     const { clock } = this.deps;
     const leader = createClient(Cleanup, channel);
@@ -105,7 +123,10 @@ export class Cleaner implements RequestTaker {
     }
   }
 
-  /** The sooner of the next look at the disk, and the time at which the last round has become too old. */
+  /**
+   * When to call `#isDue` next: at the next periodic check, or earlier if the pause after the last round ends before
+   * it.
+   */
   #nextCheckMs(): number {
     const nowMs = this.deps.clock.monotonicMs();
     const dueTimesMs = [SOON_MS, graceMs(this.#keepMs)].map((ageMs) => this.#last.atMs + ageMs);
@@ -132,7 +153,10 @@ export class Cleaner implements RequestTaker {
     }
   }
 
-  /** Throws only when the signal aborts. */
+  /**
+   * Runs one round of cleanup, for a prune order or periodically. Errors go into the result: it throws only when
+   * aborted.
+   */
   async #round(leader: Leader, order: PruneOrder | undefined, signal: AbortSignal): Promise<PruneResult> {
     const { clock, log } = this.deps;
     const result = create(PruneResultSchema);
@@ -200,7 +224,10 @@ export class Cleaner implements RequestTaker {
     return [...this.deps.worker.tasks()].map(({ task }) => task);
   }
 
-  /** Removing takes time. Meanwhile a person may tag the next image, or a task or push ask for it. */
+  /**
+   * Checks again, just before its removal, that an image is still unneeded. A round takes time, and since its start a
+   * user may have tagged the image, or a task or a push may have asked for it.
+   */
   async #isStillIdle(image: StoredImage, { records }: Survey, signal: AbortSignal): Promise<boolean> {
     const now = await this.deps.storage.findImage(image.id, signal);
     const live = this.#tasks().filter((task) => !hasEnded(task));
@@ -233,7 +260,7 @@ export class Cleaner implements RequestTaker {
 }
 
 interface Round {
-  /** Undefined if the node cleans up by itself. */
+  /** The leader's prune order. Undefined for a periodic round. */
   readonly order: PruneOrder | undefined;
   readonly result: PruneResult;
 }

@@ -4,46 +4,63 @@ import { HOUR_MS } from '../../../base/index.js';
 import { stackOfImage } from '../../images/model/stack-image.js';
 import type { ImageRecord } from './ledger.js';
 
-/** What is known about a node at one moment. */
+/** What a node's cleanup decides from: its images, containers and tasks at one moment, and the leader's answer. */
 export interface Survey {
   readonly images: readonly StoredImage[];
   readonly containers: readonly StoredContainer[];
   readonly tasks: readonly Task[];
+  /** The images that swarmd has brought to this node, by id. An image without a record is "foreign". */
   readonly records: ReadonlyMap<string, ImageRecord>;
+  /** When this node began to keep those records. Containers from before that time are foreign too. */
   readonly recordsSinceMs: number;
-  /** Ids of the images that the leader wants kept. */
+  /** The ids of the images that the swarm still needs, according to the leader. */
   readonly kept: ReadonlySet<string>;
-  /** 0: forever. */
+  /** The retention period: how long an image is kept after it has become unneeded. 0 means forever. */
   readonly keepMs: number;
   readonly nowMs: number;
-  /** The same, unless the clock has jumped ahead. */
+  /**
+   * The time against which the retention period is measured. It equals `nowMs`, except that it follows a large forward
+   * jump of the clock only after a day, so that a wrong clock does not get images removed early.
+   */
   readonly steadyMs: number;
 }
 
-/** An image with the containers that hold it, or containers alone. */
+/**
+ * One step of a cleanup: an image with the stopped containers that use it and must be removed first, or containers
+ * alone.
+ */
 export interface Removal {
   readonly image?: StoredImage;
   readonly containers: readonly StoredContainer[];
-  /** Whether its time is up. The others go only for space, or by order. */
+  /**
+   * Whether the image's retention period is over. Other removals happen only on a nearly full disk, or on `node prune`.
+   */
   readonly isDue: boolean;
 }
 
 export interface CleanupPlan {
-  /** Ids of all images that nothing needs. */
+  /** The ids of all idle images: those that the swarm does not need, and that only removable containers use. */
   readonly idle: ReadonlySet<string>;
-  /** What may go, the least missed first. */
+  /** What may be removed, sorted so that the smallest loss comes first. */
   readonly removals: readonly Removal[];
-  /** Numbers of idle images that stay, by reason. */
+  /** The number of idle images that stay because they have arrived or been used within the grace period. */
   readonly recent: number;
+  /** The number of idle images that stay because they are foreign, or because a foreign image is built on them. */
   readonly foreign: number;
 }
 
-/** The time between two rounds, and the time after its arrival in which no image goes. */
+/**
+ * The grace period: how long an image is safe from removal after it has arrived or been used. It is also the interval
+ * between two periodic cleanups.
+ */
 export function graceMs(keepMs: number): number {
   return keepMs === 0 ? HOUR_MS : Math.min(HOUR_MS, keepMs);
 }
 
-/** @param takesForeign whether a person has asked for what swarmd did not bring, too. */
+/**
+ * Decides which images and containers of a node may be removed.
+ * @param takesForeign whether to include those that swarmd did not bring to the node (`node prune --foreign`).
+ */
 export function planCleanup(survey: Survey, takesForeign: boolean): CleanupPlan {
   const { images, containers, records, kept, keepMs, nowMs, steadyMs } = survey;
   const spare = new Set(spareContainers(survey, takesForeign));
@@ -67,28 +84,35 @@ export function planCleanup(survey: Survey, takesForeign: boolean): CleanupPlan 
   };
 }
 
-/** The images that were built for a preview, unless another stack or a name of somebody else holds them. */
+/**
+ * The images to remove with a preview, which is a stack that expires: those that were built for this stack. An image
+ * stays if the swarm still needs it, or if it also has a name that does not belong to the stack.
+ */
 export function previewRemovals({ images, kept }: Survey, stack: string): readonly Removal[] {
   const isBuilt = (name: string): boolean => stackOfImage(name) === stack;
-  // The engine that has built it also has it under Compose's name, and some engines list a digest for each name.
+  // Two more kinds of names belong to the stack: Compose's own name for the image, on the node that has built it, and
+  // the name with a digest that some engines list beside each tag.
   const isOwn = (name: string): boolean => isBuilt(name) || name.startsWith(`${stack}-`) || name.includes('@');
   return images
     .filter(({ id, names }) => !kept.has(id) && names.some(isBuilt) && names.every(isOwn))
     .map((image) => ({ image, containers: [], isDue: true }));
 }
 
-/** An image can often be pulled again. The log of a container is lost. */
+/**
+ * Ranks a removal by what is lost. Expired images come first. Images without containers come next, because they can
+ * often be pulled again. Those with containers come last, because a container's log is lost with it.
+ */
 function cost({ isDue, containers }: Removal): number {
   return isDue ? 0 : 1 + Math.sign(containers.length);
 }
 
-/** The containers of ended tasks but each slot's newest, oldest first. */
+/** The containers that may be removed, oldest first: those of ended tasks, except the newest one of each slot. */
 function spareContainers(
   { containers, tasks, recordsSinceMs }: Survey,
   takesForeign: boolean,
 ): readonly StoredContainer[] {
   const byName = new Map(containers.map((container) => [container.name, container]));
-  // The agent does not store when a task was created.
+  // Use the container's creation time, because the agent does not store when a task was created.
   const createdMs = (task: Task): number => byName.get(taskName(task))?.createdMs ?? 0;
   const ended = tasks
     .filter((task) => hasEnded(task) && byName.has(taskName(task)))
@@ -100,12 +124,17 @@ function spareContainers(
     .filter((container) => container.isStopped && (takesForeign || container.createdMs >= recordsSinceMs));
 }
 
-/** A name that swarmd did not give makes it a person's. */
+/**
+ * Whether swarmd has brought the image and given it all its names. A further tag means that a user wants to keep it.
+ */
 function isOurs({ names }: StoredImage, record: ImageRecord | undefined): boolean {
   return record !== undefined && names.every((name) => record.names.includes(name) || isSwarmImage(name));
 }
 
-/** Only the old builder records parents, so layers tell. A build that adds none is no older than its base. */
+/**
+ * Whether `image` is built on `base`. It compares layers, because only Docker's legacy builder records an image's
+ * parent. If both have the same layers, `image` counts as built on `base` unless it is older.
+ */
 function isBuiltOn(image: StoredImage, base: StoredImage): boolean {
   if (base.layers.length === 0 || !base.layers.every((layer, at) => image.layers[at] === layer)) return false;
   return image.layers.length > base.layers.length || image.createdMs >= base.createdMs;

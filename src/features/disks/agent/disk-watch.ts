@@ -5,21 +5,27 @@ import { DISK_FREE_LABEL, DISK_LABEL } from '../model/index.js';
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 
-/** Polling interval, and the timeout of one. */
+/** How often the disk is measured. It is also the timeout of one measurement. */
 const DISK_PERIOD_MS = 5_000;
 
-/** A disk is full with less than this share and less than this amount free. It stays so until twice that is free. */
+/**
+ * A disk is full when its free space is below both `FREE_SHARE_MIN` and `FREE_BYTES_MIN`, or its free inodes are below
+ * both `FREE_SHARE_MIN` and `FREE_INODES_MIN`. It counts as full until twice that minimum is free.
+ */
 const FREE_SHARE_MIN = 0.05;
 const FREE_BYTES_MIN = 2 * GIB;
 const FREE_INODES_MIN = 1_000;
 
-/** A disk is low, and takes no tasks of previews, below this many times the least amount, until that many are free. */
+/**
+ * A disk is low when less than `LOW_HEADROOM` times the minimum is free, and until `LOW_HEADROOM_END` times the minimum
+ * is free. A node with a low disk gets no new tasks of previews, which are stacks that expire.
+ */
 const LOW_HEADROOM = 2;
 const LOW_HEADROOM_END = 3;
 
-/** What the labels show. */
+/** The state of the disk as the node's engine labels report it. */
 interface DiskState {
-  /** The space of a full disk. */
+  /** The measurement that the labels report if the disk is full. Undefined if it is not full. */
   readonly full: DiskSpace | undefined;
   readonly isLow: boolean;
 }
@@ -29,18 +35,22 @@ export interface DiskWatchDeps {
   readonly clock: Clock;
 }
 
-/** Keeps the engine labels that tell managers of a disk that is full, or nearly so. */
+/** Watches the node's free disk space, and provides the engine labels that tell managers when it is low or full. */
 export class DiskWatch {
   #shown: DiskState = { full: undefined, isLow: false };
-  /** Since when the labels are outdated. */
+  /** Since when the measured state has differed from `#shown`. Undefined while they agree. */
   #outdatedSinceMs: number | undefined;
 
-  /** @param graceMs how long new labels may wait now. They need a new session, which ends all tunnels. */
+  /**
+   * @param graceMs returns how long a change of the labels should be delayed at the moment. The agent must start a new
+   * session to send new labels, and that interrupts users' open shells and file copies on this node.
+   */
   constructor(
     private readonly deps: DiskWatchDeps,
     private readonly graceMs: () => number,
   ) {}
 
+  /** Measures the disk, and returns the engine labels for the node's description. */
   async labels(signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
     const due = await this.#due(signal);
     if (due !== this.#shown) this.#outdatedSinceMs = undefined;
@@ -49,7 +59,9 @@ export class DiskWatch {
     return due.isLow ? { [DISK_LABEL]: 'low' } : {};
   }
 
-  /** Calls `onChange` while the labels are outdated. */
+  /**
+   * Measures the disk periodically. Calls `onChange` after each measurement for which `labels` would return new labels.
+   */
   async run(onChange: () => void, signal: AbortSignal): Promise<void> {
     const { executor, clock } = this.deps;
     if (executor.space === undefined) return aborted(signal);
@@ -59,7 +71,9 @@ export class DiskWatch {
     }
   }
 
-  /** What the labels must show now. */
+  /**
+   * Measures the disk, and returns the state to report: the new one, or the old one while the change is being delayed.
+   */
   async #due(signal: AbortSignal): Promise<DiskState> {
     const latest = stateOf(await measureTightest(this.deps, signal), this.#shown);
     const nowMs = this.deps.clock.monotonicMs();
@@ -68,7 +82,9 @@ export class DiskWatch {
   }
 }
 
-/** The disk on which the removal of images frees space. */
+/**
+ * Measures the disk that holds the images: containerd's if it has its own, and otherwise the engine's data directory.
+ */
 export async function measureImages(
   { executor, clock }: DiskWatchDeps,
   signal: AbortSignal,
@@ -76,7 +92,7 @@ export async function measureImages(
   return measure(async () => (await executor.imageSpace?.()) ?? executor.space?.(), clock, signal);
 }
 
-/** The disk that is nearest to being full. */
+/** Measures the disks of the engine's data and of its images, and returns the one that is nearer to being full. */
 async function measureTightest(
   { executor, clock }: DiskWatchDeps,
   signal: AbortSignal,
@@ -87,18 +103,21 @@ async function measureTightest(
   return data !== undefined && images !== undefined && headroom(images) < headroom(data) ? images : data;
 }
 
-/** How many times the least amount is free. */
+/** Free space or free inodes, whichever is scarcer, as a multiple of the minimum. Below 1, the disk is full. */
 function headroom(space: DiskSpace): number {
   const times = (free: number, least: number): number => (least === 0 ? Infinity : free / least);
   return Math.min(times(space.freeBytes, bytesMin(space)), times(space.freeInodes, inodesMin(space)));
 }
 
-/** Undefined if the disk does not tell. */
+/** Returns undefined if the executor cannot measure the disk, or if the measurement fails or times out. */
 async function measure(space: Executor['space'], clock: Clock, signal: AbortSignal): Promise<DiskSpace | undefined> {
   return space && within(clock, DISK_PERIOD_MS, signal, space).catch(() => undefined);
 }
 
-/** The same object if the labels stay. */
+/**
+ * The state after a measurement. Returns `shown` itself if the labels need no change, so callers can compare by
+ * identity.
+ */
 function stateOf(space: DiskSpace | undefined, shown: DiskState): DiskState {
   if (space === undefined) return shown;
   const full = whileFull(space, shown.full);
@@ -106,7 +125,10 @@ function stateOf(space: DiskSpace | undefined, shown: DiskState): DiskState {
   return full === shown.full && isLow === shown.isLow ? shown : { full, isLow };
 }
 
-/** Small changes keep what is shown, because each new label costs a session and a write to the log. */
+/**
+ * The measurement to report for a full disk, or undefined if the disk is not full. After a small change it returns
+ * `shown`, because each change of a label costs a new session and a write to the Raft log.
+ */
 function whileFull(space: DiskSpace, shown: DiskSpace | undefined): DiskSpace | undefined {
   const factor = shown === undefined ? 1 : 2;
   if (headroom(space) >= factor) return undefined;

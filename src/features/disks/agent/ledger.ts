@@ -14,9 +14,9 @@ import { ImageNames } from '../model/index.js';
 
 /** An image that swarmd brought to this node, with the names that swarmd gave it. */
 export interface ImageRecord extends NamedImage {
-  /** When it arrived, or was last asked for by a new task or a push. */
+  /** When the image arrived, or when a new task or a push last asked for it. */
   readonly wantedMs: number;
-  /** When it was first found unneeded. Absent while it is needed. */
+  /** When a cleanup first found the image unneeded, which starts its retention period. Absent while it is needed. */
   readonly idleSinceMs?: number | undefined;
 }
 
@@ -27,12 +27,15 @@ export interface LedgerDeps {
   readonly log: FeatureLog;
 }
 
-/** Knows which images are swarmd's. In doubt an image is not, and so stays. */
+/**
+ * Records in a file which images swarmd has brought to this node, and when they were last needed. Automatic cleanup
+ * removes only recorded images. So in any doubt an image is not recorded, and stays.
+ */
 export class Ledger {
   readonly #records = new Map<string, ImageRecord>();
   #sinceMs = Infinity;
   #steadyClock: SteadyClock;
-  /** The last reading of that clock. */
+  /** The last reading of `#steadyClock`. It is saved, so that a jump of the wall clock is noticed across a restart. */
   #checkedMs: number | undefined;
   #written = '';
   #writing = Promise.resolve();
@@ -45,12 +48,18 @@ export class Ledger {
     return this.#records;
   }
 
-  /** When the records begin. Older containers may be those of an earlier release. */
+  /**
+   * When this node began to keep records. Older containers may come from an earlier release, and are not removed
+   * automatically.
+   */
   get sinceMs(): number {
     return this.#sinceMs;
   }
 
-  /** The time by which an image has been idle for too long. */
+  /**
+   * The current time for measuring how long an image has been unneeded. Unlike the wall clock, it follows a large
+   * forward jump only after a day, so that a wrong clock does not get images removed early.
+   */
   steadyMs(): number {
     this.#checkedMs = this.#steadyClock.nowMs();
     return this.#checkedMs;
@@ -58,7 +67,8 @@ export class Ledger {
 
   async load(): Promise<void> {
     const { file, clock, log } = this.deps;
-    // Engines tell in whole seconds when a container was created.
+    // Round down, because this is compared with the creation times of containers, which engines report in whole
+    // seconds.
     this.#sinceMs = Math.floor(clock.nowMs() / 1_000) * 1_000;
     try {
       this.#written = new TextDecoder().decode(await file.disk.readFile(file.path));
@@ -80,7 +90,7 @@ export class Ledger {
     }
   }
 
-  /** Never throws: on a full disk the records stay in memory until the next time. */
+  /** Writes the records to the file. Never throws: after a failure, as on a full disk, the next call tries again. */
   save(): Promise<void> {
     const { file, log } = this.deps;
     this.#writing = this.#writing.then(async () => {
@@ -99,13 +109,18 @@ export class Ledger {
     return this.#writing;
   }
 
-  /** Runs `fetch`, and records the image unless it was here before, under whichever name. */
+  /**
+   * Runs `fetch`, which pulls or receives the image `name`, and records the image as brought by swarmd. An image that
+   * was already on the node without a record, under any name, stays unrecorded.
+   */
   async fetching(name: string, fetch: () => Promise<void>, signal: AbortSignal): Promise<void> {
     const { storage, clock } = this.deps;
     const unknown = (): undefined => undefined;
     const listing = storage.listImages(signal).catch(unknown);
     const old = await storage.findImage(name, signal).catch(unknown);
-    // A name that is here seldom brings news, so its task does not wait. A late list only makes an image foreign.
+    // The list of images tells what was here before the fetch. If the name exists already, the fetch seldom brings a
+    // new image, so the task is not kept waiting for the list. At worst the list then includes the new image, which
+    // stays unrecorded and is never removed automatically.
     if (old === undefined) await listing;
     await fetch();
     const image = await storage.findImage(name, signal).catch(unknown);
@@ -121,13 +136,17 @@ export class Ledger {
     if (was === undefined || added.length > 0 || record?.idleSinceMs !== undefined) await this.save();
   }
 
-  /** A tag that has moved on must not keep its former image fresh. */
+  /**
+   * Removes these names from all records, because they now belong to another image. Otherwise tasks that use such a tag
+   * would keep marking its former image as wanted.
+   */
   #takeNames(taken: readonly string[]): void {
     for (const [id, record] of this.#records) {
       this.#records.set(id, { ...record, names: record.names.filter((name) => !taken.includes(name)) });
     }
   }
 
+  /** Marks the image of a new task as wanted now, which restarts its retention period. */
   noteTask({ spec }: Task): void {
     const wanted = new ImageNames([spec]);
     for (const { id, names } of this.#records.values()) {
@@ -135,7 +154,10 @@ export class Ledger {
     }
   }
 
-  /** Lists the engine's images. Forgets those that are gone, and records those that `stack deploy` has built. */
+  /**
+   * Lists the engine's images, and updates the records: it drops those of removed images, and adds the images that
+   * `swarmctl stack deploy` has built, which it recognizes by their names.
+   */
   async list(signal: AbortSignal): Promise<readonly NamedImage[]> {
     const gone = new Map(this.#records);
     const images = await this.deps.storage.listImages(signal);
@@ -149,6 +171,10 @@ export class Ledger {
     return images;
   }
 
+  /**
+   * Starts the retention period of the unneeded images with these ids, unless it runs already. Resets it for all
+   * others.
+   */
   noteIdle(idle: ReadonlySet<string>): void {
     const nowMs = this.steadyMs();
     for (const [id, record] of this.#records) {

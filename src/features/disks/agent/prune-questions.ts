@@ -2,11 +2,14 @@ import { Prunes, type ListSparedRequest, type ListSparedResponse } from '../../.
 import { aborted } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
-/** Asks the leader what a prune of this node has to spare. */
+/**
+ * Asks the leader which volumes and images the swarm still needs, so that `docker volume prune`, `image prune` and
+ * `system prune` on this node can leave them alone.
+ */
 export class PruneQuestions {
   #channel: RpcChannel | undefined;
 
-  /** Runs as long as a session. */
+  /** Holds the channel to the leader for as long as the agent's session lasts. */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
     this.#channel = channel;
     await aborted(signal);
@@ -14,7 +17,7 @@ export class PruneQuestions {
     signal.throwIfAborted();
   }
 
-  /** Undefined without a session. */
+  /** Returns those of the given volumes and images that must not be pruned. Undefined if the agent has no session. */
   async listSpared(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined> {
     return await (this.#channel && createClient(Prunes, this.#channel).listSpared(request, { signal }));
   }

@@ -6,11 +6,16 @@ import { resolveNode } from '../../resolve.js';
 const NODES_AT_ONCE = 16;
 
 export interface PruneOptions {
+  /** Removes nothing, and only reports what would be removed. */
   readonly dryRun?: boolean;
+  /** Also removes unused images that swarmd did not pull, and containers from earlier releases. */
   readonly foreign?: boolean;
 }
 
-/** Prunes the named nodes, or all of them, and yields the results in the order of their names. */
+/**
+ * Has nodes remove their unneeded images and the containers of ended tasks now. Without `names`, all nodes do. Yields
+ * each node's result, sorted by node name.
+ */
 export async function* pruneNodes(
   connection: Connection,
   names: readonly string[],

@@ -25,20 +25,23 @@ import { isHeld } from '../../automation/model/index.js';
 import { ImageNames, keepImagesMs } from '../model/index.js';
 import { spared } from './spared.js';
 
-/** Time for an engine to remove many large images. */
+/** How long to wait for a node's result of a prune. Removing many large images is slow. */
 const PRUNE_MS = 30 * 60_000;
 
 export interface CleanupDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'log'> {
   readonly random: Random;
   readonly agents: AgentRequests;
-  /** The services in all revisions of stacks. */
+  /** Returns the services in all stored revisions of stacks. Their images are kept for rollbacks. */
   readonly remembered: (tx: ReadTransaction) => readonly Service[];
 }
 
-/** Tells agents how long to keep images and which are needed, and passes on `node prune`. The agents decide the rest. */
+/**
+ * The leader's part of image cleanup. It tells agents how long to keep unneeded images, answers which images the swarm
+ * still needs, and forwards `swarmctl node prune` to the node. Each agent decides itself what to remove.
+ */
 export class CleanupServer implements Component {
   readonly #results = new AwaitedReports<PruneResult | undefined>();
-  /** Many agents ask at about the same time. */
+  /** The needed images, cached for one version of the store, because many agents ask at about the same time. */
   #needed: { readonly version: bigint; readonly names: ImageNames } | undefined;
 
   constructor(private readonly deps: CleanupDeps) {}
@@ -61,7 +64,10 @@ export class CleanupServer implements Component {
     return [cleanup, prunes];
   }
 
-  /** Announces the setting whenever it changes. */
+  /**
+   * Announces the retention period of images (`--keep-images`) to the agents whenever it changes. During `swarmctl
+   * cluster hold` it announces 0, which turns automatic cleanup off.
+   */
   run(signal: AbortSignal): Promise<void> {
     const { store, agents } = this.deps;
     let announcedMs: number | undefined;
@@ -98,7 +104,8 @@ export class CleanupServer implements Component {
 
   #neededIn(tx: ReadTransaction): ImageNames {
     const services = tx.find('service', by.all());
-    // After two unfinished updates, tasks run an image that no spec names. Their replacements may need it elsewhere.
+    // Also keep the images of the live tasks of unfinished updates. After two such updates, a task may run an image
+    // that neither the spec nor the previous spec names, and its replacement may need that image on another node.
     const behind = services
       .filter(({ updateStatus }) => updateStatus !== undefined && updateStatus.completedAt === undefined)
       .flatMap(({ id }) => tx.find('task', by.service(id)))
@@ -131,6 +138,7 @@ export class CleanupServer implements Component {
   }
 }
 
+/** The result for a node to which no prune order can be sent, with the reason. */
 function notAsked(node: Node): PruneResult {
   const skip = (skipped: string): PruneResult => create(PruneResultSchema, { skipped });
   if (isDown(node)) return skip('it is down');

@@ -8,15 +8,19 @@ import type { Diagnosis } from '../../operator/manager/index.js';
 import type { DiskUse } from '../../usage/manager/index.js';
 import { diskFullWords, isDiskFull, keepImagesMs, KEEP_IMAGES_DEFAULT } from '../model/index.js';
 
-/** Share of a disk in use that people should know of. */
+/** A disk is reported as nearly full when more than this share of it is used. */
 const FULL = 0.9;
 
-/** Share of a disk from which a build cache is worth removing. */
+/** If the build cache takes more than this share of the disk, the advice is to remove the cache. */
 const LARGE_CACHE = 0.02;
 
 const BY_HAND = remedy('on that node:', argv`docker system prune`);
 
-/** Disks that are nearly full, and those that keep tasks away. Both share a code, because one leads to the other. */
+/**
+ * Returns a warning, with advice, for each node whose disk is nearly full, or so full that the node gets no new tasks.
+ * Both cases use the code `node-disk-full`, because they are two stages of one problem.
+ * @param disks the disk usage by node id.
+ */
 export function diskDiagnoses(tx: ReadTransaction, disks: ReadonlyMap<string, DiskUse>): readonly Diagnosis[] {
   const nodes = tx.find('node', by.all());
   const keepsAll = keepImagesMs(tx.find('cluster', by.all())[0]) === 0;
@@ -39,6 +43,7 @@ export function diskDiagnoses(tx: ReadTransaction, disks: ReadonlyMap<string, Di
   });
 }
 
+/** The warning for a node that gets no new tasks because its disk is full. */
 function closedNode(node: Node): Omit<Diagnosis, keyof Remedy> {
   const subject = nodeName(node);
   const what = `node ${subject} gets no new tasks`;
@@ -55,7 +60,11 @@ function remedyFor(node: Node, name: string, keepsAll: boolean): Remedy {
   return remedy('see what can be removed:', argv`swarmctl node prune ${name} --foreign --dry-run`, keepsAll && later);
 }
 
-/** @param nameOf undefined for a node that was removed. */
+/**
+ * Returns a warning for each node whose disk is nearly full.
+ * @param disks the disk usage by node id.
+ * @param nameOf returns a node's name, or undefined if the node was removed. Such a node gets no warning.
+ */
 export function fullDisks(
   disks: ReadonlyMap<string, DiskUse>,
   nameOf: (nodeId: string) => string | undefined,

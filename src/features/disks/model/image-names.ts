@@ -1,9 +1,12 @@
 import { parseImageReference, unlessWrong, type TaskSpec } from '../../../api/index.js';
 
-/** Engines also find an image by the start of its id. */
+/** Matches an image id or a prefix of one. Docker Engine accepts both in place of an image's name. */
 const ID = /^(?:sha256:)?([0-9a-f]{1,64})$/;
 
-/** The images that specs name, in whichever spelling. */
+/**
+ * The set of images that some task specs use. It recognizes an image however a spec spells it: `nginx`,
+ * `docker.io/library/nginx:latest`, by digest, or by id.
+ */
 export class ImageNames {
   readonly #keys = new Set<string>();
   readonly #idStarts: string[] = [];
@@ -17,13 +20,14 @@ export class ImageNames {
     }
   }
 
+  /** Whether any of the specs refers to the image that has this id and these names. */
   has({ id, names }: { readonly id: string; readonly names: readonly string[] }): boolean {
     const isNamed = [id, ...names.flatMap(keysOf)].some((key) => this.#keys.has(key));
     return isNamed || this.#idStarts.some((start) => id.startsWith(start));
   }
 }
 
-/** The full name with its tag, and the digest. */
+/** The normalized forms by which image names are compared: the full name with its tag, the digest, or both. */
 function keysOf(name: string): readonly string[] {
   const reference = unlessWrong(() => parseImageReference(name));
   if (reference === undefined) return [name];

@@ -15,13 +15,21 @@ import {
 import { errorText, reportBug, WakeUp, within, type Clock, type FeatureLog, type Random } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 
-/** Time between the first two measurements, in milliseconds. CPU usage is the difference between two measurements. */
+/**
+ * The time between the first two measurements after the leader has set a schedule. It is short because a report needs
+ * two measurements: CPU usage is the difference between them.
+ */
 const FIRST_MS = 1_000;
 
-/** The least pause after a slow measurement, unless the period is shorter. */
+/**
+ * The shortest pause between two measurements, unless the period is shorter still. It keeps a slow engine from being
+ * measured without a break. It is also the timeout for measuring the build cache.
+ */
 const REST_MS = 5_000;
 
-/** The build cache is measured above this share of the disk, and at most once in this time. */
+/**
+ * The engine's build cache is measured only while more than this share of the disk is used, and at most once a period.
+ */
 const CACHE_ABOVE_SHARE = 0.85;
 const CACHE_PERIOD_MS = 60_000;
 
@@ -39,13 +47,19 @@ interface Measurement {
   readonly atMs: number;
 }
 
-/** Measures this node and its tasks as often as the leader asks. */
+/**
+ * Runs on every node. Measures the CPU, memory and disk usage of the machine and of its tasks, and reports it to the
+ * leader as often as the leader asks.
+ */
 export class UsageReports implements RequestTaker {
   readonly abilities = ['reportsUsage'] as const;
   readonly takes = { usageDemand: this.take.bind(this) };
   readonly #deps: UsageReportDeps;
   readonly #changed = new WakeUp();
-  /** Undefined while the leader wants no reports. Times are on the clock's `monotonicMs` scale. */
+  /**
+   * The reporting schedule, or undefined while the leader wants no reports. `dueMs` is the time of the next
+   * measurement, on the monotonic clock. `hasBegun` is false until the schedule's first measurement.
+   */
   #schedule: { readonly periodMs: number; dueMs: number; hasBegun: boolean } | undefined;
   #last: Measurement | undefined;
   #cache = { bytes: 0, atMs: -Infinity };
@@ -54,6 +68,7 @@ export class UsageReports implements RequestTaker {
     this.#deps = deps;
   }
 
+  /** Takes a new schedule from the leader. The first measurement is at a random moment within `spread`. */
   take({ period, spread }: UsageDemand): void {
     const { clock, random } = this.#deps;
     const periodMs = msFromDuration(period) ?? 0;
@@ -86,6 +101,11 @@ export class UsageReports implements RequestTaker {
     }
   }
 
+  /**
+   * Measures, and reports the usage since the previous measurement, if there is one.
+   * @param isPast whether the previous measurement is from before the current schedule. The report then averages over a
+   * long time, so the leader does not show it as the current usage.
+   */
   async #report(channel: RpcChannel, isPast: boolean, signal: AbortSignal): Promise<void> {
     const { executor, clock } = this.#deps;
     const sample = await executor.usage?.(signal);
@@ -114,7 +134,9 @@ export class UsageReports implements RequestTaker {
   }
 }
 
-/** The usage between two measurements. A task that started in between has used all its processor time in it. */
+/**
+ * Builds the report for the time between two measurements. For a task that started in between, all its CPU time counts.
+ */
 function usageBetween(last: Measurement, next: Measurement): ReportUsageRequest {
   const elapsedMs = Math.max(1, next.atMs - last.atMs);
   const nanoCpus = (before: TaskSample | undefined, now: TaskSample): bigint =>
@@ -134,7 +156,8 @@ function usageBetween(last: Measurement, next: Measurement): ReportUsageRequest 
   return create(ReportUsageRequestSchema, {
     tasks,
     machine: create(MachineUsageSchema, {
-      // The kernel counts in clock ticks, so the result for a busy machine may exceed its capacity.
+      // Cap the value at the machine's capacity. The kernel counts CPU time in ticks, so a busy machine may seem to
+      // exceed it.
       nanoCpus: busy < nanoCpusTotal ? busy : nanoCpusTotal,
       nanoCpusTotal,
       memoryBytes: BigInt(machine.memoryBytes),

@@ -12,19 +12,23 @@ import {
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import type { UsageHistory } from './usage-history.js';
 
-/** Time until the first step, by which agents have reported, and after a step that brought no minute. */
+/**
+ * The pause after the manager's start, which gives agents time to report, and after an attempt that added no minute.
+ */
 const RETRY_MS = 10_000;
 
-/** A follower asks this long after the leader's minute has ended. */
+/** A follower copies a minute this long after the leader has ended it. */
 const COPY_DELAY_MS = 1_000;
 const COPY_TIMEOUT_MS = 5_000;
 
-/** Calls in a row: one for each minute of an hour. */
+/** The most calls in one round of copying. Each call brings one minute, and the history has an hour. */
 const COPIES_MAX = 60;
 
+/** What `keepHistory` needs. */
 export interface KeepingDeps {
   readonly clock: Clock;
   readonly log: FeatureLog;
+  /** Finds the current leader: this manager itself, or another one with a channel to it. */
   readonly leader: {
     find(
       signal: AbortSignal,
@@ -32,7 +36,10 @@ export interface KeepingDeps {
   };
 }
 
-/** Ends each minute on the leader, and copies it on followers. So the next leader knows the hour before it. */
+/**
+ * Keeps this manager's usage history up to date. Once a minute, the leader turns the agents' reports into that minute's
+ * averages, and each follower copies them from the leader. So a new leader already has the last hour.
+ */
 export async function keepHistory(history: UsageHistory, deps: KeepingDeps, signal: AbortSignal): Promise<never> {
   let waitMs = RETRY_MS;
   for (;;) {

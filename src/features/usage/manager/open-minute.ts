@@ -5,30 +5,39 @@ import type { Average } from './hour.js';
 
 const NANO = 1e9;
 
-/** How much later than its period a report may come. After that, the node has a gap. */
+/** A node's report may come this much later than its reporting period says. After that, the node counts as silent. */
 const LATE_MS = 10_000;
 
-/** What a report covers if none came just before it. */
+/** The time that a node's first report is taken to cover. Later reports cover the time since the previous one. */
 const FIRST_MS = 1_000;
 
+/** Weighted sums of usage, by the id of the node or service. */
 type Sums = Map<string, Average>;
 
-/** The reports of a node, each weighted by the time that it covers. */
+/** The sum of one node's reports in a minute. Each report is weighted by the time that it covers. */
 interface Reports {
-  /** For the node and for the services that it runs. */
+  /** The sums for the node itself, and for each service that has tasks on it. */
   readonly sums: Sums;
+  /** The time that the reports cover together. Dividing the sums by it gives the averages. */
   readonly coveredMs: number;
+  /** When the newest report arrived. */
   readonly newestMs: number;
   /** When the next report is overdue. */
   readonly overdueMs: number;
-  /** Whether they belong to an earlier minute. They count again while the next report is not overdue. */
+  /**
+   * Whether these reports have already been counted in a closed minute. They are counted again in later minutes until
+   * the node's next report arrives or is overdue, because nodes of a large swarm report less than once a minute.
+   */
   isCounted: boolean;
 }
 
-/** Adds up the reports of the current minute. */
+/**
+ * Collects the nodes' usage reports on the leader during the current minute, which is "open" until `close` is called.
+ */
 export class OpenMinute {
   readonly #nodes = new Map<string, Reports>();
 
+  /** Adds a node's report. `periodMs` is the interval at which nodes are asked to report. */
   add(nodeId: string, averages: readonly Average[], nowMs: number, periodMs: number): void {
     const before = this.#nodes.get(nodeId);
     const weightMs = before === undefined ? FIRST_MS : Math.max(1, nowMs - before.newestMs);
@@ -39,7 +48,9 @@ export class OpenMinute {
     this.#nodes.set(nodeId, { sums, coveredMs: coveredMs + weightMs, newestMs: nowMs, overdueMs, isCounted: false });
   }
 
-  /** The averages of nodes and services. The next minute begins. */
+  /**
+   * Ends the minute, and returns the average usage of each node and service in it. Reports now go to the next minute.
+   */
   close(nowMs: number, isConnected: (nodeId: string) => boolean): readonly Average[] {
     const all: Sums = new Map();
     for (const [nodeId, reports] of this.#nodes) {
@@ -52,7 +63,10 @@ export class OpenMinute {
   }
 }
 
-/** A report as averages of its node and of services. A node can speak only for its own tasks. */
+/**
+ * Converts a report to one value for the node and one for each task, under the id of the task's service. Tasks that are
+ * not assigned to the reporting node are ignored, so a node cannot falsify the usage of others.
+ */
 export function averagesOf(
   tx: ReadTransaction,
   nodeId: string,

@@ -13,12 +13,14 @@ import type { Store } from '../../../store/index.js';
 import { Hour, Minute, type Average } from './hour.js';
 import { averagesOf, OpenMinute } from './open-minute.js';
 
-/** How long a report of a disk holds: two of the longest periods. */
+/** How long a node's disk usage stays valid without a new report: twice the longest reporting period. */
 const DISK_MS = 10 * MINUTE_MS;
 
+/** The usage of the disk on which a node keeps its tasks' data. */
 export interface DiskUse {
   readonly usedBytes: number;
   readonly totalBytes: number;
+  /** The size of the engine's build cache. Nodes measure it only while the disk is nearly full. */
   readonly buildCacheBytes?: number;
 }
 
@@ -28,7 +30,10 @@ interface HistoryDeps {
   readonly isConnected: (nodeId: string) => boolean;
 }
 
-/** What a manager remembers of usage: from reports while it leads, and from the leader's copies otherwise. */
+/**
+ * A manager's in-memory history: the average usage of each node and service for each minute of the last hour, and each
+ * node's latest disk usage. The leader builds it from the agents' reports, and followers copy it from the leader.
+ */
 export class UsageHistory {
   readonly #deps: HistoryDeps;
   readonly #hour = new Hour();
@@ -39,12 +44,13 @@ export class UsageHistory {
     this.#deps = deps;
   }
 
-  /** Time since the end of the newest minute; undefined without one. */
+  /** The time since the newest minute ended. Undefined if the history is empty. */
   get ageMs(): number | undefined {
     const { endMs } = this.#hour;
     return endMs === undefined ? undefined : this.#deps.clock.monotonicMs() - endMs;
   }
 
+  /** On the leader: adds a node's report to the current minute. `periodMs` is the interval at which nodes report. */
   takeReport(nodeId: string, report: ReportUsageRequest, periodMs: number): void {
     const atMs = this.#deps.clock.monotonicMs();
     const averages = this.#deps.store.view((tx) => averagesOf(tx, nodeId, report));
@@ -57,29 +63,35 @@ export class UsageHistory {
     });
   }
 
+  /** On the leader: ends the current minute, and adds its averages to the history. */
   closeMinute(): void {
     const nowMs = this.#deps.clock.monotonicMs();
     this.#add(nowMs, this.#open.close(nowMs, this.#deps.isConnected));
   }
 
-  /** All minutes, with the averages of one node or service. */
+  /** The history of the node or service with this id, oldest minute first. */
   of(id: string): UsageMinute[] {
     const minutes = this.#hour.minutes(this.#deps.clock.monotonicMs());
     return minutes.map((minute) => this.#message(minute, minute.of(id)));
   }
 
-  /** Empty if the newest minute is out of date. */
+  /** The averages of all nodes and services in the newest minute. Empty if that minute ended too long ago. */
   lastMinute(): readonly Average[] {
     const isRecent = (this.ageMs ?? Infinity) < 1.5 * MINUTE_MS;
     return isRecent ? (this.#hour.minutes(this.#deps.clock.monotonicMs()).at(-1)?.all() ?? []) : [];
   }
 
+  /** The latest disk usage of each node, by node id. */
   disks(): ReadonlyMap<string, DiskUse> {
     this.#forgetDisks();
     return new Map([...this.#disks].map(([nodeId, { disk }]) => [nodeId, disk]));
   }
 
-  /** The minute after the one that a follower has, or the oldest one. The disks come with the last part. */
+  /**
+   * On the leader: answers a follower's call with the oldest minute that the follower lacks. The disk usage is sent
+   * only when no further minutes remain.
+   * @param knownAgeMs the age of the follower's newest minute, if it has one.
+   */
   copy(knownAgeMs = Number.POSITIVE_INFINITY): CopyUsageHistoryResponse {
     const nowMs = this.#deps.clock.monotonicMs();
     const [next, ...later] = this.#hour
@@ -94,6 +106,7 @@ export class UsageHistory {
     });
   }
 
+  /** On a follower: adds what the leader's `copy` has returned. */
   takeCopy({ minute, disks }: CopyUsageHistoryResponse): void {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const { nodeId, usedBytes, totalBytes, buildCacheBytes, age } of disks) {
@@ -108,7 +121,7 @@ export class UsageHistory {
   #add(endMs: number, averages: readonly Average[]): void {
     const present = this.#deps.store.view((tx) =>
       averages.flatMap((average) => {
-        // With the store's own string, all minutes share one.
+        // Drop removed nodes and services. Use the store's string for the id, so that all minutes share it in memory.
         const { id } = tx.get('node', average.id) ?? tx.get('service', average.id) ?? {};
         return id === undefined ? [] : [{ ...average, id }];
       }),

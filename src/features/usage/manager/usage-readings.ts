@@ -4,7 +4,7 @@ import type { NodeReport } from './usage-server.js';
 
 const NANO = 1e9;
 
-/** Resource usage of nodes and services, as metrics. */
+/** Turns the nodes' latest usage reports, given by node id, into gauges for each node and each service. */
 export function usageReadings(reports: ReadonlyMap<string, NodeReport | undefined>, store: Store): readonly Reading[] {
   const readings: Reading[] = [];
   const services = new Map<string, { cpus: number; memoryBytes: number }>();

@@ -21,19 +21,20 @@ import { keepHistory, type KeepingDeps } from './keep-history.js';
 import { paceOf, type ReportPace } from './pace.js';
 import { UsageHistory, type DiskUse } from './usage-history.js';
 
+/** The name under which an agent tells the leader that it can report usage. */
 const ABILITY = 'reportsUsage';
 
-/** How long agents continue to report often after somebody last requested the data. */
+/** How long agents keep reporting at the fast pace after somebody has last read the current usage. */
 const DEMAND_MS = 60_000;
 
-/** A report of a node. */
+/** A node's usage report, with the time of its arrival. */
 export interface NodeReport {
   readonly usage: ReportUsageRequest;
-  /** On the clock's `monotonicMs` scale. */
+  /** When the report arrived, on the monotonic clock. */
   readonly atMs: number;
 }
 
-/** The last start of a node's machine. */
+/** The last boot of a node's machine: an id that changes with each boot, and its time on the wall clock. */
 export interface Boot {
   readonly id: string;
   readonly atMs: number;
@@ -44,14 +45,18 @@ interface UsageDeps extends KeepingDeps {
   readonly store: Pick<Store, 'view'>;
 }
 
-/** Asks agents to report: seldom for the history, and often while somebody requests the current usage. */
+/**
+ * Implements the gRPC service `Usage`. It tells agents how often to report, and collects their reports. Agents report
+ * about once a minute for the history, and every few seconds while somebody reads the current usage.
+ */
 export class UsageServer {
   readonly #deps: UsageDeps;
   readonly #history: UsageHistory;
   #reports = new WeakMap<Listener, NodeReport>();
   #boots = new Map<string, Boot>();
+  /** Until when agents should report at the fast pace, on the monotonic clock. */
   #demandEndsMs = Number.NEGATIVE_INFINITY;
-  /** What agents were told last. */
+  /** The pace that was last announced to the agents. */
   #pace: ReportPace = { periodMs: 0, spreadMs: 0 };
 
   constructor(deps: UsageDeps) {
@@ -59,7 +64,7 @@ export class UsageServer {
     this.#history = new UsageHistory({ ...deps, isConnected: (nodeId) => this.#isConnected(nodeId) });
   }
 
-  /** Keeps the history. Every manager runs this. */
+  /** Keeps the usage history of the last hour up to date. Every manager runs this, not only the leader. */
   run(signal: AbortSignal): Promise<never> {
     this.#demand();
     return keepHistory(this.#history, this.#deps, signal);
@@ -87,23 +92,27 @@ export class UsageServer {
     });
   }
 
-  /** The newest report of each node's disk, also on followers. It does not make agents report more often. */
+  /** The latest disk usage of each node, by node id. It works on followers too, and does not speed up the reports. */
   disks(): ReadonlyMap<string, DiskUse> {
     return this.#history.disks();
   }
 
+  /** The average usage of each node and service in the last complete minute. */
   lastMinute(): readonly Average[] {
     return this.#history.lastMinute();
   }
 
-  /** Of the nodes that have reported since the last call, by their ids. */
+  /** Returns the last boot of each node that has reported since the previous call, by node id. */
   takeBoots(): ReadonlyMap<string, Boot> {
     const boots = this.#boots;
     this.#boots = new Map();
     return boots;
   }
 
-  /** The newest report of each node that can report. Calling this keeps the agents reporting often. */
+  /**
+   * Returns the current usage: the newest report of each connected node that can report, by node id. The report is
+   * undefined until a fresh one has arrived. Each call makes the agents report at the fast pace for the next minute.
+   */
   look(): ReadonlyMap<string, NodeReport | undefined> {
     const listeners = this.#deps.agents.listeners(ABILITY);
     const wasWanted = this.#isWanted;
@@ -129,7 +138,8 @@ export class UsageServer {
   }
 
   #take(usage: ReportUsageRequest, nodeId: string): void {
-    // No timer is needed to slow agents down: the first report that comes too late does it.
+    // Recompute the pace with each report. That slows the agents down once nobody reads the usage any more, without a
+    // timer.
     this.#demand();
     const listener = this.#deps.agents.listener(nodeId, ABILITY);
     if (listener === undefined) return;
@@ -148,6 +158,7 @@ export class UsageServer {
     return this.#deps.clock.monotonicMs() < this.#demandEndsMs;
   }
 
+  /** Announces the reporting pace to all agents, if it has changed. */
   #demand(): void {
     const nodes = this.#deps.store.view((tx) => tx.count('node'));
     const { periodMs, spreadMs } = paceOf(nodes, this.#isWanted);

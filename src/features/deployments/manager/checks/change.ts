@@ -10,7 +10,7 @@ export type ChangeKind = 'deployment' | 'stack rollback' | 'update' | 'rollback'
 /** A change of services as the checks see it: what runs now, and what will run. */
 export interface Change {
   readonly kind: ChangeKind;
-  /** Undefined for a service that is in no stack. */
+  /** The stack whose services change. Undefined if the change is about a service that is in no stack. */
   readonly stack: string | undefined;
   /** All services of the swarm, before and after the change. */
   readonly before: readonly Service[];
@@ -49,7 +49,7 @@ export interface Problem {
 /** A service that a change declares, before and after it. */
 export interface WrittenService {
   readonly name: string;
-  /** Undefined for a new service. */
+  /** The service before the change. Undefined if it is new. */
   readonly old: Service | undefined;
   readonly next: Service;
 }

@@ -29,7 +29,7 @@ interface ListedStack {
   readonly name: string;
   readonly services: readonly Service[];
   readonly revisions: readonly StackRevision[];
-  /** Oldest first. */
+  /** The stack's deployment records, oldest first. */
   readonly deployments: readonly Deployment[];
 }
 

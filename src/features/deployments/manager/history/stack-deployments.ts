@@ -185,7 +185,10 @@ export function deployedService(service: Service, change: DeployedService_Change
   });
 }
 
-/** The update that the service has had since it was last tracked, if any. */
+/**
+ * Compares a service with `old`, which is what the stack's status has about it. Returns the update that has happened
+ * since, or undefined if there was none.
+ */
 export function updateOf(service: Service, old: TrackedService | undefined): Update | undefined {
   const version = versionOf(service);
   const updatedMs = msFromTimestamp(service.updateStatus?.startedAt ?? service.meta?.updatedAt);
@@ -212,7 +215,7 @@ function removal(name: string, nowMs: number): Update {
   return { name, serviceId: '', specVersion: 0n, digest: '', updatedMs: nowMs, origin: UPDATES, isChange: true };
 }
 
-/** Adds the service's current version, its failed update and its crashes to what is tracked of it. */
+/** Updates a service's part of the stack's status with its current version, its failed update and its crashes. */
 function withHealth(
   tx: ReadTransaction,
   tracked: TrackedService,
@@ -308,7 +311,7 @@ function versionOf({ id, specVersion }: Service): ServiceVersion {
   return { serviceId: id, specVersion: specVersion?.index ?? 0n };
 }
 
-/** Whether both name the same service with the same version of its spec. */
+/** Whether both arguments have the same service id and the same spec version. */
 export function isSameVersion(one: ServiceVersion, other: ServiceVersion | undefined): boolean {
   return one.serviceId === other?.serviceId && one.specVersion === other.specVersion;
 }

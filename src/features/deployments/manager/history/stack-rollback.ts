@@ -277,7 +277,7 @@ function withStoredRequests(spec: ServiceSpec, now: Service): ServiceSpec {
   return withLabels(spec, Object.fromEntries(REQUEST_LABELS.map((label) => [label, labels[label]])));
 }
 
-/** Revisions contain no registry credentials, so the current ones are kept. */
+/** The service's current registry credentials. The restored spec gets these, because revisions store none. */
 function credentialsOf({ spec }: Service): ContainerSpec_PullOptions | undefined {
   return containerOfSpec(spec?.task)?.pullOptions;
 }
