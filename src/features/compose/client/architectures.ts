@@ -7,12 +7,15 @@ import { isGlobal, membersOf, replicasOf, type NamedService, type Project } from
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 
-/** Sets the platform for which Compose builds. `docker compose config` does not print it. */
+/**
+ * The variable that sets the platform for which Compose builds. `docker compose config` does not show its effect, so it
+ * is read separately.
+ */
 const PLATFORM_VARIABLE = 'DOCKER_DEFAULT_PLATFORM';
 
 /**
- * Returns, by service, the node architecture that its built image needs, and refuses an image that no node can run. A
- * service is left out if its running tasks show that its nodes can run such images.
+ * Returns, by service, the architecture that a node needs to run the service's built image, and refuses an image that
+ * no node can run. A service is left out if it already runs an image of that foreign architecture, as under emulation.
  */
 export async function builtArchitecturesOf(
   deps: ProjectDeps,
@@ -41,7 +44,10 @@ export async function builtArchitecturesOf(
   return found;
 }
 
-/** Whether the file names the platform itself, and needs no task until a node of that platform joins. */
+/**
+ * Whether the service may be deployed although no node can run its image yet. That is so if the Compose file names the
+ * platform on purpose, and the service is global or has 0 replicas.
+ */
 function waitsForNodes(member: NamedService): boolean {
   return !isBuiltForThisMachine(member) && (isGlobal(member.service) || replicasOf(member.service) === 0);
 }
@@ -54,7 +60,8 @@ function remedyFor({ service }: NamedService, variable: string): string {
 }
 
 /**
- * Whether a task of the service runs an image of these architectures. That is the only sign that a node emulates them.
+ * Whether a running task of the service already has an image of these architectures. Nodes do not report emulation, so
+ * this is the only sign that a node emulates them.
  */
 async function runsAlready(
   { connection, engine }: Pick<ProjectDeps, 'connection' | 'engine'>,

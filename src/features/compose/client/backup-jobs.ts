@@ -57,10 +57,13 @@ const LABELS: readonly string[] = [
   BACKUP_TEST_LABEL,
 ];
 
-/** The key under which the stack file declares the secret. */
+/** The key under which the stack file declares the secret that holds the project's restic.env. */
 const SECRET_KEY = 'swarmkit-restic';
 
-/** Adds the backup jobs. Their repository is the project's restic.env, or else one that the swarm already has. */
+/**
+ * Finds the backup repository, and then adds the project's backup jobs with {@link withBackupJobs}. The repository is
+ * the one in the restic.env beside the Compose file, or else a repository that the swarm already knows.
+ */
 export async function withBackups(
   { connection, machine, docker, compose }: Pick<ProjectDeps, 'connection' | 'machine' | 'docker' | 'compose'>,
   project: Project,
@@ -69,7 +72,8 @@ export async function withBackups(
   const file = join(compose.invocation.directory, SECRET_FILE);
   const isWanted = Object.values(project.volumes ?? {}).some(({ labels }) => labels?.[BACKUP_LABEL]);
   if (docker.exists(file) && !docker.exists(`${file}/.`)) {
-    // Later steps name a file that cannot be read, or is too large.
+    // Errors are ignored here. If restic.env cannot be read or is too large, that is reported later, when the files of
+    // all secrets are read.
     const read = async (path: string) =>
       docker.exists(path) ? machine.readFile(path, PAYLOAD_BYTES_LIMITS.secrets).catch(() => undefined) : undefined;
     await checkKeysInBuilds(project, file, read, remarks);
@@ -82,8 +86,9 @@ export async function withBackups(
 }
 
 /**
- * Finds a repository in the swarm: the secret `STACK-restic`, else the swarm's own, else the restic.env that an earlier
- * deployment stored. The last serves clones that lack the file, as in CI.
+ * Finds a repository that the swarm knows. It tries the user's secret `STACK-restic`, then the repository of the whole
+ * swarm (`'swarm'`), then the restic.env that an earlier deployment has stored. The last is for clones that lack the
+ * file, as in CI.
  */
 async function storedRepository(
   connection: ProjectDeps['connection'],
@@ -97,8 +102,11 @@ async function storedRepository(
 }
 
 /**
- * Turns the backup labels of volumes into cron jobs. The labels are removed, because otherwise a new schedule would
- * restart every task that mounts the volume. A service with the name of a job supplies further settings for that job.
+ * Turns the backup labels of volumes into cron jobs. The labels are then removed from the volumes: they would be a part
+ * of each mount, so a new schedule would restart every task that mounts the volume. If the project has a service with a
+ * job's name, such as `db-backup`, that service's keys are added to the job.
+ * @param secret the secret with restic.env, `'swarm'` for the repository of the whole swarm, or undefined if there is
+ * no repository.
  */
 export function withBackupJobs(project: Project, secret: Payload | 'swarm' | undefined, remarks: Remarks): Project {
   const jobs: Record<string, ProjectService> = {};
@@ -148,8 +156,9 @@ function usersOf({ project, key }: Candidate): readonly NamedService[] {
 }
 
 /**
- * For a volume with the slot in its name: the key and the name of each replica's volume, such as `kv-1` and `shop_kv-1`.
- * Undefined for any other, and if the file does not tell the names.
+ * For a volume with `{{.Task.Slot}}` in its name, returns the key and the name of each replica's volume, such as `kv-1`
+ * and `shop_kv-1`. Returns undefined for other volumes, and if the names cannot be derived from the Compose file: a
+ * global service mounts the volume, the name has the service's id, or it differs between services.
  */
 function slotVolumesOf(candidate: Candidate): readonly (readonly [key: string, name: string])[] | undefined {
   const { project, key, volume } = candidate;
@@ -166,7 +175,9 @@ function slotVolumesOf(candidate: Candidate): readonly (readonly [key: string, n
   return slots.map((slot) => [`${key}-${slot}`, volumeInSlot(pattern, slot)]);
 }
 
-/** Reads and checks a volume's backup labels. Undefined if it has no schedule, or no active service mounts it. */
+/**
+ * Reads and checks a volume's backup labels. Undefined if the volume has no schedule, or no active service mounts it.
+ */
 function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | undefined {
   const { key, volume } = candidate;
   const { name, labels = {} } = volume;
@@ -258,7 +269,7 @@ function jobOf(key: string, settings: JobSettings, base: ProjectService, needsSe
   };
 }
 
-/** Whether the service already mounts a secret as restic.env. */
+/** Whether the service, whose keys are added to a backup job, already mounts its own secret as restic.env. */
 function hasSecret(service: ProjectService | undefined): boolean {
   const paths = [SECRET_FILE, `/run/secrets/${SECRET_FILE}`];
   return service?.secrets?.some(({ source, target = source }) => paths.includes(target)) === true;

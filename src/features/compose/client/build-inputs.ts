@@ -34,8 +34,9 @@ const HASHED_KEYS: readonly string[] = [
 ];
 
 /**
- * Keys that are hashed through the files and images that they name, or that do not affect the image. With a key in
- * neither list, such as `secrets`, `ssh` or `no_cache`, the inputs are unknown.
+ * The keys of `build` whose values are not hashed. Either the files and images that they name are hashed instead, or
+ * they do not affect the image. If a build has a key that is in neither list, such as `secrets`, `ssh` or `no_cache`,
+ * its inputs count as unknown.
  */
 const UNHASHED_KEYS: readonly string[] = [
   'additional_contexts',
@@ -51,25 +52,28 @@ const UNHASHED_KEYS: readonly string[] = [
 
 const TEXT_BYTES_MAX = 2 ** 20;
 
-/** The first word of each step in BuildKit's plain progress, as in `#4 [1/1] FROM docker.io/library/node:24`. */
+/** Matches the instruction of each step in BuildKit's plain progress, such as `FROM` in `#4 [1/1] FROM node:24`. */
 const STEP_KEYWORD = /(?<=^#\d+ \[[^\]]*\d+\/\d+\] )\S+/gm;
 
-/** A digest, or undefined if what it stands for cannot be known. */
+/** A hash of some inputs of a build, or undefined if these inputs cannot be known. */
 type Digest = string | undefined;
 
-/** Returns the digest of a build's inputs, given the image that the build has made. */
+/**
+ * The second half of {@link BuildInputs.begin}. Called with the built image, it returns the hash of the build's inputs.
+ */
 export type PendingDigest = (built: ImageInspect) => Promise<Digest>;
 
 /** The inputs of a build whose files are hashed, and whose base images are being identified. */
 interface StartedInputs {
   readonly digest: Promise<Digest>;
-  /** Set if the build has one base image, whose layers its result will have. */
+  /** The build's base image, if it has exactly one, and the built image will contain that image's layers. */
   readonly onlyBase: Promise<ImageInspect | undefined> | undefined;
 }
 
 /**
- * Hashes what goes into the builds of one deployment: Dockerfiles, their options, the files that they read, and the base
- * images. Unlike the hash of an image, this is the same on a machine that has no build cache.
+ * Hashes the inputs of the builds of one deployment: Dockerfiles, their options, the files that they read, and the base
+ * images. Unlike the id of a built image, this hash is the same on a machine without a build cache. So it shows whether
+ * a deployed image is still up to date.
  */
 export class BuildInputs {
   readonly #temporaryImages: string[] = [];
@@ -78,7 +82,7 @@ export class BuildInputs {
   readonly #runId: string;
   readonly #flags: BuildFlags;
   readonly #bases = new Map<string, Promise<ImageInspect | undefined>>();
-  /** Each hashed context, with the sizes and times that its files had. */
+  /** Each context that was hashed. `stamp` summarises the sizes and times that its files had then. */
   readonly #hashed: { readonly context: BuildContext; readonly stamp: string }[] = [];
   #defaultPlatform: Promise<string> | undefined;
 
@@ -90,11 +94,12 @@ export class BuildInputs {
   }
 
   /**
-   * Hashes the inputs of one service's build. Await it before the build, and call the result with the built image.
-   *
-   * The digest must not name a newer base image than the build has used, or the next deployment would keep the outdated
-   * image. So base images are identified before the build. The usual build has only the one on which its result rests.
-   * That is identified during the build, because the result's layers show afterwards whether it was the same.
+   * Starts to hash the inputs of one service's build. Await it before the build, and call the result with the built
+   * image.
+   * The hash must not include a newer base image than the build has used, or the next deployment would keep an outdated
+   * image. So base images are identified before the build. The exception is the usual build with a single base image.
+   * That base is identified while the build runs, because the layers of the built image show afterwards whether the
+   * build has used it.
    */
   async begin(name: string): Promise<PendingDigest> {
     const inputs = await this.#readInputs(name, []);
@@ -104,14 +109,20 @@ export class BuildInputs {
     return async (built) => (onlyBase === undefined || isBuiltOn(built, await onlyBase) ? digest : undefined);
   }
 
-  /** The images that were built to identify base images, once those builds have ended. The caller removes them. */
+  /**
+   * The names of the images that `#resolveBase` has built. It waits until those builds have ended. The caller removes
+   * the images.
+   */
   async temporaryImages(): Promise<readonly string[]> {
     await Promise.allSettled([this.#defaultPlatform]);
     await Promise.allSettled(this.#bases.values());
     return this.#temporaryImages;
   }
 
-  /** Whether a file was edited since it was hashed. The build may then have read either version. */
+  /**
+   * Whether a file was edited since it was hashed. The build may then have read either version, so the caller must
+   * discard the hashes.
+   */
   haveFilesChanged(): boolean {
     return this.#hashed.some(({ context, stamp }) => stampOf(contextFiles(this.#deps.docker, context)) !== stamp);
   }
@@ -156,14 +167,14 @@ export class BuildInputs {
     const hasOneBase = contextNames.length === 0 && bases.every((one) => isDeepStrictEqual(one, finalBase));
     const isVerifiable = finalBase !== undefined && hasOneBase && platforms.length === 1;
     const onlyBase = isVerifiable ? this.#baseImage(finalBase, platforms[0], alwaysPulls) : undefined;
-    // If the build fails, nobody awaits these.
+    // If the build fails, nobody awaits these promises. This keeps their errors from becoming unhandled rejections.
     void Promise.allSettled([digest, onlyBase]);
     return { digest, onlyBase };
   }
 
   /**
-   * Whether all inputs of this build can be found. The legacy builder reads Dockerfiles and `.dockerignore`
-   * differently.
+   * Whether this class can find all inputs of the build. It cannot for unknown keys, for a remote context, or under the
+   * legacy builder, which reads Dockerfiles and `.dockerignore` differently from BuildKit.
    */
   #isUnderstood(build: Build): boolean {
     const usesLegacyBuilder = /^(0|f|false)$/i.test(this.#deps.machine.environment['DOCKER_BUILDKIT'] ?? '');
@@ -171,7 +182,10 @@ export class BuildInputs {
     return !usesLegacyBuilder && hasKnownKeys && isAbsolute(build.context ?? '');
   }
 
-  /** The text of the `.dockerignore` that applies. One named after the Dockerfile overrides that of the context. */
+  /**
+   * The text of the build's `.dockerignore`. A file `DOCKERFILE.dockerignore` takes precedence over that in the
+   * context.
+   */
   async #ignoreList(directory: string, dockerfile: string | undefined): Promise<string | undefined> {
     const candidates = [...(dockerfile ? [`${dockerfile}.dockerignore`] : []), join(directory, '.dockerignore')];
     const path = candidates.find((one) => this.#deps.docker.exists(one));
@@ -189,7 +203,8 @@ export class BuildInputs {
   }
 
   /**
-   * Hashes the files of a context without owners and times: the builder resets owners, and each clone has other times.
+   * Hashes the files of a build context. Owners and times are left out, because the builder resets owners, and each
+   * clone has other times.
    */
   async #contextDigest(context: BuildContext): Promise<Digest> {
     const { docker, connection } = this.#deps;
@@ -230,9 +245,9 @@ export class BuildInputs {
   }
 
   /**
-   * Identifies a base image by building a Dockerfile with only its `FROM`. Only the builder can resolve the name,
-   * because the result depends on its driver, mirrors and logins, and on the engine's images. The real build reuses the
-   * layers.
+   * Finds out which image a `FROM` line means, by building a Dockerfile with only that line. Only the builder can
+   * resolve the name, because the result depends on its driver, mirrors and logins, and on the engine's images. This
+   * costs no extra download, because the real build reuses the layers.
    */
   async #resolveBase(dockerfile: string, flags: readonly string[]): Promise<ImageInspect | undefined> {
     const { docker, engine, connection } = this.#deps;
@@ -240,7 +255,8 @@ export class BuildInputs {
     this.#temporaryImages.push(name);
     const args = ['buildx', 'build', '--load', '--progress=plain', `--tag=${name}`, ...flags, '-'];
     const { code, err } = await docker.run(args, { input: dockerfile }, connection.signal);
-    // Further steps come from the base's ONBUILD instructions, which may read anything.
+    // Any step besides FROM comes from an ONBUILD instruction of the base image. Such a step may read any file, so the
+    // inputs count as unknown.
     const keywords = new Set(err.match(STEP_KEYWORD));
     if (code !== 0 || keywords.size !== 1 || !keywords.has('FROM')) return undefined;
     return findImage(engine, name, connection.signal);
@@ -266,7 +282,8 @@ function contentOf(file: LocalFile): Uint8Array | undefined {
 }
 
 /**
- * Summarises the files' metadata, to detect edits. A folder's time is left out, because ignored files change it too.
+ * Summarises the paths, modes, sizes and times of files, to detect edits. A folder's time is left out, because files
+ * that `.dockerignore` excludes change it too.
  */
 function stampOf(files: readonly LocalFile[] | undefined): string {
   const facts = files?.map(({ path, kind, mode, size, changedMs }) => [

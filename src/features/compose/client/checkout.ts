@@ -13,7 +13,10 @@ import { isWithin } from '../model/mounts.js';
 import type { ProjectDisk } from '../model/project-disk.js';
 import type { Project } from '../model/project.js';
 
-/** Compares this machine's files with those that the stack was sent, and fetches those that only the swarm has. */
+/**
+ * Makes the {@link Checkout} of a project. It compares this machine's files with those that earlier deployments have
+ * sent, and downloads the sent files that this machine lacks.
+ */
 export async function openCheckout(
   connection: Connection,
   project: Project,
@@ -60,7 +63,8 @@ function earlierInConfigs(
       const filters = { idPrefixes: references.map(([, { configId }]) => configId) };
       const { configs } = await control.listConfigs({ filters }, call);
       const files = new Map<string, EarlierFile>();
-      // Where services have different versions, the newest counts.
+      // Services may mount different versions of a file. The configs are sorted by age, so that the newest version
+      // wins.
       for (const config of configs.toSorted(
         (a, b) => msFromTimestamp(a.meta?.createdAt) - msFromTimestamp(b.meta?.createdAt),
       )) {

@@ -41,12 +41,15 @@ export interface ProjectFlags {
   readonly envFile?: readonly string[];
 }
 
+/** The flags that go to `docker compose build`. `cache` is false for `--no-cache`. */
 export interface BuildFlags {
   readonly pull?: boolean;
   readonly cache?: boolean;
 }
 
-/** Compose reads the first existing file of this list, and of the next. */
+/**
+ * Without `--file`, Compose reads the first of these files that exists, and the first of `OVERRIDE_FILES` that exists.
+ */
 const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 const OVERRIDE_FILES = [
   'compose.override.yml',
@@ -55,13 +58,19 @@ const OVERRIDE_FILES = [
   'docker-compose.override.yaml',
 ];
 
-/** Stored values of at least this length are hidden in Compose's errors. Hiding shorter ones would garble the text. */
+/**
+ * The values of stored variables are hidden in Compose's errors if they have at least this length. Hiding shorter
+ * values would garble the text.
+ */
 const HIDDEN_LENGTH_MIN = 6;
 
-/** Replaces `{` in stored variables for a second reading. Compose accepts it wherever a template may stand. */
+/**
+ * The character that replaces `{` in stored variables when `#withStoredBraces` reads the project a second time. Compose
+ * accepts it in every value that may hold a template.
+ */
 const BRACE_MARK = '_';
 
-/** Compose's warning about a key that has no effect. */
+/** Matches Compose's warning about the obsolete key `version`. That warning is not passed on to the user. */
 const OBSOLETE_VERSION = /`version` is obsolete/;
 
 /**
@@ -84,40 +93,56 @@ interface Invocation {
   readonly directory: string;
   /** Flags that choose files and profiles. */
   readonly selection: readonly string[];
-  /** Flags that name files of variables. */
+  /** The `--env-file` flags for `envFiles`. Empty if Compose finds those files by itself. */
   readonly variables: readonly string[];
   /** The Compose file that was given on standard input. */
   readonly input: string | undefined;
-  /** False if no variable can name the Compose files, which saves a call of Compose. */
+  /**
+   * Whether `COMPOSE_FILE` may be set, in the shell or in an env file. If not, Compose need not be asked for its value.
+   */
   readonly mayNameFiles: boolean;
-  /** The files for interpolation, and whether `--env-file` has named them. */
+  /**
+   * The env files from which Compose fills in `${NAME}`. `areEnvFilesGiven` says whether `--env-file` has named them.
+   */
   readonly envFiles: readonly EnvFile[];
   readonly areEnvFilesGiven: boolean;
 }
 
-/** What the steps of a deployment share: the toolchain, Compose for this project, and the command's choices. */
+/**
+ * What the steps of a deployment share: the docker command and engine, Compose for this project, and the options of the
+ * user's command.
+ */
 export interface ProjectDeps extends Toolchain {
   readonly compose: ComposeCli;
-  /** Whether the manager's folders may become volumes. Set it only if `bindFolders` will be called to create them. */
+  /**
+   * Whether a volume may be bound to a folder on the manager. Set it only if `bindFolders` will be called to create
+   * such volumes.
+   */
   readonly mayBindFolders?: boolean;
   readonly wantsNewDefaults?: boolean;
   readonly isPreview?: boolean;
-  /** Takes over the Compose project of this name, or with `true` the one that has the stack's or the files' name. */
+  /**
+   * The value of `--adopt`: the name of the Compose project to take over. With `true`, the project is looked up under
+   * the stack's name, and under the name that `docker compose up` would use.
+   */
   readonly adopt?: string | true | undefined;
-  /** Asks the user whether to take over a project that may be this one. */
+  /** Asks the user whether to take over a running Compose project that may be the project which is being deployed. */
   readonly offerTakeover?: ((found: FoundProject) => Promise<boolean>) | undefined;
-  /** The service of a one-off command. The others are left out. */
+  /** The service of a one-off command, as in `swarmctl stack run`. The project then has no other service. */
   readonly only?: string;
   /** The services to build and change. Undefined means all. */
   readonly services?: readonly string[] | undefined;
 }
 
-/** `docker compose` for one project. Its callers know services only by their names in the swarm. */
+/**
+ * Runs `docker compose` for one project. Callers pass and get the services' swarm names, in which dots have become
+ * dashes, unless a method says otherwise.
+ */
 export class ComposeCli {
-  /** The names of services in the project, by those in the swarm. */
+  /** Maps each service's swarm name to its name in the Compose files. */
   readonly #writtenNames = new Map<string, string>();
   #known: Promise<KnownVariables> | undefined;
-  /** Results that depend on the stored variables. `assume` clears them. */
+  /** Cached output of Compose. It depends on the stored variables, so `assume` clears it. */
   #cached: {
     flags?: Promise<readonly string[]>;
     raw?: Promise<RawProject>;
@@ -172,12 +197,18 @@ export class ComposeCli {
     });
   }
 
-  /** The stack's stored variables and the env files of its last deployment, read once from the swarm. */
+  /**
+   * The variables that the swarm stores for the stack, and the list of env files that its last deployment used. They
+   * are read only once.
+   */
   known(): Promise<KnownVariables> {
     return (this.#known ??= knownVariables(this.deps, this.invocation.stack));
   }
 
-  /** Treats these variables as stored from now on. Values that the swarm really has take precedence. */
+  /**
+   * Treats these variables as stored from now on, as a takeover needs before it has stored them. Values that the swarm
+   * really has take precedence.
+   */
   async assume(variables: readonly StackVariable[]): Promise<void> {
     if (variables.length === 0) return;
     const known = await this.known();
@@ -186,22 +217,23 @@ export class ComposeCli {
   }
 
   /**
-   * Starts the commands whose output `read` needs, so that they run while the swarm is asked. Their errors are thrown
-   * by the methods that use the output.
+   * Starts the Compose commands whose output `read` needs, so that they run while the client queries the swarm. Their
+   * errors are thrown later, by the methods that use the output.
    * @param needsAllServices whether `allServices` will be called too.
    */
   startReading(needsAllServices: boolean): void {
     void Promise.allSettled([this.#readPlain(), this.written(), needsAllServices && this.#listAllServices()]);
   }
 
-  /** The files under `env_file`, by the names that the services have in the project. */
+  /** The files under each service's `env_file`, by the name that the service has in the Compose files. */
   serviceFiles(): Promise<Named<readonly EnvFile[]>> {
     return (this.#cached.serviceFiles ??= this.#readServiceFiles());
   }
 
   /**
-   * Reads the project. Every secret and config in the result has a file, and services have their swarm names.
-   * @param only the service of a one-off command, as the files name it.
+   * Reads the project. In the result, services have their swarm names, and every secret and config has a `file` unless
+   * it is external or has a driver.
+   * @param only the service of a one-off command, under its name in the Compose files.
    */
   async read(remarks: Remarks, only?: string): Promise<Project> {
     const [plain, last, raw, byService] = await Promise.all([
@@ -235,11 +267,13 @@ export class ComposeCli {
   }
 
   /**
-   * The unset variables among those that the project refers to and `further`. An old Compose can list only the latter.
+   * Lists the variables that are not set, and so are empty or take their defaults. It checks those that the project
+   * refers to, and those in `further`. An old Compose cannot list the project's variables, so only `further` is checked
+   * then.
    */
   async defaulted(further: readonly string[] = []): Promise<readonly string[]> {
     const { code, out } = await this.#run(['config', '--variables', '--format=json']);
-    // Some versions print a table, whatever the format.
+    // Some versions of Compose print a table despite `--format=json`, so both forms are parsed.
     const output = code === 0 ? out : '';
     const listed = output.startsWith('{')
       ? Object.keys(JSON.parse(output) as object)
@@ -257,11 +291,12 @@ export class ComposeCli {
   }
 
   /**
-   * Maps the absolute path of each bind mount that is written relative to the project or to `~` to its written form.
+   * Finds the bind mounts whose sources are written relative to the project or to `~`. Returns their written form, such
+   * as `../shared`, by absolute path.
    */
   async relativePaths(project: Project): Promise<ReadonlyMap<string, string>> {
     const { code, out } = await this.#run(['config', '--no-path-resolution', '--format=json']);
-    // Early versions of Compose 2 lack the flag.
+    // Early versions of Compose 2 lack `--no-path-resolution`. No path counts as relative then.
     const written = code === 0 ? withKeys((JSON.parse(out.replaceAll('$$', '$')) as Project).services, swarmName) : {};
     return new Map(
       Object.entries(project.services).flatMap(([name, { volumes = [] }]) =>
@@ -277,11 +312,11 @@ export class ComposeCli {
   async usualName(): Promise<string> {
     const { selection, input, stack } = this.invocation;
     const nameBy = async (words: readonly string[]) => rawProjectIn(await this.#call(selection, words, { input })).name;
-    // A clone may lack a variable or an env file that the project requires.
+    // The first attempt fails if this checkout lacks a required variable or env file. The second needs neither.
     return (await nameBy(['config', '--format=json'])) ?? (await nameBy(RAW)) ?? stack;
   }
 
-  /** The absolute paths of the Compose files. Undefined if one is standard input, whose origin is unknown. */
+  /** The absolute paths of the Compose files. Undefined if one of them is read from standard input. */
   async files(): Promise<readonly string[] | undefined> {
     const { selection, input } = this.invocation;
     if (input !== undefined) return undefined;
@@ -290,7 +325,10 @@ export class ComposeCli {
     return paths.map((path) => this.deps.machine.files.absolute(path));
   }
 
-  /** The value of a variable in the shell or in the project's files of variables. Empty if it is not set. */
+  /**
+   * The value of a variable as Compose sees it, from the shell, the env files or the stored variables. Empty if it is
+   * not set.
+   */
   async variable(name: string): Promise<string> {
     if (!(await this.#mayBeSet(name))) return '';
     return (await this.#values([name]))[name] ?? '';
@@ -327,8 +365,8 @@ export class ComposeCli {
   }
 
   /**
-   * Adds `x-#stored` to the services, which tells braces in stored variables from templates in the files. That takes a
-   * second reading, in which those braces are replaced by {@link BRACE_MARK}.
+   * Adds the key `x-#stored` to each service, so that braces from stored variables can be told from templates in the
+   * Compose files. For that it reads the project a second time, with {@link BRACE_MARK} in place of the stored braces.
    */
   async #withStoredBraces(project: Project): Promise<Project> {
     const known = await this.known();
@@ -347,8 +385,9 @@ export class ComposeCli {
   }
 
   /**
-   * Reads the project without env overrides. Most projects need none, so this runs in parallel with the search for env
-   * files. Undefined if the stack has variables that need them.
+   * Reads the project without the override file of `#envOverrides`. Most projects need no such file, so this can run
+   * while the services' env files are still being searched. Undefined if the stack has stored variables for an
+   * `env_file`, which do need it.
    */
   #readPlain(): Promise<DockerResult | undefined> {
     return (this.#cached.plain ??= this.known().then(({ variables }) =>
@@ -360,7 +399,10 @@ export class ComposeCli {
     return (this.#cached.allServices ??= this.#run(['--profile=*', 'config', '--services']));
   }
 
-  /** Whether the shell, an env file or the stored variables have this name. If not, Compose need not be asked. */
+  /**
+   * Whether the shell, an env file or the stored variables mention this variable. If not, it is unset, and Compose need
+   * not be run to find its value.
+   */
   async #mayBeSet(name: string): Promise<boolean> {
     const isInFile = this.invocation.envFiles.some(
       ({ bytes }) => bytes === undefined || Buffer.from(bytes).includes(name),
@@ -380,11 +422,12 @@ export class ComposeCli {
     const filled = hasVariables ? ((await this.#sample({ command: paths })).command ?? []) : paths;
     const found = new Map<string | undefined, EnvFile>();
     for (const [at, text] of filled.entries()) {
-      // Compose has put the project's folder before a variable, which may hold a whole path.
+      // Compose takes a path that starts with a variable for relative, and prefixes the project's folder. That prefix
+      // is removed if the variable has turned out to hold an absolute path.
       const path = resolve(directory, text.replace(`${directory}//`, '/'));
       const [file] = docker.filesAt(path, 1) ?? [];
       const isReadable = file?.isPlain === true && file.path === '' && file.size <= FILE_BYTES_MAX;
-      // Compose names a file that it needs and cannot read.
+      // Errors are ignored here, because Compose itself reports a required file that it cannot read.
       const bytes = isReadable ? await machine.readFile(path, FILE_BYTES_MAX).catch(() => undefined) : undefined;
       found.set(paths[at], { file: fileName(directory, path), path, bytes });
     }
@@ -393,7 +436,10 @@ export class ComposeCli {
     );
   }
 
-  /** The path of a Compose file that adds the stored variables to each `env_file`, as a list of at most one. */
+  /**
+   * Writes the override file that adds the stored variables to each service's `env_file`. Returns a list with its path,
+   * or an empty list if no such file is needed.
+   */
   #envOverrides(): Promise<readonly string[]> {
     return (this.#cached.envOverrides ??= this.known().then(async ({ variables }) => {
       const byService = variables.length === 0 ? {} : await this.serviceFiles();
@@ -439,7 +485,8 @@ export class ComposeCli {
     const hasFileFlag = selection.some((flag) => flag.startsWith('--file='));
     if (last.length === 0 || hasFileFlag)
       return this.#call(flags, [...last.map((path) => `--file=${path}`), ...words], { ...options, input });
-    // With --file, Compose would no longer read the .env of the current folder.
+    // The files are named in COMPOSE_FILE, because with --file, Compose would no longer read the .env of the current
+    // folder.
     const variables = {
       COMPOSE_FILE: [...(await this.#foundFiles()), ...last].join('\n'),
       COMPOSE_PATH_SEPARATOR: '\n',
@@ -453,8 +500,9 @@ export class ComposeCli {
   }
 
   /**
-   * Makes `create_host_path` explicit. Compose 2 omits it if it is false, and Compose 5 if it is true. Some builds have
-   * no version number, so a sample project shows which rule applies.
+   * Sets `create_host_path` on the bind mounts for which Compose has not printed it. Compose 2 omits the key if it is
+   * false, and Compose 5 omits it if it is true. Some builds of Compose have no version number, so a sample project
+   * shows which rule applies.
    */
   async #withHostPathRules(services: Named<ProjectService>): Promise<Named<ProjectService>> {
     const isUnclear = ({ type, source = '', bind }: Mount): boolean =>
@@ -522,8 +570,8 @@ export class ComposeCli {
   }
 
   /**
-   * The values that Compose gives these variables, or null if unset. It prints them only as the environment of a
-   * service.
+   * The values that Compose gives these variables, or null for an unset variable. Compose prints values only in a
+   * service's environment, so they are read from a sample service.
    */
   async #values(names: readonly string[]): Promise<Named<string | null>> {
     return names.length === 0 ? {} : ((await this.#sample({ environment: [...new Set(names)] })).environment ?? {});
@@ -547,7 +595,7 @@ export class ComposeCli {
       const message = hidden.reduce((text, value) => text.replaceAll(value, HIDDEN), warnings.join('; '));
       throw invalid(failureText(message, this.invocation));
     }
-    // Compose doubles every `$`, also in keys.
+    // Compose doubles every `$` in its output, also in keys. That is undone here.
     return { printed: JSON.parse(out.replaceAll('$$', '$')) as Project, warnings };
   }
 }

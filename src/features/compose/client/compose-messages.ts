@@ -8,14 +8,16 @@ export function failureText(message: string, { isPreview }: { readonly isPreview
   if (message.includes('no configuration file provided')) {
     return 'there is no compose.yaml in this folder or above: change to the project, or name its file with --file';
   }
-  // Nothing can be stored for a preview before its first deployment, and it must not get the values of production.
+  // A preview gets other advice than `stack env import`. Nothing can be stored for a preview before its first
+  // deployment, and it must not get the values of production.
   if (isPreview && /env file .* not found/.test(message))
     return `docker compose: ${message}. For a preview, write that file first, with test values`;
   if (isPreview && /required variable .* is missing a value/.test(message))
     return `docker compose: ${message}. For a preview, set a test value in the shell or with --env-file`;
   if (/required variable .* is missing a value|env file .* not found/.test(message))
     return `docker compose: ${message}. If another checkout has the values, run swarmctl stack env import STACK there`;
-  // Compose would quote a line of the file, with its value.
+  // A zero byte means that the env file is UTF-16. Compose's own message is replaced, because it prints a line of the
+  // file, which may hold a password.
   const wide = /failed to read (.*?): line \d+: .*\\x00/.exec(message)?.[1];
   return wide === undefined
     ? `docker compose: ${message}`

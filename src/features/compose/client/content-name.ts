@@ -2,28 +2,37 @@ import { createHash } from 'node:crypto';
 import { imageFingerprint, type ImageInspect } from '../../images/model/image-fingerprint.js';
 import { TAG_DIGITS } from '../../images/model/stack-image.js';
 
-/** Compose writes it into every image that it builds. */
+/** The label in which Compose writes its own version into every image that it builds. The hashes leave it out. */
 const COMPOSE_VERSION_LABEL = 'com.docker.compose.version';
 
 /** An image with the details of each of its platforms. */
 export interface WholeImage {
   readonly image: ImageInspect;
-  /** Each platform by itself, if the image has several and the engine can show them. */
+  /** The details of each platform's image. Empty if the image has only one platform, or the engine cannot show them. */
   readonly parts: readonly ImageInspect[];
 }
 
-/** A tag for what an image holds. It is the same whichever version of Compose has built the image. */
+/**
+ * Returns the tag for an image, which is a hash of its content. The tag is the same whichever version of Compose has
+ * built the image.
+ */
 export function contentTag({ image, parts }: WholeImage): string {
   const fingerprints = (parts.length > 0 ? parts : [image]).map((one) => imageFingerprint(withoutComposeVersion(one)));
   return createHash('sha256').update(fingerprints.sort().join()).digest('hex').slice(0, TAG_DIGITS);
 }
 
-/** A digest of an image's platform and configuration. It shows what the environment has added to a build's inputs. */
+/**
+ * A hash of an image's platform and configuration, without its layers. It is added to the hash of a build's inputs, to
+ * cover what comes from the builder's environment and not from the project, such as the default platform.
+ */
 export function settingsDigest(image: ImageInspect): string {
   return imageFingerprint({ ...withoutComposeVersion(image), RootFS: {}, Created: '', Manifests: [] });
 }
 
-/** The tags that earlier releases gave this image: from all its platforms or, up to 0.9.0, from one. */
+/**
+ * The tags that earlier releases would have given this image. They hashed all its platforms, or up to 0.9.0 only one
+ * platform.
+ */
 export function earlierTags({ image }: WholeImage): readonly string[] {
   return [image, { ...image, Manifests: [] }].map((one) => imageFingerprint(one).slice(0, TAG_DIGITS));
 }

@@ -68,7 +68,7 @@ export interface ProjectOptions extends ProjectFlags, BuildFlags {
   readonly largeFiles?: LargeFiles;
   /** Makes the stack a preview, which expires after this time. */
   readonly previewMs?: number | undefined;
-  /** How long a stack that takes over a project may take to start. */
+  /** The user's timeout. In a takeover, it limits how long the stack may take to start. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -81,13 +81,14 @@ interface TranslatedProject extends Prepared {
 interface ProjectPlan {
   readonly planned: PlannedDeployment;
   readonly items: readonly StackItem[];
-  /** Warnings and notes that the plan lacks. */
+  /** The client's own warnings and notes, which are shown with the leader's plan. */
   readonly messages: readonly string[];
 }
 
 /**
- * Presents a plan, and throws unless it may be carried out.
- * @param messages warnings and notes that the plan lacks.
+ * A callback that shows a plan to the user, and throws unless the plan may be carried out.
+ * @param messages the client's own warnings and notes, to be shown with the leader's plan.
+ * @param isFirst false if the project was planned again, as after a concurrent change of the stack.
  */
 export type Review = (plan: StackPlan, messages: readonly string[], view: PlanView, isFirst: boolean) => Promise<void>;
 
@@ -99,14 +100,19 @@ export interface ProjectRequest extends Pick<ProjectDeps, 'offerTakeover'> {
 }
 
 /**
- * A built project. `agree` plans it, has the plan reviewed and delivers the images; the submission may call it again.
+ * A built project that can be submitted. `agree` plans it, has the user review the plan, and delivers the images.
+ * `submitDeployment` calls `agree` again if the plan has become outdated. `order` identifies the request, with its user
+ * and commit.
  */
 interface ReadyProject extends Pick<Submission, 'order' | 'agree'> {
-  /** Whether the last plan that was agreed takes over a Compose project. */
+  /** Whether the last plan that the user has agreed to takes over a Compose project. */
   readonly adopts: () => boolean;
 }
 
-/** Reads and builds a Compose project, so that it can be submitted. Undefined if it is only shown. */
+/**
+ * Reads, translates and builds a Compose project, so that it can be submitted. With `--plan` or `--print`, it only
+ * shows the result, and returns undefined.
+ */
 export async function readyProject(
   toolchain: Toolchain,
   { stack, flags, review, offerTakeover }: ProjectRequest,
@@ -134,12 +140,13 @@ export async function readyProject(
   }
   const obstacle = first.conflict ?? largeFilesObstacle(first.opened.takeover?.matches ?? [], flags.largeFiles);
   if (obstacle !== undefined) throw refusal(obstacle);
-  // Git is asked for the commit while the images are built.
+  // `newOrder` asks git for the commit. It is awaited later, so that git runs while the images are built.
   const ordering = newOrder(connection, machine, compose.invocation.directory);
   ordering.catch(() => undefined);
   await using cleanUp = new AsyncDisposableStack();
   let built = await buildImages(deps, first, cleanUp, flags);
-  // A takeover pulls nothing: that could move the tags of the running containers, whose volumes are known anyway.
+  // Images are pulled to learn their volumes, except in a takeover. There a pull could move the tags of the running
+  // containers, and the containers show their volumes anyway.
   const learnsVolumes =
     first.opened.takeover === undefined && (await pullNewImages({ ...deps, built }, first.project, first.deployTarget));
   let prepared = learnsVolumes || built.size > 0 ? await prepare(deps, first, built) : first;
@@ -147,7 +154,8 @@ export async function readyProject(
   const order = { ...(await ordering), hasStoredVariables };
   let adopts = false;
   const agree = async (isFirst: boolean): Promise<Agreed> => {
-    // The translation depends on the deployed services, which have changed if this is a retry.
+    // A retry translates the project again, because the deployed services, on which the translation depends, have
+    // changed.
     const now = isFirst ? prepared : await prepare(deps, prepared, built);
     const sparedNow = isFirst ? spared : await servicesToSpare(compose, now, flags);
     const file = withInputLabels({ ...now, file: withImages(now.file, namesOf(built)) }, built);
@@ -166,8 +174,8 @@ export async function readyProject(
 }
 
 /**
- * Refuses a stack that the user may not change, or that is a preview where none was asked for, or the reverse. The
- * leader checks that on an empty plan, so the user learns it before the build.
+ * Refuses the deployment if the user may not change the stack, or if `--preview` does not match whether the existing
+ * stack is a preview. The leader checks both when it plans an empty stack, so the user learns of it before the build.
  */
 async function checkStack(
   { connection, machine, isAdmin }: Pick<Toolchain, 'connection' | 'machine' | 'isAdmin'>,
@@ -179,7 +187,10 @@ async function checkStack(
   await planDeployment(connection, emptyStack(stack, previewMs), machine.files.random);
 }
 
-/** Has the plan reviewed, and then delivers the images. */
+/**
+ * Plans the project, has the user review the plan, and then prepares the nodes: it delivers the images, and creates
+ * directories and the volumes of folders.
+ */
 async function agreeOn(
   deps: ProjectDeps,
   translated: TranslatedProject,
@@ -190,7 +201,8 @@ async function agreeOn(
   if (conflict !== undefined) throw refusal(conflict);
   const finder = new ImageFinder(deps, translated, { ...flags, built: namesOf(built), isPlan: false });
   const images = deliverableOf(built);
-  // A registry knows the digest of a built image only after the push, so such a project is planned again then.
+  // A built image gets its digest only when it is pushed. A project with such an image is therefore planned again after
+  // the push.
   const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
   const reviewed = await plan(deps, translated, finder);
   await reportData(deps, translated, reviewed.items);
@@ -205,7 +217,7 @@ async function agreeOn(
   if (isPushed && (await reviewed.planned.isOutdated())) throw new PlanOutdated(project.name);
   if (isPushed)
     await report({ kind: 'replanned', messages: messages.filter((line) => !reviewed.messages.includes(line)) });
-  // Compose creates the sources of bind mounts too.
+  // Missing sources of bind mounts are created, as Compose would do.
   for (const path of directories) docker.makeDirectory(path);
   await bindFolders(deps, translated.folders.bound, deployTarget);
   if (opened.takeover !== undefined) {
@@ -236,8 +248,8 @@ async function reportData(deps: ProjectDeps, prepared: TranslatedProject, items:
 }
 
 /**
- * The deployed services whose profile is off. Without `--prune` they only affect the wording of the plan, so a profile
- * that Compose cannot read is then ignored.
+ * The services that `--prune` must keep because their profile is off. Without `--prune`, they only affect the wording
+ * of the plan, so it is then no error if Compose cannot read all profiles.
  */
 async function servicesToSpare(
   compose: ComposeCli,

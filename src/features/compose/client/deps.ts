@@ -8,7 +8,7 @@ import type { ManagerAddress } from '../../manager-address.js';
 import type { Note } from '../model/remarks.js';
 import type { DockerCommand, Environment } from './docker-command.js';
 
-/** The programs of the user's machine. `platform/deploy-tools.ts` has the real ones. */
+/** Access to the programs and files of the user's machine. `src/platform/deploy-tools.ts` implements it. */
 export interface DeployTools extends OrderDeps {
   readonly files: { readonly random: Random; absolute(path: string): string };
   /** Connects to the Docker Engine at this address. */
@@ -23,11 +23,14 @@ export interface ComposeDeps {
   readonly manager: ManagerAddress;
   readonly machine: DeployTools & {
     readonly environment: Environment;
-    /** Both throw if there are more than `bytesMax`. */
+    /**
+     * `readFile` reads a file, and `readInput` reads standard input. Both throw if there are more than `bytesMax`
+     * bytes.
+     */
     readFile(path: string, bytesMax: number): Promise<Uint8Array>;
     readInput(bytesMax: number): Promise<Uint8Array>;
   };
-  /** Reports `build-output` instead of passing Compose's output on to standard error. */
+  /** If set, the output of a build is reported in `build-output` events, instead of being written to standard error. */
   readonly hidesBuild?: boolean;
   readonly report: Report<ComposeEvent>;
 }
@@ -40,28 +43,31 @@ export interface Toolchain extends ComposeDeps {
   readonly engine: ImageSource;
   /** The address of the manager's engine, for messages. */
   readonly address: string;
-  /** Only an admin may use the manager's engine. Others build on their own machine. */
+  /**
+   * Whether the user has the role admin. Only admins may use the manager's engine, so others build on their own
+   * machine.
+   */
   readonly isAdmin: boolean;
 }
 
-/** Progress and results, which the caller prints. */
+/** The events with which a deployment reports its progress and results. The caller prints them. */
 export type ComposeEvent =
   | { readonly kind: 'translated'; readonly notes: readonly Note[] }
   | { readonly kind: 'refused' | 'compose-running' | 'send-failed'; readonly reason: string }
   | { readonly kind: 'inactive-service'; readonly service: string; readonly directory: string }
   | { readonly kind: 'data-origins'; readonly origins: readonly string[] }
-  /** `project`: its name and place, in words. */
+  /** A takeover was planned. `project` describes the Compose project, with its name, folder and node. */
   | { readonly kind: 'takeover-planned'; readonly project: string; readonly differences: readonly string[] }
-  /** The first line is a heading. */
+  /** What the stack does not get from the containers that it takes over. The first line is a heading. */
   | { readonly kind: 'left-behind'; readonly lines: readonly string[] }
   | { readonly kind: 'takeover-ready'; readonly project: string }
   | { readonly kind: 'not-built'; readonly services: readonly string[] }
-  /** These keep their image in place of the one that was just built from the same inputs. */
+  /** These services keep their deployed image, because the new build had the same inputs. */
   | { readonly kind: 'build-unchanged'; readonly services: readonly string[] }
-  /** Without `manager`, it builds on the user's machine. */
+  /** A build starts on the manager with this hostname, or on the user's machine if `manager` is undefined. */
   | { readonly kind: 'building'; readonly manager: string | undefined; readonly context: string | undefined }
   | { readonly kind: 'pulling' | 'pulled' | 'sending' | 'partly-sent'; readonly image: string }
-  /** About the image of the last `sending`. */
+  /** The progress of the image that the last `sending` event has named. */
   | { readonly kind: 'send-progress'; readonly progress: PushEvent }
   | {
       readonly kind: 'build-output';
@@ -70,10 +76,10 @@ export type ComposeEvent =
       readonly output: string;
     }
   | { readonly kind: 'push-failed'; readonly images: readonly string[] }
-  /** The warnings that are new since the images were pushed. */
+  /** The project was planned again after its images were pushed. `messages` has the warnings that are new. */
   | { readonly kind: 'replanned'; readonly messages: readonly string[] }
-  /** The result of the option `print`. */
+  /** The stack file that `--print` asks for. */
   | { readonly kind: 'stack-file'; readonly text: string; readonly messages: readonly string[] };
 
-/** The project cannot be deployed. It is thrown after the event `refused`, which has the same text. */
+/** The error for a project that cannot be deployed. The event `refused` has already reported the same text. */
 export class ProjectRefused extends Error {}

@@ -2,15 +2,21 @@ import type { Connection } from '../../connection.js';
 import type { ImageSource } from '../../images/client/image-source.js';
 import type { ProjectDisk } from '../model/project-disk.js';
 
-/** The docker command of this machine, and the files that it reads. `platform/docker-command` has the real one. */
+/**
+ * Runs the docker command of this machine, and reads the project's files. `src/platform/docker-command` implements it.
+ */
 export interface DockerCommand extends Disposable, ProjectDisk {
   run(args: readonly string[], options: RunOptions, signal: AbortSignal): Promise<DockerResult>;
-  /** Returns the docker command with this environment, and the engine that it then uses. */
+  /** Returns a docker command that runs with this environment, and an API client for the engine that it then uses. */
   reach(environment: Environment): EngineAccess;
-  /** Like `reach` for a context, but tunnels the Engine API through this connection, which saves further ssh logins. */
+  /**
+   * Like `reach` for a docker context, but the Engine API is tunnelled through the existing connection to the manager.
+   * That saves further ssh logins.
+   */
   carry?(connection: Connection, environment: Environment, context: string): EngineAccess;
   /**
-   * Returns a path at which the command can read the text until this is disposed. On Linux the file is in no folder.
+   * Writes the text to a temporary file, and returns a path at which the docker command can read it until this object
+   * is disposed. On Linux the file has no entry in any directory, so it cannot be left behind.
    */
   temporaryFile(text: string | Uint8Array): string;
   makeDirectory(path: string): void;
@@ -22,26 +28,31 @@ export interface EngineAccess extends Disposable {
   readonly engine: ImageSource;
 }
 
+/** The options for one run of the docker command. `input` goes to its standard input. */
 export interface RunOptions {
   readonly input?: string | undefined;
-  /** They are added to the command's environment. */
+  /** Variables to add to the command's environment. */
   readonly variables?: Environment;
-  /** Sends all output to the user's standard error instead of the result. */
+  /** If set, all output goes to the user's standard error, and the result has none. */
   readonly isShown?: boolean;
 }
 
+/** The exit code, standard output and standard error of one run of the docker command. */
 export interface DockerResult {
   readonly code: number;
   readonly out: string;
   readonly err: string;
 }
 
-/** Settings that would lead the docker command to another engine. */
+/** Matches the variables that direct the docker command to an engine other than the default. */
 const OTHER_ENGINE = /^DOCKER_(HOST|CONTEXT|TLS|TLS_VERIFY|CERT_PATH)$/;
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The environment in which the docker command and its plugins use this context. Only `default` heeds `DOCKER_HOST`. */
+/**
+ * The environment in which the docker command and its plugins use this context. `DOCKER_HOST` and the like are removed,
+ * except for the context `default`, which takes its engine from them.
+ */
 export function withContext(environment: Environment, context: string): Environment {
   return { ...(context === 'default' ? environment : withoutEngine(environment)), DOCKER_CONTEXT: context };
 }

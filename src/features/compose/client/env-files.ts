@@ -2,8 +2,9 @@ import { isUtf8 } from 'node:buffer';
 import { encodingOf } from '../../../base/index.js';
 
 /**
- * Describes what Compose silently misreads in an env file, without quoting a value. This is only a note, because a
- * database may have been created with the misread password.
+ * Returns a message if Compose would silently misread an env file, because of its line ends or its encoding. The
+ * message never contains a value. Callers only note it and do not refuse the file, because a database may already have
+ * been created with the misread password.
  */
 export function misreadingOf(bytes: Uint8Array): string | undefined {
   const text = Buffer.from(bytes).toString('latin1');
@@ -15,7 +16,10 @@ export function misreadingOf(bytes: Uint8Array): string | undefined {
   return `line ${at + 1} is not UTF-8, so its special characters become U+FFFD: save the file as UTF-8`;
 }
 
-/** Describes a `RESTIC_PASSWORD` that ends early at ` #`. The user may mean that comment as a part of the password. */
+/**
+ * Returns a message if the `RESTIC_PASSWORD` in an env file is followed by ` #`, which starts a comment. The user may
+ * have meant the rest of the line as a part of the password.
+ */
 export function cutPasswordIn(bytes: Uint8Array): string | undefined {
   const lines = new TextDecoder(encodingOf(bytes)).decode(bytes).split(/\r\n?|\n/);
   const at = lines.findIndex((line) => /^\s*(export\s+)?RESTIC_PASSWORD\s*=\s*[^\s'"#].*\s#/.test(line));

@@ -6,7 +6,7 @@ import type { DeployTarget } from '../model/placement.js';
 import type { ComposeDeps, Toolchain } from './deps.js';
 import type { DockerCommand } from './docker-command.js';
 
-/** The first docker command whose stack files may have jobs. */
+/** The oldest supported major version of the docker command. It is the first whose stack files may have jobs. */
 const DOCKER_MAJOR_MIN = 23;
 
 interface Info {
@@ -15,7 +15,10 @@ interface Info {
   readonly Swarm?: { readonly NodeID?: string; readonly Cluster?: { readonly ID?: string } | null };
 }
 
-/** Checks the docker command and Compose. Returns the address of the engine that they use. */
+/**
+ * Checks that the docker command and Compose are installed and new enough. Returns the address of the engine that they
+ * use.
+ */
 export async function checkTools(
   { connection, manager, machine }: Pick<ComposeDeps, 'connection' | 'manager' | 'machine'>,
   docker: DockerCommand,
@@ -35,7 +38,10 @@ export async function checkTools(
   return context.out.trim();
 }
 
-/** Refuses a remote engine. Without a context, the project's files and the engine must be on one machine. */
+/**
+ * Refuses an engine that is not reached through a local socket. It applies to commands without `--context`, which
+ * assume that the project's files and the engine are on one machine.
+ */
 export function checkEngine({ machine }: Pick<ComposeDeps, 'machine'>, address: string): void {
   if (address.startsWith('unix://')) return;
   const remedy = 'add --context default, or the name of your docker context';
@@ -61,7 +67,8 @@ export async function readDeployTarget(
     .catch((error: unknown) => {
       throw isRemote ? error : wrongEngine(machine, address, 'does not answer');
     });
-  // The cluster's id would tell too, but it comes with the join tokens.
+  // The engine belongs to this swarm if its node id is among the swarm's nodes. The cluster ids are not compared,
+  // because the call that returns the swarm's cluster id also returns the join tokens.
   if (!nodes.some(({ id }) => id === Swarm?.NodeID) || Swarm?.Cluster?.ID === undefined) {
     throw wrongEngine(machine, address, `is not a manager of the swarm at ${manager.socket}`);
   }
@@ -83,7 +90,9 @@ export async function readDeployTarget(
   };
 }
 
-/** An error about the docker command, with a hint if sudo may be the cause. */
+/**
+ * Makes an error about the docker command. Under sudo it adds a hint, because docker then uses root's configuration.
+ */
 export function refusal({ environment }: ComposeDeps['machine'], text: string): SwarmError {
   const isRoots = environment['SUDO_USER'] !== undefined && environment['DOCKER_CONFIG'] === undefined;
   const hint = isRoots ? "; under sudo, docker has root's plugins, logins and variables, not yours" : '';
@@ -95,7 +104,9 @@ function wrongEngine(machine: ComposeDeps['machine'], address: string, fault: st
   return refusal(machine, `the docker command uses ${address}, which ${fault}: ${remedy}`);
 }
 
-/** The major version. Builds that call themselves `dev` count as the newest. */
+/**
+ * Reads the major version from a version text. A text without a number, such as `dev`, counts as the newest version.
+ */
 function majorOf(version: string): number {
   return Number(/(\d+)\.\d/.exec(version)?.[1] ?? Infinity);
 }

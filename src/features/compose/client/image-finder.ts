@@ -21,20 +21,22 @@ const UNASKED: RegistryAnswer = { kind: 'unasked' };
 interface Options {
   readonly built: Images;
   readonly isPlan: boolean;
-  /** Whether the services get this machine's logins. */
+  /** Whether `--with-registry-auth` was given, so that the services get this machine's registry logins. */
   readonly withRegistryAuth?: boolean;
 }
 
 /**
- * Resolves the project's image names to digests. Each name is resolved once, so the plans before and after a push
- * agree.
+ * Resolves the project's image names to digests. Each answer is cached, so that the plans before and after a push have
+ * the same digests for all images that were not pushed.
  */
 export class ImageFinder {
   readonly #deps: ProjectDeps;
   readonly #options: Options;
   readonly #nodeId: string;
   readonly #built: ReadonlySet<string>;
-  /** By image name: a service whose `pull_policy` asks for the newest image. */
+  /**
+   * The images whose `pull_policy` asks for the newest version, each with the name of one service that has this policy.
+   */
   readonly #alwaysPulled: ReadonlyMap<string, string>;
   /** The containers that the deployment takes over. */
   readonly #matches: readonly MatchedContainer[];
@@ -70,7 +72,10 @@ export class ImageFinder {
     return (await this.#facts.get(plainName(image)))?.answer.kind === 'found';
   }
 
-  /** Forgets the answer for a pushed image, because only now does the registry know its digest. */
+  /**
+   * Records that the image was pushed. The cached answer is dropped, because only now does the registry know its
+   * digest.
+   */
   notePush(image: string): void {
     this.#pushed.add(plainName(image));
     this.#facts.delete(plainName(image));
@@ -99,8 +104,9 @@ export class ImageFinder {
   }
 
   /**
-   * The digest of the image that Compose runs under this name, if the name may now mean another image. Otherwise it is
-   * not used: the containerd image store has digests for unpublished images too, and other nodes cannot pull those.
+   * In a takeover, returns the digest of the image that Compose's container runs under this name, so that the service
+   * keeps that image. It does so only if the name may now mean another image. Otherwise the digest is better left out:
+   * the containerd image store has digests for unpublished images too, and other nodes cannot pull those.
    */
   #runningDigest(name: string, { kind }: RegistryAnswer): string | undefined {
     const matches = this.#matches.filter(({ details }) => plainName(details.image) === name);
@@ -110,7 +116,10 @@ export class ImageFinder {
     return mayDiffer ? runningDigest(matched.details) : undefined;
   }
 
-  /** Asks the registry. If the answer is only advice and not needed for the specs, the wait is short. */
+  /**
+   * Asks the registry for the image's digest. Unless the specs need the answer (`isNeeded`), it only serves for a note,
+   * and the call has a short timeout.
+   */
   async #ask(name: string, registryAuth: string, isNeeded: boolean): Promise<RegistryAnswer> {
     const { engine, connection } = this.#deps;
     const ask = (signal: AbortSignal): Promise<RegistryAnswer> => askRegistry(engine, name, registryAuth, signal);
@@ -122,7 +131,10 @@ export class ImageFinder {
     }
   }
 
-  /** Pulls with the docker command to learn the digest, because it may have a login that the swarm lacks. */
+  /**
+   * Pulls the image with the docker command, to learn its digest. The docker command may have a login that the swarm
+   * lacks.
+   */
   async #pull(name: string, pullingService: string): Promise<RegistryAnswer | undefined> {
     const { connection, machine, docker, engine } = this.#deps;
     const { code } = await docker.run(['pull', '--', name], { isShown: true }, connection.signal);
@@ -138,7 +150,7 @@ export class ImageFinder {
 
   async #onManager(name: string): Promise<ImageFacts['local']> {
     const { connection, engine, isAdmin } = this.#deps;
-    // A manager may have no engine.
+    // Errors are ignored, because a manager may run without a Docker Engine.
     const image = isAdmin ? await findImage(engine, name, connection.signal).catch(() => undefined) : undefined;
     return image && { nodeId: this.#nodeId, fingerprint: imageFingerprint(image).slice(0, TAG_DIGITS) };
   }

@@ -13,7 +13,10 @@ import type { Toolchain } from './deps.js';
 /** The values of `pull_policy` with which Compose builds an image only if it cannot pull it. */
 const PULLING_POLICY = /^(always|missing|if_not_present|daily|weekly|every_)/;
 
-/** Decides for each `image` beside a `build` whether it is pulled, or built and pushed, or built and copied to the nodes. */
+/**
+ * Decides for each service with both `image` and `build` whether its image is pulled, built and pushed, or built and
+ * copied to the nodes. In the returned project, a pulled service has no `build`, and a copied build has `isCopied`.
+ */
 export async function withImageSources(
   deps: Toolchain,
   project: Project,
@@ -39,8 +42,9 @@ export async function withImageSources(
 }
 
 /**
- * How a service with `build` and `image` gets its image. `published` is like `copied`, for a name that its registry
- * already has: a push could overwrite an image of others. Undefined: built, and pushed if the name has a registry.
+ * How a service with `build` and `image` gets its image. `pulled`: it is not built. `copied`: it is built, and copied
+ * to the nodes as before. `published`: it is built and copied, because its registry already has that name, and a push
+ * could overwrite somebody else's image. Undefined: it is built, and pushed if the name has a registry.
  */
 type Source = 'pulled' | 'copied' | 'published' | undefined;
 

@@ -23,7 +23,7 @@ import {
 import type { Remarks } from '../model/remarks.js';
 import type { Toolchain } from './deps.js';
 
-/** Time for a node to describe a container. It only yields a note or a label, so a deployment does not wait long. */
+/** The timeout for inspecting a task's container. It is short, because the answer only leads to a note or a label. */
 const INSPECT_MS = 5_000;
 
 type ImageVolumeDeps = Toolchain & { readonly built?: BuiltImages; readonly services?: readonly string[] | undefined };
@@ -34,9 +34,10 @@ interface Inspected {
 }
 
 /**
- * Turns each `VOLUME` of a new service's image into a named volume. Compose passes such a volume on to the next
- * container, but each task would get an empty one. For an existing service, or an image that is unknown here, the node
- * reports the anonymous volumes instead, and the leader keeps them.
+ * Turns each `VOLUME` of a new service's image into a named volume. Compose passes such an anonymous volume on to the
+ * next container, but in a swarm each new task would get an empty volume. An existing service, or a service whose image
+ * this machine lacks, gets no names. Its node reports the anonymous volumes instead, and the leader mounts them in
+ * later tasks.
  */
 export async function withImageVolumes(
   deps: ImageVolumeDeps,
@@ -81,9 +82,10 @@ export async function withImageVolumes(
 }
 
 /**
- * Pulls the missing images of new services, to learn their volumes. It skips services that may not run on this node,
- * unless a stock or older node would lose their files. Failures are ignored: the nodes may have the image, or a login.
- * @returns whether the project has services whose image volumes get names.
+ * Pulls the missing images of new services, to learn their `VOLUME`s. It skips services that may not run on the
+ * manager, unless the swarm has a node that does not report anonymous volumes, where their files would be lost. A
+ * failed pull is ignored, because the nodes may have the image or a login for it.
+ * @returns whether the project has new services whose image's volumes get names.
  */
 export async function pullNewImages(
   deps: ImageVolumeDeps,
@@ -107,15 +109,19 @@ export async function pullNewImages(
   return newServices.length > 0;
 }
 
-/** Whether the service is new, and may get named volumes for those of its image. */
+/**
+ * Whether the `VOLUME`s of the service's image may become named volumes. That needs a new service with at most one
+ * task.
+ */
 function getsNamedVolumes(member: NamedService, deployTarget: DeployTarget): boolean {
   const hasOlderLeader = olderLeaderAmong(deployTarget.nodes) !== undefined;
   return deployedAs(member, deployTarget) === undefined && mayKeep(member) && !hasOlderLeader;
 }
 
 /**
- * Whether the leader keeps this anonymous volume, so that it must get no name. A name would hide the files that a
- * removed service has left, and would not pin a spread service to its node.
+ * Whether the volume at `target` stays anonymous, because the leader passes it on from task to task. A new named volume
+ * would hide the files that a removed service has left in the anonymous volume. It would also not keep a spread service
+ * on the node with its files.
  */
 function isLeftToSwarm(member: NamedService, target: string, deployTarget: DeployTarget): boolean {
   if (!mayKeep(member)) return false;
@@ -126,7 +132,8 @@ function isLeftToSwarm(member: NamedService, target: string, deployTarget: Deplo
 }
 
 /**
- * Whether the service needs the label that keeps anonymous volumes. One with the Compose defaults keeps them anyway.
+ * Whether the service needs `DATA_KEEP_LABEL`, with which the leader passes anonymous volumes on from task to task. A
+ * service with the Compose defaults gets that without the label.
  */
 function needsLabel(member: NamedService, deployTarget: DeployTarget, hasUnnamed: boolean): boolean {
   if (hasComposeDefaults(member, deployTarget) || !isSingle(member)) return false;
@@ -134,7 +141,10 @@ function needsLabel(member: NamedService, deployTarget: DeployTarget, hasUnnamed
   return hasLabel || (hasUnnamed && managersHave(SINCE_0_13, deployTarget));
 }
 
-/** Whether all nodes report the anonymous volumes of their tasks. */
+/**
+ * Whether all nodes are new enough to report the anonymous volumes of their tasks, which lets the leader pass those
+ * volumes on to later tasks.
+ */
 function allNodesReport({ nodes }: DeployTarget): boolean {
   return nodes.every((node) => hasAbility(node, SINCE_0_13));
 }
@@ -161,7 +171,10 @@ function namedEarlier(member: NamedService, deployTarget: DeployTarget): Readonl
   return new Map(named.map(({ target, source }) => [target, source]));
 }
 
-/** The paths of the image's volumes. If this machine lacks the image, the container of a task knows them. */
+/**
+ * The paths of the `VOLUME`s of the service's image. If this machine lacks the image, they are read from the container
+ * of a running task.
+ */
 async function declaredFor(
   deps: ImageVolumeDeps,
   member: NamedService,
@@ -173,7 +186,7 @@ async function declaredFor(
   return Object.keys(found?.Config?.Volumes ?? {}).map(cleaned);
 }
 
-/** Finds the image of a service on this machine. It asks the engine once for each name. */
+/** Returns a function that inspects a service's image on the engine that builds. Each image is inspected only once. */
 function localImages({ engine, connection, built }: ImageVolumeDeps, project: Project) {
   const own = new Map(localImagesOf(project).flatMap(({ name, users }) => users.map((user) => [user.name, name])));
   const answers = new Map<string, Promise<Inspected | undefined>>();

@@ -30,9 +30,10 @@ import { unchangedImage } from './unchanged-image.js';
 const CLEAN_UP_MS = 20_000;
 
 /**
- * Builds the project's images, and tags each by its content, so that an unchanged image replaces no task. The build
- * itself uses unique temporary tags, because other deployments may build the same names on this engine meanwhile.
- * @param cleanUp gets the wait for the removal of those tags, so that the caller can continue in the meantime.
+ * Builds the project's images, and tags each with a hash of its content, so that an unchanged image replaces no task.
+ * The build itself uses unique temporary tags, because other deployments may build the same names on this engine
+ * meanwhile.
+ * @param cleanUp the temporary tags are removed in the background, and disposing `cleanUp` waits until they are gone.
  */
 export async function buildImages(
   deps: ProjectDeps,
@@ -82,13 +83,14 @@ export async function buildImages(
 interface BuildResult {
   readonly whole: WholeImage;
   readonly inputs: string | undefined;
-  /** Whether the user wants this very build, even if its inputs are unchanged. */
+  /** Set by `--no-cache`: the new image is deployed even if the build's inputs are unchanged. */
   readonly isForced: boolean;
 }
 
 /**
- * Chooses the name under which a built image is deployed. A build without a cache never yields the same image twice, so
- * the deployed image stays if it was built from the same inputs.
+ * Chooses the name under which a built image is deployed. If the deployed image was built from the same inputs, it
+ * keeps that image's name. Comparing the images would not do, because a build without a cache never yields the same
+ * image twice.
  */
 async function nameImage(
   deps: ProjectDeps,
@@ -111,14 +113,17 @@ export function namesOf(built: BuiltImages): Images {
   return new Map([...built].map(([service, { name }]) => [service, name]));
 }
 
-/** The images that this machine has, and can therefore send or push. */
+/**
+ * The names of the built images that this machine has, and can therefore copy or push, by service. It leaves out the
+ * services that keep a deployed image which this machine lacks.
+ */
 export function deliverableOf(built: BuiltImages): Images {
   return namesOf(new Map([...built].filter(([, { equivalentId }]) => equivalentId === undefined)));
 }
 
 /**
- * The hostname of the manager that builds, as it does for an admin who uses a context. Undefined if this machine
- * builds.
+ * The hostname of the manager, if the images are built there and not on this machine. That is so for an admin who
+ * deploys through a docker context. Otherwise undefined.
  */
 function buildingManager(
   { manager, isAdmin }: Pick<ProjectDeps, 'manager' | 'isAdmin'>,
@@ -139,7 +144,8 @@ async function build(
   const { connection, manager: address, machine, compose } = deps;
   const manager = buildingManager(deps, deployTarget);
   if (await compose.build(services, { services: Object.fromEntries(own) }, flags)) return;
-  // If the build failed because the connection broke, this call throws a better error.
+  // The build may have failed because the connection to the manager broke. This health check then throws a clearer
+  // error.
   if (manager !== undefined) await connection.health.check({}, connection.call);
   const remedy =
     manager === undefined
@@ -162,8 +168,9 @@ async function removeNames(
 }
 
 /**
- * Tags an image by its content, and returns the name. A deployed name is kept if it has the same content, whichever
- * release chose it. An existing image with that name keeps the tag, because the nodes have that very image.
+ * Tags an image with a hash of its content, and returns the full name. If the deployed image has the same content, its
+ * name is kept, even if an earlier release computed the tag differently. If the engine already has the same content
+ * under that name, the tag stays on the existing image, because the nodes have that very image.
  */
 async function tagByContent(
   deps: ProjectDeps,
@@ -200,11 +207,14 @@ async function wholeImage(
   image: ImageInspect,
 ): Promise<WholeImage> {
   const inspected = platformInspections(image).map((call) => engine.json<ImageInspect>(call, connection.signal));
-  // Engines before 28.1 refuse the call.
+  // Engines before 28.1 cannot inspect a single platform. The image then has no `parts`.
   return { image, parts: await Promise.all(inspected).catch(() => []) };
 }
 
-/** The image names for a plan without a build: those that are deployed, or else the tag `unbuilt`. */
+/**
+ * The image names for `--plan` and `--print`, which build nothing. A service keeps the name of its deployed image, or
+ * else gets the tag `unbuilt`.
+ */
 export function unbuiltImages({ project, deployTarget, file }: Prepared): Images {
   return new Map(
     localImagesOf(project).flatMap(({ repository, users }) =>
@@ -218,7 +228,7 @@ export function unbuiltImages({ project, deployTarget, file }: Prepared): Images
   );
 }
 
-/** The plan's note about the images that the deployment will push. */
+/** Returns the note that lists the images which the deployment will push, or no note if it pushes none. */
 export async function pushNotes(images: Images, finder: ImageFinder): Promise<readonly string[]> {
   const pushed = new Set<string>();
   for (const image of images.values()) {
@@ -227,7 +237,9 @@ export async function pushNotes(images: Images, finder: ImageFinder): Promise<re
   return pushed.size === 0 ? [] : [`note: the deployment pushes ${[...pushed].sort().join(', ')}`];
 }
 
-/** Pushing these images has failed, but they can be copied to the nodes instead. See {@link copiedInstead}. */
+/**
+ * The error for images whose push has failed, and that can be copied to the nodes instead. See {@link copiedInstead}.
+ */
 export class PushFailed extends SwarmError {
   constructor(readonly images: readonly string[]) {
     super(Code.FAILED_PRECONDITION, `docker push ${images.join(', ')} failed: see docker login`);
@@ -250,7 +262,8 @@ export async function deliverImages(
   const { connection, machine, report, docker } = deps;
   const failed: string[] = [];
   for (const [image, users] of Map.groupBy(images.keys(), (service) => images.get(service) ?? '')) {
-    // An image outside the stack's namespace was deployed by an admin, who has sent it already.
+    // A user who is not an admin may copy only images that are named after the stack. An image with another name was
+    // deployed by an admin, who has copied it already.
     const wasSentByAdmin = !deps.isAdmin && isSwarmImage(image) && stackOfImage(image) !== stack;
     if (wasSentByAdmin || (await finder.isPublished(image))) continue;
     await report({ kind: 'sending', image });
@@ -268,8 +281,8 @@ export async function deliverImages(
 }
 
 /**
- * Handles {@link PushFailed}, and rethrows other errors. Returns the project, which must be prepared again, and its
- * images renamed so that they are copied to the nodes.
+ * Recovers from {@link PushFailed}, and rethrows any other error. It returns the project and its images, changed so
+ * that the failed images are copied to the nodes instead of pushed. The caller must pass both to `prepare` again.
  */
 export async function copiedInstead(
   deps: ProjectDeps,
@@ -293,8 +306,9 @@ export async function copiedInstead(
 }
 
 /**
- * Copies an image to the nodes. It throws only if a node that the plan needs refuses the image. An election or an
- * unreachable node is no obstacle: the manager has the image, and a node fetches it when it gets a task.
+ * Copies an image to the nodes. It throws only if a node that the plan needs refuses the image. A leader election or an
+ * unreachable node is only reported, because the manager has the image, and a node fetches it from there when it gets a
+ * task.
  * @param needing the ids of the nodes on which the plan starts tasks with this image.
  */
 async function sendToNodes(

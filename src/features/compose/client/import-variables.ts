@@ -9,12 +9,16 @@ import type { ProjectDeps } from './compose-cli.js';
 import { misreadingOf } from './env-files.js';
 import { distinctFiles, FILE_BYTES_MAX, parseEnvFiles, untrackedFiles, type EnvFile } from './project-variables.js';
 
-/** The file that `swarmctl stack env import` reads. */
+/** What `swarmctl stack env import` reads, and under which file name it stores the variables. */
 export interface Source {
-  /** `-` for standard input. Without it: .env, and each file under `env_file` that git does not track. */
+  /**
+   * The file to read, or `-` for standard input. If undefined, the command reads .env, and each file under `env_file`
+   * that git does not track.
+   */
   readonly path: string | undefined;
   /**
-   * The env file under whose name the variables are stored. Default: the source if a service names it, and else .env.
+   * The env file that the stored variables stand for. The default is `path` if a service lists that under `env_file`,
+   * and otherwise .env.
    */
   readonly target: string | undefined;
 }
@@ -57,8 +61,8 @@ export async function localVariables(
 }
 
 /**
- * Reads the variables from the env files on the node of a takeover. From then on, Compose reads the project as if they
- * were stored.
+ * For a takeover, reads the variables from the Compose project's env files on its node, and returns them to be stored.
+ * From then on, `deps.compose` reads the project as if they were stored already.
  */
 export async function adoptVariables(
   deps: ProjectDeps,
@@ -90,7 +94,7 @@ export async function adoptVariables(
     if (names !== '') remarks.note('stored-variable', key, `the stored values of ${names} differ, and override it`);
     return variables;
   };
-  // The paths under env_file may depend on these.
+  // The variables of .env are read first, because the paths under `env_file` may depend on them.
   const own = await adopt();
   await compose.assume(own);
   const others = (await Promise.all(untrackedFiles(deps, await compose.serviceFiles()).map(adopt))).flat();

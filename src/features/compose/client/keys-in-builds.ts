@@ -5,12 +5,13 @@ import { isWithin } from '../model/mounts.js';
 import type { Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 
-/** Undefined if there is no such file. */
+/** Reads a file of this machine. Returns undefined if there is no such file. */
 export type ReadFile = (path: string) => Promise<Uint8Array | undefined>;
 
 /**
- * Refuses a build that copies restic.env into the image, and notes one that only has it in its context. Whoever can
- * read such an image can destroy the backups.
+ * Refuses a build that copies restic.env into its image, and notes a build that only has the file in its context.
+ * restic.env holds the keys of the backup repository, so whoever can read such an image can destroy the backups.
+ * @param file the absolute path of restic.env.
  */
 export async function checkKeysInBuilds(
   project: Project,
@@ -49,7 +50,7 @@ function isIgnored(path: string, list: string): boolean {
   return lines.findLast((line) => line !== '.' && covers(line.replace(/^!\s*/, ''), path))?.startsWith('!') === false;
 }
 
-/** What the instructions COPY and ADD take from the context. */
+/** The source patterns of the Dockerfile's `COPY` and `ADD` instructions that read from the build context. */
 function sourcesIn(dockerfile: string): readonly string[] {
   const instructions = dockerfile.replaceAll(/\\[ \t]*\r?\n/g, ' ').match(/^\s*(COPY|ADD)\s.*/gim) ?? [];
   return instructions

@@ -13,10 +13,10 @@ import {
 import type { Named } from '../model/project.js';
 import type { Environment } from './docker-command.js';
 
-/** Far more than the settings of any docker command. */
+/** The size limit for reading the docker command's config.json. Real files are far smaller. */
 const SETTINGS_BYTES_MAX = 2 ** 22;
 
-/** What the docker command sends for a registry without a login: `{}`. */
+/** The `X-Registry-Auth` header that the docker command sends for a registry without a login: `{}` in base64. */
 const NO_LOGIN = 'e30=';
 
 /** The docker command's config.json. */
@@ -28,12 +28,15 @@ interface DockerSettings {
 
 interface LoginDeps extends Pick<Connection, 'clock' | 'signal'> {
   readonly environment: Environment;
-  /** Undefined if there is no such file. */
+  /** Reads a file of this machine. Returns undefined if there is no such file. */
   readonly read: (path: string, bytesMax: number) => Promise<Uint8Array> | undefined;
   readonly credentialHelpers?: CredentialHelpers;
 }
 
-/** Finds the `X-Registry-Auth` header for an image among the logins of this machine's docker command. */
+/**
+ * Reads the registry logins of this machine's docker command, for `--with-registry-auth`. Returns a function that gives
+ * the `X-Registry-Auth` header for an image.
+ */
 export async function machineLogins(deps: LoginDeps): Promise<(image: string) => Promise<string>> {
   const { DOCKER_CONFIG, HOME, USERPROFILE, DOCKER_AUTH_CONFIG = '' } = deps.environment;
   const path = join(DOCKER_CONFIG || join(HOME ?? USERPROFILE ?? '', '.docker'), 'config.json');
@@ -67,7 +70,7 @@ function parsed(text: string, source: string): DockerSettings {
   }
 }
 
-/** The login for a registry in `auths`. Old entries have a URL as their key. */
+/** Finds the login for a registry under `auths`. The key is the registry's host, or a URL in old entries. */
 function storedIn({ auths = {} }: DockerSettings, server: string): RegistryCredentials | undefined {
   const hostOf = (name: string): string | undefined => name.replace(/^https?:\/\//, '').split('/')[0];
   const entry = auths[server] ?? Object.entries(auths).find(([name]) => hostOf(name) === server)?.[1];

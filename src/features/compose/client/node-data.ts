@@ -18,13 +18,14 @@ import type { Remarks } from '../model/remarks.js';
 import { swarmName } from '../model/swarm-names.js';
 import type { ProjectDeps } from './compose-cli.js';
 
-/** What the nodes have of the project's volumes. */
+/** Which nodes have the project's volumes, and what follows from that for the deployment. */
 export interface NodeData {
   readonly holders: VolumeHolders;
-  /** The volumes to assign, with the id of their node. */
+  /** The volumes that the deployment assigns to a node before any task starts, each with the id of that node. */
   readonly claims: ReadonlyMap<string, string>;
   /**
-   * Why the stack cannot be deployed while `docker compose up` uses its volumes or networks. Undefined if it does not.
+   * An error text if a Compose project that still runs uses the stack's volumes or networks, which prevents the
+   * deployment. Otherwise undefined.
    */
   readonly conflict: string | undefined;
 }
@@ -48,7 +49,8 @@ export async function findData(
     isAdmin ? inventoryOf(deps) : undefined,
     volumes.length === 0 ? [] : listInventory(connection, { volumes, compose: isAdmin }).catch(unlessDenied),
   ]);
-  // The manager's engine answers under any leader.
+  // The manager's own volumes come directly from its engine. Unlike `listInventory`, that also works if the leader is
+  // stock Docker or an older release.
   const nodes = [...deployTarget.hostnames].map(([nodeId, hostname]) =>
     nodeId === deployTarget.nodeId && own !== undefined
       ? create(NodeInventorySchema, { nodeId, hostname, volumes: own.volumes.map(engineVolumeOf) })
@@ -89,7 +91,10 @@ function conflictWith({ name, hostname }: Record<'name' | 'hostname', string>, {
   return `Compose still runs this project on ${hostname}: ${remedy}`;
 }
 
-/** Ignores the refusal with which an older manager answers a user's call that it does not know. */
+/**
+ * Swallows PERMISSION_DENIED, and rethrows other errors. An older manager answers so if a user who is not an admin
+ * makes a call that the manager does not know.
+ */
 function unlessDenied(error: unknown): undefined {
   if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
   return undefined;
@@ -101,7 +106,7 @@ async function inventoryOf({
 }: Pick<ProjectDeps, 'engine' | 'connection'>): Promise<EngineInventory> {
   const get = <T>(path: string): Promise<T | undefined> =>
     engine.json<T>({ method: 'GET', path }, connection.signal).catch((error: unknown) => {
-      // A manager may have no engine.
+      // A manager may run without a Docker Engine. Its inventory is then empty.
       if (isSwarmError(error, Code.NOT_FOUND) || isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
       throw error;
     });

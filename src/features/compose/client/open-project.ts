@@ -44,23 +44,27 @@ import { checkEnvFiles, noteOverrides } from './variable-checks.js';
 /** The project as its files describe it, adjusted to what `docker compose up` has created on the nodes. */
 export interface OpenedProject {
   readonly project: Project;
-  /** What opening the project adds to the {@link DeployTarget}. */
+  /**
+   * The fields of the {@link DeployTarget} that are known only once the project has been read and found on the nodes.
+   */
   readonly targetFacts: Pick<
     DeployTarget,
     'projectNodeId' | 'isRemote' | 'isPreview' | 'inventory' | 'takeoverContainers' | 'adopted'
   >;
   /** Set if this deployment takes a project over. */
   readonly takeover?: { readonly found: FoundProject; readonly matches: readonly MatchedContainer[] };
-  /** Running Compose projects that may be this one, if none is taken over. */
+  /** The running Compose projects that may be the project which is being deployed. Empty in a takeover. */
   readonly candidates: readonly FoundProject[];
   /** The variables from the node's env files, which a takeover stores in the swarm. */
   readonly variables: StackVariable[];
+  /** The env files to record in the swarm, so that the next deployment notices if it lacks one. */
   readonly envFiles: UsedEnvFile[];
 }
 
 /**
- * Reads the project, and decides whether it takes over a running Compose project. Only a first deployment asks the
- * nodes. Later ones follow the record of the takeover, if there was one.
+ * Reads the project, and decides whether the deployment takes over a running Compose project. Only a stack's first
+ * deployment looks for such projects on the nodes. Later deployments apply the record of the takeover, if there was
+ * one.
  */
 export async function openProject(
   deps: ProjectDeps,
@@ -70,7 +74,8 @@ export async function openProject(
   const { connection, compose, isAdmin } = deps;
   const isFirst = containersOfStack(compose.invocation.stack, deployTarget).length === 0;
   if (deps.isPreview === true) return openPreview(deps, deployTarget, isFirst, remarks);
-  // This first reading may fail for lack of variables that only a takeover supplies.
+  // This first reading may fail for lack of variables that a takeover fetches from the node. So its error is thrown
+  // only further down, if no such variables were found.
   const reading = read(deps);
   const [firstReading, inventory] = await Promise.all([
     reading.catch(() => undefined),
@@ -93,8 +98,8 @@ export async function openProject(
 }
 
 /**
- * Opens the project as a preview. It gets copies of the project's files, as from another machine, and takes over
- * nothing.
+ * Opens the project as a preview. A preview takes over nothing, and always counts as remote, so that it gets copies of
+ * the project's files instead of mounting them.
  */
 async function openPreview(
   deps: ProjectDeps,
@@ -127,7 +132,10 @@ async function read(deps: ProjectDeps): Promise<{ readonly project: Project; rea
   return { project, readRemarks };
 }
 
-/** Refuses `--adopt` where the nodes were not asked. After a takeover the same flag is accepted, and has no effect. */
+/**
+ * Checks `--adopt` in a deployment that has no inventory of the nodes, and so cannot take anything over. The flag is
+ * refused, unless the stack has already taken that project over. Then the flag has no effect.
+ */
 function checkWithoutNodes(
   { adopt, isAdmin, compose, manager }: Pick<ProjectDeps, 'adopt' | 'isAdmin' | 'compose' | 'manager'>,
   deployTarget: DeployTarget,
@@ -142,7 +150,11 @@ function checkWithoutNodes(
   throw refusal(`--adopt: the stack ${stack} exists already: choose another name, or run ${remove} first`);
 }
 
-/** Finds the project that `--adopt` names, or else offers the running ones with the same name or the same services. */
+/**
+ * Chooses the Compose project to take over. With `--adopt`, that is the named project. Otherwise the user is asked
+ * about each running project with the same name or the same services, and the declined projects are returned as
+ * `candidates`.
+ */
 async function chooseTakeover(
   { adopt, offerTakeover, compose }: Pick<ProjectDeps, 'adopt' | 'offerTakeover' | 'compose'>,
   project: Project | undefined,
@@ -190,15 +202,20 @@ async function openForTakeover(
   };
 }
 
-/** Asks the registry about a running image for which its engine lists no digest. */
+/**
+ * Completes the details of a container whose engine lists no digest for its image. It asks the registry for the digest,
+ * or else whether the image's name means another image there.
+ */
 async function withRegistrysImage(deps: ProjectDeps, matched: MatchedContainer): Promise<MatchedContainer> {
   const { member, details } = matched;
   if (member.service.build !== undefined || runningDigest(details) !== undefined) return matched;
-  // The containerd image store lists none for an image that has lost its tag, but there the id is the digest.
+  // The containerd image store lists no digest for an image that has lost its tag. In that store the image's id is its
+  // digest, so the registry is asked for the id.
   const byDigest = `${withoutTag(details.image)}@${details.imageId}`;
   if (details.hasTagMoved && details.imageId !== '' && (await isInRegistry(deps, byDigest)))
     return { ...matched, details: { ...details, imageDigests: [byDigest] } };
-  // An image that was loaded from a file has none, and a node would pull another under its name.
+  // An image that was loaded from a file has no digest. If the registry has an image of that name, a node would pull
+  // that other image, so the tag counts as moved.
   const hasTagMoved = details.hasTagMoved || (await isInRegistry(deps, details.image));
   return { ...matched, details: { ...details, hasTagMoved } };
 }
@@ -242,8 +259,8 @@ async function openWithoutTakeover(
 }
 
 /**
- * The project's node, and whether this checkout is remote. One on another manager, or in another folder, counts as
- * remote.
+ * Returns the project's node, and whether the deployment is remote, given the node and folder in which Compose ran the
+ * project. The deployment is remote unless it runs on that very node and in that very folder.
  */
 function projectNodeAt(
   deployTarget: DeployTarget,
@@ -263,6 +280,6 @@ async function pathsOf(
 ): Promise<ProjectPaths> {
   const where = { directory: deployTarget.directory, home: machine.environment['HOME'] ?? '/' };
   const relativePaths = needsRelativePaths ? await compose.relativePaths(project) : new Map<string, string>();
-  // Wrong settings are reported where the folders are read.
+  // Mistakes in `x-swarmkit-folders` are ignored here, because `readFolders` reports them.
   return { ...where, deployTarget, relativePaths, settings: folderSettingsOf(project, where, new Remarks()) };
 }

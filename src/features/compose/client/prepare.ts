@@ -35,26 +35,28 @@ export interface Prepared extends NodeData {
   readonly opened: OpenedProject;
   readonly folders: ProjectFolders;
   /**
-   * The project before the volumes of its images and its read-only files were added. Those steps are repeated after a
-   * build.
+   * The project as it was before `withImageVolumes` and `withProjectFiles` changed it. After a build, `prepare` repeats
+   * its steps from here.
    */
   readonly written: Project;
-  /** The project as it was translated. */
+  /** The final project, from which the stack file was made. */
   readonly project: Project;
   readonly deployTarget: DeployTarget;
   /** The stack file with the services that this deployment changes. */
   readonly file: StackFile;
   /** The stack file with all services, also those that the command does not name. */
   readonly whole: StackFile;
-  /** Sources of bind mounts to create, as Compose would. */
+  /** The missing sources of bind mounts, which the deployment creates on this machine, as Compose would. */
   readonly directories: readonly string[];
   readonly notes: readonly Note[];
 }
 
 /**
- * Reads and translates the project, and changes nothing. It reports all obstacles in one message, or else the notes.
+ * Reads, checks and translates the project, without changing anything in the swarm. If there are obstacles, it reports
+ * them all in one message and throws. Otherwise it reports the notes.
  * @param earlier the result of an earlier call. Its notes are not reported again, and the project is read again only if
  * another deployment has changed the stack's files since.
+ * @param built the built images, once they exist.
  */
 export async function prepare(
   deps: ProjectDeps,
@@ -87,7 +89,7 @@ export async function prepare(
   noteLeftVolumes(project, deployTarget, remarks);
   const whole = translate(project, deployTarget, remarks);
   const file = deps.services === undefined ? whole : withNamedServices(whole, deps.services, remarks);
-  // The specs are made after the build, but wrong values are refused before it.
+  // The final specs are made after the build. These preliminary specs serve to refuse wrong values before the build.
   const items = stackItems(file, { stack: project.name }, remarks);
   checkNameLengths(items, project.name, remarks);
   await checkHeldPorts(deps, { items, deployTarget }, remarks);
@@ -120,7 +122,10 @@ export async function refuseObstacles(
   throw new ProjectRefused(text);
 }
 
-/** The sources of bind mounts on this machine that do not exist. It refuses those that Compose would not create. */
+/**
+ * Lists the sources of bind mounts that are missing on this machine. A source is refused if Compose would not create it
+ * either.
+ */
 function missingDirectories(
   { docker, machine }: Pick<ProjectDeps, 'docker' | 'machine'>,
   project: Project,
@@ -145,7 +150,8 @@ function missingDirectories(
 }
 
 /**
- * Completes the project with what the swarm and the registries know: external networks, image sources and volume names.
+ * Completes the project with what the swarm and the registries know. It looks up external networks, decides whether
+ * each image is pulled, pushed or copied, and names the anonymous volumes.
  */
 export async function readProject(
   deps: ProjectDeps,
@@ -163,7 +169,10 @@ export async function readProject(
   );
 }
 
-/** The architectures of the images that this machine gives to the nodes without building them, by name. */
+/**
+ * The architectures of the images that this machine supplies without building them, as with `pull_policy: never`, by
+ * image name.
+ */
 export async function imageArchitecturesOf(
   { connection, engine }: Pick<ProjectDeps, 'connection' | 'engine'>,
   project: Project,

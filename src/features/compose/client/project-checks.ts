@@ -16,13 +16,13 @@ interface Publishing {
   readonly deployTarget: DeployTarget;
 }
 
-/** Refuses new ports that a container or a program holds. */
+/** Refuses to publish a new port that a container or another program on a node already listens on. */
 export async function checkHeldPorts(
   deps: Pick<ProjectDeps, 'only' | 'mayBindFolders' | 'compose' | 'connection'>,
   { items, deployTarget }: Publishing,
   remarks: Remarks,
 ): Promise<void> {
-  // Neither a one-off command nor --print, which binds no folders, publishes a port.
+  // A one-off command (`only`) and --print (`mayBindFolders` is false) publish no port, so they need no check.
   if (deps.only !== undefined || deps.mayBindFolders === false) return;
   const { stack } = deps.compose.invocation;
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
@@ -43,8 +43,8 @@ export async function checkHeldPorts(
 }
 
 /**
- * Notes bind-mounted files that were edited after their tasks started. Such an edit replaces no task, and most programs
- * read their settings only once.
+ * Notes bind-mounted files that were edited after their tasks started, and advises a restart. Such an edit does not
+ * change the spec, so it replaces no task, and most programs read their configuration only at their start.
  */
 export async function noteEditedFiles(
   { connection, manager, docker }: Pick<Toolchain, 'connection' | 'manager' | 'docker'>,

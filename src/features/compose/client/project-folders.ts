@@ -18,7 +18,10 @@ export interface ProjectFolders extends WithFolders, Pick<FolderFacts, 'relative
   readonly checkout: Checkout;
 }
 
-/** Collects the facts for {@link withFolders} from this machine and the manager, and calls it. */
+/**
+ * Turns the project's folders into volumes. It collects the facts from this machine and the manager, and passes them to
+ * {@link withFolders}.
+ */
 export async function readFolders(
   deps: ProjectDeps,
   project: Project,
@@ -42,7 +45,10 @@ export async function readFolders(
   return { ...folders, relativePaths, checkout };
 }
 
-/** Whether the stack has the same files in both states of the swarm. What a checkout sends depends on them. */
+/**
+ * Whether the stack's services mount the same secrets and configs in two states of the swarm. These hold the files that
+ * were sent before, so if they differ, what this checkout must send has to be worked out again.
+ */
 export function hasSameFiles(stack: string, one: DeployTarget, other: DeployTarget): boolean {
   const idsIn = (deployTarget: DeployTarget): string =>
     containersOfStack(stack, deployTarget)
@@ -57,8 +63,8 @@ export function hasSameFiles(stack: string, one: DeployTarget, other: DeployTarg
 }
 
 /**
- * Creates the volumes that are bound to directories of the project's node. The specs name only the volume, so they stay
- * the same wherever the next deployment comes from, and after the data have moved.
+ * Creates the volumes that are bound to directories of the project's node. The specs name only the volume and not the
+ * directory, so they stay the same if the next deployment comes from another checkout, or after the data have moved.
  */
 export async function bindFolders(
   { connection, docker }: Pick<ProjectDeps, 'connection' | 'docker'>,
@@ -91,7 +97,7 @@ async function engineFacts({
     ]);
     return { volumes: Volumes ?? [], containers };
   } catch (error) {
-    // A manager may have no engine.
+    // A manager may run without a Docker Engine. There are no facts about volumes and containers then.
     if (isSwarmError(error, Code.NOT_FOUND) || isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
     throw error;
   }

@@ -21,13 +21,16 @@ import { externalsOf, filesOf, stackItems } from '../model/stack-items.js';
 import type { ComposeDeps } from './deps.js';
 import { refuseObstacles } from './prepare.js';
 
-/** What the specs of a project are made from. */
+/** The inputs from which {@link projectItems} makes the specs of a project. */
 export interface ItemSource {
   readonly stack: string;
   readonly file: StackFile;
   readonly deployTarget: DeployTarget;
+  /** Resolves the name of an image to its digest. */
   readonly find: FindImage;
-  /** The `X-Registry-Auth` header for an image. Without it, services keep the logins that they have. */
+  /**
+   * Returns the `X-Registry-Auth` header for an image. If undefined, the services keep their deployed registry logins.
+   */
   readonly loginFor: ((image: string) => Promise<string>) | undefined;
 }
 
@@ -37,8 +40,8 @@ interface Stored {
 }
 
 /**
- * Makes the final specs of a translated project, with file contents, logins and image digests, and the warnings about
- * them.
+ * Makes the final specs of a translated project. Unlike those of `stackItems` alone, they have the contents of secrets
+ * and configs, registry logins, and image digests. `messages` has the warnings about these specs.
  */
 export async function projectItems(
   deps: ComposeDeps,
@@ -86,7 +89,10 @@ async function readFiles(
   return contents;
 }
 
-/** Refuses what is declared as external and missing. Returns the ids of the configs that credential specs can name. */
+/**
+ * Refuses external networks, secrets and configs that the swarm lacks. Returns the ids of configs by name, which a
+ * `credential_spec` needs.
+ */
 async function findExternals(
   { connection: { control, call }, manager }: Pick<ComposeDeps, 'connection' | 'manager'>,
   file: StackFile,

@@ -10,7 +10,8 @@ const ENVIRONMENT = 'task.container.env';
 const PAYLOADS = ['task.container.secrets', 'task.container.configs'];
 
 /**
- * Returns a function that adapts a step of the leader's plan for display: it marks jobs, and splits lists into fields.
+ * Returns a function that adapts a step of the leader's plan for display. It marks jobs and backup jobs, and splits a
+ * change of the variables, secrets or configs into one change for each of them.
  */
 export function projectSteps(project: Project): (step: ShownStep) => ShownStep {
   const jobs = membersOf(project)
@@ -18,7 +19,7 @@ export function projectSteps(project: Project): (step: ShownStep) => ShownStep {
     .map(({ name }) => `${project.name}_${name}`);
   return ({ plan, ...step }) => {
     if (plan === undefined) return step;
-    // The earlier runs of a job are of no interest.
+    // For a job, only the slots in which a task starts are shown. The other slots hold its earlier runs.
     const slots = plan.slots.filter(({ start }) => start !== undefined || !jobs.includes(step.name));
     const changes = plan.changes.flatMap((change) => inJson(change, plan.differences));
     const kind = { isJob: jobs.includes(step.name), backupOf: backedUpVolume(project, step.name) };
@@ -26,7 +27,10 @@ export function projectSteps(project: Project): (step: ShownStep) => ShownStep {
   };
 }
 
-/** The key of the volume that a service backs up, or the path of its folder. */
+/**
+ * For a backup job, returns the key of the volume that it backs up, or the folder's path if the volume holds a folder
+ * of the project. Undefined for other services.
+ */
 function backedUpVolume({ name: stack, services, volumes = {} }: Project, service: string): string | undefined {
   const volume = services[service.slice(stack.length + 1)]?.deploy?.labels?.[BACKUP_OF_LABEL];
   if (volume === undefined) return undefined;
@@ -35,7 +39,10 @@ function backedUpVolume({ name: stack, services, volumes = {} }: Project, servic
   return folder === undefined ? key : writtenPath(folder.path);
 }
 
-/** Splits a change for the plan's JSON, which has one field for each variable, secret and config. */
+/**
+ * Splits the change of a list field into one change for each variable, secret or config, as the plan's JSON output
+ * shows them. The values of variables are hidden.
+ */
 function inJson(change: FieldChange, differences: readonly Change[]): readonly FieldChange[] {
   if (change.field === `annotations.labels["${AUTO_LABEL}"]`) return [];
   if (PAYLOADS.includes(change.field)) return asNewData(change) ?? [change];
@@ -50,7 +57,10 @@ function inJson(change: FieldChange, differences: readonly Change[]): readonly F
     }));
 }
 
-/** One field for each secret or config of which the service gets another version; undefined if more changes. */
+/**
+ * Splits the change of a service's secrets or configs into one change for each that gets new data. Returns undefined if
+ * the mounted files differ too, as when a secret is added.
+ */
 function asNewData(change: FieldChange): readonly FieldChange[] | undefined {
   const before = referencesIn(change.before);
   const after = referencesIn(change.after);

@@ -11,21 +11,28 @@ import { messageOf } from './compose-messages.js';
 import type { Toolchain } from './deps.js';
 import type { Environment } from './docker-command.js';
 
-/** Far more than any compose file or file of variables. */
+/** The size limit for reading a Compose file or an env file. Real files are far smaller. */
 export const FILE_BYTES_MAX = 16 * 2 ** 20;
 
-/** A file of variables, which this machine may lack. */
+/** An env file of the project, such as .env or a file under `env_file`. */
 export interface EnvFile {
-  /** Its name in the swarm, which is the same for every checkout. */
+  /**
+   * The name under which the swarm stores the file's variables. It is the same for every checkout: see
+   * {@link fileName}.
+   */
   readonly file: string;
-  /** Where Compose reads it. */
+  /** The path at which Compose reads the file, which may be that of a temporary copy. */
   readonly path: string;
+  /** The file's content. Undefined if this machine lacks the file, or cannot read it. */
   readonly bytes: Uint8Array | undefined;
   readonly required?: boolean | string | undefined;
   readonly format?: string | undefined;
 }
 
-/** Reads the stack's stored variables. Throws if it has some, and the leader is too old to return them. */
+/**
+ * Reads the variables that the swarm stores for the stack, and the list of env files that its last deployment used.
+ * Throws if the stack has stored variables, but the leader is too old to return them.
+ */
 export async function knownVariables(
   { connection, machine, isAdmin }: Pick<Toolchain, 'connection' | 'machine' | 'isAdmin'>,
   stack: string,
@@ -34,29 +41,34 @@ export async function knownVariables(
   if (known !== undefined) return known;
   const { resources } = await connection.control.listResources({ filters: { kind: VARIABLES_KIND } }, connection.call);
   const sources = resources.map(variableSources.recordIn).find((one) => one?.stack === stack);
-  // An older manager hides that record from its users.
+  // An older manager shows that record only to admins. For other users, the last deployment tells whether the stack has
+  // stored variables.
   const deployments = isAdmin ? [] : await readDeployments(connection, stack);
   const last = deployments.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
   if (!(sources?.hasStored ?? last?.order?.hasStoredVariables)) return { variables: [], files: sources?.files ?? [] };
-  // If the stack is not the user's, any leader says so in the answer to a plan.
+  // The real cause may be that the user has no right to this stack. Planning an empty stack then throws that error,
+  // under a leader of any release.
   if (!isAdmin) await planDeployment(connection, emptyStack(stack), machine.files.random);
   throw needsNewerLeader(`read the stored variables of ${stack}`);
 }
 
 /**
- * The name of an env file in the swarm: its path from the project. Compose prints only absolute paths, so one that
- * shares no folder with the project is taken to be written as absolute, and stays so.
+ * The name under which the swarm knows an env file, which is its path relative to the project. Compose prints only
+ * absolute paths, so the written form is unknown. A path in another top-level directory than the project, such as
+ * /etc/shop.env, is assumed to be written as absolute, and stays absolute.
  */
 export function fileName(directory: string, path: string): string {
   return path.split(sep)[1] === directory.split(sep)[1] ? relative(directory, path) : path;
 }
 
-/** Compose reads variables only in UTF-8 with LF. */
+/** Whether an env file must be converted for Compose, which reads neither UTF-16 nor lines that end in CR alone. */
 function needsDecoding(bytes: Uint8Array): boolean {
   return encodingOf(bytes) !== 'utf-8' || (bytes.includes(0x0d) && !bytes.includes(0x0a));
 }
 
-/** The files that Compose reads for interpolation without `--env-file`. */
+/**
+ * The env files from which Compose fills in `${NAME}` if no `--env-file` is given. That is usually the project's .env.
+ */
 export function usualFiles(
   { machine, docker }: Pick<Toolchain, 'machine' | 'docker'>,
   directory: string,
@@ -71,8 +83,8 @@ export function usualFiles(
 }
 
 /**
- * Reads an env file. Compose gets a copy if it cannot decode the file, or if that is a pipe, which can be read only
- * once.
+ * Reads an env file. If Compose could not decode the file, `path` in the result is that of a converted temporary copy.
+ * A pipe such as /dev/stdin is copied too, because it can be read only once.
  */
 export async function openEnvFile(
   { machine, docker }: Pick<Toolchain, 'machine' | 'docker'>,
@@ -92,8 +104,9 @@ export function namesOfFile({ bytes }: EnvFile): string[] {
 }
 
 /**
- * The paths of the env files for interpolation, including a file with the stored variables. That file comes first, so
- * that references in .env find the stored values. Unless `--env-file` was given, it also comes last, so that they win.
+ * Writes the stored variables to a temporary env file, and returns the paths of all env files for interpolation, in
+ * order. The temporary file comes first, so that references in .env find the stored values. Unless `--env-file` was
+ * given, it also comes last, so that the stored values override those of .env.
  */
 export function withStored(
   { docker }: Pick<Toolchain, 'docker'>,
@@ -106,8 +119,8 @@ export function withStored(
 }
 
 /**
- * Writes a Compose file that adds the stored variables to each `env_file` that has some, and returns its path.
- * Undefined if none has.
+ * Writes a Compose override file that adds the stored variables to the services' `env_file` lists, and returns its
+ * path. Undefined if no variables are stored for any of those env files.
  */
 export function envOverrides(
   { docker }: Pick<Toolchain, 'docker'>,
@@ -131,14 +144,18 @@ export function envOverrides(
 
 interface Parsing {
   readonly stack: string;
-  /** The file for which the variables stand. */
+  /** The name of the env file under which the parsed variables would be stored. */
   readonly file: string;
   /** The variables to which the files may refer, besides those of the shell. */
   readonly known?: readonly StackVariable[];
+  /** Variables to add to Compose's environment. */
   readonly shell?: Environment;
 }
 
-/** Has Compose parse env files. Its errors are replaced, because they would quote values. */
+/**
+ * Has Compose parse env files, and returns their variables. Compose's error messages are replaced, because they would
+ * print the values, which may be passwords.
+ */
 export async function parseEnvFiles(
   { docker, connection }: Pick<Toolchain, 'docker' | 'connection'>,
   files: readonly Omit<EnvFile, 'path'>[],
@@ -158,7 +175,8 @@ export async function parseEnvFiles(
   };
   const { code, out, err } = await read(context, entries);
   if (code !== 0) {
-    // If Compose fails without any variable too, the files are not to blame, and its message can quote no value.
+    // Compose is run again without any variables. If it fails then too, the files are not the cause, and that second
+    // message is safe to show, because it cannot contain a value.
     const bare = await read(docker.temporaryFile(''), []);
     if (bare.code !== 0) throw invalid(`docker compose: ${messageOf(bare.err.trim())}`);
     const names = files.map((one) => one.file).join(', ');
@@ -177,8 +195,8 @@ export async function parseEnvFiles(
 }
 
 /**
- * The env files of services that git does not track. Tracked ones come with every checkout, and their edits must keep
- * counting.
+ * The files under `env_file` that git does not track, and whose variables are therefore worth storing in the swarm. A
+ * tracked file comes with every checkout, and stored values would override later edits of it.
  */
 export function untrackedFiles({ docker }: Pick<Toolchain, 'docker'>, byService: Named<readonly EnvFile[]>): EnvFile[] {
   const files = distinctFiles(byService).filter(({ file }) => file !== DOT_ENV);

@@ -26,7 +26,10 @@ import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
 import { openToolchain } from './toolchain.js';
 
-/** Call options for creating and removing the secrets and configs of one run. Ctrl-C must not cancel these calls. */
+/**
+ * The call options for creating and removing the secrets and configs of one run. Ctrl-C must not cancel these calls, or
+ * the secrets and configs would be left behind.
+ */
 const UNINTERRUPTED = { signal: NEVER, timeoutMs: 30_000 };
 
 interface InactiveRequest extends ProjectFlags {
@@ -37,16 +40,17 @@ interface InactiveRequest extends ProjectFlags {
 }
 
 /**
- * A service that exists only in this process, with the secrets and configs that were created for it. Disposing removes
- * them.
+ * A service that is not deployed, because its profile is off, and that exists only in this process for a one-off
+ * command. Disposing it removes the secrets and configs that were created in the swarm for it.
  */
 export interface InactiveService extends AsyncDisposable {
   readonly service: Service;
 }
 
 /**
- * Builds a service of the project in this folder whose profile was not deployed. The stack gets neither the service nor
- * a revision. Undefined if there is no such service, or if the project is not that of the stack.
+ * Prepares a one-off command for a service of the local project that is not deployed, because its profile is off. It
+ * builds and delivers the service's image, and makes its spec. The service is not added to the stack, and the stack
+ * gets no new revision. Returns undefined if the project has no such service, or is not the project of this stack.
  */
 export async function openInactive(
   base: ComposeDeps,
@@ -67,7 +71,8 @@ export async function openInactive(
   const deps = { ...toolchain, compose, only: name, isPreview: (await readPreview(connection, stack)) !== undefined };
   const first = await prepare(deps);
   if (first.conflict !== undefined) throw refusal(first.conflict);
-  // No plan would announce a push, so the image is copied to the nodes if that is possible.
+  // The image is copied to the nodes if possible, and not pushed, because this command shows no plan that would
+  // announce a push.
   const copied = canCopy(deps, first.deployTarget) ? [swarmName(name)] : [];
   const source = { ...first, written: withCopied(first.written, copied), project: withCopied(first.project, copied) };
   await using cleanUp = new AsyncDisposableStack();
@@ -111,7 +116,8 @@ async function createForRun(
   let spec: Service['spec'];
   for (const [at, { object }] of items.entries()) {
     const name = typeof object.value === 'object' ? nameOf({ spec: object.value }) : '';
-    // A copy under another name has today's content, and changes no service that uses the original.
+    // Each secret and config is created under a temporary name. So the run gets the current content, and the services
+    // that use the deployed secret or config stay unchanged.
     const annotations = { name: `${prefix}-${at}`, labels: { [NAMESPACE_LABEL]: stack } };
     if (object.case === 'service') spec = object.value;
     else if (object.case === 'network' && !networkIds.has(name)) {
@@ -154,7 +160,10 @@ async function createForRun(
   return { service, [Symbol.asyncDispose]: () => kept.disposeAsync() };
 }
 
-/** A secret or config that a leftover job still uses cannot be removed now. It is removed with the stack. */
+/**
+ * Ignores the failure to remove a secret or config. That fails while a leftover job still uses it, and it is then
+ * removed later, with the stack.
+ */
 function ignoringFailure(call: Promise<unknown>): Promise<void> {
   return call.then(
     () => undefined,

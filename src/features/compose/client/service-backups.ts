@@ -7,8 +7,9 @@ import { membersOf, type Project, type ProjectService } from '../model/project.j
 import type { Remarks } from '../model/remarks.js';
 
 /**
- * Copies the backup job of a labelled volume to each image volume that is mounted below it, because the user sees that
- * as a folder of the labelled one. Both jobs then accept an empty volume.
+ * Adds a backup job for each `VOLUME` of an image whose path lies inside a volume with backup labels. Such a path gets
+ * its own volume, but the user sees it as a folder of the labelled volume, and expects it in the backup. The new job is
+ * a copy of the labelled volume's job. Both jobs then accept an empty volume, because all files may be in the other.
  */
 export function withInheritedBackups(project: Project, remarks: Remarks): Project {
   const services = { ...project.services };
@@ -38,7 +39,8 @@ export function withInheritedBackups(project: Project, remarks: Remarks): Projec
 }
 
 /**
- * Notes services whose volumes have different backup schedules. Only backups that run at the same time share a pause.
+ * Notes services whose writable volumes have different backup schedules. Only backups that run at the same time share
+ * one pause of the service, and so capture its volumes in the same state.
  */
 export function noteDifferentSchedules(project: Project, remarks: Remarks): void {
   for (const { name, service } of membersOf(project)) {
@@ -59,7 +61,10 @@ function isBackupJob(service: ProjectService | undefined): boolean {
   return service?.deploy?.labels?.[BACKUP_OF_LABEL] !== undefined && service.environment?.['BACKUP_PATH'] !== undefined;
 }
 
-/** The job for the volume `key`, copied from that for `from`. The commands for a dump are not copied. */
+/**
+ * Makes the backup job for the volume `key` by copying the job of the volume `from`. The commands that dump and load a
+ * database are not copied.
+ */
 function copiedJob(job: ProjectService, from: string, key: string, project: Project): ProjectService {
   const volume = project.volumes?.[key]?.name ?? '';
   const { path } = seriesOf(project.name, key);

@@ -20,17 +20,23 @@ import type { ProjectDeps } from './compose-cli.js';
 import type { Prepared } from './prepare.js';
 
 /**
- * The least time for the stack to start, even after a slow build. A takeover that fails has already stopped the
- * application.
+ * The least time that the stack gets to start in a takeover, even if a slow build has used up the user's timeout. By
+ * then the takeover has stopped the application, so giving up too early would cause an outage for nothing.
  */
 const TAKEOVER_MS_MIN = 60_000;
 
-/** How long the stack may take to start: what is left of the user's timeout. Without one, the leader decides. */
+/**
+ * How long the stack may take to start in a takeover: what is left of the user's timeout, but at least a minute if the
+ * timeout allows that. Undefined without a timeout, and the leader then decides.
+ */
 export function takeoverTimeMs(timeoutMs: number | undefined, leftMs: number): number | undefined {
   return timeoutMs && Math.ceil(Math.min(timeoutMs, Math.max(leftMs, TAKEOVER_MS_MIN)));
 }
 
-/** The takeover to send with the plan. Undefined if the deployment takes no project over. */
+/**
+ * Makes the takeover request that is sent to the leader with the stack. Undefined if the deployment takes no project
+ * over.
+ */
 export function takeoverRequest(
   { deployTarget, folders, claims, opened }: Prepared,
   timeoutMs = 0,
@@ -48,7 +54,10 @@ export function takeoverRequest(
   });
 }
 
-/** Where the stack would differ from the containers that it takes over. */
+/**
+ * Has the project's node compare Compose's containers with the new specs, and returns the differences as lines for the
+ * plan. If the node or the leader cannot do that, only the client's own comparison is returned, with a warning.
+ */
 export async function compareWithCompose(
   { connection }: Pick<ProjectDeps, 'connection'>,
   { project, deployTarget }: Prepared,
@@ -69,8 +78,8 @@ export async function compareWithCompose(
 }
 
 /**
- * Refuses a takeover whose plan has a task without a node, or away from its files. An ordinary deployment may wait for
- * a node, but a takeover would wait with the application down.
+ * Returns an obstacle for each service of a takeover that has no node in the plan, or would start on a node without its
+ * files. An ordinary deployment may wait for a node, but a takeover would wait while the application is down.
  */
 export function takeoverObstacles({ project, deployTarget }: Prepared, { steps }: StackPlan): readonly string[] {
   if (deployTarget.takeoverContainers === undefined) return [];
@@ -88,7 +97,10 @@ export function takeoverObstacles({ project, deployTarget }: Prepared, { steps }
   });
 }
 
-/** Has the nodes fetch the images of their planned tasks, so that no pull falls into the outage. */
+/**
+ * Before a takeover stops the containers, has the nodes pull the images of their planned tasks, to keep the outage
+ * short.
+ */
 export async function fetchImages(
   { connection }: Pick<ProjectDeps, 'connection'>,
   { deployTarget }: Prepared,

@@ -6,10 +6,13 @@ import type { ComposeDeps, Toolchain } from './deps.js';
 import { withContext, withoutEngine, type DockerCommand, type EngineAccess } from './docker-command.js';
 import { checkEngine, checkTools } from './environment-checks.js';
 
-/** BuildKit's names for the architectures that engines report. */
+/** Maps the architectures that engines report to BuildKit's names for them. */
 const PLATFORMS: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armv7l: 'arm/v7' };
 
-/** Opens and checks the docker command and the engine that builds, on a manager or through a docker context. */
+/**
+ * Checks the docker command, and connects to the engine that builds. The command either runs on a manager, or reaches a
+ * manager through a docker context.
+ */
 export async function openToolchain(deps: ComposeDeps): Promise<Toolchain & Disposable> {
   const { manager, machine } = deps;
   using opened = new DisposableStack();
@@ -27,7 +30,10 @@ async function onManager(deps: ComposeDeps, docker: DockerCommand, opened: Dispo
   return { ...deps, docker, engine: opened.use(deps.machine.openEngine(address)), address, isAdmin: true };
 }
 
-/** An admin builds on the manager's engine. Other users build on their own machine, for the manager's architecture. */
+/**
+ * Opens the toolchain for a docker context. An admin builds on the manager's engine. Other users build on their own
+ * machine, for the manager's architecture.
+ */
 async function throughContext(
   deps: ComposeDeps,
   docker: DockerCommand,
@@ -38,7 +44,8 @@ async function throughContext(
   const { signal } = connection;
   const { environment } = machine;
   const inspect = ['context', 'inspect', '--format={{.Endpoints.docker.Host}}', '--', context];
-  // The login takes longest, so it starts first. Its error also explains a broken context best.
+  // Logging in to the manager takes longest, so it starts first. If the context is broken, the login's error is also
+  // the clearest.
   const login = Promise.all([connection.health.check({}, connection.call), tunnelsEngine(connection)]);
   login.catch(() => undefined);
   const [usual, inspected] = await Promise.all([checkTools(deps, docker), docker.run(inspect, {}, signal)]);
@@ -57,7 +64,8 @@ async function throughContext(
     architectureOf(manager, signal),
     architectureOf(own, signal),
   ]);
-  // Without it, a laptop with another processor would build images that no node can run.
+  // The manager's platform becomes the default for builds. Otherwise a laptop with another processor would build images
+  // that no node can run.
   const platform =
     swarmArchitecture && localArchitecture && swarmArchitecture !== localArchitecture
       ? `linux/${PLATFORMS[swarmArchitecture] ?? swarmArchitecture}`
@@ -73,8 +81,8 @@ async function throughContext(
 }
 
 /**
- * Whether the manager tunnels its Engine API through this connection. Older ones do not, nor any for a user with a
- * certificate.
+ * Whether the manager can tunnel its Engine API through this connection. Older managers cannot, and no manager does it
+ * for a user who logs in with a certificate.
  */
 async function tunnelsEngine({ engineConnections, call }: Connection): Promise<boolean> {
   const attempt = async (): Promise<true> => {
@@ -84,7 +92,10 @@ async function tunnelsEngine({ engineConnections, call }: Connection): Promise<b
   return (await attempt().catch(unlessUnknown)) ?? false;
 }
 
-/** Undefined without an engine, which a project needs only for builds. */
+/**
+ * The architecture of an engine. Undefined if the engine does not answer, which is no error, because a project without
+ * builds needs no local engine.
+ */
 function architectureOf({ engine }: EngineAccess, signal: AbortSignal): Promise<string | undefined> {
   return engine.json<{ readonly Architecture: string }>({ method: 'GET', path: '/info' }, signal).then(
     ({ Architecture }) => engineArchitecture(Architecture),

@@ -18,8 +18,9 @@ import type { ProjectDeps } from './compose-cli.js';
 import { isInRegistry } from './image-sources.js';
 
 /**
- * The image that the stack runs already, if it was built from the same inputs and nodes can still get it.
- * `isHere` says whether the engine that builds has it too.
+ * Returns the image that the stack already runs, if it was built from the same inputs, and nodes can still get it.
+ * `isHere` says whether the engine that builds has the image too.
+ * @param inputs the hash of the inputs of the new build.
  */
 export async function unchangedImage(
   deps: ProjectDeps,
@@ -37,8 +38,8 @@ export async function unchangedImage(
 }
 
 /**
- * Records in a label of each service what its image was built from. The label changes only together with the image, so
- * it never causes an update by itself.
+ * Gives each service a label with the hash of the inputs from which its image was built. The label changes only
+ * together with the image, so the label alone never causes an update.
  */
 export function withInputLabels(
   {
@@ -62,16 +63,17 @@ function recordedInputs(service: Service | undefined): string | undefined {
   return service?.spec?.annotations?.labels[INPUTS_LABEL];
 }
 
-/** Whether a registry or a manager has an image that the engine that builds lacks. */
+/** Whether nodes can still get an image that the engine that builds lacks, from a registry or from a manager. */
 async function isSupplied(deps: ProjectDeps, name: string, deployTarget: DeployTarget): Promise<boolean> {
   const { connection, docker, isAdmin } = deps;
   if (!isSwarmImage(name)) {
     if (await isInRegistry(deps, name)) return true;
-    // The docker command may have a login that the swarm lacks.
+    // The docker command is asked too, because it may have a registry login that the swarm lacks.
     const { code } = await docker.run(['buildx', 'imagetools', 'inspect', '--raw', name], {}, connection.signal);
     return code === 0;
   }
-  // An admin builds on the manager. Other users may not look into its engine, and go by what the swarm reports.
+  // An admin builds on the manager's engine, so it is already known that the manager lacks the image. Other users may
+  // not look into that engine, and rely on what the swarm reports.
   if (isAdmin) return false;
   const services = deployTarget.services.filter(({ spec }) => imageOfSpec(spec?.task) === name);
   try {
@@ -83,8 +85,9 @@ async function isSupplied(deps: ProjectDeps, name: string, deployTarget: DeployT
 }
 
 /**
- * Whether no manager seems to have the image. It goes by the findings in the history, which every role may read, and by
- * rejected tasks: after a restore of the swarm on new servers, those appear before the finding.
+ * Whether no manager seems to have a copied image. One sign is the finding `image-unsupplied`, a problem that the
+ * leader records in the history, which users of every role may read. The other sign is that tasks with the image are
+ * rejected and none runs: after a restore of the swarm on new machines, that shows earlier than the finding.
  */
 async function seemsLost(connection: Connection, image: string, services: readonly Service[]): Promise<boolean> {
   const { control, history, clock, call } = connection;

@@ -9,9 +9,10 @@ import { membersOf, replicasOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 
 /**
- * The names of the local volumes with driver options that pin no service to a node. Such a volume may be meant as one
- * per node, like a cache in a tmpfs, or hold the same files everywhere, like a directory on which each node mounts a
- * NAS.
+ * Finds the local volumes with `driver_opts` that should not keep their services on one node, and returns their names.
+ * Such a volume may be meant as one for each node, like a cache in a tmpfs. Or it may hold the same files everywhere,
+ * like a directory on which each node mounts a NAS. A volume that is unpinned only because it is already in use on
+ * several nodes, or because the leader is too old, gets a note.
  */
 export async function unpinnedVolumesOf(
   connection: Connection,
@@ -33,7 +34,8 @@ export async function unpinnedVolumesOf(
     const hasOneName = volumePattern(name, 'id', { name: project.name, labels: {} }) !== undefined;
     const nodeIds = new Set(placed.flatMap((task) => (volumesOfTask(task).includes(name) ? task.nodeId : [])));
     const isScattered = nodeIds.size > 1 && !deployTarget.records.some(({ volume }) => volume === name);
-    // Nothing in a tmpfs outlasts its only task.
+    // A tmpfs that only one task uses loses its files with that task, so there is nothing to keep the service on its
+    // node.
     const isScratch =
       own.every(({ driver, driver_opts }) => volumeStorage(driver, driver_opts) === 'memory') &&
       own.reduce((sum, { member }) => sum + replicasOf(member.service), 0) <= 1;

@@ -9,7 +9,9 @@ import { swarmName } from '../model/swarm-names.js';
 import type { ComposeCli, ProjectDeps } from './compose-cli.js';
 import { distinctFiles, namesOfFile, parseEnvFiles, type EnvFile } from './project-variables.js';
 
-/** Notes the stored variables that have another value on this machine, and says which value wins. */
+/**
+ * Notes the stored variables that have another value in this machine's shell or env files, and says which value wins.
+ */
 export async function noteOverrides(deps: ProjectDeps, remarks: Remarks): Promise<void> {
   const { compose, machine, manager } = deps;
   const { stack, envFiles, areEnvFilesGiven } = compose.invocation;
@@ -38,8 +40,8 @@ export async function noteOverrides(deps: ProjectDeps, remarks: Remarks): Promis
 }
 
 /**
- * Refuses a deployment that would lose values because this machine lacks an env file of the last one. Returns the env
- * files to record, against which the next deployment is checked.
+ * Refuses a deployment that would lose values, because this machine lacks an env file that the last deployment had.
+ * Returns the env files to record in the swarm, against which the next deployment is checked.
  */
 export async function checkEnvFiles(
   deps: ProjectDeps,
@@ -93,7 +95,11 @@ async function lostNames(
   return used.names.filter((name) => unset.includes(name));
 }
 
-/** Reports the variables that sudo may have hidden, and about which Compose does not warn. */
+/**
+ * Under sudo, reports the unset variables about which Compose does not warn, because sudo may have removed them from
+ * the user's environment. A variable that `environment` passes on without a value is refused, unless the deployed
+ * service lacks it too. Variables that take their defaults get a note.
+ */
 export async function checkHiddenVariables(
   compose: Pick<ComposeCli, 'defaulted'>,
   project: Project,

@@ -19,7 +19,8 @@ import type { ProjectDeps } from './compose-cli.js';
 import { namesOfFile, type EnvFile } from './project-variables.js';
 
 /**
- * The most pairs of a variable and a service to record. The record must fit into one transaction with the deployment.
+ * The limit on the size of the record of variable uses, counted in pairs of a variable and a service that reads it. The
+ * record must fit into one transaction of the store, together with the deployment.
  */
 const PAIRS_MAX = 4_000;
 
@@ -30,8 +31,9 @@ interface Translation {
 }
 
 /**
- * Returns the record of which service reads which variable, and notes about stored variables that nothing reads. There
- * is no record if Compose cannot print the project before interpolation, or if it would be too large.
+ * Makes the record of which service reads which variable, which is stored with the deployment. It also returns notes
+ * about stored variables that nothing reads. There is no record if Compose cannot print the project before
+ * interpolation, or if the record would be too large.
  */
 export async function variableUses(
   deps: ProjectDeps,
@@ -61,7 +63,8 @@ export async function variableUses(
 }
 
 /**
- * The record for one variable. For a stored one it has a fingerprint, by which a later change of the value is detected.
+ * Makes the record's entry for one variable. The entry of a stored variable has a fingerprint of the deployed value, by
+ * which a later change of the stored value is detected.
  */
 function recorded(
   { compose, machine, services: named }: Pick<ProjectDeps, 'compose' | 'machine' | 'services'>,
@@ -69,7 +72,8 @@ function recorded(
   { file, name, services }: VariableReaders,
   stored: StackVariable | undefined,
 ): VariableUse {
-  // A service whose profile is off is not deployed, but the variable is still needed.
+  // Services whose profile is off are not listed. If only such services read the variable, it is recorded as read by
+  // the whole project, so that it does not count as unused.
   const active = services.map(swarmName).filter((key) => key in whole.services);
   const names = active.map((key) => `${project.name}_${key}`);
   const isOnlyOfProject = services.length > 0 && active.length === 0;

@@ -25,8 +25,8 @@ export function addressLabels(
   if (service.network_mode !== undefined) return {};
   const { ports = [], labels = {} } = service;
   const hasDefaults = hasComposeDefaults(member, deployTarget);
-  // A privileged container may forward connections by NAT, as Docker in Docker does. With real client addresses,
-  // its replies would be lost.
+  // A published port asks for the real addresses of its clients, except in a privileged container. Such a container may
+  // forward connections by NAT, as Docker in Docker does, and its replies to real client addresses would be lost.
   const wantsClients = service.privileged !== true && ports.some((port) => !hasAddress(port) && port.mode !== 'host');
   if (wantsClients && !hasDefaults && labels[CLIENT_IP_LABEL] === undefined && managersHave(SINCE_0_11, deployTarget)) {
     remarks.note('client-ip', `services.${name}.ports`, "the server sees a node's address instead of its clients'", {
@@ -45,8 +45,9 @@ export function addressLabels(
 }
 
 /**
- * Whether the service's names resolve to its only task from the start, instead of to a load balancer. `endpoint_mode:
- * vip` or `order: start-first` turns that off.
+ * Whether the service's names resolve to the address of its only task, from that task's start, instead of to a load
+ * balancer. That holds for a service with an `ipv4_address`. It also holds for a long-running service with one task and
+ * the Compose defaults, unless the service has `endpoint_mode: vip` or `order: start-first`.
  */
 export function ownsAddress(member: NamedService, deployTarget: DeployTarget): boolean {
   if (writtenAddressesOf(member).length > 0) return true;
@@ -90,7 +91,8 @@ function checkedAddresses(member: NamedService, deployTarget: DeployTarget, rema
 }
 
 /**
- * Why the service cannot have this fixed address. The leader checks the rest, such as the subnets of external networks.
+ * Returns the reason why the service cannot have this fixed address, or undefined if it can. The leader checks what the
+ * project does not show, such as the subnets of external networks.
  */
 function problemOf(
   { network, address }: FixedAddress,

@@ -27,8 +27,8 @@ import {
 import type { Remarks } from './remarks.js';
 
 /**
- * Applies the record of a takeover: the project gets the volumes, files, images and aliases that Compose's containers
- * had.
+ * Applies the record of a takeover to the project. The services then get the volumes, files, images and aliases that
+ * Compose's containers had, although the Compose files may name others.
  */
 export function withAdopted(given: Project, adopted: AdoptedProject, paths: ProjectPaths, remarks: Remarks): Project {
   const volumes: Record<string, Declared> = mapValues(given.volumes, (volume) => ({
@@ -50,7 +50,10 @@ export function withAdopted(given: Project, adopted: AdoptedProject, paths: Proj
   return { ...changed, secrets: mountedPayloads(changed, 'secrets'), configs: mountedPayloads(changed, 'configs') };
 }
 
-/** The source of a bind mount as the files write it, which is the same on every machine that has the project. */
+/**
+ * Turns the absolute source of a bind mount back into its written form, such as `./data` or `~/app`. That form is the
+ * same on every machine that has the project, so the record of a takeover uses it.
+ */
 export function writtenSource(source: string, { deployTarget, relativePaths }: ProjectPaths): string {
   return isWithin(source, deployTarget.directory)
     ? projectPath(source, deployTarget)
@@ -66,8 +69,8 @@ export function mountOfPayload(project: Project, kind: 'secrets' | 'configs', us
 }
 
 /**
- * Mounts the anonymous volumes that were taken over, and adds them to `volumes`. A named volume, folder or tmpfs that
- * the files now have at the same path takes precedence.
+ * Mounts the anonymous volumes that the service has taken over from its container, and adds them to `volumes`. Such a
+ * volume is skipped if the Compose files now mount a named volume, a folder or a tmpfs at the same path.
  */
 function withAnonymousVolumes(
   { name, service }: NamedService,
@@ -87,7 +90,10 @@ function withAnonymousVolumes(
   return { ...service, volumes: mounts };
 }
 
-/** Mounts the node's own files where the takeover kept them, instead of sending those of this checkout. */
+/**
+ * Points bind mounts, secrets and configs at the node's own files, if the takeover's record lists them in `binds`. The
+ * files of this checkout are then not sent.
+ */
 function withNodeFiles(
   { service, project }: NamedService,
   { binds, nodeId }: AdoptedProject,
@@ -128,8 +134,8 @@ function withAliases({ name, service }: NamedService, { aliases }: AdoptedProjec
 }
 
 /**
- * Keeps the image that the service ran under Compose. Once the service has run another image, it never gets this one
- * back, because a database may have upgraded its files.
+ * Keeps the image that the service ran under Compose. Once the service has run another image, it never returns to the
+ * recorded image, because a database may have upgraded its files in the meantime.
  */
 function withRunningImage(
   member: NamedService,
@@ -150,7 +156,10 @@ function withRunningImage(
   return { ...rest, image: kept.image };
 }
 
-/** Pins a service to the project's node if its placement, which Compose ignored, would let it leave its files there. */
+/**
+ * Pins a service that was taken over to the project's node, if the service has files there and its `deploy.placement`
+ * allows other nodes. Compose ignored that placement, but in a swarm it could move the tasks away from their files.
+ */
 function onProjectNode(member: NamedService, { services }: AdoptedProject, deployTarget: DeployTarget): ProjectService {
   const { name, service } = member;
   const { deploy } = service;

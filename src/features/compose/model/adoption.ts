@@ -23,7 +23,7 @@ import { isGlobal, isJob, replicasOf, type Mount, type NamedService, type Projec
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
 
-/** A container that Compose has created, with the service of the project's files that will replace it. */
+/** A container that Compose has created, together with the project's service that will replace it in a takeover. */
 export interface MatchedContainer {
   readonly member: NamedService;
   readonly container: ComposeContainer;
@@ -33,8 +33,8 @@ export interface MatchedContainer {
 type Facts = ProjectPaths & { readonly disk: ProjectDisk };
 
 /**
- * Matches Compose's containers with the project's services, running ones first. A running container without a service
- * is refused, because the takeover would cut it off.
+ * Matches Compose's containers with the project's services, and returns the running containers first. A running
+ * container that matches no service is refused, because the takeover would cut it off from the project's services.
  */
 export function matchContainers(
   project: Project,
@@ -57,7 +57,10 @@ export function matchContainers(
   return matches.toSorted((a, b) => Number(b.container.isRunning) - Number(a.container.isRunning));
 }
 
-/** The running containers, and one for each service that has none. */
+/**
+ * Selects the containers that a takeover compares with their services: all running containers, and one stopped
+ * container for each service that has no running container.
+ */
 export function comparedContainers(matches: readonly MatchedContainer[]): readonly MatchedContainer[] {
   const isFirstOfService = (matched: MatchedContainer): boolean =>
     matches.find(({ member }) => member.name === matched.member.name) === matched;
@@ -65,8 +68,8 @@ export function comparedContainers(matches: readonly MatchedContainer[]): readon
 }
 
 /**
- * Makes the record of a takeover: what the stack must use instead of what the files name, to continue with the same
- * data.
+ * Makes the record of a takeover. It lists the volumes, node paths, images and aliases that the stack must use instead
+ * of those in the Compose files, so that the services continue with the data of Compose's containers.
  */
 export function adoptionOf(
   project: Project,
@@ -105,12 +108,14 @@ export function adoptionOf(
   });
 }
 
-/** The container's mount with the same path and type as this mount of the files. */
+/** Finds the container's mount that has the same target and type as this mount from the Compose files. */
 export function mountedAs({ mounts }: ComposeContainer, { type, target }: Mount): ComposeContainer_Mount | undefined {
   return mounts.find((one) => one.type === type && cleanPath(one.target) === cleanPath(target));
 }
 
-/** The registry's digest of the image that the container runs. */
+/**
+ * The registry's digest of the image that the container runs. Undefined if the engine lists none for that repository.
+ */
 export function runningDigest({ image, imageDigests }: ContainerDetails): string | undefined {
   const repository = withoutTag(plainName(image));
   return digestOf(imageDigests.find((one) => plainName(one).startsWith(`${repository}@`)) ?? '');
@@ -119,7 +124,8 @@ export function runningDigest({ image, imageDigests }: ContainerDetails): string
 /** Whether the container seems to be a database server, judged by its writable mounts, its command and its image. */
 export function isDatabase({ member, container, details: { image, entrypoint, command } }: MatchedContainer): boolean {
   const written = container.mounts.filter(({ readOnly }) => !readOnly);
-  // A program that is built on a database's image inherits its VOLUME.
+  // An anonymous volume at a database's path proves nothing: any image that is built on a database's image inherits its
+  // VOLUME.
   const hasPath = written.some(({ source, target }) => databaseAt(target) !== undefined && !isAnonymousName(source));
   const isServer =
     serverIn([...entrypoint, ...command].join(' ')) !== undefined ||
@@ -128,8 +134,8 @@ export function isDatabase({ member, container, details: { image, entrypoint, co
 }
 
 /**
- * All Compose files that the containers were created from. Compose keeps unchanged containers, so each may list only
- * some.
+ * All Compose files that the containers were created from. Compose does not recreate unchanged containers, so a single
+ * container may list only some of the files.
  */
 export function composeFilesOf(matches: readonly MatchedContainer[]): readonly ContainerDetails_ComposeFile[] {
   const lists = comparedContainers(matches).map(({ details }) => details.composeFiles);
@@ -143,7 +149,10 @@ function writtenAt({ service }: NamedService, target: string): Mount | undefined
   return service.volumes?.find((mount) => cleanPath(mount.target) === cleanPath(target));
 }
 
-/** Refuses a container's writable mount that the project's files lack, because the service would lose those data. */
+/**
+ * Refuses the takeover if the container has a writable mount that the Compose files lack, because the service would
+ * lose the data in that mount. Volumes at paths that the files do not mention are left to `anonymousVolumesOf`.
+ */
 function checkMounts({ member, container }: MatchedContainer, remarks: Remarks): void {
   for (const { type, source, target, readOnly } of container.mounts) {
     const written = writtenAt(member, target);
@@ -154,8 +163,9 @@ function checkMounts({ member, container }: MatchedContainer, remarks: Remarks):
 }
 
 /**
- * The volumes of a service's container that the files do not name: anonymous ones, those of the image, and named ones
- * that were removed from the files. Only a service with one replica keeps them.
+ * Lists, for the takeover's record, the volumes of a service's container that the Compose files do not name: anonymous
+ * volumes, those of the image, and named volumes that were removed from the files. Only a service with one replica
+ * keeps them. For other services, an anonymous volume gets a note, and a named volume is refused.
  */
 function anonymousVolumesOf(replicas: readonly MatchedContainer[], remarks: Remarks) {
   return replicas.flatMap(({ member, container }) =>
@@ -177,8 +187,8 @@ function anonymousVolumesOf(replicas: readonly MatchedContainer[], remarks: Rema
 }
 
 /**
- * The bind mounts that keep the node's path, because this checkout lacks the same files. Writable folders become
- * volumes instead.
+ * Lists the bind mounts that keep their path on the node after the takeover, because this checkout does not have the
+ * same files as the container. The project's writable folders are not listed, because they become volumes.
  */
 function keptBinds(project: Project, matches: readonly MatchedContainer[], facts: Facts) {
   const { deployTarget, disk } = facts;
@@ -207,8 +217,9 @@ function keptBinds(project: Project, matches: readonly MatchedContainer[], facts
 }
 
 /**
- * The image to record, so that the service keeps what it runs. Usually its tag or digest finds it, and no record is
- * needed. A database keeps its image even if the files now name another.
+ * Returns the record's entry that makes the service keep its container's image, or nothing if no entry is needed.
+ * Usually none is, because the tag or digest still finds that image. If the Compose files now name another image, only
+ * a database keeps the old image.
  */
 function keptImage(matched: MatchedContainer) {
   const { member, details } = matched;
@@ -224,7 +235,10 @@ function keptImage(matched: MatchedContainer) {
   return { service: member.name, written, image: isFoundByName ? exact : imageId };
 }
 
-/** The container's name as an alias. A name such as `shop-db-1` may be in a variable, a database or another project. */
+/**
+ * Returns the record's entry that keeps the container's name as a network alias of the service. A name such as
+ * `shop-db-1` may still be used as a host name in a variable, in a database or by another project.
+ */
 function keptName({ member, container }: MatchedContainer) {
   return container.name === member.service.container_name ? [] : { service: member.name, name: container.name };
 }

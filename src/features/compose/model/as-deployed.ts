@@ -15,17 +15,25 @@ import { runsBackup } from '../../backups/model/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import type { Remarks } from './remarks.js';
 
-/** The only mode of a tmpfs that releases up to 0.9.0 took. They did not pass it on. */
+/**
+ * The only `mode` of a tmpfs that releases up to 0.9.0 accepted in a Compose file. They left it out of the spec, so the
+ * services that they deployed have no mode.
+ */
 const DROPPED_MODE = 0o1777;
 
-/** The value of the defaults label while a service mounts a whole volume instead of its `subpath`. */
+/**
+ * A value of `DEFAULTS_LABEL`. It marks a service that has the Compose defaults, but still mounts a whole volume
+ * although the Compose file names a `subpath`. An old `docker stack deploy` dropped that key, and applying it now would
+ * hide the service's files. The mark tells later deployments to keep mounting the whole volume.
+ */
 const EXCEPT_SUBPATH = 'except-subpath';
 
 const HEALTH_DURATIONS = ['interval', 'timeout', 'startPeriod', 'startInterval'] as const;
 
 /**
- * Adjusts a spec to the deployed one, so that an unchanged project replaces no task. Earlier releases and docker
- * commands ordered lists differently, and dropped some settings.
+ * Adjusts a new spec to the form of the deployed spec, so that an unchanged project replaces no task. Earlier releases
+ * deployed through `docker stack deploy`, whose versions sorted lists differently and dropped some settings.
+ * @param old the deployed spec. Undefined for a new service.
  * @param key the service's key in the project, for notes.
  */
 export function asDeployed(
@@ -47,7 +55,8 @@ export function asDeployed(
     defaults === undefined
       ? withoutSettingsNeverDeployed({ ...exact, mounts }, deployed, key, remarks)
       : { ...exact, mounts };
-  // With only a pids limit, the docker command wrote empty limits when it created a service, and none in an update.
+  // If a service had only a pids limit, `docker stack deploy` wrote an empty `limits` when it created the service, but
+  // no `limits` in an update. So empty limits are left out if the deployed spec has no `limits`.
   const { nanoCpus, memoryBytes } = task.resources?.limits ?? {};
   const staysUnlimited = nanoCpus === 0n && memoryBytes === 0n && old?.task?.resources?.limits === undefined;
   return {
@@ -64,7 +73,11 @@ export function asDeployed(
   };
 }
 
-/** Versions of the docker command order some lists differently or by chance, and write "no duration" in two ways. */
+/**
+ * Copies meaningless details from the deployed container spec: the order of secrets, configs and hosts, and whether an
+ * unset duration of the health check is 0 or absent. Versions of the docker CLI differ in these details, and any
+ * difference would replace the tasks.
+ */
 function inEarlierForm(container: ContainerSpec, deployed: ContainerSpec): ContainerSpec {
   const fileOf = ({ target }: SecretReference | ConfigReference): string =>
     target.case === 'file' ? target.value.name : '';
@@ -79,8 +92,8 @@ function inEarlierForm(container: ContainerSpec, deployed: ContainerSpec): Conta
 }
 
 /**
- * Whether both are the same backup job. Its command need not be updated, because the leader gives each run its own
- * script.
+ * Whether both specs are backup jobs with the same variables. Such a job keeps its deployed command, because the leader
+ * gives each run the leader's own backup script anyway.
  */
 function isSameBackup(container: ContainerSpec, deployed: ContainerSpec): boolean {
   return (
@@ -106,7 +119,11 @@ function withEarlierZeros(check: HealthConfig, earlier: HealthConfig | undefined
   return { ...check, ...Object.fromEntries(unsaid.map((name) => [name, earlier[name]])) };
 }
 
-/** Before version 28, `docker stack` dropped `subpath`. A service that has run so has its files at the volume's root. */
+/**
+ * Removes `subpath` from each mount that is deployed without it, and notes that. Before version 28,
+ * `docker stack deploy` dropped `subpath`. Such a service has written its files to the root of the volume, and would no
+ * longer find them in the subpath.
+ */
 function withWholeVolumes(mounts: readonly Mount[], deployed: ContainerSpec, key: string, remarks: Remarks): Mount[] {
   return mounts.map((mount, at) => {
     const { volumeOptions: options, source, target } = mount;
@@ -121,8 +138,9 @@ function withWholeVolumes(mounts: readonly Mount[], deployed: ContainerSpec, key
 }
 
 /**
- * Leaves out the settings that earlier releases dropped, if nothing else changes. The service gets them with its next
- * change.
+ * Leaves out the settings that earlier releases dropped: the mode of a tmpfs, `oom_score_adj` and variables without a
+ * value. Adding them would replace the tasks, so the service gets them only when its image, command, variables or
+ * mounts change too.
  */
 function withoutSettingsNeverDeployed(
   exact: ContainerSpec,
@@ -147,7 +165,10 @@ function withoutSettingsNeverDeployed(
   return lossy;
 }
 
-/** The fields of which a change replaces the tasks anyway. */
+/**
+ * The fields that `withoutSettingsNeverDeployed` compares, in a form that ignores order. If one of them has changed,
+ * the deployment replaces the tasks in any case, and may as well add the dropped settings.
+ */
 function replacingFieldsOf({ image, env, command, args, mounts, oomScoreAdj }: ContainerSpec): unknown {
   const mounted = mounts.map(({ target, source, tmpfsOptions }) => `${target} ${source} ${tmpfsOptions?.mode ?? 0}`);
   return [image, env.toSorted(), [...command], [...args], mounted.sort(), oomScoreAdj];

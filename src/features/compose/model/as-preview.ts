@@ -24,7 +24,8 @@ import type { Remarks } from './remarks.js';
 const IN_OVERRIDE = 'in a second Compose file for previews';
 
 /**
- * Turns the project into a preview: it loses all that it would share with production, such as ports, names and backups.
+ * Turns the project into a preview, which is a temporary copy of the stack beside production. It removes or renames all
+ * that the two would otherwise share, such as published ports, the names of volumes and images, and backups.
  */
 export function asPreview(project: Project, remarks: Remarks): Project {
   const own = <T extends Declared>(kind: string, declared: Named<T> | undefined): Named<T> =>
@@ -49,8 +50,8 @@ export function asPreview(project: Project, remarks: Remarks): Project {
 }
 
 /**
- * Refuses host paths and volume drivers in a preview. Call it after the project's own files have become volumes and
- * configs.
+ * Refuses bind mounts of host paths, and volumes with a driver or options, in a preview. Call it after the project's
+ * own files have become volumes and configs, or their bind mounts would be refused too.
  */
 export function checkHostPaths(project: Project, remarks: Remarks): void {
   for (const { name, service } of membersOf(project)) {
@@ -70,8 +71,8 @@ export function checkHostPaths(project: Project, remarks: Remarks): void {
 }
 
 /**
- * Refuses folders that other containers write to. A preview starts with a copy, which would hold the data of
- * production.
+ * Refuses a writable folder of the project that containers or volumes on this machine already use. A preview starts
+ * with a copy of each folder, and that copy would hold the data of production.
  */
 export function checkFoldersUnused(
   binds: readonly Bind[],
@@ -88,7 +89,7 @@ export function checkFoldersUnused(
   }
 }
 
-/** Gives a network, volume, secret or config the preview's own name, and refuses an external one. */
+/** Gives a network, volume, secret or config the preview's own name. It is refused if it is declared as `external`. */
 function ownDeclared<T extends Declared>(declared: T, name: string, key: string, remarks: Remarks): T {
   if (declared.external === true) {
     const remedy = `declare it without external, with !override, ${IN_OVERRIDE}`;
@@ -112,7 +113,8 @@ function previewService(member: NamedService, remarks: Remarks): ProjectService 
   const key = `services.${member.name}`;
   const { ports, labels, deploy, networks, ...rest } = withOwnImage(member);
   if (ports?.length) noteLeftOut(`${key}.ports`, remarks);
-  // They stay in the spec, where the leader ignores them. Without them, the tasks of existing previews would be replaced.
+  // Reservations only get a note. They stay in the spec, where the leader ignores them for a preview, because removing
+  // them would replace the tasks of existing previews.
   if (rest.mem_reservation !== undefined) noteLeftOut(`${key}.mem_reservation`, remarks);
   if (deploy?.resources?.reservations !== undefined) noteLeftOut(`${key}.deploy.resources.reservations`, remarks);
   const hosts = deploy?.labels?.[HOST_LABEL]?.replaceAll(/(?<=^|[\s,])[^\s,:/]+/g, (name) => {
@@ -133,7 +135,8 @@ function previewService(member: NamedService, remarks: Remarks): ProjectService 
 }
 
 /**
- * Renames a built image, because a preview's build must not move a tag of production, in a registry or on the builder.
+ * Gives an image that the project builds a name of the preview's own. Otherwise the preview's build would move a tag
+ * that production uses, in a registry or on the engine that builds.
  */
 function withOwnImage({ service, project }: NamedService): ProjectService {
   const { pull_policy: _, image, ...rest } = service;

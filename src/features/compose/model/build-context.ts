@@ -1,22 +1,25 @@
 import { posix } from 'node:path';
 import type { LocalFile, ProjectDisk } from './project-disk.js';
 
-/** Larger contexts would take too long, or too much memory, to hash in every deployment. */
+/** The limits for hashing a build context. A larger context would take too much time or memory in every deployment. */
 const ENTRIES_MAX = 100_000;
 const CONTEXT_BYTES_MAX = 2 ** 30;
 const FILE_BYTES_MAX = 256 * 2 ** 20;
 
 /**
- * Files in `.git` that differ between clones of one commit. `HEAD` and the refs are hashed, and they determine the
- * rest.
+ * Matches the files in `.git` that differ between clones of one commit, and that are therefore not hashed. `HEAD` and
+ * the refs are hashed, which is enough to identify the commit.
  */
 const OF_ONE_CLONE = /(^|\/)\.git\/(modules\/[^/]+\/)?(index|logs|objects|hooks|FETCH_HEAD|ORIG_HEAD)$/;
 
-/** One step of a path, or `**` for any number of them. */
+/** The pattern for one component of a path, or `**` for any number of components. */
 type Segment = RegExp | '**';
 type Pattern = readonly Segment[];
 
-/** `covered`: the pattern names the path or a folder above it. `above`: it may name something below the path. */
+/**
+ * How a pattern relates to a path. `covered`: the pattern matches the path or a folder above it. `above`: the path is a
+ * folder in which the pattern may match something. `none`: neither.
+ */
 type Match = 'covered' | 'above' | 'none';
 
 /** A folder that a build reads. */
@@ -24,20 +27,20 @@ export interface BuildContext {
   readonly directory: string;
   /** The text of its `.dockerignore`. */
   readonly ignoreList: string;
-  /** Patterns for the files that the Dockerfile takes from it. */
+  /** The patterns of the files that the Dockerfile reads from this folder. */
   readonly sources: readonly string[];
 }
 
 /**
- * The files, folders and links of a context that can affect a build. In doubt a file is listed. Undefined if the context
- * is no folder of this machine, is too large, or has a file that cannot be read.
+ * Lists the files, folders and links of a context that can affect a build. In doubt a file is listed. Returns undefined
+ * if the context is not a folder of this machine, is too large, or has a file that cannot be read.
  */
 export function contextFiles(
   disk: Pick<ProjectDisk, 'treeAt'>,
   { directory, ignoreList, sources }: BuildContext,
 ): readonly LocalFile[] | undefined {
   const ignored = ignoreRules(ignoreList);
-  // The file systems of a Mac ignore case.
+  // The file systems of a Mac ignore case, so the Dockerfile's patterns are matched without regard to case.
   const wanted = sources.map((source) => patternOf(posix.resolve('/', source), 'i') ?? []);
   const matchOf = (path: string): Match => weaker(bestMatch(wanted, path), ignored(path));
   let count = 0;
@@ -46,7 +49,7 @@ export function contextFiles(
   const [root, ...found] = disk.treeAt(directory, isLeftOut);
   if (root?.kind !== 'folder' || count > ENTRIES_MAX) return undefined;
 
-  // A source that is a link, or leads through one, may stand for any file of the context.
+  // A source that is a symbolic link, or leads through one, may stand for any file. So the whole context counts then.
   const followsLink = found.some(
     ({ kind, path }) => kind === 'link' && wanted.some((one) => mayEndAtOrBelow(one, path)),
   );
@@ -61,8 +64,9 @@ export function contextFiles(
 }
 
 /**
- * Returns a function that tells whether the builder may get a path (`covered`), or only something below it (`above`).
- * An exception applies regardless of its position, because builders differ in how later lines override it.
+ * Parses a `.dockerignore`. The returned function tells whether the builder may get a path (`covered`), only something
+ * below it (`above`), or nothing (`none`). An exception (`!pattern`) applies wherever it stands in the file, because
+ * builders differ in how later lines override it.
  */
 function ignoreRules(list: string): (path: string) => Match {
   const lines = list
@@ -78,7 +82,10 @@ function ignoreRules(list: string): (path: string) => Match {
   return (path) => (bestMatch(exclusions, path) === 'covered' ? bestMatch(exceptions, path) : 'covered');
 }
 
-/** The syntax of Go's `filepath.Match`, with `**`. Undefined for its rare forms. The empty pattern covers every path. */
+/**
+ * Parses a pattern in the syntax of Go's `filepath.Match`, extended by `**`. Returns undefined for rare forms, such as
+ * escapes and ranges. The empty pattern covers every path.
+ */
 function patternOf(text: string, flags = ''): Pattern | undefined {
   const steps = posix
     .normalize(text)
@@ -94,7 +101,7 @@ function patternOf(text: string, flags = ''): Pattern | undefined {
       .replaceAll('*', '.*');
     return new RegExp(`^${expression}$`, `su${flags}`);
   });
-  // `logs/**` names what is in the folder, but not a file called logs.
+  // A final `**` needs at least one component: `logs/**` matches what is in the folder, but not a file called logs.
   return segments.at(-1) === '**' ? [...segments.slice(0, -1), /^/] : segments;
 }
 
@@ -118,7 +125,10 @@ function match([segment, ...rest]: Pattern, steps: readonly string[]): Match {
   return steps.some((_, skipped) => match(rest, steps.slice(skipped)) === 'covered') ? 'covered' : 'above';
 }
 
-/** Whether the pattern needs the path's last step, as opposed to covering a folder above it. */
+/**
+ * Whether the pattern matches this very path, or may match something below it. False if the pattern already covers a
+ * folder above the path.
+ */
 function mayEndAtOrBelow(pattern: Pattern, path: string): boolean {
   const steps = path.split('/');
   return match(pattern, steps) !== 'none' && match(pattern, steps.slice(0, -1)) !== 'covered';

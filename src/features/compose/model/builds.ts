@@ -10,23 +10,26 @@ export type Images = ReadonlyMap<string, string>;
 /** The images that come from this machine, by service. */
 export type BuiltImages = ReadonlyMap<string, BuiltImage>;
 
-/** An image from this machine, under the name that it has in the swarm. */
+/** An image that was built or found on this machine, under the name with which the swarm's services run it. */
 export interface BuiltImage {
   readonly name: string;
   readonly architectures: readonly string[];
-  /** A digest of what it was built from. Undefined if that cannot be known. */
+  /** A hash of the build's inputs: Dockerfile, options, files and base images. Undefined if they cannot be known. */
   readonly inputs?: string | undefined;
-  /** Set if the stack keeps an image that this machine lacks: the id of this machine's build of the same inputs. */
+  /**
+   * Set if the stack keeps its deployed image, `name`, although this machine lacks that image. It is the id of the
+   * image that this machine has just built from the same inputs, which can be inspected instead.
+   */
   readonly equivalentId?: string | undefined;
 }
 
-/** An image that comes from this machine. */
+/** An image that this machine supplies: Compose builds it, or a service asks for it with `pull_policy: never`. */
 export interface LocalImage {
-  /** Its name on this machine's engine. */
+  /** The image's name on the engine that builds. */
   readonly name: string;
-  /** The service for which Compose builds it. Undefined if it is not built, as with `pull_policy: never`. */
+  /** The service for which Compose builds the image. Undefined if it is not built, as with `pull_policy: never`. */
   readonly builder: string | undefined;
-  /** Its name in the swarm, without the tag. */
+  /** The image's name in the swarm, without the tag. */
   readonly repository: string;
   readonly users: readonly NamedService[];
 }
@@ -42,15 +45,19 @@ export function localImagesOf(project: Project): readonly LocalImage[] {
   });
 }
 
-/** The keys that override a service during one build. */
+/**
+ * The Compose keys that override those of a service while one deployment builds: a temporary `image`, and the usual
+ * name as a further tag.
+ */
 export interface RunImage {
   readonly image: string;
   readonly build: { readonly tags: readonly string[] };
 }
 
 /**
- * Gives each built service a temporary image name that is unique to this run, and that `service:` contexts use too. The
- * image also gets its usual name, because other Dockerfiles may name that in `FROM`.
+ * Returns, by service, the keys that give each built image a temporary name which is unique to this deployment
+ * (`runId`). Builds with a `service:` context get the image under that name too. The image also gets its usual name,
+ * because other Dockerfiles may refer to the usual name in `FROM`.
  */
 export function runImagesOf(project: Project, runId: string): ReadonlyMap<string, RunImage> {
   const contexts = membersOf(project).flatMap(({ service }) => Object.values(service.build?.additional_contexts ?? {}));
@@ -66,26 +73,33 @@ export function runImagesOf(project: Project, runId: string): ReadonlyMap<string
   );
 }
 
-/** All names that a build of the project gives to images on this machine, as `plainName` writes them. */
+/** All names that a build of the project gives to images on this machine, normalised by `plainName`. */
 export function builtNamesOf(project: Project): readonly string[] {
   const builders = membersOf(project).filter(({ service }) => service.build !== undefined);
   return builders.flatMap((one) => [localNameOf(one), ...(one.service.build?.tags ?? [])]).map(plainName);
 }
 
-/** The swarm's name, without a tag, for the service's image. Undefined if the image does not come from this machine. */
+/**
+ * The name, without a tag, under which the swarm runs the service's image. Undefined if the image does not come from
+ * this machine.
+ */
 export function repositoryFor(member: NamedService): string | undefined {
   const source = sourceOf(member);
   return source && repositoryOf(source);
 }
 
-/** Whether the service's image is built without a named platform, and so for that of the builder. */
+/**
+ * Whether the service's image is built without `platform` or `build.platforms`. It then gets the platform of the engine
+ * that builds.
+ */
 export function isBuiltForThisMachine(member: NamedService): boolean {
   const { build, platform } = sourceOf(member)?.service ?? {};
   return build !== undefined && platform === undefined && !('platforms' in build);
 }
 
 /**
- * The architectures of an image that is copied to the nodes. Empty if they are unknown, and undefined for other images.
+ * The architectures of the service's image, if that image is copied to the nodes. Returns an empty list if they are
+ * unknown, and undefined if the image comes from a registry.
  * @param localImages the architectures of the images on this machine, by name.
  */
 export function copiedArchitecturesOf(
@@ -101,9 +115,10 @@ export function copiedArchitecturesOf(
 }
 
 /**
- * Orders the services. Of those with the same build, the first gives the image its name and labels. The one that did so
- * before stays first, so that adding a service replaces no task of the others. A new stack prefers a service that takes
- * requests, so that the image is called shop-web and not shop-mailer.
+ * Sorts the project's services so that those which should name an image come first. Services with the same build share
+ * one image, which gets its name and labels from the first of them. The service that named the deployed image stays
+ * first, so that adding a service replaces no task of the others. A new stack prefers a service that takes requests, so
+ * that the image is called shop-web and not shop-mailer.
  * @param deployed returns the image that a service has in the swarm.
  */
 export function withBuildersFirst(project: Project, deployed: (member: NamedService) => string): Project {
@@ -114,7 +129,8 @@ export function withBuildersFirst(project: Project, deployed: (member: NamedServ
     if (build === undefined) return 0;
     if (isNewStack) return Number(ports.length > 0 || HOST_LABEL in { ...labels, ...deploy?.labels });
     const hasItsName = (image: string): boolean => image.startsWith(`${repositoryOf(one)}:`);
-    // Other services may run its image while it does not, if a deployment has named only those.
+    // Rank 2: the service runs an image with its own name. Rank 1: only other services run such an image, as after a
+    // deployment that was limited to those services.
     return hasItsName(deployed(one)) ? 2 : Number(deployedImages.some(hasItsName));
   };
   const members = membersOf(project).toSorted((a, b) => rankOf(b) - rankOf(a));
@@ -122,8 +138,9 @@ export function withBuildersFirst(project: Project, deployed: (member: NamedServ
 }
 
 /**
- * The service that supplies this one's image, if that comes from this machine. Services with the same build or image
- * name share one image, so that a migration runs the same code as the server after it.
+ * Finds the service after which this service's image is named, which may be the service itself. Undefined if the image
+ * does not come from this machine. Services with the same build or image name share one image, so that a migration job
+ * runs the same code as the application that starts after it.
  */
 function sourceOf({ name, project }: NamedService): NamedService | undefined {
   return sourcesIn(project).get(name);
@@ -168,9 +185,11 @@ export function withCopied(project: Project, names: readonly string[]): Project 
 }
 
 /**
- * The swarm's name, without a tag, for an image from this machine. Only a name with an explicit registry is pushed, so
- * shop/web is not published on Docker Hub. A copied image keeps the registry in its path, which later deployments
- * recognise.
+ * The name, without a tag, under which the swarm runs an image from this machine. Only a name with an explicit registry
+ * is pushed, so shop/web is not published on Docker Hub. Other images are copied, and get the domain
+ * `swarmkit.invalid`. If a copied image names a registry, that registry becomes a part of the path, by which later
+ * deployments recognise the copy.
+ * @param source the service after which the image is named.
  */
 export function repositoryOf(source: NamedService, isCopied = source.service.build?.isCopied === true): string {
   const name = localNameOf(source);

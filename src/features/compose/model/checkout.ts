@@ -10,9 +10,12 @@ import { isWithin } from './mounts.js';
 import { emptyEntry, type FoundFile, type LocalFile, type ProjectDisk } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 
-/** The project's files that the swarm already has. The maps and sets use paths on this machine. */
+/**
+ * The project's files that earlier deployments have sent to the swarm. `kept` and `deleted` use absolute paths on this
+ * machine.
+ */
 export interface SentBefore {
-  /** Undefined while a manager is too old to list them. */
+  /** What the volume of each folder was sent last. Undefined while a manager is too old to list that. */
   readonly folders: readonly SentFolder[] | undefined;
   readonly earlier: readonly EarlierFiles[];
   /** Sent files that this checkout lacks, and that are sent again unchanged. */
@@ -21,29 +24,33 @@ export interface SentBefore {
   readonly deleted: ReadonlySet<string>;
 }
 
-/** The settings that earlier deployments have sent for one file or folder of the project. */
+/**
+ * The files that earlier deployments have sent as settings, for one mounted file or folder of the project (`source`).
+ */
 export interface EarlierFiles {
   readonly source: string;
   readonly isReadOnly: boolean;
-  /** Undefined if they are configs. */
+  /** The record of the volume that got these files. Undefined if the files are stored in configs. */
   readonly folder?: SentFolder;
-  /** By path relative to `source`. The path is empty if `source` is the file. */
+  /** The files by their path relative to `source`. That path is empty if `source` is itself the file. */
   readonly files: ReadonlyMap<string, EarlierFile>;
 }
 
+/** A file that an earlier deployment has sent, into a volume or as a config. */
 export interface EarlierFile extends ListedFile {
-  /** Set if the file is stored in a config. */
+  /** The file's content. It is set only if the file is stored in a config. */
   readonly content?: Uint8Array | undefined;
 }
 
-/** A file that another checkout has sent, and that this one lacks. */
+/** A file that another checkout has sent, and that this checkout lacks. Its content is read back from the swarm. */
 export interface KeptFile extends LocalFile {
   readonly isTracked: boolean;
 }
 
 /**
- * The project's files on this machine, plus the sent files that only another checkout has. With these, all checkouts of
- * a commit produce the same mounts, configs and archives. It also records what is sent, for the plan.
+ * A view of the project's files: those on this machine, plus the kept files, which only another checkout has sent. With
+ * the kept files, all checkouts of a commit produce the same mounts, configs and archives. The class also records which
+ * files this deployment sends, so that the plan can list the changes.
  */
 export class Checkout {
   readonly #earlier = new Map<string, ListedFile & Pick<EarlierFiles, 'isReadOnly'>>();
@@ -70,6 +77,7 @@ export class Checkout {
     return !path.endsWith('/.') || (this.before.kept.get(source)?.kind ?? 'folder') === 'folder';
   }
 
+  /** Like {@link ProjectDisk.treeAt}, but includes the kept files. */
   treeAt(root: string, isLeftOut: (path: string) => boolean): readonly LocalFile[] {
     const local = this.disk.treeAt(root, isLeftOut);
     const kept = this.#keptIn(root).filter(({ path }) => !pathsDownTo(path).some(isLeftOut));
@@ -77,6 +85,7 @@ export class Checkout {
     return kept.length === 0 ? local : merged([...above, ...local, ...kept]);
   }
 
+  /** Like {@link ProjectDisk.filesAt}, but includes the kept files. */
   filesAt(root: string, countMax: number): readonly FoundFile[] | undefined {
     const local = this.disk.filesAt(root, countMax);
     const kept = this.#keptIn(root).flatMap((file) =>
@@ -91,13 +100,15 @@ export class Checkout {
     return this.disk.temporaryFile(content);
   }
 
-  /** A path at which the file can be read: its own, or that of a temporary copy of a kept file. */
+  /** A path at which the file can be read: `source` itself, or a temporary copy if this checkout lacks the file. */
   readable(source: string): string {
     const kept = this.before.kept.get(source);
     return kept === undefined ? source : this.temporaryFile(kept.read());
   }
 
-  /** The files that git tracks, and the folders above them. Undefined unless git knows the root. */
+  /**
+   * The files below `root` that git tracks, and the folders above them. Undefined if `root` is in no checkout of git.
+   */
   trackedIn(root: string): ReadonlySet<string> | undefined {
     if (!this.#tracked.has(root)) {
       const files = this.disk.trackedIn(root);
@@ -106,7 +117,7 @@ export class Checkout {
     return this.#tracked.get(root);
   }
 
-  /** Whether git tracks the file. Without git, the answer is that of the last deployment. */
+  /** Whether git tracks the file. For a kept file, or without git, it returns what the last deployment has recorded. */
   isTracked(root: string, path: string): boolean {
     const source = posix.join(root, path);
     const kept = this.before.kept.get(source);
@@ -117,15 +128,19 @@ export class Checkout {
     return this.#earlier.has(source);
   }
 
-  /** Records files for the plan: the settings of a file or folder, or the data that fill its new volume. */
+  /**
+   * Records that the deployment sends these files of `root`, so that `changes` can list them. It transfers nothing.
+   * @param isData true for data, which only fill a new volume, and false for settings.
+   */
   send(root: string, files: readonly LocalFile[], isData = false): void {
     this.#roots.add(posix.resolve(root));
     for (const file of files) this.#sent.set(posix.resolve(root, file.path), { ...file, isData });
   }
 
   /**
-   * How the recorded files differ from those sent last. A folder is listed only if it is new and empty.
-   * @param roots limits the result to these paths.
+   * Lists how the files recorded by `send` differ from those that were sent last. A folder is listed only if it is new
+   * and empty.
+   * @param roots limits the result to the files within these paths.
    */
   changes(roots?: readonly string[]): readonly FileChange[] {
     const isMeant = ([source]: readonly [string, unknown]) => roots?.some((root) => isWithin(source, root)) ?? true;
@@ -164,14 +179,15 @@ export class Checkout {
 }
 
 /**
- * Compares kind, content and permissions. Owners, times and others' write bits differ between checkouts, and are
- * ignored.
+ * Whether a local file equals a file that was sent before, in kind, content and permissions. Owners, times, and the
+ * write bits of group and others are ignored, because they differ between checkouts.
  */
 export function isSameFile(file: Pick<LocalFile, 'kind' | 'mode' | 'size' | 'read'>, earlier: ListedFile): boolean {
   if (file.kind !== earlier.kind || file.kind === 'folder') return file.kind === earlier.kind;
   return ((file.mode ^ earlier.mode) & 0o755) === 0 && hasContentOf(file, earlier);
 }
 
+/** Whether a local file has the same content as a file that was sent before. */
 export function hasContentOf(file: Pick<LocalFile, 'size' | 'read'>, earlier: ListedFile | undefined): boolean {
   return file.size === earlier?.size && digestOfContent(file.read()) === earlier.digest;
 }

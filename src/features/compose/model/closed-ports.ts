@@ -7,7 +7,10 @@ import { hasAddress, wantsRelay } from './ports.js';
 import { mapValues, type NamedService, type Port, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Sets `internal` on the project's external networks, as the swarm has them. */
+/**
+ * Looks up the project's external networks in the swarm, and copies their `internal` flag into the project.
+ * {@link checkClosedPorts} needs that flag.
+ */
 export async function withExternalNetworks(connection: Connection, project: Project): Promise<Project> {
   const names = Object.values(project.networks ?? {}).flatMap(({ name, external }) => (external === true ? name : []));
   if (names.length === 0) return project;
@@ -20,7 +23,8 @@ export async function withExternalNetworks(connection: Connection, project: Proj
 }
 
 /**
- * Refuses ports that the routing mesh would open to clients which Compose keeps out. A port that is already open only
+ * Refuses published ports that the routing mesh would open more widely than Compose does: those of a service with only
+ * internal networks, and those that are meant only for IPv6. A port that an earlier deployment has already opened only
  * gets a note, because clients may rely on it by now.
  */
 export function checkClosedPorts(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {

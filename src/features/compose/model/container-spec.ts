@@ -28,10 +28,10 @@ const PROPAGATIONS = {
 const { DEFAULT, PROCESS, HYPERV } = ContainerSpec_Isolation;
 const ISOLATIONS: Readonly<Record<string, ContainerSpec_Isolation>> = { process: PROCESS, hyperv: HYPERV };
 
-/** A spec holds the options of a tmpfs as the JSON text of the Engine API. */
+/** The option `exec` of a tmpfs. A spec holds the options of a tmpfs as JSON text, in the format of the Engine API. */
 const EXECUTABLE_TMPFS = '[["exec"]]';
 
-/** The container spec for a service of a stack file. */
+/** Makes the container spec for a service of a stack file. Wrong values are refused through `values`. */
 export function containerSpecOf(service: StackService, scope: StackScope, values: Values): ContainerSpec {
   const { dns = [], dns_search = [], dns_opt = [] } = service;
   const credential = credentialOf(service, scope, values.at('credential_spec'));
@@ -77,14 +77,17 @@ export function containerSpecOf(service: StackService, scope: StackScope, values
   });
 }
 
-/** The sorted entries of `env`. A name without a value removes the image's variable. */
+/** The entries of the spec's `env`, sorted. An entry with only a name unsets the variable that the image defines. */
 function variablesOf({ environment = {} }: StackService): string[] {
   const entries = Object.entries(environment);
   const set = entries.flatMap(([name, value]) => (value === null ? [] : `${name}=${value}`));
   return [...sortedBy(set, String), ...entries.flatMap(([name, value]) => (value === null ? name : [])).sort()];
 }
 
-/** An absent duration becomes 0, as engines store it. Only `start_interval`, which is newer, stays absent. */
+/**
+ * Translates a health check. An absent duration becomes 0, because engines store it so. The newer `start_interval` is
+ * the exception, and stays absent.
+ */
 function healthCheckOf(given: StackHealthCheck, values: Values) {
   const check = given.disable === true ? { test: ['NONE'] } : given;
   return {
@@ -156,7 +159,10 @@ function credentialOf({ credential_spec: given }: StackService, scope: StackScop
   };
 }
 
-/** Normalises the capabilities: `ALL` replaces the rest of its list, and one that is added is not dropped. */
+/**
+ * Normalises `cap_add` and `cap_drop`. `ALL` replaces the rest of its list, and a capability that is in both lists is
+ * only added.
+ */
 function capabilitiesOf({ cap_add = [], cap_drop = [] }: StackService) {
   const standard = (given: readonly string[]): string[] => {
     const names = given.map((name) => name.trim().toUpperCase()).filter((name) => name !== 'RESET');

@@ -11,7 +11,9 @@ import { membersOf, type NamedService, type Project } from './project.js';
 interface Facts {
   readonly deployTarget: DeployTarget;
   readonly holders: VolumeHolders;
+  /** The volumes that this deployment assigns to a node, each with the id of that node. */
   readonly claims: ReadonlyMap<string, string>;
+  /** The folders whose volumes are bound to a directory of the project's node. */
   readonly bound: readonly BoundFolder[];
   /** The directories that this deployment creates. */
   readonly created: readonly string[];
@@ -20,7 +22,8 @@ interface Facts {
 const EMPTY = 'nowhere, so it starts empty';
 
 /**
- * Returns a line for each local volume and writable path, which says where its data come from in a first deployment.
+ * Says where the data of a first deployment come from. It returns one line for each local volume and each writable bind
+ * mount, such as `db: the volume shop_db on node1`.
  */
 export function dataOrigins(project: Project, facts: Facts): readonly string[] {
   const { deployTarget, holders, created } = facts;

@@ -8,8 +8,9 @@ import { Remarks } from './remarks.js';
 import { keysLostByDocker, type StackFile } from './stack-file.js';
 
 /**
- * Makes the stack that is sent to the leader, with each spec adjusted to the deployed one.
- * @param spared the services that pruning keeps. Undefined if nothing is pruned.
+ * Assembles the `DeclaredStack`, which is the message that the leader plans. Each service's spec is first adjusted to
+ * the deployed spec, so that an unchanged service keeps its tasks.
+ * @param spared the services that `--prune` must keep. Undefined without `--prune`.
  */
 export function declare(
   given: readonly StackItem[],
@@ -31,7 +32,10 @@ export function declare(
   return { declared, notes: remarks.notes.map((note) => `note: ${note}`) };
 }
 
-/** Notes for `--print`: the settings that `docker stack deploy` would lose or refuse. */
+/**
+ * Returns the notes for `--print`. They list the keys of the printed file that `docker stack deploy` would lose or
+ * refuse.
+ */
 export function printNotes({ services, networks }: StackFile): readonly string[] {
   const remarks = new Remarks();
   for (const [name, service] of Object.entries(services)) {
@@ -48,9 +52,9 @@ export function printNotes({ services, networks }: StackFile): readonly string[]
 }
 
 /**
- * The services that `--prune` keeps although they are not deployed: those whose profile is off, and the jobs that back
- * up the volumes that only they use.
- * @param all the names of the project's services with every profile.
+ * The full names of the services that `--prune` keeps although this deployment leaves them out. These are the services
+ * whose profile is off, and the backup jobs of the volumes that only those services use.
+ * @param all the names of the project's services, with every profile turned on.
  */
 export function sparedServices(
   project: Project,

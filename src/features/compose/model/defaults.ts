@@ -5,8 +5,9 @@ import { deployedAs, type DeployTarget } from './placement.js';
 import type { NamedService } from './project.js';
 
 /**
- * Whether the service gets the settings that make it behave as under Compose. One that was deployed without them gets
- * them only with `--new-defaults`, because they replace its tasks.
+ * Whether the service gets the Compose defaults: the labels that make its names, ports and start behave as under
+ * Compose. A new service gets them if all managers know them. A service that was deployed without them gets them only
+ * with `--new-defaults`, because adding them replaces its tasks.
  */
 export function hasComposeDefaults(member: NamedService, deployTarget: DeployTarget): boolean {
   const deployed = deployedAs(member, deployTarget);
@@ -15,8 +16,9 @@ export function hasComposeDefaults(member: NamedService, deployTarget: DeployTar
 }
 
 /**
- * Whether all managers have an ability. Ask before writing a new label: older managers report an unknown label as a
- * mistake, and refuse it from users with a role.
+ * Whether all managers run at least a certain release, given as a protocol level such as `SINCE_0_13`. Call it before
+ * writing a new label into a spec: older managers report an unknown label as a mistake, and refuse it from users who
+ * are not admins.
  */
 export function managersHave(ability: number, { nodes }: Pick<DeployTarget, 'nodes'>): boolean {
   const managers = nodes.filter(({ role }) => role === NodeRole.MANAGER);

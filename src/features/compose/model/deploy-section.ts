@@ -10,10 +10,16 @@ import { staysWithData, type DeployTarget } from './placement.js';
 import { awaitedBy, isGlobal, isJob, type Named, type NamedService, type ProjectService } from './project.js';
 import type { StackDeploy } from './stack-file.js';
 
-/** Retries of a job whose `restart` has no limit. Without one, a failing migration would never count as failed. */
+/**
+ * How often a failed job is retried if its `restart` names no limit. With unlimited retries, a failing migration would
+ * never count as failed.
+ */
 const JOB_RETRIES = 2;
 
-/** The `deploy` section of a service. What the user wrote there overrides what other keys imply. */
+/**
+ * Makes the `deploy` section of a service in the stack file. Keys such as `restart`, `scale` and `mem_limit` go into
+ * it, unless the user's own `deploy` section sets the same thing.
+ */
 export function deploySection(
   member: NamedService,
   deployTarget: DeployTarget,
@@ -23,7 +29,8 @@ export function deploySection(
   const { deploy = {} } = service;
   const job = {
     mode: isGlobal(service) ? 'global-job' : 'replicated-job',
-    // Jobs may not have them, but often inherit them from the service whose image they use.
+    // A swarm refuses these two keys for a job. They are dropped, because a job often inherits them from another
+    // service.
     update_config: undefined,
     rollback_config: undefined,
   };
@@ -57,14 +64,20 @@ function labelsOf(member: NamedService, deployTarget: DeployTarget): Named<strin
   };
 }
 
-/** The `container_name` to record in a label, if the service gets no network alias for it. */
+/**
+ * Returns the service's `container_name` if the service gets no network alias with that name. A label then records the
+ * name instead.
+ */
 function nameWithoutAlias(member: NamedService, deployTarget: DeployTarget): string | undefined {
   const { container_name, network_mode } = member.service;
   const hasAlias = container_name !== member.name && network_mode === undefined;
   return hasAlias || isJob(member) || !managersHave(SINCE_0_13, deployTarget) ? undefined : container_name;
 }
 
-/** Whether the service has no restart policy, so that a task which exits with 0 stays stopped, as under Compose. */
+/**
+ * Whether a task of the service that exits with 0 should stay stopped, as it would under Compose. That holds for a
+ * service that is not a job and has no restart policy, if all managers know the label for it.
+ */
 function mayRunOnce(member: NamedService, deployTarget: DeployTarget): boolean {
   const { restart, deploy } = member.service;
   if (restart !== undefined || deploy?.restart_policy !== undefined || isJob(member)) return false;
@@ -72,8 +85,8 @@ function mayRunOnce(member: NamedService, deployTarget: DeployTarget): boolean {
 }
 
 /**
- * Translates `restart`. Without that key a service keeps the swarm's default, or the loss of a node would end it for
- * good.
+ * Translates `restart` into a restart policy. Without that key, a service that is not a job keeps the swarm's default,
+ * and not Compose's `no`. With `no`, its task would never be replaced after the loss of a node.
  */
 function restartPolicyOf(member: NamedService): object | undefined {
   const [kind, attempts] = member.service.restart?.split(':') ?? [];

@@ -6,7 +6,10 @@ import { deployedAs, isSpread, PER_NODE_OR_TASK, type DeployTarget } from './pla
 import { awaitedBy, isGlobal, isJob, replicasOf, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Words in the names of services that fill a database. A command alone does not tell them from workers. */
+/**
+ * Matches the names of services that probably fill or migrate a database once. The name is used because the command
+ * does not tell such a service from a long-running worker.
+ */
 const SEED_NAME = /(^|[._-])(seed(s|er)?|fixtures?|migrat(e|ions?|or)|init|setup|bootstrap)($|[._-])/;
 
 /** Notes the keys that a swarm accepts, but applies differently from Compose. */
@@ -21,7 +24,8 @@ export function noteDifferences(member: NamedService, deployTarget: DeployTarget
       const remedy = 'to continue without it, use condition: service_started';
       remarks.note('optional-dependency', `${key}.depends_on.${other}.required`, text, { remedy });
     }
-    // Compose sets it by itself for links, whose names need no restart in a swarm, and for sidecars, which get one.
+    // Compose sets `restart` by itself for `links` and for the service whose network a sidecar uses. Neither needs a
+    // note: in a swarm a linked name works without a restart, and a sidecar is restarted.
     if (restart === true && !linked.includes(other) && ownerOf(member)?.name !== other) {
       const text = 'an update of the dependency restarts nothing: after one, run swarmctl service restart for';
       remarks.note('dependency-restart', `${key}.depends_on.${other}.restart`, text, {
@@ -43,8 +47,8 @@ export function noteDifferences(member: NamedService, deployTarget: DeployTarget
 }
 
 /**
- * Notes volumes that replicas on several nodes mount by one name. Each node has its own, so no replica is pinned to its
- * files.
+ * Notes the writable local volumes of a service whose replicas may run on several nodes. Each node then has its own
+ * volume of that name, and a replica that moves to another node finds other files there.
  */
 function noteCopiesOnNodes(member: NamedService, remarks: Remarks): void {
   const { name, service } = member;
@@ -60,7 +64,7 @@ function noteCopiesOnNodes(member: NamedService, remarks: Remarks): void {
   }
 }
 
-/** Notes for a new service only. They apply to many services, and would be noise in every deployment. */
+/** Adds the notes that only a new service gets. They apply to many services, and would be noise in every deployment. */
 function noteOnce(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
   const { name, service } = member;
   const { healthcheck, deploy, network_mode } = service;

@@ -1,15 +1,19 @@
 import type { Named } from './project.js';
 
-/** What a build reads besides its Dockerfile. It may list too much, but never too little. */
+/**
+ * The images and files that a build reads besides its Dockerfile. The lists may have too many entries, but never too
+ * few.
+ */
 export interface DockerfileInputs {
-  /** The images and named contexts behind `FROM` and `--from`. */
+  /** The images and named contexts that `FROM` and `--from` refer to. */
   readonly images: readonly BaseImage[];
-  /** Patterns for the files that it takes from the context. `.` is all of them. */
+  /** The patterns of the files that the build reads from its context. `.` stands for the whole context. */
   readonly sources: readonly string[];
   /** The image on which the target stage is built, directly or through earlier stages. Undefined for `scratch`. */
   readonly finalBase: BaseImage | undefined;
 }
 
+/** An image or a named context that a Dockerfile refers to. */
 export interface BaseImage {
   readonly name: string;
   /** The value of `FROM --platform`. */
@@ -17,15 +21,15 @@ export interface BaseImage {
 }
 
 interface Instruction {
-  /** In upper case. */
+  /** The instruction's first word in upper case, such as `COPY`. */
   readonly keyword: string;
-  /** Each is `name=value` or `name`, without the dashes. */
+  /** The instruction's flags without their dashes, each as `name=value` or `name`. */
   readonly flags: readonly string[];
   readonly text: string;
 }
 
 interface Stage {
-  /** In lower case. Empty if the stage has no name. */
+  /** The name after `AS`, in lower case. Empty if the stage has no name. */
   readonly name: string;
   readonly from: Instruction;
   readonly steps: Instruction[];
@@ -34,9 +38,13 @@ interface Stage {
 /** What one instruction reads. `from` is a stage, an image or a named context. */
 type Read = { readonly from: string } | { readonly source: string };
 
+/** The source pattern that stands for all files of the build context. */
 export const WHOLE_CONTEXT = '.';
 
-/** With another frontend or escape character, the instructions may mean something else. */
+/**
+ * Matches a directive that selects another frontend or escape character. The instructions may then mean something else,
+ * so such a Dockerfile is not analysed.
+ */
 const OTHER_SYNTAX = /^\s*(#|\/\/)\s*(escape\s*=|syntax\s*=(?!\s*(docker\.io\/)?docker\/dockerfile[:@\s]))/im;
 
 const HEREDOC = /(?<=\s)\d*<<-?(["']?)([\w.-]+)\1(?=\s|$)/g;
@@ -44,12 +52,16 @@ const VARIABLE = /\$(?:(\w+)|\{(\w+)(?::-([^${}]*))?\})/g;
 const NEEDS_EXPANSION = /["'\\$]/;
 const REMOTE_SOURCE = /:\/\/|^[\w.-]+@[\w.-]+:/;
 
-/** Variables that the builder sets itself. They stay unexpanded in `FROM --platform`. */
+/**
+ * Matches the platform variables that the builder sets itself. `FROM --platform` may use them, and they are then left
+ * unexpanded.
+ */
 const PLATFORM_VARIABLE = /^\$\{?(BUILD|TARGET)PLATFORM\}?$/;
 
 /**
- * Finds what the target stage and the stages that it depends on read. Undefined if that cannot be known: the build
- * takes a secret, an ssh agent or a URL, or has syntax that is not understood here. Source: the Dockerfile reference.
+ * Finds the images and files that the target stage reads, including those of the stages that it depends on. Returns
+ * undefined if the inputs cannot be known: the build takes a secret, an ssh agent or a URL, or has syntax that this
+ * parser does not understand. Source: the Dockerfile reference.
  */
 export function dockerfileInputs(
   dockerfile: string,
@@ -65,9 +77,9 @@ export function dockerfileInputs(
 
   const images: BaseImage[] = [];
   const sources: string[] = [];
-  // The loop also visits the stages that it adds.
+  // Stages that are added to this set during the loop below are visited by that loop too.
   const needed = new Set([last]);
-  // The earliest stage found so far whose layers the target has.
+  // This follows the chain of `FROM` from the target stage, until it reaches the image on which the result is built.
   let finalAncestor = last;
   let finalBase: BaseImage | undefined;
   for (const stage of needed) {
@@ -94,14 +106,17 @@ export function dockerfileInputs(
   return { images, sources, finalBase };
 }
 
-/** Joins continued lines, and leaves out comments and the bodies of here-documents. */
+/**
+ * Splits a Dockerfile into instructions. It joins continued lines, and leaves out comments and the bodies of
+ * here-documents. Returns undefined if the syntax is ambiguous.
+ */
 function instructionsIn(dockerfile: string): readonly Instruction[] | undefined {
   const lines = dockerfile.replace(/^\uFEFF/, '').split(/\r?\n/);
   const instructions: Instruction[] = [];
   let joined = '';
   for (let line = lines.shift(); line !== undefined; line = lines.shift()) {
     if (/^\s*(#|$)/.test(line)) continue;
-    // Versions of BuildKit disagree on whether two backslashes continue a line.
+    // Versions of BuildKit disagree on whether two backslashes continue a line, so the parser gives up.
     if (/\\\\[ \t]*$/.test(line)) return undefined;
     const content = line.replace(/\\[ \t]*$/, '');
     joined += content;
@@ -113,7 +128,10 @@ function instructionsIn(dockerfile: string): readonly Instruction[] | undefined 
   return joined === '' ? instructions : undefined;
 }
 
-/** Removes the instruction's here-documents from the following lines. Returns false if `<<` may mean something else. */
+/**
+ * Removes the bodies of the instruction's here-documents from the start of `lines`. Returns false if a `<<` in the
+ * instruction may not start a here-document.
+ */
 function skipHeredocs(instruction: string, lines: string[]): boolean {
   const terminators = [...instruction.matchAll(HEREDOC)].map((match) => match[2]);
   const operators = instruction.match(/(?<!<)<<(?!<)/g) ?? [];
@@ -151,7 +169,7 @@ function stageNamed(wanted: string, stages: readonly Stage[]): Stage | undefined
   return stages.findLast(({ name }) => name === wanted.toLowerCase());
 }
 
-/** The values of the `ARG`s before the first stage, which are the only variables of `FROM`. */
+/** The values of the `ARG`s before the first stage. Only these variables can be used in `FROM`. */
 function globalArguments(
   instructions: readonly Instruction[],
   given: Named<string | null>,
@@ -169,7 +187,10 @@ function globalArguments(
   return variables;
 }
 
-/** Undefined if a variable has no known value, or the text needs more than `$A`, `${A}` and `${A:-default}`. */
+/**
+ * Replaces `$A`, `${A}` and `${A:-default}` in the text. Returns undefined if a variable has no known value, or if the
+ * text has quotes, escapes or other forms of variables.
+ */
 function expanded(text: string, variables: ReadonlyMap<string, string | undefined>): string | undefined {
   const result = text.replaceAll(VARIABLE, (whole, plain?: string, braced?: string, fallback?: string) => {
     const value = variables.get(plain ?? braced ?? '');
@@ -191,7 +212,7 @@ function baseOf(from: Instruction, variables: ReadonlyMap<string, string | undef
 function readsOf({ keyword, flags, text }: Instruction): readonly (Read | undefined)[] {
   if (keyword === 'ONBUILD') return [undefined];
   if (keyword !== 'RUN' && keyword !== 'COPY' && keyword !== 'ADD') return [];
-  // A quoted flag may hold spaces, and hide the flags after it.
+  // A quoted flag may hold spaces, at which the parser has split it wrongly. So the inputs count as unknown.
   if (flags.some((flag) => /["'\\]/.test(flag))) return [undefined];
   if (keyword === 'RUN') return flags.flatMap((flag) => (flag.startsWith('mount=') ? mountReads(flag) : []));
 
@@ -214,7 +235,7 @@ function mountReads(flag: string): readonly (Read | undefined)[] {
   return [{ source: valueOf('source', fields) ?? valueOf('src', fields) ?? WHOLE_CONTEXT }];
 }
 
-/** The arguments of `COPY` or `ADD`. Undefined if quotes or escapes may join words. */
+/** Splits the arguments of `COPY` or `ADD` into paths. Undefined if quotes or escapes make the split uncertain. */
 function pathsIn(text: string): readonly string[] | undefined {
   const isPlainJson = /^\[\s*"[^"\\]*"(\s*,\s*"[^"\\]*")*\s*\]$/.test(text);
   if (isPlainJson) return text.match(/"[^"]*"/g)?.map((quoted) => quoted.slice(1, -1));

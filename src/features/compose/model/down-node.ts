@@ -8,12 +8,12 @@ import type { Remarks } from './remarks.js';
 interface DownNodePin {
   readonly member: NamedService;
   readonly node: Node;
-  /** A path, an address, or a key of the service. */
+  /** What pins the service to the node, for a message: a mounted path, or the address of a published port. */
   readonly cause: string;
 }
 
 /**
- * Finds a member that is pinned to a node that is down.
+ * Finds the first of these services that is pinned to a node that is down.
  * @param nodesOf returns the nodes that the constraints of a service allow.
  */
 export function pinToDownNode(
@@ -31,9 +31,10 @@ export function pinToDownNode(
 }
 
 /**
- * Notes how to move the service to another node. It is refused if its volumes were restored elsewhere, because waiting
- * for the old node no longer helps.
- * @param records the records of its group's volumes.
+ * Reports a service that is pinned to a node that is down, and says how to move it. That is only a note, unless one of
+ * the volumes is now on another node, as after a restore. Then the deployment is refused, because waiting for the old
+ * node no longer helps.
+ * @param records the swarm's records of the volumes that the service and the others in its group use.
  */
 export function reportDownNodePin(
   { member, node, cause }: DownNodePin,

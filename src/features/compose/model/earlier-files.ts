@@ -10,8 +10,8 @@ import { isWithin } from './mounts.js';
 import { deployedContainer } from './placement.js';
 
 /**
- * The files that were sent into volumes which the project still mounts. A path in both a writable volume and a
- * read-only copy belongs to the writable one.
+ * Lists the files that earlier deployments have sent into the volumes of folders that the project still mounts. If a
+ * file is both in a writable volume and in the volume with a read-only copy, it is listed only for the writable volume.
  */
 export function earlierInVolumes(
   stack: string,
@@ -37,8 +37,9 @@ export function earlierInVolumes(
 }
 
 /**
- * Finds the deployed configs that hold the files of each bind mount, with their paths relative to its source. Configs
- * of other services, such as renamed or removed ones, are used only if the mounting services have none.
+ * Finds the deployed configs that hold the files of each bind mount. The result maps the mount's source to pairs of a
+ * path relative to that source and a config. Configs of other services, such as renamed or removed services, are used
+ * only if the services with this mount have none.
  */
 export function configsOfBinds(
   stack: string,
@@ -66,7 +67,7 @@ export function configsOfBinds(
   return new Map(found.filter(([, references]) => references.length > 0));
 }
 
-/** The file that a deployed config holds. */
+/** Describes the file that a deployed config holds, with its content, owner and mode. */
 export function earlierInConfig({ target }: ConfigReference, { spec }: Config): EarlierFile {
   const { mode = 0o644, uid = '', gid = '' } = target.case === 'file' ? target.value : {};
   const content = spec?.data ?? new Uint8Array();

@@ -22,18 +22,23 @@ import { emptyEntry, type LocalFile } from './project-disk.js';
 import type { Payload, PayloadUse } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The size of one part of an archive. A secret must be under 500 KiB. */
+/** The size of one part of an archive. Each part becomes a secret, which must be under 500 KiB. */
 const PART_BYTES = 480 * 2 ** 10;
 
 /** The limit for all archives of a project. Managers keep secrets in memory, and accept stacks of up to 64 MiB. */
 const PROJECT_BYTES_MAX = 32 * 2 ** 20;
 
-/** Appears in the name of a secret if git decided which of the folder's files are settings. */
+/** A tag in the names of the secrets with a folder's settings. It records that git decided which files are settings. */
 const BY_GIT = 'git';
 
-/** Packs the files of a project's folders into archives, and splits those into secrets. */
+/**
+ * Packs the files of a project's folders into archives, and splits those into secrets. A folder has up to two archives:
+ * its data, which are unpacked `once` into a new volume, and its settings, which are `always` kept up to date.
+ */
 export class FolderArchives {
+  /** The secrets that the project must declare for the archives, by key. */
   readonly secrets: Record<string, Payload> = {};
+  /** The changed data files that were not sent, for a note. */
   readonly unsent: Unsent[] = [];
   #bytes = 0;
 
@@ -43,7 +48,7 @@ export class FolderArchives {
     private readonly remarks: Remarks,
   ) {}
 
-  /** The secrets that the folder's tasks already have. */
+  /** Returns the references to the secrets that the root's tasks already have, so that nothing new is sent. */
   kept(root: SentRoot, sendings: readonly Sending[] = ['once', 'always']): readonly PayloadUse[] {
     return sendings.flatMap((sending) =>
       this.#deployed(root, sending).map((name, at) => this.#declare(root, sending, at, { name, external: true })),
@@ -51,8 +56,9 @@ export class FolderArchives {
   }
 
   /**
-   * The secrets that the folder's tasks need. A checkout that lacks the folder changes nothing.
-   * @param isOnNode whether the folder's data are already in a directory of a node.
+   * Packs the root's files, and returns the references to the secrets that its tasks must mount. If this checkout lacks
+   * the root, the tasks keep the files that were sent before.
+   * @param isOnNode whether the root's data are already in a directory of a node, so that only its settings are sent.
    */
   sent(root: SentRoot, isOnNode: boolean): readonly PayloadUse[] {
     const contents = new FolderContents(root, this.facts);
@@ -68,8 +74,8 @@ export class FolderArchives {
   }
 
   /**
-   * The secrets with the data that fill a new volume. Once it exists, the tasks keep the same secrets, because a change
-   * would replace them.
+   * Returns the secrets with the data that fill a new volume. Once the volume is filled, the service keeps the deployed
+   * secrets even if the local data have changed, because other secrets would replace its tasks.
    */
   #seed(contents: FolderContents, isOnNode: boolean): readonly PayloadUse[] {
     const { root, data } = contents;
@@ -88,7 +94,7 @@ export class FolderArchives {
     return archive === undefined ? [] : this.#split(root, 'once', digestOf(files), archive);
   }
 
-  /** The secrets with the folder's settings. The deployed ones are kept if no file has changed. */
+  /** Returns the secrets with the root's settings. The deployed secrets are kept if no file has changed. */
   #settings(contents: FolderContents): readonly PayloadUse[] {
     const { root, settings, last } = contents;
     const { checkout } = this.facts;
@@ -105,8 +111,8 @@ export class FolderArchives {
   }
 
   /**
-   * Whether git decides which files are settings. If it did before, a checkout without git is refused, because new
-   * settings would be taken for data.
+   * Whether git decides which of the root's files are settings. If git decided that in the last deployment, a checkout
+   * without git is refused, because its new settings would be taken for data, and not be sent.
    */
   #isChosenByGit({ root, settings, data }: FolderContents): boolean {
     const { checkout } = this.facts;
@@ -122,7 +128,10 @@ export class FolderArchives {
     return true;
   }
 
-  /** Empty entries for the paths at which other volumes are mounted. A read-only volume must contain them. */
+  /**
+   * For a read-only copy, returns an empty file or folder for each path at which another volume is mounted inside it.
+   * The engine cannot create such a mount point in a read-only volume.
+   */
   #mountPoints({ kind, inner, source }: SentRoot): readonly LocalFile[] {
     return (kind === 'copy' ? inner : []).map((path) => {
       const [found] = this.facts.checkout.treeAt(path, Boolean);
@@ -131,8 +140,9 @@ export class FolderArchives {
   }
 
   /**
-   * Lists the files of earlier archives that this one lacks: those that the node removes, and those that it spares. The
-   * lists carry over, because a node may have missed any earlier archive.
+   * Lists the files of earlier archives that the new archive lacks. The node deletes those in `removed`, and must not
+   * delete those in `spared`. Both lists include the entries of the last archive's lists, because a node may have
+   * missed any earlier archive.
    */
   #removalsSinceLast(contents: FolderContents, files: readonly UnreadFile[]): Omit<Archive, 'files'> {
     const { root, last } = contents;
@@ -142,7 +152,8 @@ export class FolderArchives {
         ? 'removed'
         : 'spared',
     );
-    // After the removal of a stack, only its volume knows what was sent.
+    // After the removal of a stack, the swarm no longer knows what was sent, but the volume still has those files. So
+    // all paths of the checkout that are not sent now are spared.
     const isUnknown = root.isKnown && root.kind !== 'copy' && (!last?.archiveId || last.isOutdated);
     const unsent = (...lists: readonly (readonly string[] | undefined)[]): readonly string[] => [
       ...new Set(lists.flatMap((list) => list ?? [])).difference(sent),
@@ -223,7 +234,8 @@ export class FolderArchives {
 }
 
 /**
- * Whether the settings equal those sent last. Release 0.11.0 did not record what git tracked, so that may be unknown.
+ * Whether the settings equal those that were sent last. Release 0.11.0 did not record whether git tracked a file, so
+ * that flag is compared only where it is known.
  */
 function isAsSent(files: readonly UnreadFile[], { settings, isOutdated }: SentFolder): boolean {
   const byPath = new Map(settings.map((file) => [file.path, file]));

@@ -10,40 +10,51 @@ import { sendingOf, settingText } from './folder-settings.js';
 import { emptyEntry, type LocalFile } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 
-/** Git's folder, and the files with which a node tracks a volume. `swarmctl task cp` may copy those into a project. */
+/**
+ * Matches what is never sent: `.git`, and the `.swarmkit-*` files in which a node keeps the state of a volume. The
+ * latter get into a project if the user fetches a volume with `swarmctl task cp`.
+ */
 const NEVER_SENT = /(^|\/)\.(git|swarmkit-(sent|partial|kept-\w+))$/;
 
-/** The most unsent files that a note names. More are unlikely to be settings, so the note names their folders. */
+/**
+ * The note about unsent files gives advice on at most this many paths. If more files have changed, they are unlikely to
+ * be settings, and the advice is about their folders.
+ */
 const ADVISED_MAX = 3;
 
 /** A {@link Root} with the name of its volume. */
 export interface SentRoot extends Root {
   readonly volume: string;
-  /** The paths of other volumes below it. */
+  /** The absolute paths of the roots that lie below this root, and have their own volumes. */
   readonly inner: readonly string[];
 }
 
 /** Changed files of a folder that are not sent, because they count as data. All paths are relative to the project. */
 export interface Unsent {
   readonly paths: readonly string[];
-  /** A few paths that contain these files and no setting, for the note's advice. */
+  /** A few paths that contain these files and no setting. The note advises `send: once` for them. */
   readonly covering: readonly string[];
-  /** Those that may be settings. */
+  /** The unsent files that may really be settings, because they are few and hold text. */
   readonly texts: readonly string[];
 }
 
 /**
- * Splits a folder's files into settings, which every deployment sends, and data, which only fill a new volume. A wrong
- * guess loses nothing, because the node keeps the other version aside.
+ * Splits a root's files into settings, which every deployment sends, and data, which only fill a new volume. A wrong
+ * guess loses nothing: if both a service and the project have changed a file, the node keeps the losing version aside.
  */
 export class FolderContents {
-  /** In both lists, paths are relative to the root's source, and the folders above the files are included. */
+  /**
+   * The root's settings. Here and in `data`, paths are relative to the root, and the folders above the files are
+   * included.
+   */
   readonly settings: readonly LocalFile[];
   readonly data: readonly LocalFile[];
-  /** What the volume was sent last. */
+  /** The record of what was last sent into the root's volume. Undefined if the swarm has no such record. */
   readonly last: SentFolder | undefined;
   readonly #leftOut: string[] = [];
+  /** The paths below the root that a service mounts directly. */
   readonly #named: ReadonlySet<string>;
+  /** The data files that filled the volume, by path. */
   readonly #seeded: ReadonlyMap<string, SentFolder['data'][number]>;
   readonly #settingPaths: ReadonlySet<string>;
 
@@ -58,7 +69,8 @@ export class FolderContents {
     this.#settingPaths = new Set(tree.filter((file) => this.#isSetting(file)).flatMap(({ path }) => pathsDownTo(path)));
     this.settings = tree.filter(({ path, kind }) => this.#settingPaths.has(path) && (path !== '' || kind !== 'folder'));
     const data = tree.filter(({ path, kind }) => kind === 'folder' || !this.#settingPaths.has(path));
-    // The mount of a file that is not sent would be a directory.
+    // If a mounted file is missing or left out, an empty file is sent in its place. Otherwise the container would get a
+    // directory at that path.
     this.data = root.kind === 'file' && tree.length === 0 ? [{ ...emptyEntry('', 'file'), mode: 0o644 }] : data;
   }
 
@@ -69,14 +81,15 @@ export class FolderContents {
   }
 
   /**
-   * The archive entry for a setting. It keeps its owner only if it is mounted by name or is private, and else gets its
-   * folder's.
+   * The archive entry for a settings file. The entry has the file's owner only if a service mounts this very file, or
+   * if others may not read it. Any other file gets the owner of its folder on the node.
    */
   asSetting(file: LocalFile): UnreadFile {
     const { path, kind, mode, uid, gid } = file;
     const { checkout } = this.facts;
     const plain = { ...this.#unread(file), mode: mode & 0o755 };
-    // Under older managers, only an archive with the same bytes leaves the tasks alone.
+    // Older managers cannot list what was sent, so only an archive with the same bytes as before avoids replacing the
+    // tasks. The entry therefore has only the fields that older releases wrote.
     if (checkout.before.folders === undefined) return plain;
     const isOwned = kind === 'file' && (this.#named.has(path) || (mode & 0o004) === 0);
     return {
@@ -87,12 +100,15 @@ export class FolderContents {
     };
   }
 
-  /** The outermost paths of the checkout that hold no setting. */
+  /** The outermost files and folders of the root that neither are nor contain a setting. */
   unsentPaths(): readonly string[] {
     return this.#outermost([...this.#leftOut, ...this.data.map(({ path }) => path)]);
   }
 
-  /** The data that differ from those that filled the volume, except where the project sets `send` for them. */
+  /**
+   * Lists the data files that differ from those that filled the volume. Paths for which the Compose file sets `send`
+   * are skipped, because the user has decided about them.
+   */
   unsent(): Unsent {
     const unsent = this.data
       .filter(({ size, path }) => size > 0 && this.#sendingOf(path) === undefined)
@@ -124,7 +140,8 @@ export class FolderContents {
     if (sending !== undefined) return sending === 'always';
     if (checkout.before.kept.has(source)) return true;
     const isTracked = checkout.isTracked(root.source, file.path);
-    // A folder that only a placeholder keeps in git may be added after the volume was filled.
+    // A folder that git tracks counts as a setting if it was added after the volume was filled. Otherwise a new folder
+    // with only a placeholder, such as .gitkeep, would never reach the volume.
     if (file.kind === 'folder') {
       const isFilled = root.isKnown && checkout.before.folders !== undefined;
       return isTracked && isFilled && path !== '' && !this.#seeded.has(path);
@@ -158,7 +175,10 @@ export class FolderContents {
   }
 }
 
-/** Notes the changed files that were not sent, with the setting that sends them or silences the note. */
+/**
+ * Notes the changed files that were not sent. The remedy says what to write under `x-swarmkit-folders` to send them, or
+ * to silence the note.
+ */
 export function noteUnsent(all: readonly Unsent[], remarks: Remarks): void {
   const texts = all.flatMap((one) => one.texts);
   const silencing = settingText(
@@ -174,7 +194,7 @@ export function noteUnsent(all: readonly Unsent[], remarks: Remarks): void {
     });
 }
 
-/** The name that a single mounted file has in its volume. */
+/** For a root that is a single file, the name of that file inside the root's volume. */
 export function nameOf({ source }: Pick<Root, 'source'>): string {
   return posix.basename(source);
 }

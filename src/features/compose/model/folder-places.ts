@@ -12,17 +12,21 @@ import { membersOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
 
-/** The first Docker Engine that mounts a part of a volume. */
+/** The first major version of Docker Engine that can mount a `subpath` of a volume. */
 const SUBPATH_MAJOR_MIN = 26;
 
 /** The directory on a node that holds a folder of the project. */
 export interface NodeDirectory {
   readonly directory: string;
-  /** Undefined if its service could run on any node. */
+  /** The node that has the directory. Undefined if the deployed service that mounts it is not pinned to a node. */
   readonly nodeId: string | undefined;
 }
 
-/** Finds the directory that holds the data of a folder without a volume. Undefined if no node has any. */
+/**
+ * For a root that has no volume yet, finds the directory on a node that already holds its files. Returns undefined if
+ * none is known, so that the files are sent. If there are only signs of such a directory, the deployment is refused
+ * until the user decides with `from`.
+ */
 export function placeOf(project: Project, root: Root, facts: FolderFacts, remarks: Remarks): NodeDirectory | undefined {
   const { deployTarget, checkout, settings } = facts;
   if (deployTarget.isPreview === true) return undefined;
@@ -35,7 +39,8 @@ export function placeOf(project: Project, root: Root, facts: FolderFacts, remark
   }
   const earlier = from === HERE ? undefined : earlierPlace(project, root, facts);
   if (deployTarget.isRemote !== true) {
-    // The project may have been moved with its data, or checked out again without them.
+    // The project may have been moved together with its data, or checked out again without them. So the deployed
+    // directory is kept only if the folder in this checkout is empty.
     const isEmpty =
       checkout.filesAt(root.source, 3)?.every(({ path }) => PLACEHOLDER.test(path)) ?? !checkout.exists(root.source);
     return earlier !== undefined && isEmpty
@@ -57,7 +62,8 @@ export function placeOf(project: Project, root: Root, facts: FolderFacts, remark
 }
 
 /**
- * Whether a volume can be bound to the directory. Otherwise it stays a bind mount, which pins its services to the node.
+ * Whether the root can become a volume that is bound to the node's directory. Otherwise the root stays a bind mount,
+ * which pins its services to that node.
  */
 export function takesVolume(
   { kind, source, binds }: Root,
@@ -78,7 +84,8 @@ export function takesVolume(
 }
 
 /**
- * Finds the folder among the stack's deployed bind mounts: one whose source ends in the folder's path, in any service.
+ * Finds the node's directory from which the deployed stack already mounts the root. It looks in all services for a bind
+ * mount whose source ends in the root's relative path, as `/srv/shop/data` does for `./data`.
  */
 function earlierPlace(project: Project, root: Root, { deployTarget }: FolderFacts): NodeDirectory | undefined {
   const written = new Set(membersOf(project).flatMap(({ service }) => service.volumes?.map(({ source }) => source)));
@@ -112,7 +119,8 @@ function directoryIn(containers: readonly ComposeContainer[], { binds, source }:
 }
 
 /**
- * Finds a sign that a node has the folder's data, with a guess at the directory. The user must confirm it with `from`.
+ * Looks for a sign that a node already has data of the root, such as a container of Compose that mounts it. Returns
+ * that sign as text, and a guess at the directory, which the user must confirm with `from`.
  */
 function evidenceOfData(
   project: Project,

@@ -8,16 +8,20 @@ import type { DeployTarget } from './placement.js';
 import type { FileFacts } from './project-files.js';
 import { membersOf, type Mount, type NamedService, type Project } from './project.js';
 
-/** What is needed to resolve the paths that a project mounts. */
+/** The facts that are needed to resolve the paths that a project mounts. */
 export interface ProjectPaths extends ProjectLocation, Omit<FileFacts, 'checkout'> {
+  /** The entries of `x-swarmkit-folders`, by absolute path. */
   readonly settings: ReadonlyMap<string, FolderSettings>;
 }
 
-/** All that decides what a project's folders become. */
+/** The facts that decide whether each folder of a project becomes a volume, configs or a bind mount. */
 export interface FolderFacts extends ProjectPaths, FileFacts {
   /** The manager's volumes and containers, including stopped ones. Undefined for users who may not see them. */
   readonly engine: Pick<EngineInventory, 'volumes' | 'containers'> | undefined;
-  /** False if nobody will create the volumes, as for a stack file that is only printed. */
+  /**
+   * Whether a volume may be bound to a node's directory. False if the command will not create such volumes, as with
+   * `--print`.
+   */
   readonly mayBindFolders: boolean;
 }
 
@@ -25,7 +29,7 @@ export interface FolderFacts extends ProjectPaths, FileFacts {
 export interface Bind {
   readonly member: NamedService;
   readonly mount: Mount;
-  /** Its key in the project, for messages. */
+  /** The mount's key in the project, such as `services.web.volumes.0`, for messages. */
   readonly key: string;
   /** The absolute path on this machine. */
   readonly source: string;
@@ -36,7 +40,7 @@ export interface Bind {
 /** A file or folder of the project that becomes one volume. Mounts of paths below it use `subpath`. */
 export interface Root extends FolderName {
   readonly source: string;
-  /** Whether the swarm has its volume already. */
+  /** Whether the swarm already has the root's volume. */
   readonly isKnown: boolean;
   readonly binds: readonly Bind[];
 }
@@ -76,8 +80,9 @@ export function knownFolders(
 }
 
 /**
- * Finds the writable roots. An existing volume always keeps its path, whatever is mounted later, so that none of its
- * files get hidden. Every other path belongs to the outermost writable mount above it.
+ * Finds the writable roots of the project. A path that already has a volume stays a root even if a folder above it is
+ * mounted later, because the outer volume would hide its files. Every other mounted path belongs to the outermost
+ * writable mount above it.
  */
 export function rootsOf(project: Project, binds: readonly Bind[], facts: FolderFacts): readonly Root[] {
   const { checkout, settings } = facts;
@@ -88,7 +93,8 @@ export function rootsOf(project: Project, binds: readonly Bind[], facts: FolderF
   const roots = new Map<string, Omit<Root, 'binds'>>();
   for (const { kind, path } of knownFolders(project, facts)) {
     const source = sourceOfPath(path, facts);
-    // A file that was missing in the first deployment got the volume of a folder, which no longer applies.
+    // A file that was missing in the first deployment was taken for a folder, and got a folder's volume. That volume is
+    // ignored once the path is a file.
     if (kind === 'copy' || (kindAt(source) ?? kind) !== kind) continue;
     if (kind === 'file' || !roots.has(source)) roots.set(source, { kind, path, source, isKnown: true });
   }

@@ -4,20 +4,23 @@ import { isWithin } from './mounts.js';
 import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The top-level key under which a Compose file has settings for its folders. */
+/**
+ * The top-level key of a Compose file under which the user sets options for the project's mounted files and folders.
+ */
 export const FOLDERS_KEY = 'x-swarmkit-folders';
 
-/** The value of `from` with which a folder begins with the files of the deploying machine. */
+/** A value of `from`: the folder's volume starts with the files of the machine that deploys. */
 export const HERE = 'here';
 
-/** What the Compose file says about one path of the project. */
+/** The options that {@link FOLDERS_KEY} sets for one path of the project. */
 export interface FolderSettings {
+  /** Whether the files are sent in every deployment, only to fill a new volume, or never. */
   readonly send?: 'always' | 'once' | 'never';
-  /** The directory on the manager that has the data, or {@link HERE}. */
+  /** The directory on the project's node that already has the folder's data, or {@link HERE}. */
   readonly from?: string;
-  /** The name of its volume. */
+  /** The name of the folder's volume. */
   readonly name?: string;
-  /** The labels of its volume. */
+  /** The labels of the folder's volume. */
   readonly labels?: Named<string>;
 }
 
@@ -41,7 +44,10 @@ export function sourceOfPath(path: string, { directory, home }: ProjectLocation)
   return /^~(\/|$)/.test(path) ? posix.resolve(home, `.${path.slice(1)}`) : posix.resolve(directory, path);
 }
 
-/** Reads and checks {@link FOLDERS_KEY}. The result is keyed by absolute path, with the longest first. */
+/**
+ * Reads and checks the entries under {@link FOLDERS_KEY}. The result is keyed by absolute path. Longer paths come
+ * first, so that a search finds the innermost folder first.
+ */
 export function folderSettingsOf(
   project: Project,
   where: ProjectLocation,
@@ -62,15 +68,15 @@ export function folderSettingsOf(
   return new Map(settings.sort(([a], [b]) => b.length - a.length));
 }
 
-/** The `send` setting for a path: its own, or that of the nearest folder above it. */
+/** The `send` option that applies to a path: the path's own, or else that of the nearest folder above it. */
 export function sendingOf(source: string, settings: ReadonlyMap<string, FolderSettings>): FolderSettings['send'] {
   for (const [path, { send }] of settings) if (send !== undefined && isWithin(source, path)) return send;
   return undefined;
 }
 
-/** For a message: what to write into the Compose file. */
+/** Formats an entry for the remedy of a message, such as `"x-swarmkit-folders: { ./data: { send: once } }"`. */
 export function settingText(paths: string | readonly string[], key: keyof FolderSettings, value: string): string {
-  // Compose expands variables in values, but not in keys.
+  // Compose expands variables in values, but not in keys. So `$` is doubled only in the value.
   const setting = `{ ${key}: ${scalar(value.split('$').join('$$'))} }`;
   const entries = [paths].flat().map((path) => `${scalar(path)}: ${setting}`);
   return `"${FOLDERS_KEY}: { ${entries.join(', ')} }"`;

@@ -20,29 +20,39 @@ import type { Remarks } from './remarks.js';
 export interface BoundFolder {
   readonly volume: string;
   readonly directory: string;
-  /** Whether the directory is on this machine, which then creates it if it is missing. */
+  /** Whether the directory is on this machine. The deployment then creates the directory if it is missing. */
   readonly isHere: boolean;
 }
 
 /** A project whose folders have become volumes. */
 export interface WithFolders {
   readonly project: Project;
+  /** The volumes that the deployment must create, each bound to a directory of the project's node. */
   readonly bound: readonly BoundFolder[];
+  /** The folders that name a directory in `from`, but have a volume already. `checkExpected` checks them later. */
   readonly expected: readonly ExpectedFolder[];
 }
 
-/** A root, and how the services get its files: through its volume, or through bind mounts of a node's directory. */
+/**
+ * A root, and how the services get its files: through the root's volume (`hasVolume`), or through bind mounts of a
+ * node's directory (`place`).
+ */
 interface ResolvedRoot extends SentRoot {
   readonly place?: NodeDirectory | undefined;
   readonly hasVolume: boolean;
-  /** Whether the services use this machine's own files. */
+  /**
+   * Whether the services use the files in this checkout in place, so that nothing is sent. That needs a deployment that
+   * is not remote.
+   */
   readonly isHere: boolean;
+  /** The secrets that hold the archives of the root's files. */
   readonly parts: readonly PayloadUse[];
 }
 
 /**
  * Turns the project's writable files and folders into volumes, and also the read-only ones that do not fit into
- * configs. Data that a node already has stay where they are.
+ * configs. If a node already has a folder's data, the volume is bound to that directory, or the mount stays a bind
+ * mount.
  */
 export function withFolders(project: Project, facts: FolderFacts, remarks: Remarks): WithFolders {
   const binds = bindsOf(project, facts).filter((bind) => isUsable(bind, facts, remarks));
@@ -84,8 +94,8 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
 }
 
 /**
- * Whether the mount's source exists or will be created. One with a template is not usable, because only a node can
- * resolve it.
+ * Whether the source of a bind mount exists, or would be created by Compose. A source with a template such as
+ * `{{.Task.Slot}}` is not usable, because only a node can resolve it. A remote deployment refuses an unusable source.
  */
 function isUsable({ key, source, mount }: Bind, { deployTarget, checkout }: FolderFacts, remarks: Remarks): boolean {
   const isTemplate = source.includes('{{');
@@ -155,8 +165,8 @@ function noteNewVolumes(stack: string, withVolume: readonly ResolvedRoot[], rema
 }
 
 /**
- * The manager's directory to which the folder's volume is bound. Undefined if there is none, or the data have moved
- * away.
+ * The manager's directory to which the root's existing volume is bound. Undefined if the volume is not bound, or has
+ * moved to another node. The deployment is refused if the directory is gone, or if `from` names another.
  */
 function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, remarks: Remarks): string | undefined {
   const { deployTarget, engine, checkout, settings } = facts;
@@ -178,8 +188,9 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
 }
 
 /**
- * The read-only paths that get a volume with a copy. An existing copy stays one even when deployed from a manager,
- * because a bind mount would pin the service to that node.
+ * Finds the read-only paths that get a volume with a copy of their files, mostly because they do not fit into configs.
+ * A path that already has such a volume keeps it even in a deployment from a manager, because a bind mount would pin
+ * the service to that manager.
  */
 function copiesOf(
   project: Project,
@@ -205,7 +216,7 @@ function copiesOf(
   });
 }
 
-/** Refuses or notes folder settings that have no effect. */
+/** Refuses or notes the entries of `x-swarmkit-folders` that have no effect. */
 function checkSettings(roots: readonly ResolvedRoot[], facts: FolderFacts, remarks: Remarks): void {
   const { settings, deployTarget, checkout } = facts;
   for (const [source, { name, labels, from }] of settings) {
@@ -237,7 +248,10 @@ function declared(root: ResolvedRoot, { settings }: FolderFacts): Declared {
   return { name: root.volume, ...(labels && { labels }) };
 }
 
-/** Replaces the service's bind mounts by the volumes of their roots, and adds the secrets that fill those. */
+/**
+ * Replaces the service's bind mounts by the volumes of their roots, and adds the secrets that fill these volumes. A
+ * root without a volume stays a bind mount, of the node's directory.
+ */
 function withMounts(
   service: ProjectService,
   rootOf: ReadonlyMap<Mount, ResolvedRoot>,

@@ -5,10 +5,11 @@ import type { DeployTarget } from './placement.js';
 import type { Project } from './project.js';
 
 /**
- * Finds, by key, the volumes that this project left behind when its stack was renamed. Many projects have a volume
- * `data` or a service `db`, so every volume of the old stack must match in services, images and paths. Unrelated
- * projects also run the same databases, so the old stack must have a volume of another program, or the name of the
- * project's folder.
+ * Guesses whether this project was deployed before under another stack name. If so, it returns the names of that old
+ * stack's volumes, by their keys in the project. Many projects have a volume `data` or a service `db`, so the guess is
+ * strict. Every volume of the old stack must be unused, and must have been mounted by the same service, with the same
+ * image and at the same path, as in this project. Unrelated projects also run the same databases, so the old stack must
+ * also have a volume that holds no database, or be named like the project's folder.
  */
 export function formerNamesOf(
   project: Project,

@@ -10,11 +10,11 @@ export interface FoundProject {
   readonly directory: string;
   readonly containers: readonly ComposeContainer[];
   readonly isRunning: boolean;
-  /** The `--adopt` flag that selects it. */
+  /** The flag that selects this project for a takeover, such as `--adopt=shop` or `--adopt=shop@node1`. */
   readonly flag: string;
 }
 
-/** The Compose projects in the nodes' inventories, one for each name and node. */
+/** Lists the Compose projects that have containers on these nodes. A project that is on two nodes is listed twice. */
 export function projectsOn(nodes: readonly NodeInventory[]): readonly FoundProject[] {
   return nodes.flatMap((node) =>
     [...Map.groupBy(node.containers, ({ project }) => project)].map(([name, containers]) => {
@@ -32,7 +32,8 @@ export function projectsOn(nodes: readonly NodeInventory[]): readonly FoundProje
 }
 
 /**
- * The projects with the first of these names that matches. Running projects take precedence over stopped ones.
+ * Tries the names in order, and returns the projects for the first name that matches any. Running projects take
+ * precedence over stopped projects, even if they match only a later name.
  * @param names each is `PROJECT` or `PROJECT@NODE`.
  */
 export function projectsNamed(found: readonly FoundProject[], names: readonly string[]): readonly FoundProject[] {
@@ -41,17 +42,21 @@ export function projectsNamed(found: readonly FoundProject[], names: readonly st
   return [...running, ...byName].find((alike) => alike.length > 0) ?? [];
 }
 
-/** Whether both have the same service names. Unrelated projects may too, so the user must confirm a takeover. */
+/**
+ * Whether the project on a node has the same service names as the project to deploy. Unrelated projects may have them
+ * too, so the user must confirm a takeover.
+ */
 export function hasSameServices({ containers }: FoundProject, { services }: Project): boolean {
   const names = new Set(containers.flatMap(({ service, isOneOff }) => (isOneOff ? [] : swarmName(service))));
   return names.symmetricDifference(new Set(Object.keys(services))).size === 0;
 }
 
+/** Names the project with its folder and node, for a message. */
 export function describeProject({ name, node, directory }: FoundProject): string {
   return `the Compose project ${name} in ${directory} on ${node.hostname}`;
 }
 
-/** Why `--adopt` has not found exactly one project, with the remedy. */
+/** The error text for an `--adopt` that has found no project or several, with the remedy. */
 export function choiceObstacle(nodes: readonly NodeInventory[], names: readonly string[]): string {
   const found = projectsOn(nodes);
   const matches = projectsNamed(found, names);

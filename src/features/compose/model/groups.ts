@@ -26,12 +26,16 @@ const LOOPBACK = /^(127\.|::1$)/;
 /** Services that belong on one node. */
 interface Affinity {
   readonly members: readonly NamedService[];
-  /** What they share. It completes the message "…, because they share". */
+  /** What the services share, such as `volume shop_db`. It completes the message "…, because they share". */
   readonly cause: string;
-  /** Set if they may not need each other. A service that is pinned to another node then stays out of the group. */
+  /**
+   * Set if the services may also work apart. A service that cannot run on the group's nodes then stays out of the
+   * group.
+   */
   readonly isPreferred?: boolean;
 }
 
+/** Services that must run on the same node, with the reasons for that. */
 interface Group {
   readonly members: NamedService[];
   readonly causes: Set<string>;
@@ -40,8 +44,8 @@ interface Group {
 }
 
 /**
- * Adds what lets services share a node as under Compose: group labels, constraints, network modes and labels for
- * proxies.
+ * Finds the groups of services that must share a node, as all services do under Compose, and gives each group a label.
+ * It also adds the constraints and labels for network modes, for proxies, and for services that depend on one machine.
  */
 export function withGroups(file: StackFile, project: Project, deployTarget: DeployTarget, remarks: Remarks): StackFile {
   const members = membersOf(project);
@@ -107,8 +111,8 @@ function writtenGroupOf({ service }: NamedService): string | undefined {
 }
 
 /**
- * Services that share a local volume. Volumes with a template do not count, because such replicas are meant for several
- * nodes.
+ * Returns an affinity for the services that share a local volume. A service is left out if the name of one of its
+ * volumes has a template, because its replicas are then meant for several nodes.
  */
 function volumeAffinities(members: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
   const uses = members
@@ -122,7 +126,10 @@ function volumeAffinities(members: readonly NamedService[], deployTarget: Deploy
     .filter((affinity) => affinity.members.some((member) => hasComposeDefaults(member, deployTarget)));
 }
 
-/** A sidecar and the service whose network it uses. A global service is on every node, and needs no group. */
+/**
+ * Returns an affinity for each sidecar and the service whose network it uses. There is none if either is spread over
+ * several nodes: a global service, for example, is on the sidecar's node anyway.
+ */
 function sidecarAffinities(members: readonly NamedService[]): readonly Affinity[] {
   return members.flatMap((member) => {
     const owner = ownerOf(member);
@@ -131,7 +138,10 @@ function sidecarAffinities(members: readonly NamedService[]): readonly Affinity[
   });
 }
 
-/** Services on the host's network, and those that they may reach at localhost. That network has no service names. */
+/**
+ * Returns an affinity for each service with `network_mode: host` and the services that it may reach at localhost. The
+ * host's network does not resolve service names, so localhost is the usual way to reach the others.
+ */
 function loopbackAffinities(members: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
   const free = members.filter((member) => isFree(member, deployTarget));
   const onHost = free.filter(({ service }) => service.network_mode === 'host');
@@ -143,8 +153,9 @@ function loopbackAffinities(members: readonly NamedService[], deployTarget: Depl
 }
 
 /**
- * Services that read the engine's socket, and those that they must find there: an engine lists only its own containers.
- * A proxy's backend joins whatever its constraints are, because it is useless elsewhere.
+ * Returns affinities for the services that read the engine's socket, such as proxies, and the services that they must
+ * find through it. An engine lists only the containers of its own node. A proxy's backend joins the group whatever its
+ * constraints are, because the proxy would not find it on another node.
  */
 function socketAffinities(
   members: readonly NamedService[],
@@ -165,7 +176,8 @@ function socketAffinities(
   if (!all.some((member) => hasComposeDefaults(member, deployTarget))) return [];
   const cause = `the engine whose socket ${readers[0]?.name} reads`;
   const backends = all.filter((member) => proxies.isBackend(member));
-  // Of several readers, such as a proxy and a collector of logs, the file does not tell which one routes.
+  // If several services read the socket, such as a proxy and a log collector, the Compose file does not tell which one
+  // is the proxy. Then only the backends must share a node, and the readers join them if they can.
   const certain = readers.length === 1 ? [...readers, ...backends] : backends;
   return [
     { members: certain, cause },
@@ -173,15 +185,15 @@ function socketAffinities(
   ];
 }
 
-/** Whether the service has the Compose defaults, and its file leaves the choice of the node open. */
+/** Whether the service has the Compose defaults, and the Compose file leaves the choice of its node open. */
 function isFree(member: NamedService, deployTarget: DeployTarget): boolean {
   const hasOwnVolumes = volumesOf(member, deployTarget).some((name) => name.includes('{{'));
   return !isSpread(member) && !isConstrained(member) && !hasOwnVolumes && hasComposeDefaults(member, deployTarget);
 }
 
 /**
- * Merges services with affinities into groups. Every service is in one group, perhaps alone. Members are sorted by
- * name.
+ * Merges services with affinities into groups. Every service is in exactly one group, perhaps alone. The members of a
+ * group are sorted by name.
  */
 function mergeIntoGroups(
   members: readonly NamedService[],
@@ -211,8 +223,8 @@ function mergeIntoGroups(
 }
 
 /**
- * The nodes that meet the constraints, and have what the labels need, such as a device. If none does, it returns all:
- * the plan then says that the service waits for such a node to join.
+ * The nodes that meet the constraints, and have what the container's labels ask for, such as a device. If no node does,
+ * it returns all nodes, so that nothing is refused here. The plan then says that the service waits for a suitable node.
  */
 function nodesMeeting(
   constraints: readonly string[],
@@ -226,15 +238,15 @@ function nodesMeeting(
   return meeting.length === 0 ? nodes : meeting;
 }
 
-/** Narrows the nodes to the one that has the service's volumes. */
+/** Narrows the nodes to the node that has the service's volumes. Without recorded volumes, all nodes remain. */
 function withItsData(nodes: readonly Node[], member: NamedService, deployTarget: DeployTarget): readonly Node[] {
   const records = recordsOf([member], deployTarget);
   return nodes.filter(({ id }) => records.every(({ nodeId }) => nodeId === id));
 }
 
 /**
- * The records of the members' volumes. Those on nodes that have left the swarm are skipped, because the doctor reports
- * them.
+ * The swarm's records of the members' volumes, which name the node of each. Volumes on nodes that have left the swarm
+ * are skipped, because `swarmctl cluster doctor` reports them.
  */
 function recordsOf(members: readonly NamedService[], deployTarget: DeployTarget): readonly DataRecord[] {
   const volumes = new Set(members.flatMap((member) => volumesOf(member, deployTarget)));

@@ -2,7 +2,9 @@ import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../../devices/model
 import type { Named, NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The container labels for `devices`, `gpus` and `privileged`. */
+/**
+ * Translates `devices`, `gpus` and `privileged` into container labels, because a swarm's spec has no fields for them.
+ */
 export function hardwareLabels(member: NamedService, remarks: Remarks): Named<string | undefined> {
   return {
     [DEVICES_LABEL]: devicesOf(member, remarks).join(',') || undefined,

@@ -23,18 +23,25 @@ import {
 import { replicasOf, type NamedService, type Port, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The ways in which a container addresses its own machine: by Docker's word for it, or by the default bridge. */
+/**
+ * Matches the ways in which a container addresses its own machine: `host-gateway`, or the address of the default
+ * bridge.
+ */
 const HOST_ADDRESS = /\bhost-gateway\b|(?<![\d.])172\.17\.0\.1(?![\d./])/;
 
-/** A log driver connects from the machine, and not from the container. */
+/**
+ * Matches the address of a log driver that means the node itself. A log driver connects from the node, and not from the
+ * container, so localhost is the node.
+ */
 const LOCAL_ADDRESS = /localhost|127\.0\.0\.1|\[::1\]|^unix/;
 
-/** These send to the machine itself unless an option names another. */
+/** The log drivers that send to localhost unless an option names another address. */
 const LOCAL_LOG_DRIVERS = ['syslog', 'fluentd', 'gelf'];
 
 /**
- * Pins a service to the project's node if it needs something of that machine besides paths and ports, unless the file
- * has a placement for it.
+ * Returns the constraint that pins a service to the project's node, if the service depends on that machine, as through
+ * `host-gateway`. There is no constraint if the Compose file has a placement for the service. Mounted paths and the
+ * addresses of ports are handled by `pinnedNodeOf`.
  */
 export function hostDependencyConstraints(
   member: NamedService,
@@ -53,7 +60,8 @@ export function hostDependencyConstraints(
     if (deployTarget.nodes.length > 1) remarks.note('host-dependency', key, text, { about: cause, remedy });
     return [`node.id==${nodeId}`];
   }
-  // Compose ignores a placement, so it takes effect for the first time in a takeover.
+  // A service with a placement usually needs no note. In a takeover it does, because Compose has ignored the placement,
+  // which now takes effect for the first time.
   const isSurprise = !isPlaced || deployTarget.takeoverContainers !== undefined;
   if (isSurprise && deployTarget.nodes.length > 1)
     remarks.note('host-dependency', key, 'its tasks may change their node, although it uses', { about: cause, remedy });
@@ -84,7 +92,8 @@ function hostDependencyOf(member: NamedService, deployTarget: DeployTarget): str
   if (deployTarget.isPreview === true) return undefined;
   const address = hostAddressIn(service);
   if (address !== undefined || deployTarget.adopted?.services.includes(name) !== true) return address;
-  // A move of its volumes takes the image along.
+  // An image that is named by its id exists only on the project's node. That is no reason to pin a service that stays
+  // with its volumes, because `swarmctl data move` takes the image along.
   const needsNodesImage = service.image?.startsWith('sha256:') === true && !staysWithData(member, deployTarget);
   return machinePartOf(service) ?? (needsNodesImage ? 'an image that no registry has' : undefined);
 }
@@ -94,8 +103,8 @@ function hostAddressIn({ extra_hosts, dns, environment, command }: ProjectServic
 }
 
 /**
- * Names a setting that reaches into the machine. Other nodes may serve as well, so this pins only a service that was
- * taken over.
+ * Names a key through which the service uses its machine, such as `devices` or `network_mode: host`. Another node may
+ * serve just as well, so such a key pins only a service that was taken over from Compose.
  */
 function machinePartOf(service: ProjectService): string | undefined {
   const { network_mode, devices = [], privileged } = service;
@@ -117,8 +126,9 @@ export interface PlacementGroup {
 }
 
 /**
- * Pins a service that has a port with `mode: host` to the project's node, where Compose would open that port. It is not
- * pinned if something else needs another node.
+ * Returns the constraint that pins a service with a `mode: host` port to the project's node, where Compose would open
+ * that port. There is no constraint if the service is placed otherwise, needs several nodes, or cannot run on that
+ * node.
  */
 export function hostPortConstraints(
   member: NamedService,
@@ -160,8 +170,8 @@ function nodeForPorts(
 }
 
 /**
- * Whether the service may change its node. A deployed one may have files there, or clients that know the node's
- * address.
+ * Whether a new constraint may move the service to another node. A deployed service may not be moved if it has local
+ * volumes, or host ports whose clients know the node's address.
  */
 function mayMove(member: NamedService, deployTarget: DeployTarget): boolean {
   const deployed = deployedAs(member, deployTarget);
@@ -169,7 +179,7 @@ function mayMove(member: NamedService, deployTarget: DeployTarget): boolean {
   return localVolumesOf(member).length === 0 && heldPortsOf(deployed).length === 0;
 }
 
-/** Whether two tasks may run at once, which cannot share a node with the same host port. */
+/** Whether two tasks of the service may run at once. They cannot share a node, because they need the same host port. */
 function needsSeveralNodes({ service }: NamedService): boolean {
   const { update_config, rollback_config } = service.deploy ?? {};
   return replicasOf(service) > 1 || [update_config?.order, rollback_config?.order].includes('start-first');

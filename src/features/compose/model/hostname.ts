@@ -5,19 +5,20 @@ import { isGlobal, isJob, replicasOf, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
- * The suffix of a generated hostname. An engine writes the first part of a hostname into the container's own
- * /etc/hosts, but publishes only the whole name. A bare name would resolve to the task's address for others too, and
- * that changes with each update.
+ * The suffix of a generated hostname, as in `db.task-1`. The engine writes the first part, `db`, into the container's
+ * own /etc/hosts, but its DNS answers other containers only for the whole name. Without the suffix, `db` would resolve
+ * to the task's address for other containers too, and that address changes with each update.
  */
 const DOMAIN = '.task-{{.Task.Slot}}';
 
-/** A hostname has at most 64 characters. */
+/** Matches the service names that fit into a hostname. With the suffix, a hostname may have at most 64 characters. */
 const NAME = /^[\w-]{1,50}$/;
 
 /**
- * The hostname of a service. Under Compose a container can listen on its service's name from the start. Behind a load
- * balancer, that name resolves only once a task is healthy, so a single replica gets a hostname that begins with it. A
- * service that was deployed without one gets none, because that would replace its task.
+ * Returns the `hostname` of a service, and notes a health check that uses a name which does not resolve yet. Under
+ * Compose, a container can listen on its service's name from the start. Behind a swarm's load balancer, that name
+ * resolves only once a task is healthy. So a new service with one replica gets a hostname that begins with its name. A
+ * service that was deployed without such a hostname gets none, because adding it would replace the task.
  */
 export function hostnameOf(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): string | undefined {
   const { name, service } = member;

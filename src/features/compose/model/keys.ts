@@ -2,7 +2,7 @@ import { HOOK_KEYS } from '../../hooks/model/index.js';
 import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Keys of a service that the stack file takes over unchanged. */
+/** The keys of a service that are copied into the stack file unchanged. */
 export const UNCHANGED_KEYS = words(`cap_add cap_drop command dns dns_opt dns_search group_add healthcheck init
   isolation logging oom_score_adj read_only stdin_open stop_grace_period stop_signal sysctls tty user working_dir`);
 
@@ -11,10 +11,16 @@ const TRANSLATED_KEYS =
   extra_hosts gpus hostname image labels links mem_limit mem_reservation network_mode networks pids_limit platform ports
   post_start privileged pull_policy restart scale secrets security_opt shm_size tmpfs ulimits volumes`);
 
-/** Compose has applied them already, or they change nothing in a running application. */
+/**
+ * The keys of a service that are accepted and not translated. Compose has applied them already, or they change nothing
+ * in a running application.
+ */
 const IGNORED_KEYS = words('attach develop env_file expose extends label_file profiles');
 
-/** The keys that are accepted at each location, where `*` is any name or element. Any other key would be lost. */
+/**
+ * The keys that are accepted at each location of a project, where `*` is any name or list element. Any other key is
+ * refused, because the translation would lose it.
+ */
 const KNOWN_KEYS: Named<readonly string[]> = {
   '': words('name version services networks volumes secrets configs'),
   'services.*': [...UNCHANGED_KEYS, ...TRANSLATED_KEYS, ...IGNORED_KEYS],
@@ -68,8 +74,8 @@ export function checkKeys(project: Project, remarks: Remarks): void {
 }
 
 /**
- * The accepted keys that none of these projects uses, such as `services.*.ports.*.mode`. Tests check their coverage
- * with it.
+ * Lists the accepted keys that none of these projects uses, such as `services.*.ports.*.mode`. Tests call it to check
+ * that their cases cover every key.
  */
 export function keysMissingFrom(projects: readonly object[]): readonly string[] {
   return Object.entries(KNOWN_KEYS).flatMap(([location, known]) => {

@@ -8,14 +8,17 @@ import type { Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import type { StackFile } from './stack-file.js';
 
-/** Refuses what a stock or older leader would accept and then ignore. */
+/**
+ * If the leader runs stock Docker or an early release, refuses the labels and copied images that such a leader would
+ * accept and then ignore.
+ */
 export function checkLeader(project: Project, file: StackFile, nodes: readonly Node[], remarks: Remarks): void {
   const leader = olderLeaderAmong(nodes);
   if (leader === undefined) return;
   const cause = `the leader ${leader.description?.hostname ?? leader.id} is stock or older`;
   for (const [name, { labels, deploy }] of Object.entries(file.services)) {
     for (const { label, loss, ability } of LABEL_RULES) {
-      // The plan only warns of newer labels.
+      // A rule with an `ability` belongs to a later release. The plan only warns of such a label, so it is not refused.
       if (loss === undefined || ability !== undefined || (labels[label] ?? deploy.labels[label]) === undefined)
         continue;
       remarks.refuse(`services.${name}`, `${cause}, so ${loss} (${label}): upgrade or demote it`);
@@ -29,8 +32,8 @@ export function checkLeader(project: Project, file: StackFile, nodes: readonly N
 }
 
 /**
- * Refuses copied images from a user with the role deploy while the manager in use or the leader is too old to check
- * them.
+ * Refuses copied images while the manager in use or the leader is too old to accept images from users who are not
+ * admins. Call it only for such a user.
  */
 export function checkUsersImages(project: Project, { nodes, nodeId }: DeployTarget, remarks: Remarks): void {
   const older = nodes.find(

@@ -8,13 +8,19 @@ import type { DeployTarget } from './placement.js';
 import { membersOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The value of `--large-files`. */
+/**
+ * The value of `--large-files`: whether a takeover keeps or discards large logs of Compose's containers, and large
+ * files outside their volumes.
+ */
 export type LargeFiles = 'keep' | 'discard' | undefined;
 
 /** A container that a takeover removes. Its log and its files outside volumes do not go to the stack. */
 type RemovedContainer = Pick<MatchedContainer, 'container' | 'details'>;
 
-/** Why the user must choose with `--large-files`. Undefined if nothing is large, or if the user has chosen. */
+/**
+ * Returns the error text that asks the user to choose with `--large-files`. Undefined if no container has large files
+ * or a large log, or if the user has chosen.
+ */
 export function largeFilesObstacle(all: readonly RemovedContainer[], choice: LargeFiles): string | undefined {
   const large = all.flatMap(({ container: { name }, details: { ownFiles } }) => [
     ...(hasLargeFiles(ownFiles) ? [`${name} has ${sizeText(ownFiles.filesBytes)} of files outside its volumes`] : []),
@@ -26,7 +32,8 @@ export function largeFilesObstacle(all: readonly RemovedContainer[], choice: Lar
 }
 
 /**
- * The containers whose files or logs are discarded. Only what was large in the plan is, even if more has grown since.
+ * Lists the ids of the containers whose large files or logs the takeover discards. The lists come from the sizes that
+ * the plan has shown, so files that have become large since then are kept.
  */
 export function discardedOf(
   all: readonly RemovedContainer[],
@@ -37,7 +44,10 @@ export function discardedOf(
   return { discardedFiles: idsWith(hasLargeFiles), discardedLogs: idsWith(hasLargeLog) };
 }
 
-/** The plan's section on what the stack does not get: a heading, and then its lines. */
+/**
+ * The lines with which the plan tells what the stack does not get from Compose's containers. The first line is a
+ * heading.
+ */
 export function leftBehindLines(
   all: readonly RemovedContainer[],
   hostname: string,
@@ -70,8 +80,8 @@ function linesOf({ container: { name }, details }: RemovedContainer, choice: Lar
 }
 
 /**
- * Warns if the node lacks the space for the copies. That is no obstacle, because the takeover itself does not need
- * them.
+ * Warns if the node lacks the space to set the containers' files and logs aside. That is only a warning, because the
+ * takeover succeeds without these copies.
  */
 function spaceWarning(all: readonly RemovedContainer[], hostname: string, choice: LargeFiles): string[] {
   const sizes = all.flatMap(({ details }) => details.ownFiles ?? []);
@@ -97,8 +107,9 @@ function sizeText(bytes: number): string {
 }
 
 /**
- * Notes the volumes of a removed stack that a new takeover does not use. If Compose was started again without undoing
- * the first takeover, it may have other volumes than the stack had, such as new anonymous ones.
+ * In a takeover, notes the volumes that an earlier, removed stack of this name had, and that the new stack does not
+ * use. That happens if Compose was started again without undoing the first takeover: its containers may then have other
+ * volumes than the stack had, such as new anonymous volumes.
  */
 export function noteLeftVolumes(
   project: Project,

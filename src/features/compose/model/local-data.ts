@@ -24,7 +24,7 @@ import { swarmName } from './swarm-names.js';
 
 const PROJECT_LABEL = 'com.docker.compose.project';
 
-/** What the manager's engine holds, in the words of its API. */
+/** The volumes, networks and containers of the manager's engine, as the Engine API lists them. */
 export interface EngineInventory {
   readonly volumes: readonly {
     readonly Name: string;
@@ -33,18 +33,20 @@ export interface EngineInventory {
     readonly Labels?: Named<string> | null;
   }[];
   readonly networks: readonly { readonly Name: string; readonly Labels?: Named<string> | null }[];
-  /** Those that run. */
+  /** The running containers. Only the facts for folders (`FolderFacts`) include stopped containers too. */
   readonly containers: readonly {
     readonly Labels?: Named<string> | null;
     readonly Mounts?: readonly Partial<Record<'Name' | 'Type' | 'Source' | 'Destination', string>>[] | null;
   }[];
 }
 
-/** Which nodes have a volume. */
+/** Tells which nodes have a volume of a given name, according to the nodes' inventories. */
 export class VolumeHolders {
   readonly #byName: ReadonlyMap<string, readonly (EngineVolume & { readonly nodeId: string })[]>;
 
-  /** @param bound the volumes that the deployment creates for directories, with the id of their node. */
+  /**
+   * @param bound the volumes that the deployment will create for a node's directories, each with the id of that node.
+   */
   constructor(
     readonly nodes: readonly NodeInventory[],
     private readonly bound: ReadonlyMap<string, string>,
@@ -65,15 +67,15 @@ export class VolumeHolders {
   }
 }
 
-/** A folder with `from: DIRECTORY` whose volume the swarm has already. */
+/** A folder for which the Compose file says `from: DIRECTORY`, although the swarm has a volume for it already. */
 export type ExpectedFolder = Readonly<Record<'volume' | 'directory' | 'path', string>>;
 
-/** What decides on which node a new volume is claimed. */
+/** The facts that decide to which node a new volume is assigned. */
 export interface DataFacts {
   readonly holders: VolumeHolders;
-  /** The project's name under `docker compose up`. */
+  /** The name that `docker compose up` gives the project, which may differ from the stack's name. */
   readonly usualName: string;
-  /** Only an admin may assign volumes to nodes. */
+  /** Whether the user is an admin. Only an admin may assign volumes to nodes. */
   readonly isAdmin: boolean;
 }
 
@@ -84,8 +86,9 @@ interface NewVolume extends Declared {
 }
 
 /**
- * Returns the volumes to assign to a node, with its id. Without a claim, their first task could start on a node without
- * the data.
+ * Decides to which node each new volume is assigned, and returns the node's id by volume name. Such an assignment is
+ * called a claim. Without it, the first task could start on a node that lacks the volume's data. The deployment is
+ * refused if the right node is unclear.
  */
 export function volumesToClaim(
   project: Project,
@@ -96,7 +99,8 @@ export function volumesToClaim(
   const mounting = new VolumeUsers(deployTarget.services);
   const recorded = new Set(deployTarget.records.map(({ volume }) => volume));
   const isUnused = (name: string): boolean => mounting.of(name).length === 0;
-  // A takeover that has just failed may still be forgetting its records.
+  // In a takeover, a volume counts as new even if it has a record. That record may be from a takeover that has just
+  // failed, and that the leader is still undoing.
   const isNew = ({ name }: { readonly name: string }): boolean =>
     (deployTarget.takeoverContainers !== undefined || !recorded.has(name)) && isUnused(name);
   const ties = membersOf(project)
@@ -145,8 +149,8 @@ function candidatesFor(
 }
 
 /**
- * Whether the node meets the constraints of all these services. Invalid ones are ignored here, because the leader
- * refuses them.
+ * Whether the node meets the constraints of all these services. Invalid constraints are ignored here, because the
+ * leader refuses them later.
  */
 function mayRunOn(node: DeployTarget['nodes'][number], users: readonly NamedService[]): boolean {
   const written = users.flatMap(({ service }) => service.deploy?.placement?.constraints ?? []);
@@ -184,8 +188,9 @@ function checkRecords({ volumes = {} }: Project, deployTarget: DeployTarget, rem
 }
 
 /**
- * Refuses a `from` for a folder whose volume already exists without it. A moved or restored volume is accepted, because
- * it may have started in that directory.
+ * Refuses `from: DIRECTORY` for a folder whose volume already exists and is not bound to a directory, because `from`
+ * would have no effect. A volume that was moved or restored is accepted, because its data may have come from that
+ * directory.
  */
 export function checkExpected(
   expected: readonly ExpectedFolder[],
@@ -206,8 +211,9 @@ export function checkExpected(
 }
 
 /**
- * Whether a new shared volume must be claimed for this node. That is needed only without groups, as under older
- * managers: if one service chose the volume's node, another that is pinned elsewhere could not run.
+ * Whether a new volume that several services share must be assigned to the manager in use. That is needed only for
+ * services without the Compose defaults, as under older managers, because they form no groups. If the first task chose
+ * the volume's node, another service that is pinned elsewhere could not run.
  */
 function needsThisNode(
   users: readonly NamedService[],
@@ -220,7 +226,10 @@ function needsThisNode(
   return isFree && users.some((member) => pinningVolumesOf(member, deployTarget).length > 1);
 }
 
-/** For a volume that no node has, says where the files may be that the user expects in it. */
+/**
+ * Checks a volume that no node has, and that would therefore start empty. It reports a volume with another name that
+ * may hold the expected data, and refuses an external volume whose node is unknown.
+ */
 function checkAbsent(
   { key, name, external, driver_opts, users }: NewVolume,
   facts: DataFacts & {
@@ -230,7 +239,7 @@ function checkAbsent(
   },
   remarks: Remarks,
 ): void {
-  // The files of a device are the same under every name.
+  // A volume with a `device` has the same files under every name, so no other name needs to be searched.
   if (driver_opts?.['device'] === undefined && name === `${facts.stack}_${key}`) {
     const usual = `${facts.usualName}_${key}`;
     if (facts.holders.of(usual).length > 0) {
@@ -255,7 +264,10 @@ function checkAbsent(
   }
 }
 
-/** The Compose projects on this machine that use the stack's volumes, or the names of its networks. */
+/**
+ * The names of the Compose projects on the manager's engine whose containers use the stack's volumes, or whose networks
+ * have the names of the stack's networks.
+ */
 export function conflictingProjects(project: Project, { containers, networks }: EngineInventory): readonly string[] {
   const own = (declared: Project['volumes']): readonly (string | undefined)[] =>
     Object.values(declared ?? {}).flatMap(({ name, external }) => (external === true ? [] : name));
@@ -271,7 +283,10 @@ export function conflictingProjects(project: Project, { containers, networks }: 
   return [...new Set(conflicting.flatMap(({ Labels }) => composeProjectOf(Labels) ?? []))];
 }
 
-/** The project for which Compose has made a container, network or volume. Tasks only inherit the label from their image. */
+/**
+ * The Compose project that a container or network belongs to, according to its labels. Undefined for a task of the
+ * swarm, which may have inherited the label from an image that Compose built.
+ */
 function composeProjectOf(labels: Named<string> | null | undefined): string | undefined {
   return labels?.['com.docker.swarm.task.id'] === undefined ? labels?.[PROJECT_LABEL] : undefined;
 }

@@ -5,12 +5,16 @@ import type { DeployTarget } from './placement.js';
 import { membersOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Refuses external networks that are bridges of one node, which tasks cannot join. */
+/**
+ * Refuses an external network that is a bridge network on a node, because tasks cannot join it. The message has the
+ * commands that replace it by an overlay network.
+ */
 export function checkExternalBridges(project: Project, deployTarget: DeployTarget, remarks: Remarks): void {
   const used = new Set(membersOf(project).flatMap(({ service }) => Object.keys(service.networks ?? {})));
   for (const [key, { name, external }] of Object.entries(project.networks ?? {})) {
     if (external !== true || !used.has(key)) continue;
-    // An overlay of the same name does not help a takeover: other containers stay on the bridge, and lose its services.
+    // The bridge is usually harmless if the swarm has a network of the same name. In a takeover it is refused even
+    // then: other containers would stay on the bridge, and no longer reach the project's services.
     const isInSwarm = deployTarget.networkNames?.has(name) === true;
     for (const node of deployTarget.inventory ?? []) {
       const bridge = node.networks.find((one) => one.name === name && one.driver === 'bridge' && name !== 'bridge');
@@ -31,7 +35,10 @@ export function checkExternalBridges(project: Project, deployTarget: DeployTarge
   }
 }
 
-/** Refuses a takeover while other containers reach the project through its own networks. */
+/**
+ * Refuses a takeover while containers that are not the project's are connected to the project's networks. Overlay
+ * networks replace those networks, so the containers would be cut off.
+ */
 export function checkOutsideContainers(
   project: Project,
   { name, node, containers }: FoundProject,

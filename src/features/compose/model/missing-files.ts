@@ -5,7 +5,10 @@ import type { Bind, ProjectPaths } from './folder-roots.js';
 import { sendingOf } from './folder-settings.js';
 import type { LocalFile, ProjectDisk } from './project-disk.js';
 
-/** What becomes of the sent files that a checkout lacks, by their paths as in {@link EarlierFiles}. */
+/**
+ * What becomes of the files that were sent before, and that this checkout lacks. The paths are relative to {@link
+ * EarlierFiles.source}.
+ */
 export interface MissingFiles {
   /** The files that are sent again unchanged, each with whether it still counts as tracked by git. */
   readonly kept: ReadonlyMap<string, boolean>;
@@ -13,8 +16,9 @@ export interface MissingFiles {
 }
 
 /**
- * Decides which sent files are kept and which are deleted. A missing file counts as deleted only if git tracked it. An
- * empty placeholder counts as missing.
+ * Decides for each file that was sent before, and that this checkout lacks, whether it is kept or deleted. A file
+ * counts as deleted only if git tracked it. An empty file or folder in the place of an untracked file counts as missing
+ * too.
  */
 export function missingFiles(
   { source, files, isReadOnly }: EarlierFiles,
@@ -38,7 +42,8 @@ export function missingFiles(
   const absent = sent.flatMap(([path]) => (local.has(path) ? [] : path));
   const ignored = once(() => disk.ignoredIn(source, absent));
   const history = once(() => new Set([...disk.deletedIn(source)].flatMap(pathsDownTo)));
-  // A sparse checkout, or one without its submodules, lacks whole folders.
+  // A sparse checkout, or a checkout without its submodules, lacks whole folders. So the absence of a tracked file
+  // proves its deletion only if the mounted folder has other files.
   const isCheckedOut = once(() => hasFiles(''));
   const mounted = new Set(binds.map((bind) => bind.source));
   const isDeleted = (path: string, { isTracked }: EarlierFile): boolean => {
@@ -58,7 +63,10 @@ export function missingFiles(
   return { kept, deleted };
 }
 
-/** Calls `ask` on first use, and remembers the answer. Most deployments need none of git's answers. */
+/**
+ * Returns a function that calls `ask` on first use, and remembers the answer. That avoids running git, which most
+ * deployments do not need here.
+ */
 function once<T>(ask: () => T): () => T {
   let answer: readonly [T] | undefined;
   return () => (answer ??= [ask()])[0];

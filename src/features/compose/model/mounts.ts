@@ -12,7 +12,7 @@ import {
 } from './project.js';
 import { Remarks } from './remarks.js';
 
-/** What every tmpfs mount of a task has. Source: Docker Engine. */
+/** The options that every tmpfs mount of a task has anyway, and that are therefore accepted. Source: Docker Engine. */
 const TMPFS_DEFAULTS = ['', 'rw', 'noexec', 'nosuid', 'nodev'];
 
 const SIZE_OPTION = /^size=(\d+)([kmg]?)$/i;
@@ -20,8 +20,9 @@ const SIZE_OPTION = /^size=(\d+)([kmg]?)$/i;
 const MODE_OPTION = /^mode=([0-7]{1,5})$/;
 
 /**
- * Names the anonymous volumes, because Compose passes one on to the next container, but each task would get an empty
- * one. A volume below a bind mount, such as node_modules, stays anonymous: it only exposes the image's files.
+ * Turns anonymous volumes into named volumes. Compose passes an anonymous volume on to the next container, but in a
+ * swarm each new task would get an empty volume. A volume inside a bind mount, such as node_modules, stays anonymous,
+ * because it only exposes the image's files. So does that of a service with several tasks.
  */
 export function withNamedVolumes(project: Project, remarks: Remarks): Project {
   const volumes: Record<string, Declared> = { ...project.volumes };
@@ -45,7 +46,7 @@ export function withNamedVolumes(project: Project, remarks: Remarks): Project {
   return { ...project, services, volumes };
 }
 
-/** An unused key for a volume that a service mounts at this path. */
+/** Makes an unused key in `volumes` for a volume that a service mounts at this path, such as `db-var-lib-mysql`. */
 export function volumeKeyFor(service: string, target: string, volumes: Named<Declared>): string {
   let key = service + target.replaceAll(/[^\w.]+/g, '-');
   while (key in volumes) key += '_';
@@ -57,7 +58,10 @@ export function isWithin(path: string, directory: string): boolean {
   return `${path}/`.startsWith(directory.replace(/\/*$/, '/'));
 }
 
-/** The named volumes of a service whose files are on one node. */
+/**
+ * The named volumes of a service whose files are on one node. Shared storage and read-only copies of the project's
+ * folders do not count.
+ */
 export function localVolumesOf({ service, project }: NamedService): readonly (Declared & { readonly key: string })[] {
   return (service.volumes ?? []).flatMap(({ type, source: key = '' }) => {
     const volume = type === 'volume' ? project.volumes?.[key] : undefined;
@@ -66,7 +70,7 @@ export function localVolumesOf({ service, project }: NamedService): readonly (De
   });
 }
 
-/** The paths of the machine that a service mounts, directly or as the device of a volume. */
+/** The host paths that a service mounts: the sources of its bind mounts, and the `device` paths of its volumes. */
 export function hostPathsOf({ service, project }: NamedService): readonly string[] {
   return (service.volumes ?? []).flatMap(({ type, source = '' }) => {
     if (type === 'bind') return [source];
@@ -85,6 +89,10 @@ export function mountsOf({ name, service }: NamedService, remarks = new Remarks(
   ];
 }
 
+/**
+ * Translates a service's `volumes`, `tmpfs` and `shm_size` into the `volumes` of the stack file.
+ * @param createsSource tells whether the node may create the missing source of a bind mount.
+ */
 export function translateMounts(
   member: NamedService,
   createsSource: (mount: Mount) => boolean,

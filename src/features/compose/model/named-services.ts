@@ -1,4 +1,5 @@
-// A deployment of some services translates the whole project, so that they get the specs of a whole deployment.
+// This file handles a deployment that is limited to the services named on the command line. The whole project is still
+// translated, so that these services get the same specs as in a full deployment.
 import {
   containerOfSpec,
   create,
@@ -18,7 +19,7 @@ import type { Named, Project, ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
 import type { StackFile } from './stack-file.js';
 
-/** The file with only these services, and with the volumes, secrets and configs that they use. */
+/** Reduces the stack file to these services, and to the volumes, secrets and configs that they use. */
 export function withNamedServices(file: StackFile, names: readonly string[], remarks: Remarks): StackFile {
   for (const name of names.filter((one) => !Object.hasOwn(file.services, one))) {
     const remedy = `choose among ${Object.keys(file.services).sort().join(', ')}, or add its --profile`;
@@ -40,8 +41,9 @@ export function withNamedServices(file: StackFile, names: readonly string[], rem
 }
 
 /**
- * Returns an obstacle for each further service that must be named: the named ones would wait for it forever, or change
- * it too.
+ * Returns an obstacle for each further service that the user must add to the command line. Either a named service would
+ * wait for that service forever, or the deployment would change that service too, through a shared secret or config.
+ * @param specs the specs of the named services.
  * @param deployed the services of the stack.
  * @param all the names of the project's services.
  */
@@ -81,8 +83,9 @@ export function neededServices(
 }
 
 /**
- * Warns of new values of variables that the named services get, and that a whole deployment would give others too.
- * @param steps the leader's plan, which may have said so already.
+ * Returns a warning for each new value of a variable that a named service gets, while a service that is left out keeps
+ * the old value. An example is a new password for a database, but not for its client.
+ * @param steps the leader's plan. A warning that it has already is not repeated.
  */
 export function unsharedValues(
   specs: readonly ServiceSpec[],
@@ -116,8 +119,9 @@ export function unsharedValues(
 }
 
 /**
- * The project for a one-off command of one service. Like `docker compose run`, it publishes no ports. The service has
- * no replicas, so it gets no named volumes for its image.
+ * Reduces the project to the service of a one-off command (`swarmctl stack run`). Like `docker compose run`, it
+ * publishes no ports. The service also loses its dependencies, and gets 0 replicas. It is never deployed, and only
+ * supplies the spec for the command.
  */
 export function withOnlyService(project: Project, name: string): Project {
   const { depends_on: _, links: __, ports: ___, scale: ____, deploy, ...rest } = project.services[name] ?? {};

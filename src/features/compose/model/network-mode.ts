@@ -4,13 +4,19 @@ import { isSpread } from './placement.js';
 import { isGlobal, isJob, type Named, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Keeps tasks on nodes that support network modes. An older leader knows no such modes, but obeys this constraint. */
+/**
+ * A constraint that keeps tasks on nodes whose release supports `network_mode`. An older leader does not know the label
+ * for the mode, but obeys this constraint.
+ */
 const KNOWS_MODES = abilityConstraint('compose');
 
-/** Keys that the engine refuses for a container in the network of another, also under Compose. */
+/** The keys that the engine refuses for a container in the network of another container, also under Compose. */
 const OWNERS_KEYS = ['ports', 'expose', 'hostname', 'dns', 'extra_hosts'] as const;
 
-/** The service in whose network this one runs. */
+/**
+ * For a sidecar, returns its owner: the service whose network it uses through `network_mode: service:NAME` or
+ * `container:NAME`. Undefined for other services.
+ */
 export function ownerOf({ service, project }: NamedService): NamedService | undefined {
   const [kind, target] = service.network_mode?.split(':') ?? [];
   if (kind !== 'service' && kind !== 'container') return undefined;
@@ -20,7 +26,10 @@ export function ownerOf({ service, project }: NamedService): NamedService | unde
   return found && { name: found[0], service: found[1], project };
 }
 
-/** The labels and constraints of a service without networks of its own. */
+/**
+ * Translates `network_mode: none` and the mode of a sidecar into a container label and a constraint, and refuses modes
+ * that a swarm lacks. `host` and `bridge` need neither, because they become networks of the stack file.
+ */
 export function networkModeSettings(
   member: NamedService,
   remarks: Remarks,

@@ -6,13 +6,14 @@ import type { DeployTarget } from './placement.js';
 import { mapValues, picked, type Named, type NamedService, type Network, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The keys under which the stack file declares the networks that every engine has. */
+/** The keys under which the stack file declares `host` and `bridge`, which are networks of every engine. */
 const HOST = 'swarmkit-host';
 const BRIDGE = 'swarmkit-bridge';
 
 /**
- * The network for `network_mode: none` and sidecars. A stack file gives every service a network, so they get an unused
- * one.
+ * The key of a dummy network for services with `network_mode: none`, and for sidecars, which use the network of another
+ * service. In a stack file, a service without a network would join `default`. These services join the dummy instead,
+ * and their containers do not use it.
  */
 const NONE = 'swarmkit-none';
 
@@ -22,7 +23,10 @@ const MODE_NETWORKS: Named<object> = {
   [NONE]: { driver: 'overlay', internal: true },
 };
 
-/** Options of a bridge that restrict access. Dropping them would make the project more open than its author wanted. */
+/**
+ * Matches the options of a bridge network that restrict access. They are refused, because dropping them would make the
+ * project more open than its author wanted.
+ */
 const CLOSING_OPTION =
   /\.(host_binding_ipv4=(?!0\.0\.0\.0$)|enable_icc=(?!true$|1$)|inhibit_ipv4=(?!false$|0$)|gateway_mode_ipv4=isolated)/i;
 
@@ -45,7 +49,8 @@ export function translateNetworks(project: Project, deployTarget: DeployTarget, 
       remarks.refuse(`networks.${key}.driver`, `a ${driver} network needs settings on each node: ${remedy}`);
     }
     if (network.enable_ipv6 === true) remarks.note('network-setting', `networks.${key}.enable_ipv6`, LEFT_OUT);
-    // Plain containers can join every network that Compose makes. One that docker stack deploy has made stays as it is.
+    // Plain containers can join every bridge that Compose makes, so the overlay that replaces it is attachable. An
+    // existing network that is not attachable, as `docker stack deploy` makes them, stays as it is.
     const attachable = network.driver !== 'overlay' && deployTarget.closedNetworks?.has(name) !== true;
     const reserved = fixedAddressesIn(project, key).map(({ address }) => address);
     return {
@@ -80,15 +85,18 @@ function optionsOf({ driver, driver_opts = {} }: Network, key: string, remarks: 
 }
 
 /**
- * Drops the IPv6 subnets if `enable_ipv6` is set. Without it they stay, because earlier releases kept them, and a
- * network cannot change.
+ * Returns the network's `ipam` without its IPv6 subnets, if `enable_ipv6` is set. Without that key the subnets stay,
+ * because earlier releases created the network with them, and an existing network cannot be changed.
  */
 function withoutIpv6({ ipam, enable_ipv6 }: Network): Network['ipam'] {
   if (enable_ipv6 !== true || ipam?.config === undefined) return ipam;
   return { ...ipam, config: ipam.config.filter(({ subnet = '' }) => !subnet.includes(':')) };
 }
 
-/** The networks of a service, with all names that it would have under Compose. */
+/**
+ * The `networks` of a service in the stack file. The aliases include all names that the service would have under
+ * Compose: `container_name`, `hostname`, and the aliases in other services' `links`.
+ */
 export function attachmentsOf({ name, service, project }: NamedService): Named<object> {
   const { network_mode, networks, container_name, hostname } = service;
   if (network_mode !== undefined) return { [keyOfMode(network_mode)]: {} };

@@ -8,8 +8,9 @@ const READABLE = 0o444;
 const EXECUTABLE = 0o555;
 
 /**
- * The secrets or configs of a service, with their modes. A script stays executable, as under Compose. A service that
- * was deployed without that permission has not needed it, and its tasks are not replaced for it.
+ * Returns a service's `secrets` or `configs` for the stack file, with their modes. An executable file stays executable,
+ * as under Compose. The exception is a file that is already deployed as not executable: the service has not needed that
+ * permission, and adding it would replace the tasks.
  */
 export function usesOf(
   member: NamedService,
@@ -44,7 +45,10 @@ export function usesOf(
   });
 }
 
-/** The secrets or configs that services mount. One that only a build uses must not reach the managers' log. */
+/**
+ * The project's secrets or configs that a service mounts. A secret that only a build uses is left out, because it must
+ * not be stored in the managers' Raft log.
+ */
 export function mountedPayloads(project: Project, kind: 'secrets' | 'configs'): Named<Payload> {
   const uses = Object.values(project.services).flatMap((service) => service[kind] ?? []);
   return Object.fromEntries(
@@ -52,7 +56,10 @@ export function mountedPayloads(project: Project, kind: 'secrets' | 'configs'): 
   );
 }
 
-/** Names the secrets that release 0.9.0 or an earlier one stored needlessly, or with the wrong content. */
+/**
+ * Notes the secrets that releases up to 0.9.0 have stored wrongly in the swarm: those that no service mounts, and those
+ * whose content came from a variable with a misread name.
+ */
 export async function noteStoredPayloads(connection: Connection, project: Project, remarks: Remarks): Promise<void> {
   const mounted = mountedPayloads(project, 'secrets');
   const doubtful = Object.entries(project.secrets ?? {}).filter(

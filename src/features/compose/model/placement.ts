@@ -23,8 +23,8 @@ import { isGlobal, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
- * The swarm, the manager and the folder from which a project is deployed, as they are now. The translation depends on
- * it.
+ * The current state of the swarm, and the manager and folder from which the project is deployed. The translation reads
+ * all its facts about the swarm from here.
  */
 export interface DeployTarget {
   /** The folder of the project. */
@@ -34,46 +34,57 @@ export interface DeployTarget {
   /** The node on which Compose has run the project. Services that need a node's paths or addresses run there. */
   readonly projectNodeId?: string;
   /**
-   * Whether the services cannot mount this folder: the manager is reached through a context, or Compose ran from
-   * another folder.
+   * Whether the services cannot mount the project's folder, so that its files must be sent. That is so if the manager
+   * is reached through a docker context, if Compose ran the project on another node or from another folder, and for a
+   * preview.
    */
   readonly isRemote?: boolean;
   /** Whether the stack is a preview, or becomes one. */
   readonly isPreview?: boolean;
-  /** What the stack takes over from a Compose project, or has taken over. */
+  /** The record of the stack's takeover of a Compose project, whether this deployment or an earlier one makes it. */
   readonly adopted?: AdoptedProject | undefined;
-  /** The containers that this deployment takes over. */
+  /** Compose's containers that this deployment replaces. Undefined unless this deployment is a takeover. */
   readonly takeoverContainers?: readonly ComposeContainer[];
-  /** What Compose has on the nodes. Only an admin's first deployment asks for it. */
+  /** The containers, volumes and networks that Compose has on each node. Only an admin's first deployment has this. */
   readonly inventory?: readonly NodeInventory[] | undefined;
+  /** The names of all networks of the swarm. */
   readonly networkNames?: ReadonlySet<string>;
   /** Whether `--new-defaults` was given, so that services of earlier releases get the current defaults. */
   readonly wantsNewDefaults?: boolean;
-  /** The manager's architecture, as engines name it: x86_64. */
+  /** The manager's architecture, as engines name it, such as x86_64. */
   readonly architecture: string;
-  /** Whether the manager's engine uses SELinux. Other nodes do not report that. */
+  /** Whether the manager's engine uses SELinux. That stands for all nodes, because the others do not report it. */
   readonly hasSelinux?: boolean;
   /** The hostnames of all nodes, by id. */
   readonly hostnames: ReadonlyMap<string, string>;
   /** All services of the swarm. */
   readonly services: readonly Service[];
   readonly nodes: readonly Node[];
-  /** The volumes whose node the swarm knows. */
+  /** The swarm's records of local volumes. Each names the node that has the volume. */
   readonly records: readonly DataRecord[];
-  /** Names of the swarm's networks that plain containers cannot join. */
+  /** The names of the swarm's networks that are not attachable, so that plain containers cannot join them. */
   readonly closedNetworks?: ReadonlySet<string>;
-  /** Names of the project's local volumes that pin no service to a node. */
+  /**
+   * The names of the local volumes that do not keep their services on one node. These have `driver_opts`, and are meant
+   * as one volume for each node, like a tmpfs, or are already in use on several nodes. See
+   * `client/unpinned-volumes.ts`.
+   */
   readonly unpinnedVolumes?: ReadonlySet<string>;
-  /** The architectures of images that are on this machine and are not built, by their names there. */
+  /**
+   * The architectures of the images that this machine supplies without building them, by their names on this machine.
+   */
   readonly imageArchitectures?: ReadonlyMap<string, string>;
-  /** After the build, by service: the architecture of the nodes for its image. */
+  /** By service, the architecture that a node needs to run the service's built image. It is known after the build. */
   readonly builtArchitectures?: ReadonlyMap<string, string>;
 }
 
 /** Paths that every node has, and that therefore pin no service. */
 const COMMON_PATHS = ['/etc/localtime', '/etc/timezone', '/etc/ssl/certs', '/usr/share/zoneinfo', '/lib/modules'];
 
-/** Keeps tasks on nodes that can receive an image without a registry. Stock and older nodes cannot. */
+/**
+ * A constraint that keeps tasks on nodes which can receive an image without a registry. Stock Docker and older releases
+ * cannot.
+ */
 const TAKES_IMAGES = abilityConstraint(CONTAINERS_ABILITY);
 
 /** Matches a volume name whose template gives each node or task its own volume. */
@@ -82,9 +93,11 @@ export const PER_NODE_OR_TASK = /\{\{[^}]*\.(Node\.|Task\.(ID|Name))/;
 const LOOPBACK = /^(127\.|::1$)/;
 
 /**
- * The node to which a path or an address pins a service, and that cause. The project's files pin it to this manager.
- * Other paths and addresses pin it only if the file has no placement. An address follows the service's volumes if it
- * can.
+ * Returns the node to which a service is pinned by a mounted host path or by a port's host address, with that path or
+ * address as `cause`. A path in the project's folder pins the service to the manager in use. Other paths and addresses
+ * pin it only if the Compose file has no placement for it, and then to the node of its deployed pin, or else to the
+ * project's node. If the addresses are loopback or belong to the node that has the service's volumes, that node is
+ * chosen.
  */
 export function pinnedNodeOf(
   member: NamedService,
@@ -109,19 +122,22 @@ export function projectNodeIdOf({ projectNodeId, nodeId }: DeployTarget): string
   return projectNodeId ?? nodeId;
 }
 
-/** A mounted path that only one node has. */
+/**
+ * The first host path that the service mounts, apart from those that every node has, such as /etc/localtime. Undefined
+ * if there is none.
+ */
 export function nodePathOf(member: NamedService): string | undefined {
   return hostPathsOf(member).find((one) => !COMMON_PATHS.includes(one));
 }
 
-/** Whether a constraint in the file names one node. */
+/** Whether a constraint in the Compose file selects one node, by its id or hostname. */
 export function namesItsNode({ service }: NamedService): boolean {
   return service.deploy?.placement?.constraints?.some((one) => /^\s*node\.(id|hostname)\s*==/i.test(one)) === true;
 }
 
 /**
- * Whether the service must run on the node of its volumes. All replicas share a volume, as under Compose, unless the
- * file spreads them.
+ * Whether the service must run on the node that has its local volumes. All replicas then share each volume, as under
+ * Compose. That is not so if the Compose file spreads the replicas, or gives each node or task its own volume.
  */
 export function staysWithData(member: NamedService, deployTarget: DeployTarget): boolean {
   const names = pinningVolumesOf(member, deployTarget).map(({ name }) => name);
@@ -136,11 +152,12 @@ export function pinningVolumesOf(
   return localVolumesOf(member).filter(({ name }) => unpinnedVolumes?.has(name) !== true);
 }
 
+/** Whether the Compose file has any placement constraint for the service. */
 export function isConstrained({ service }: NamedService): boolean {
   return (service.deploy?.placement?.constraints ?? []).length > 0;
 }
 
-/** The swarm's service for this service of the project. Undefined if it is new. */
+/** Finds the swarm's existing service for this service of the project. Undefined if the service is new. */
 export function deployedAs(
   { name, project }: NamedService,
   { services }: Pick<DeployTarget, 'services'>,
@@ -150,6 +167,7 @@ export function deployedAs(
 
 const byName = cached((services: readonly Service[]) => new Map(services.map((one) => [nameOf(one), one])));
 
+/** The container spec with which the service is deployed now. Undefined if the service is new. */
 export function deployedContainer(
   member: NamedService,
   deployTarget: Pick<DeployTarget, 'services'>,
@@ -162,7 +180,10 @@ export function deployedImage(member: NamedService, deployTarget: Pick<DeployTar
   return deployedAs(member, deployTarget)?.spec?.annotations?.labels[IMAGE_LABEL] ?? '';
 }
 
-/** The service's constraints: those of the file, and those for its pinned node, its platform and its image. */
+/**
+ * The service's placement constraints: those of the Compose file, followed by generated constraints for its pinned
+ * node, its platform and its image.
+ */
 export function constraintsOf(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): readonly string[] {
   const { name, service } = member;
   const constraints = [...(service.deploy?.placement?.constraints ?? [])];
@@ -204,8 +225,8 @@ function builtArchitecture(member: NamedService, deployTarget: DeployTarget): st
 }
 
 /**
- * The architecture in the deployed constraints. The last one counts, because generated constraints follow those of the
- * file.
+ * The architecture to which the deployed service is constrained. The last such constraint counts, because generated
+ * constraints follow those of the Compose file.
  */
 function earlierArchitecture(member: NamedService, deployTarget: DeployTarget): string | undefined {
   const constraints = deployedAs(member, deployTarget)?.spec?.task?.placement?.constraints ?? [];
@@ -213,8 +234,10 @@ function earlierArchitecture(member: NamedService, deployTarget: DeployTarget): 
 }
 
 /**
- * The architecture constraint for a copied image, of which most nodes receive only one platform. A service that was
- * deployed without it gets none: its tasks may run on engines that emulate, or that keep all platforms.
+ * Returns the constraint that keeps a copied image on nodes of one architecture. Even an image for several platforms
+ * needs it, because only engines that can store all platforms of an image receive more than one. A service that was
+ * deployed without the constraint does not get it now: its tasks may be running well on such engines, or under
+ * emulation.
  */
 function copiedArchitecture(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): readonly string[] {
   const all = copiedArchitecturesOf(member, deployTarget.imageArchitectures)?.map(engineArchitecture);
@@ -222,7 +245,8 @@ function copiedArchitecture(member: NamedService, deployTarget: DeployTarget, re
   if (all === undefined || written.some((one) => one.includes('node.platform.arch'))) return [];
   const deployed = deployedAs(member, deployTarget);
   const earlier = earlierArchitecture(member, deployTarget);
-  // Without the image, as in a plan on a machine that lacks it, the earlier deployment knows best.
+  // The image's architectures are unknown if this machine lacks the image, as in a plan without a build. The
+  // architecture of the deployed constraint is used then, or else that of the manager.
   const [first = earlier ?? deployTarget.architecture] = all;
   const architecture = all.some((one) => runsArchitecture(deployTarget.architecture, one))
     ? deployTarget.architecture
@@ -250,7 +274,7 @@ function projectPathOf(member: NamedService, { directory, isRemote }: DeployTarg
   return isRemote === true ? undefined : hostPathsOf(member).find((path) => isWithin(path, directory));
 }
 
-/** The node that has the recorded volumes of a service, if that is one node. */
+/** The node that has all recorded volumes of a service. Undefined if it has none, or if they are on several nodes. */
 function dataNodeOf(member: NamedService, { records, nodes }: DeployTarget): Node | undefined {
   const service = { name: `${member.project.name}_${member.name}`, labels: member.service.deploy?.labels ?? {} };
   const patterns = localVolumesOf(member).flatMap(({ name }) => volumePattern(name, '', service) ?? []);
@@ -264,7 +288,9 @@ export function deployedPinOf(member: NamedService, deployTarget: DeployTarget):
   return [...deployTarget.hostnames.keys()].find((id) => constraints.includes(`node.id==${id}`));
 }
 
-/** Whether the file asks for tasks on several nodes: by global mode, a preference or `max_replicas_per_node`. */
+/**
+ * Whether the Compose file asks for tasks on several nodes: by global mode, a preference or `max_replicas_per_node`.
+ */
 export function isSpread({ service }: NamedService): boolean {
   const { preferences = [], max_replicas_per_node = 0 } = service.deploy?.placement ?? {};
   return isGlobal(service) || preferences.length > 0 || max_replicas_per_node > 0;

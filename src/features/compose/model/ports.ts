@@ -3,22 +3,28 @@ import type { Remarks } from './remarks.js';
 
 const EVERY_ADDRESS = ['', '0.0.0.0', '::'];
 
-/** Whether the port is published on one address, instead of all. */
+/** Whether the port is published on one address of the host, such as 127.0.0.1, instead of on all addresses. */
 export function hasAddress({ host_ip = '' }: Port): boolean {
   return !EVERY_ADDRESS.includes(host_ip);
 }
 
-/** Whether Compose would open the port on every IPv6 address, and the routing mesh can do so too. */
+/**
+ * Whether the nodes should relay IPv6 clients of this port into the routing mesh, which itself has only IPv4. That is
+ * so if Compose would open the port on every IPv6 address, and it is a TCP or UDP port of the mesh with a fixed number.
+ */
 export function wantsRelay({ host_ip = '', mode, published, protocol }: Port): boolean {
   return ['', '::'].includes(host_ip) && mode !== 'host' && Number(published) > 0 && protocol !== 'sctp';
 }
 
-/** Splits the ports into entries of `ports`, and those with an address, which go into a label. */
+/**
+ * Splits a service's ports. `open` has those for all addresses, as entries of the stack file's `ports`. `onAddress` has
+ * those for one address, as texts for a label, because a swarm's spec has no field for the address.
+ */
 export function translatePorts(
   { name, service }: NamedService,
   remarks: Remarks,
 ): { readonly open: readonly object[]; readonly onAddress: readonly string[] } {
-  // One port may be listed for 0.0.0.0 and for ::.
+  // The map removes duplicates, because the same port may be listed both for 0.0.0.0 and for ::.
   const open = new Map<string, object>();
   const onAddress: string[] = [];
   const ports = service.network_mode === 'host' || service.network_mode === 'none' ? [] : (service.ports ?? []);

@@ -1,17 +1,21 @@
-/** The files of this machine. Paths that git reports are relative to the `root` that was asked about. */
+/** Reads the files of this machine, and asks git about them. The paths that git reports are relative to `root`. */
 export interface ProjectDisk {
   exists(path: string): boolean;
+  /** Writes the content to a temporary file, and returns its path. */
   temporaryFile(content: Uint8Array): string;
   /**
-   * Lists the file itself, or the files below a folder. It stops after `countMax + 1`. Undefined if the path cannot be
-   * read.
+   * Lists the file at this path, or the files below the folder at this path. It stops after `countMax + 1` files, so
+   * that the caller sees that there are too many. Undefined if the path cannot be read.
    */
   filesAt(path: string, countMax: number): readonly FoundFile[] | undefined;
-  /** Lists all entries except sockets and devices, each folder before its content. Empty if the path does not exist. */
+  /**
+   * Lists the path and all below it, except sockets and devices. Each folder comes before its content. Empty if the
+   * path does not exist.
+   */
   treeAt(path: string, isLeftOut: (path: string) => boolean): readonly LocalFile[];
   /** The files that git tracks. Undefined if the root is not in a checkout of git. */
   trackedIn(root: string): ReadonlySet<string> | undefined;
-  /** Those of the paths that git ignores, whether they exist or not. */
+  /** Returns those of the paths that git ignores, whether they exist or not. */
   ignoredIn(root: string, paths: readonly string[]): ReadonlySet<string>;
   /** The files that were deleted in the working tree, or by a commit that this clone has. */
   deletedIn(root: string): ReadonlySet<string>;
@@ -34,7 +38,7 @@ export interface LocalFile {
 export interface FoundFile {
   /** Relative to the listed folder. Empty if a single file was listed. */
   readonly path: string;
-  /** False for links, sockets and devices. */
+  /** Whether it is a regular file, and not a link, socket or device. */
   readonly isPlain: boolean;
   readonly size: number;
   readonly mode: number;
@@ -43,6 +47,7 @@ export interface FoundFile {
   readonly changedMs: number;
 }
 
+/** Makes the entry for an empty file or folder that is not on the disk. */
 export function emptyEntry(path: string, kind: 'file' | 'folder'): LocalFile {
   return { path, kind, size: 0, mode: 0o755, uid: 0, gid: 0, changedMs: 0, read: () => new Uint8Array() };
 }

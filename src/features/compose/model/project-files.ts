@@ -27,29 +27,33 @@ import {
 } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The size limit of a config in stock Docker. With it, old and new data fit into one transaction. */
+/**
+ * The largest file that becomes a config, which is also stock Docker's limit for a config. A deployment that changes
+ * the file stores the old and the new content, and at this size both fit into one transaction of the store.
+ */
 const FILE_BYTES_MAX = 500 * 2 ** 10;
 
 /**
- * The most files of a folder that become configs. Each is a mount of every task, and stays in the memory of all
- * managers.
+ * A folder with more files than this becomes a volume instead of configs. Each config is a mount of every task, and
+ * stays in the memory of all managers.
  */
 const FOLDER_FILES_MAX = 32;
 const FOLDER_BYTES_MAX = 2 ** 20;
 
+/** The text of the note for a mounted file or folder of the project that is sent to the swarm for the first time. */
 export const FILES_NOTE = 'the files will live in the swarm, and what services write does not reach this machine';
 
 /** What decides whether a bind mount becomes configs. */
 export interface FileFacts {
   readonly deployTarget: DeployTarget;
   readonly checkout: Checkout;
-  /** Sources of bind mounts that the project names relative to its folder or to `~`, each as it is written. */
+  /** The bind mounts that the project writes relative to its folder or to `~`: their written form by absolute path. */
   readonly relativePaths: ReadonlyMap<string, string>;
 }
 
 /**
- * Turns small read-only bind mounts into configs, if the project is deployed from another machine. They stay configs in
- * a later deployment from a manager, because a bind mount would pin the service to that node, away from its data.
+ * Turns bind mounts of the project's small read-only files into configs, if the deployment is remote. They stay configs
+ * in a later deployment from a manager, because a bind mount would pin the service to that manager, away from its data.
  */
 export function withProjectFiles(project: Project, facts: FileFacts, remarks: Remarks): Project {
   const { deployTarget, checkout } = facts;
@@ -91,7 +95,8 @@ interface FileBind {
 }
 
 /**
- * The files of a mount that become configs. Undefined if it stays a mount. Larger folders have become volumes by now.
+ * Returns the files of a bind mount that become configs, or undefined if the mount stays as it is. `withFolders` has
+ * already turned larger folders into volumes.
  */
 function filesToSend(bind: FileBind, facts: FileFacts, remarks: Remarks): readonly FoundFile[] | undefined {
   const { deployTarget, checkout, relativePaths } = facts;
@@ -106,8 +111,9 @@ function filesToSend(bind: FileBind, facts: FileFacts, remarks: Remarks): readon
 }
 
 /**
- * An empty tmpfs below a folder's configs, which hides the image's files there. A deployed service gets it only with
- * `--new-defaults`, because it replaces the tasks.
+ * Returns an empty tmpfs for the target of a mounted folder. The folder's configs are mounted into it, so it hides the
+ * image's own files there, as the bind mount would. A service that is deployed without this tmpfs gets it only with
+ * `--new-defaults`, because adding it replaces the tasks.
  */
 function maskingMounts(bind: FileBind, deployTarget: DeployTarget, remarks: Remarks): readonly Mount[] {
   const { source = '', target } = bind.mount;
@@ -124,8 +130,9 @@ function maskingMounts(bind: FileBind, deployTarget: DeployTarget, remarks: Rema
 }
 
 /**
- * Whether a read-only mount is small enough for configs. A config cannot be empty, so a folder with an empty file fits
- * only if it is deployed as configs already, or the managers are too old for volumes.
+ * Whether a bind mount is read-only, and small enough to become configs. A config cannot be empty, so empty files would
+ * be lost. A folder with an empty file therefore fits only if it is deployed as configs already, or if the managers are
+ * too old to make it a volume.
  */
 export function fitsInConfigs(bind: FileBind, deployTarget: DeployTarget, checkout: Checkout): boolean {
   const { read_only, source = '' } = bind.mount;
@@ -137,6 +144,7 @@ export function fitsInConfigs(bind: FileBind, deployTarget: DeployTarget, checko
   return bytes > 0 && bytes <= FOLDER_BYTES_MAX && files.length <= FOLDER_FILES_MAX && files.every(fits);
 }
 
+/** Whether the deployed service has configs in place of this bind mount. */
 export function isDeployedAsConfigs({ member, mount }: FileBind, deployTarget: DeployTarget): boolean {
   return (deployedContainer(member, deployTarget)?.configs ?? []).some(
     ({ configName, target }) =>
@@ -147,15 +155,18 @@ export function isDeployedAsConfigs({ member, mount }: FileBind, deployTarget: D
 }
 
 /**
- * The mode and owner of a config. Owners and the group's write bit differ between checkouts, and would replace tasks.
- * So the owner is kept only if others may not read the file.
+ * The mode and owner with which a file's config is mounted. Owners and the write bits of group and others differ
+ * between checkouts. In the spec they would make a deployment from another checkout replace the tasks, so they are left
+ * out. The owner is kept only if others may not read the file.
  */
 function permissionsOf({ mode, uid, gid }: FoundFile): Omit<PayloadUse, 'source'> {
   return { mode: mode & 0o755, ...((mode & 0o004) === 0 && { uid: String(uid), gid: String(gid) }) };
 }
 
 /**
- * Keeps a service on the node to which its files pinned it before, if it has other mounts there that nothing else pins.
+ * Keeps the deployed `node.id` constraint of a service whose project files are now sent, and so no longer pin it. The
+ * service may have other mounts on that node, such as host paths or local volumes. The constraint is dropped if it has
+ * none, or if something else keeps the service with them.
  */
 function withItsNode(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): ProjectService {
   const { name, service } = member;

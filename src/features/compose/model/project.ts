@@ -1,9 +1,12 @@
 import { cached } from '../../../base/index.js';
 
-/** A mapping of a Compose file. */
+/** A mapping from names to values, as `services` or `labels` in a Compose file. */
 export type Named<T> = Readonly<Record<string, T>>;
 
-/** What `docker compose config --format json` prints. Keys that are only passed on are not listed. */
+/**
+ * A Compose project, as `docker compose config --format json` prints it. The types in this file omit the keys that the
+ * translation only copies.
+ */
 export interface Project {
   readonly name: string;
   readonly services: Named<ProjectService>;
@@ -13,9 +16,10 @@ export interface Project {
   readonly configs?: Named<Payload>;
 }
 
-/** Compose prints some numbers as text, and which ones depends on its version. */
+/** A number. Compose prints some numbers as strings, and which ones depends on its version. */
 export type Amount = string | number;
 
+/** An entry under `services`. */
 export interface ProjectService {
   readonly image?: string;
   readonly build?: {
@@ -28,7 +32,9 @@ export interface ProjectService {
     readonly tags?: readonly string[];
     readonly platforms?: readonly string[];
     readonly additional_contexts?: Named<string>;
-    /** Ours: the image is copied to the nodes although its name has a registry. */
+    /**
+     * Not a key of Compose. `withCopied` sets it if the image is copied to the nodes although its name has a registry.
+     */
     readonly isCopied?: true;
   };
   readonly pull_policy?: string;
@@ -36,7 +42,10 @@ export interface ProjectService {
   readonly command?: readonly string[] | null;
   readonly entrypoint?: readonly string[] | null;
   readonly environment?: Named<string | null>;
-  /** Ours: the environment with another character for each `{` that comes from a stored variable. */
+  /**
+   * Not a key of Compose. It repeats `environment`, but each `{` that comes from a stored variable is replaced by
+   * another character. Comparing the two shows which braces are templates from the Compose file.
+   */
   readonly 'x-#stored'?: Named<string | null>;
   readonly env_file?: readonly (string | { readonly path: string })[];
   readonly labels?: Named<string>;
@@ -96,6 +105,7 @@ interface Deploy {
   };
 }
 
+/** The value of `deploy.restart_policy`. */
 export interface RestartPolicy {
   readonly condition?: string;
   readonly delay?: string;
@@ -103,6 +113,7 @@ export interface RestartPolicy {
   readonly window?: string;
 }
 
+/** The value of `deploy.update_config` or `deploy.rollback_config`. */
 export interface UpdateConfig {
   readonly parallelism?: number;
   readonly delay?: string;
@@ -128,10 +139,11 @@ interface Resources {
 interface DeviceRequest {
   readonly driver?: string;
   readonly capabilities?: readonly string[];
-  /** -1: all. */
+  /** The number of devices, or -1 for all. */
   readonly count?: number;
 }
 
+/** An entry of a service's `ports`, in the long syntax. */
 export interface Port {
   readonly mode?: string;
   readonly host_ip?: string;
@@ -140,6 +152,7 @@ export interface Port {
   readonly protocol?: string;
 }
 
+/** An entry of a service's `volumes`, in the long syntax. */
 export interface Mount {
   readonly type: string;
   readonly source?: string;
@@ -148,7 +161,10 @@ export interface Mount {
   readonly bind?: { readonly propagation?: string; readonly selinux?: string; readonly create_host_path?: boolean };
   readonly tmpfs?: { readonly size?: Amount; readonly mode?: number; readonly exec?: boolean };
   readonly volume?: { readonly subpath?: string; readonly nocopy?: boolean };
-  /** Its source is a path of the node, even if this machine has the project there. */
+  /**
+   * Not a key of Compose. It marks a bind mount whose source is a path on the node, so that nothing is sent for it,
+   * even if this machine has the project at the same path.
+   */
   readonly 'x-on-node'?: boolean;
 }
 
@@ -156,13 +172,13 @@ export interface Mount {
 export interface PayloadUse {
   readonly source: string;
   readonly target?: string;
-  /** Octal if it is text. */
+  /** The file's permissions. A string is an octal number. */
   readonly mode?: Amount;
   readonly uid?: string;
   readonly gid?: string;
 }
 
-/** A network, volume, secret or config. */
+/** A network, volume, secret or config, as it is declared at the top level of a Compose file. */
 export interface Declared {
   readonly name: string;
   readonly external?: boolean;
@@ -182,7 +198,7 @@ export interface Payload extends Declared {
   readonly file?: string;
   readonly environment?: string;
   readonly content?: string;
-  /** The mode of `file`, which is added after Compose has printed the project. */
+  /** Not a key of Compose. It holds the permissions of `file` on this machine. */
   readonly fileMode?: number | undefined;
 }
 
@@ -193,15 +209,20 @@ export interface NamedService {
   readonly project: Project;
 }
 
+/** Lists the project's services, each with its name and the project. */
 export function membersOf(project: Project): readonly NamedService[] {
   return Object.entries(project.services).map(([name, service]) => ({ name, service, project }));
 }
 
+/** Whether the service runs one task on every node, as a global service or a global job. */
 export function isGlobal({ deploy }: ProjectService): boolean {
   return deploy?.mode?.startsWith('global') === true;
 }
 
-/** Whether the service runs to its end: it has a job mode, or another waits for `service_completed_successfully`. */
+/**
+ * Whether the service is a job, which runs to its end. It is if its `deploy.mode` says so, or if another service waits
+ * for it with `service_completed_successfully`.
+ */
 export function isJob({ name, service, project }: NamedService): boolean {
   return service.deploy?.mode?.endsWith('-job') === true || awaitedToEnd(project.services).has(name);
 }
@@ -216,8 +237,9 @@ const awaitedToEnd = cached(
 );
 
 /**
- * The services that must be ready before this one starts. It leaves out those whose profile is off, and optional ones
- * that only have to start, which are not worth blocking a deployment.
+ * The names of the services in `depends_on` that must be ready before this service starts. It leaves out services whose
+ * profile is off. It also leaves out optional dependencies that only have to start, because they are not worth blocking
+ * a deployment.
  */
 export function awaitedBy({ service, project }: NamedService): readonly string[] {
   return Object.entries(service.depends_on ?? {}).flatMap(([name, { condition, required }]) =>

@@ -8,18 +8,27 @@ import { deployedPinOf, isConstrained, isSpread, projectNodeIdOf, type DeployTar
 import { isGlobal, membersOf, type Named, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** How containers ask Traefik, Caddy and nginx-proxy for a route. */
+/** The labels and the variable with which a container asks Traefik, Caddy or nginx-proxy for a route. */
 const ROUTE_LABEL = /^(traefik\.|caddy(_\d+)?$)/;
 const ROUTE_VARIABLE = /^VIRTUAL_HOST/;
 
-/** Names the network in which Traefik reaches a container. Without it, Traefik may choose that of the routing mesh. */
+/**
+ * The label that tells Traefik in which network to reach a container. Without the label, Traefik may choose the network
+ * of the routing mesh.
+ */
 const TRAEFIK_NETWORK = 'traefik.docker.network';
 
-/** What a project needs so that programs which read the engine's socket, such as proxies, find its containers. */
+/**
+ * Adds the labels and constraints with which programs that read the engine's socket, such as proxies, find the
+ * project's containers. Such a program sees only the containers of its own node. A backend is a service that asks for a
+ * route.
+ */
 export class Proxies {
   /** The services of the project that read the socket. */
   readonly readers: readonly NamedService[];
-  /** Names of the services that ask for a route, and of those in whose networks they run. */
+  /**
+   * The names of the backends. If a backend is a sidecar, the service whose network it uses counts as a backend too.
+   */
   readonly #backends: ReadonlySet<string>;
   readonly #traefik: NamedService | undefined;
   readonly #usesTraefik: boolean;
@@ -42,7 +51,7 @@ export class Proxies {
     return this.#backends.has(name);
   }
 
-  /** The container labels that Compose would set, and that proxies read. They override the service's own labels. */
+  /** The container labels that Compose would set, and that proxies read. They override the service's own `labels`. */
   labelsFor(member: NamedService): Named<string | undefined> {
     const { name, service, project } = member;
     const isWatched = this.readers.length > 0 || this.isBackend(member);
@@ -58,8 +67,8 @@ export class Proxies {
   }
 
   /**
-   * Constraints that put a backend in an external network on the node of another project's proxy, or where that will be
-   * deployed.
+   * For a backend in an external network, returns the constraints that put it on the node of another stack's proxy. If
+   * no such proxy is deployed yet, the backend is pinned to the project's node, where the proxy will probably run.
    */
   constraintsFor(member: NamedService, remarks: Remarks): readonly string[] {
     const { deployTarget } = this;
@@ -83,7 +92,7 @@ export class Proxies {
     return constraints;
   }
 
-  /** Notes the services that a reader of the socket may miss, because they are not in its group. */
+  /** Notes the services that a reader of the socket may not find, because nothing keeps them on the reader's node. */
   noteMissed(missed: readonly NamedService[], remarks: Remarks): void {
     if (this.deployTarget.nodes.length < 2 || this.readers.every(isSpread)) return;
     for (const member of missed.filter(({ service }) => !isGlobal(service))) {
@@ -96,8 +105,8 @@ export class Proxies {
   }
 
   /**
-   * The network for Traefik: the one that the file names, else one that Traefik is in, else an external one, else the
-   * first.
+   * Chooses the network in which Traefik reaches the service. It is the network that the service's label names, else a
+   * network that Traefik is in, else an external network, else the service's first network.
    */
   #networkFor(member: NamedService): string | undefined {
     const own = networksOf(member);

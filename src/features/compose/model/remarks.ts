@@ -1,6 +1,6 @@
 import { listOf, oneLine } from '../../../base/index.js';
 
-/** In alphabetical order. */
+/** The subject of a note. Notes of one kind are printed in one line. The list is in alphabetical order. */
 export type NoteKind =
   | 'adopted-variables'
   | 'architecture'
@@ -59,16 +59,19 @@ export type NoteKind =
 /** A difference from `docker compose up` on which the user must act, or that would otherwise mislead. */
 export interface Note {
   readonly kind: NoteKind;
-  /** Such as `services.db.healthcheck`. */
+  /** The key of the Compose file that the note is about, such as `services.db.healthcheck`. */
   readonly key: string;
-  /** Keys with the same text share one sentence, so it should name no service. */
+  /**
+   * The message. Notes with the same text are merged into one sentence for all their keys, so it should name no
+   * service.
+   */
   readonly text: string;
-  /** A path or variable that follows the text. Those of notes with the same text form one list. */
+  /** A path or variable that is printed after the text. If notes are merged, their values of `about` form one list. */
   readonly about?: string;
   readonly remedy?: string;
 }
 
-/** These only describe how the swarm runs the project as it is written. */
+/** The kinds of notes that only describe how the swarm runs the project, and so are the same in every deployment. */
 const LASTING_KINDS: readonly NoteKind[] = [
   'architecture',
   'client-ip',
@@ -92,14 +95,14 @@ const LASTING_KINDS: readonly NoteKind[] = [
   'template',
 ];
 
-/** Whether the note holds for every deployment of a project, so that it is news only once. */
+/** Whether the note comes up again in every deployment of the same project, so that the caller need not repeat it. */
 export function isLasting({ kind }: Note): boolean {
   return LASTING_KINDS.includes(kind);
 }
 
 /** Collects the obstacles and notes about a project's keys, so that the user gets all of them at once. */
 export class Remarks {
-  /** `key: reason: remedy` for each key that prevents the deployment. */
+  /** The reasons that prevent the deployment, each as `key: reason: remedy`. */
   readonly obstacles: string[] = [];
   readonly noted: Note[] = [];
 
@@ -121,7 +124,7 @@ export class Remarks {
   }
 }
 
-/** One line for each kind: `KEY, KEY: text about, about: remedy`. */
+/** Formats the notes, with one line for each kind: `KEY, KEY: text about, about: remedy`. */
 export function noteLines(notes: readonly Note[]): readonly string[] {
   return [...Map.groupBy(notes, ({ kind }) => kind).values()].map((ofKind) => {
     const sentences = [...Map.groupBy(ofKind, ({ text }) => text)].map(([text, alike]) =>

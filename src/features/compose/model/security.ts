@@ -14,12 +14,15 @@ import type { Values } from './values.js';
 
 const { UNCONFINED, CUSTOM } = Privileges_SeccompOpts_SeccompMode;
 
-/** What every container has unless it asks for something else. */
+/** The values of `security_opt` that every container has by default. They are accepted, and change nothing. */
 const DEFAULTS = ['seccomp=builtin', 'apparmor=docker-default'];
 
 const ALLOWED = 'no-new-privileges, label=…, seccomp=unconfined, seccomp=FILE and apparmor=unconfined';
 
-/** The entries of `security_opt` with `=` after their names, and with whole paths for profiles of seccomp. */
+/**
+ * Normalises the entries of `security_opt`: `name:value` becomes `name=value`, and the path of a seccomp profile
+ * becomes absolute.
+ */
 export function securityOptionsOf(written: readonly string[] | undefined, directory: string): readonly string[] {
   return (written ?? [])
     .map((option) => option.replace(/[:=]/, '='))
@@ -29,6 +32,7 @@ export function securityOptionsOf(written: readonly string[] | undefined, direct
     });
 }
 
+/** The paths of the seccomp profiles that these entries of `security_opt` name. */
 export function profilePathsOf(options: readonly string[]): readonly string[] {
   return options.flatMap((option) => /^seccomp=(?!unconfined$|builtin$)(.+)/.exec(option)?.[1] ?? []);
 }

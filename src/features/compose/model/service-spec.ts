@@ -28,13 +28,13 @@ const { VIP, DNSRR } = EndpointSpec_ResolutionMode;
 const { TCP, UDP, SCTP } = PortConfig_Protocol;
 const { INGRESS, HOST } = PortConfig_PublishMode;
 
-/** The networks of an engine, on which a container can have no alias. */
+/** The predefined networks of an engine, on which a container can have no alias. */
 const ENGINE_NETWORKS = ['host', 'bridge', 'none', 'default'];
 
 /** The spec for a service of a stack file. */
 export function serviceSpecOf(name: string, service: StackService, scope: StackScope, values: Values): ServiceSpec {
   const { logging, image = '' } = service;
-  // An empty section has been left out.
+  // `service.deploy` may be undefined despite its type, because `withoutEmpty` has removed empty sections.
   const deploy: Partial<StackDeploy> = { ...service.deploy };
   const { constraints = [], preferences = [], max_replicas_per_node } = deploy.placement ?? {};
   const ofDeploy = values.at('deploy');
@@ -67,7 +67,7 @@ export function serviceSpecOf(name: string, service: StackService, scope: StackS
   });
 }
 
-/** The networks of a service. One that names none joins `default`. */
+/** The networks of a service. A service that names no network joins `default`. */
 export function attachmentsIn({ networks = {} }: StackService): NonNullable<StackService['networks']> {
   return Object.keys(networks).length === 0 ? { default: {} } : networks;
 }

@@ -8,12 +8,12 @@ import {
   type UpdateConfig,
 } from './project.js';
 
-/** Every key may be absent or undefined. */
+/** Like `Partial`, but read-only, and each key may also be set to undefined. */
 type Keys<T> = { readonly [K in keyof T]?: T[K] | undefined };
 
 /**
  * A translated project, in the format of `docker stack deploy`. `--print` shows it, and `stackItems` makes specs from
- * it. It has no version, which means the newest that the docker command knows.
+ * it. It has no `version` key, so the docker command reads it in the newest format that it knows.
  */
 export interface StackFile {
   readonly services: Named<StackService>;
@@ -23,15 +23,17 @@ export interface StackFile {
   readonly configs: Named<StackPayload>;
 }
 
+/** A part of a stack file that has labels. A label whose value is undefined is left out. */
 export interface Labelled {
   readonly labels: Named<string | undefined>;
 }
 
+/** A service of a stack file. */
 export type StackService = Labelled & { readonly deploy: StackDeploy } & Keys<{
     image: string;
     entrypoint: readonly string[] | null;
     command: readonly string[] | null;
-    /** Null removes the image's variable. */
+    /** A null value unsets the variable that the image defines. */
     environment: Named<string | null>;
     hostname: string;
     user: string;
@@ -56,7 +58,7 @@ export type StackService = Labelled & { readonly deploy: StackDeploy } & Keys<{
     dns: readonly string[];
     dns_search: readonly string[];
     dns_opt: readonly string[];
-    /** Each is `NAME:ADDRESS`. */
+    /** Each entry is `NAME:ADDRESS`. */
     extra_hosts: readonly string[];
     ports: readonly StackPort[];
     networks: Named<Keys<{ aliases: readonly (string | undefined)[]; driver_opts: Named<Amount> }>>;
@@ -65,6 +67,7 @@ export type StackService = Labelled & { readonly deploy: StackDeploy } & Keys<{
     configs: readonly StackPayloadUse[];
   }>;
 
+/** The `deploy` section of a service. */
 export type StackDeploy = Labelled &
   Keys<{
     mode: string;
@@ -81,6 +84,7 @@ export type StackDeploy = Labelled &
     }>;
   }>;
 
+/** The `limits` or `reservations` under `deploy.resources`. */
 export type StackResources = Keys<{
   cpus: string;
   memory: string;
@@ -107,6 +111,7 @@ export type StackMount = Keys<{
   tmpfs: Keys<{ size: number; mode: number; exec: boolean }>;
 }>;
 
+/** A service's reference to a secret or config. */
 export type StackPayloadUse = Keys<Record<'source' | 'target' | 'uid' | 'gid', string> & { mode: number }>;
 
 export type StackNetwork = Keys<
@@ -120,12 +125,15 @@ export type StackNetwork = Keys<
   }
 >;
 
+/** A secret or config. */
 export type StackPayload = Keys<Declared & { file: string; template_driver: string }>;
 
-/** Characters that JSON allows unescaped, but that YAML refuses or takes for line ends. */
+/** Matches characters that JSON allows unescaped, but that YAML refuses or takes for line ends. They are escaped. */
 const NOT_YAML = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
 
-/** Replaces the images of the services that `images` names. */
+/**
+ * Returns the stack file with other images. `images` has the new image by service, and other services stay as they are.
+ */
 export function withImages(file: StackFile, images: ReadonlyMap<string, string>): StackFile {
   const services = mapValues(file.services, (service, name) => ({
     ...service,
@@ -134,7 +142,10 @@ export function withImages(file: StackFile, images: ReadonlyMap<string, string>)
   return { ...file, services };
 }
 
-/** The file as JSON, which is YAML too. The docker command replaces variables in values, so `$` is doubled there. */
+/**
+ * Formats the stack file for `--print`, as JSON, which is valid YAML too. `docker stack deploy` replaces variables in
+ * values, so each `$` in a value is doubled.
+ */
 export function stackText(file: StackFile, images: ReadonlyMap<string, string>): string {
   const services = mapValues(withImages(file, images).services, forDocker);
   const text = JSON.stringify(
@@ -145,7 +156,7 @@ export function stackText(file: StackFile, images: ReadonlyMap<string, string>):
   return text.replaceAll(NOT_YAML, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** The settings of a service that `docker stack deploy` refuses, drops, or fills from its own environment. */
+/** Lists the keys of a service that `docker stack deploy` refuses, drops, or fills from its own environment. */
 export function keysLostByDocker(service: StackService): readonly string[] {
   const { environment = {}, volumes = [] } = service;
   const whole = (['oom_score_adj', 'security_opt', 'group_add', 'dns_opt'] as const).filter(
@@ -160,12 +171,15 @@ export function keysLostByDocker(service: StackService): readonly string[] {
   ];
 }
 
-/** Leaves out what is empty, except the networks of a service, whose names count. */
+/**
+ * Removes empty lists and mappings from the stack file. The entries under a service's `networks` stay even if they are
+ * empty, because the name alone attaches the service.
+ */
 export function withoutEmpty(file: StackFile): Partial<StackFile> {
   return pruned(file, []) ?? {};
 }
 
-/** Drops the settings that `docker stack deploy` would refuse. */
+/** Drops the keys of a service that `docker stack deploy` would refuse. */
 function forDocker(service: StackService): StackService {
   return {
     ...service,

@@ -8,8 +8,9 @@ import { scopeOf, type StackFacts, type StackScope } from './stack-scope.js';
 import { textsOf, Values } from './values.js';
 
 /**
- * Makes the specs for a stack file. Defaults and the order of lists are those of `docker stack deploy`, through which
- * earlier releases deployed, because any difference would replace tasks.
+ * Makes the specs of the networks, secrets, configs and services of a stack file. Each is one item of the stack.
+ * Default values and the order of lists are those of `docker stack deploy`. Earlier releases deployed through that
+ * command, and any difference from their specs would replace tasks.
  */
 export function stackItems(given: StackFile, facts: StackFacts, remarks: Remarks): readonly StackItem[] {
   const scope = scopeOf(given, facts);
@@ -28,7 +29,10 @@ export function stackItems(given: StackFile, facts: StackFacts, remarks: Remarks
   ];
 }
 
-/** The files whose contents go into the specs, with the keys that name them. */
+/**
+ * Lists the files whose contents go into the specs: those of secrets, configs and seccomp profiles. `key` is the key of
+ * the project that names the file, for messages.
+ */
 export function filesOf(file: StackFile): readonly { readonly key: string; readonly path: string }[] {
   const payloads = (['secrets', 'configs'] as const).flatMap((kind) =>
     Object.entries(file[kind]).flatMap(([key, { file: path, driver }]) =>
@@ -41,7 +45,10 @@ export function filesOf(file: StackFile): readonly { readonly key: string; reado
   return [...payloads, ...profiles];
 }
 
-/** The external objects of one kind that the services use, each as its key and its name. */
+/**
+ * Lists the external networks, secrets or configs that the services use, each as its key in the stack file and its name
+ * in the swarm.
+ */
 export function externalsOf(
   file: StackFile,
   kind: 'networks' | 'secrets' | 'configs',

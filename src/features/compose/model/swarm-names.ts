@@ -1,12 +1,18 @@
 import { mapValues, type Named, type Project, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** The name of a service or network in a swarm, where it is one part of a domain name: `laravel.test` is `laravel-test`. */
+/**
+ * Turns the name of a Compose service or network into a name that a swarm accepts, which must be one label of a domain
+ * name. `laravel.test` becomes `laravel-test`.
+ */
 export function swarmName(name: string): string {
   return name.replaceAll('.', '-').replace(/(?<=[^-_])[-_]+$/, '');
 }
 
-/** Renames the services and networks that a swarm would refuse. A service still answers to its name in the project. */
+/**
+ * Renames the services and networks whose names a swarm would refuse. A renamed service keeps its original name as a
+ * network alias.
+ */
 export function withSwarmNames(project: Project, remarks: Remarks): Project {
   const written = writtenNetworks(project, remarks);
   const networks = mapValues(written, (one) => (one.external === true ? one : { ...one, name: swarmName(one.name) }));
@@ -27,7 +33,10 @@ export function withSwarmNames(project: Project, remarks: Remarks): Project {
   return { ...project, services: Object.fromEntries(services), ...(project.networks && { networks }) };
 }
 
-/** Refuses a network whose name is empty, as after `name: ${UNSET}`. Its key stands in, so that the other checks run. */
+/**
+ * Returns the project's networks, and refuses a network whose name is empty, as after `name: ${UNSET}`. That network
+ * gets its key as its name, so that the other checks can still run.
+ */
 function writtenNetworks(project: Project, remarks: Remarks): NonNullable<Project['networks']> {
   const entries = Object.entries(project.networks ?? {}).map(([key, network]) => {
     if (network.name || network.external === true) return [key, network] as const;

@@ -17,8 +17,9 @@ import { hasAddress } from './ports.js';
 import { isGlobal, isJob, membersOf, replicasOf, type NamedService, type Project } from './project.js';
 
 /**
- * Where the stack would differ from Compose's containers, as `SERVICE: text`. Variables appear only by name.
- * @param reported what the project's node has found: it compares all other settings.
+ * Lists how the stack's services would differ from Compose's containers, each as `SERVICE: text`. It compares images,
+ * variables, ports and replicas, and never prints the value of a variable.
+ * @param reported the differences that the project's node has found. The node compares all other settings.
  */
 export function takeoverDifferences(
   project: Project,
@@ -42,7 +43,10 @@ export function takeoverDifferences(
   });
 }
 
-/** Asks the project's node to compare each container with its service. The request holds no variables and no logins. */
+/**
+ * Makes the request with which the project's node compares each container with its service's spec. The request holds no
+ * variables and no registry logins.
+ */
 export function comparisonRequest(
   project: Project,
   { nodeId, matches }: { readonly nodeId: string; readonly matches: readonly MatchedContainer[] },
@@ -61,8 +65,8 @@ export function comparisonRequest(
 }
 
 /**
- * The part of a spec that the node compares. It has no variables, no login, and none of the secrets and configs that
- * Compose copies into a container instead of mounting them.
+ * The part of a spec that the node compares. It has no variables and no registry login. It also lacks the secrets and
+ * configs from `content` or `environment`, because Compose copies those into a container instead of mounting them.
  */
 function comparedPart(spec: ServiceSpec, project: Project): ServiceSpec {
   const container = containerOfSpec(spec.task);
@@ -81,7 +85,7 @@ function comparedPart(spec: ServiceSpec, project: Project): ServiceSpec {
   return { ...spec, task: { ...spec.task, runtime: { case: 'container', value } } };
 }
 
-/** A difference, or false if there is none. */
+/** The description of a difference, or false if there is none. */
 type Text = string | false;
 
 function ofReplicas(member: NamedService, matches: readonly MatchedContainer[]): Text {

@@ -6,25 +6,29 @@ import type { Remarks } from './remarks.js';
 
 /** The Compose files on the machine that deploys. */
 export interface ComposeFiles {
-  /** The whole paths of those that the command reads. Undefined if that is not known. */
+  /**
+   * The absolute paths of the Compose files that the command reads. Undefined if one of them comes from standard input.
+   */
   readonly read: readonly string[] | undefined;
-  /** The folder of the first one. */
+  /** The project's folder, which is that of the first Compose file. */
   readonly directory: string;
   readonly workingDirectory: string;
   exists(path: string): boolean;
 }
 
-/** A file that Compose has used on the server. */
+/** A Compose file from which the containers on the project's node were created. */
 interface UsedFile {
+  /** The file's path on the project's node. */
   readonly onServer: string;
-  /** Where this machine has it, or would have it. */
+  /** The path at which this machine has the file, or would have it. */
   readonly here: string;
+  /** Whether this command reads the file. */
   readonly isRead: boolean;
 }
 
 /**
- * Refuses a takeover that has not read a Compose file which the containers were created from. A file that no longer
- * exists only gets a note.
+ * Refuses a takeover if the containers were created from a Compose file that this command does not read, because the
+ * stack would lack that file's settings. If the file exists neither here nor on the node, that only gets a note.
  */
 export function checkComposeFiles(
   files: readonly Pick<ContainerDetails_ComposeFile, 'path' | 'isMissing'>[],
@@ -51,8 +55,8 @@ export function checkComposeFiles(
 }
 
 /**
- * Notes the Compose files of a takeover that this deployment leaves out, perhaps on purpose. Deleting or renaming the
- * file ends the note.
+ * In a deployment after a takeover, notes the Compose files that the containers were created from, and that this
+ * command does not read. The user may leave them out on purpose. The note stops once the file is deleted or renamed.
  */
 export function noteUnreadFiles(paths: readonly string[], checkout: ComposeFiles, remarks: Remarks): void {
   if (checkout.read === undefined) return;
@@ -66,8 +70,8 @@ export function noteUnreadFiles(paths: readonly string[], checkout: ComposeFiles
 }
 
 /**
- * Finds the server's files in this checkout, relative to the first file's folder. A file outside that folder is matched
- * by name.
+ * Maps the paths of the Compose files on the node to paths in this checkout, relative to the folder of the first file.
+ * A file outside that folder is matched by its base name.
  */
 function usedFiles(paths: readonly string[], checkout: ComposeFiles): readonly UsedFile[] {
   const folder = posix.dirname(paths[0] ?? '/');
@@ -84,7 +88,10 @@ function usedFiles(paths: readonly string[], checkout: ComposeFiles): readonly U
   });
 }
 
-/** Normalises the four names under which Compose finds its main file, and those of its override file. */
+/**
+ * Maps the four default names of Compose's main file, such as docker-compose.yml, to compose.yaml, and likewise those
+ * of its override file. The node and this checkout may use different ones.
+ */
 function withUsualName(path: string): string {
   return path.replace(/\/(?:docker-)?compose(\.override)?\.ya?ml$/, '/compose$1.yaml');
 }

@@ -3,18 +3,20 @@ import { deployedContainer, type DeployTarget } from './placement.js';
 import { mapValues, type Named, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Two braces, or the template that stands for them. */
+/** Matches `{{`, or its escaped form `{{"{{"}}`, which is a template that yields two braces. */
 const BRACES = /\{\{(?:"\{\{"\}\})?/g;
 
-/** What follows the braces in a template of the swarm, such as `{{.Task.Slot}}`. */
+/** Matches the text after `{{` if it names a field that the swarm fills in, as in `{{.Task.Slot}}`. */
 const SWARM_FIELD = /^[^{}]*\.(Service\.(ID|Name|Labels)|Node\.(ID|Hostname|Platform)|Task\.(ID|Name|Slot))\b/;
 
-/** Like {@link SWARM_FIELD}, but with any field. It finds mistyped templates. */
+/** Like {@link SWARM_FIELD}, but accepts any field of `.Service`, `.Node` or `.Task`, to find mistyped templates. */
 const ANY_FIELD = /^[^{}]*\.(Service|Node|Task)\./;
 
 /**
- * The environment of a service for its spec. The swarm fills in the templates that name its fields, unless they come
- * from a stored variable. All other braces reach the container as they are.
+ * Returns a service's `environment` for the stack file, with braces escaped where needed. A swarm treats every `{{` in
+ * a variable as a template, and Compose does not. Templates that name a field of the swarm, such as `{{.Task.Slot}}`,
+ * are left for the swarm to fill in, unless they come from a stored variable. All other braces are escaped, so that
+ * they reach the container as they are.
  */
 export function environmentOf(
   member: NamedService,
@@ -41,7 +43,8 @@ export function environmentOf(
 }
 
 /**
- * Escapes all braces that start no template of the swarm.
+ * Escapes all braces that start no template of the swarm. `isFilled` says that a template remains, and `isDoubtful`
+ * that escaped braces look like a mistyped template.
  * @param marked the value with another character for each `{` that comes from a stored variable.
  */
 function escaped(value: string, marked: string) {
@@ -60,7 +63,10 @@ function escaped(value: string, marked: string) {
   return { text, isFilled, isDoubtful };
 }
 
-/** What releases up to 0.13.0 made of a value. An unchanged project keeps that, so that no task is replaced. */
+/**
+ * Escapes a value as releases up to 0.13.0 did. A service that is deployed with this form keeps it while the value is
+ * unchanged, so that no task is replaced.
+ */
 function inEarlierForm(value: string): string {
   return value.replaceAll(/\{\{(?![^{}]*\.(Service|Node|Task)\.)/g, ESCAPED_BRACES);
 }

@@ -32,10 +32,16 @@ import { securityOptionsOf } from './security.js';
 import type { StackFile, StackService } from './stack-file.js';
 import { environmentOf } from './templates.js';
 
-/** How many versions of a secret or config the swarm keeps. The label also allows its data to change. */
+/**
+ * The value of the versions label: how many versions of a secret or config the swarm keeps. Only with that label may a
+ * deployment change the data of an existing secret or config.
+ */
 const VERSIONS_KEPT = '3';
 
-/** Turns a Compose project into a stack file. Secrets and configs must be files by now. */
+/**
+ * Turns a Compose project into a stack file. Each secret and config that is not external must have a `file` by now, as
+ * `ComposeCli.read` ensures.
+ */
 export function translate(project: Project, deployTarget: DeployTarget, remarks: Remarks): StackFile {
   checkKeys(project, remarks);
   const file = {
@@ -82,7 +88,7 @@ function translateService(member: NamedService, deployTarget: DeployTarget, rema
     volumes: translateMounts(member, (mount) => createsSource(member, mount, deployTarget), remarks),
     secrets: usesOf(member, 'secrets', deployTarget, remarks),
     configs: usesOf(member, 'configs', deployTarget, remarks),
-    // Compose leaves out limits of 0.
+    // Compose does not print a limit that is 0, so a missing `soft` or `hard` means 0.
     ulimits: mapValues(service.ulimits, (limit) =>
       typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },
     ),
@@ -93,14 +99,17 @@ function translateService(member: NamedService, deployTarget: DeployTarget, rema
   };
 }
 
-/** On Linux, Compose ignores a credential spec, and an engine refuses it. */
+/**
+ * Whether the service may run on a Windows node. Only then is its `credential_spec` kept: on Linux, Compose ignores
+ * that key, but an engine refuses it.
+ */
 function mayRunOnWindows({ platform = '' }: ProjectService, { nodes }: DeployTarget): boolean {
   return platform.startsWith('windows') || nodes.some(({ description }) => description?.platform?.os === 'windows');
 }
 
 /**
- * Translates an empty entrypoint to `['']`, which engines take as none. In a spec, an empty list means that of the
- * image.
+ * Translates `entrypoint`. An empty list, which removes the image's entrypoint, becomes `['']`, which engines read as
+ * no entrypoint. In a spec, an empty list would mean the image's entrypoint.
  */
 function entrypointOf({ name, service }: NamedService, remarks: Remarks): ProjectService['entrypoint'] {
   if (service.entrypoint?.length !== 0) return service.entrypoint;
@@ -126,10 +135,13 @@ function translatePayload(payload: Payload): object {
   };
 }
 
-/** Keeps tasks with hooks on nodes that run them. An older leader knows no hooks, but obeys this constraint. */
+/**
+ * A constraint that keeps tasks with hooks on nodes whose release runs hooks. An older leader does not know hooks, but
+ * obeys this constraint.
+ */
 const KNOWS_HOOKS = abilityConstraint(HOOKS_ABILITY);
 
-/** What `post_start` adds to a service. */
+/** Translates the `post_start` hooks of a service into the labels, variables and constraints that its spec needs. */
 export function postStartSettings(
   { name, service }: NamedService,
   remarks: Remarks,
@@ -145,8 +157,9 @@ export function postStartSettings(
 }
 
 /**
- * Whether the node creates a missing source of a bind mount, as Compose does. It must not if the task may change its
- * node, or if the path had the project's files: the task would find an empty directory instead of its data.
+ * Whether the node should create the source of a bind mount if it is missing, as Compose does. It should not if the
+ * task writes there and may move to another node, or if the path should hold the project's files. The task would then
+ * find an empty directory instead of its data.
  */
 export function createsSource(member: NamedService, mount: Mount, deployTarget: DeployTarget): boolean {
   const { type, source = '', bind, read_only } = mount;
@@ -154,7 +167,8 @@ export function createsSource(member: NamedService, mount: Mount, deployTarget: 
   if (mount['x-on-node'] === true || isWithin(source, deployTarget.directory)) return false;
   const earlier = deployedContainer(member, deployTarget)?.mounts.find((one) => one.source === source);
   if (earlier?.bindOptions?.createmountpoint === true) return true;
-  // The root always exists, and stock and older nodes cannot mount it with bind options.
+  // The directory `/` always exists. It gets no bind options, because stock Docker and older releases cannot mount it
+  // with them.
   if (source === '/') return false;
   if (earlier !== undefined && !hasComposeDefaults(member, deployTarget)) return false;
   const hasOneNode = pinnedNodeOf(member, deployTarget) !== undefined || namesItsNode(member);

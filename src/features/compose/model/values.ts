@@ -4,13 +4,17 @@ import { readDurationNs } from '../../../base/index.js';
 import type { Amount, Named } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Reads the values below one key of a stack file. It refuses a wrong one by its key, and continues with a default. */
+/**
+ * Converts the values below one key of a stack file, such as `services.web.deploy`, for a spec. An invalid value is
+ * refused under its full key, and a default is returned, so that the caller continues and finds all mistakes.
+ */
 export class Values {
   constructor(
     private readonly key: string,
     private readonly remarks: Remarks,
   ) {}
 
+  /** Returns the reader for the values below a subkey. */
   at(key: string | number): Values {
     return new Values(`${this.key}.${key}`, this.remarks);
   }
@@ -19,7 +23,7 @@ export class Values {
     this.remarks.refuse(this.key, text);
   }
 
-  /** Returns the choice for a keyword, and refuses an unknown one. The first choice is the default. */
+  /** Looks a keyword up in `choices`, and refuses an unknown keyword. The first choice is the default. */
   word<T>(key: string, given: string | undefined, choices: Named<T>): T {
     const [first] = Object.values(choices) as [T];
     if (given === undefined || given === '') return first;
@@ -33,14 +37,14 @@ export class Values {
     return ns === undefined ? this.at(key).refuse('write a duration of 0s or more, such as 1m30s') : durationFromNs(ns);
   }
 
-  /** For the fields in which a duration of 0 is stored as absent. */
+  /** Like `duration`, but returns undefined for 0. It is for the fields that a spec omits if they are 0. */
   positiveDuration(key: string, given: string | undefined): Duration | undefined {
     return readDurationNs(given ?? '') === 0n ? undefined : this.duration(key, given);
   }
 
   /**
-   * Reads a number of 0 or more.
-   * @param scale what one unit of the file is in the spec.
+   * Reads a number of 0 or more. An absent number is 0.
+   * @param scale the factor from the file's unit to the spec's, such as 1e9 from CPUs to nano-CPUs.
    */
   amount(key: string, given: Amount | undefined, scale = 1): bigint {
     const amount = Math.round(Number(given ?? 0) * scale);
@@ -49,12 +53,12 @@ export class Values {
   }
 }
 
-/** Converts all values to strings, as a spec has its labels and options. */
+/** Converts all values of a mapping to strings, because labels and options in a spec are strings. */
 export function textsOf(named: Named<Amount | null | undefined> | undefined): Record<string, string> {
   return Object.fromEntries(Object.entries(named ?? {}).map(([name, value]) => [name, String(value ?? '')]));
 }
 
-/** Sorts by the bytes of a name, as the docker command does. */
+/** Sorts items by the UTF-8 bytes of their names, as the docker command does. */
 export function sortedBy<T>(items: readonly T[], nameOf: (item: T) => string): T[] {
   return items.toSorted((a, b) => Buffer.compare(Buffer.from(nameOf(a)), Buffer.from(nameOf(b))));
 }

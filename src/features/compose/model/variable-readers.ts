@@ -6,10 +6,15 @@ import type { Named } from './project.js';
 /** A reference to a variable, or `$$`, which is a literal dollar sign. */
 const REFERENCE = /\$(?:\$|\{?([A-Za-z_]\w*))/g;
 
-/** A line of an env file without a value passes a variable on. */
+/**
+ * Matches a line of an env file that has a name and no value. Such a line takes the value from the shell or from .env.
+ */
 const BARE_LINE = /^[ \t]*(?:export[ \t]+)?(\w+)[ \t\r]*$/gm;
 
-/** Compose and the programs that it starts read these themselves. */
+/**
+ * Matches the variables that Compose and the programs which it starts read themselves, so that they always count as
+ * read.
+ */
 const SETTING = /^(COMPOSE|DOCKER|BUILDX|BUILDKIT)_/;
 
 interface WrittenPayload {
@@ -29,19 +34,26 @@ export interface WrittenProject {
   readonly configs?: Named<WrittenPayload>;
 }
 
-/** What a project takes its variables from. */
+/** The files and stored variables from which {@link variableReaders} finds out who reads each variable. */
 export interface VariableInputs {
   readonly written: WrittenProject;
-  /** The texts of the files for interpolation. */
+  /** The texts of the env files from which Compose fills in `${NAME}`: .env, or those of `--env-file`. */
   readonly interpolating: readonly string[];
-  /** By service. The text is empty if this machine lacks the file. */
+  /** The files under `env_file`, by service. `text` is empty if this machine lacks the file. */
   readonly envFiles: Named<readonly { readonly file: string; readonly text: string }[]>;
-  /** By service. Compose leaves those without a value out of the written project. */
+  /**
+   * The names of the build arguments, by service. They are needed because `written` lacks the arguments without a
+   * value.
+   */
   readonly buildArguments: Named<readonly string[]>;
+  /** The variables that are stored in the swarm, each with the env file that it stands for. */
   readonly stored: readonly { readonly file: string; readonly name: string }[];
 }
 
-/** The services that read a variable, as the project names them. An empty name stands for any variable of the file. */
+/**
+ * A variable of an env file, with the services that read it, under their names in the Compose files. An empty `name`
+ * stands for any variable of the file.
+ */
 export interface VariableReaders {
   readonly file: string;
   readonly name: string;
@@ -49,8 +61,8 @@ export interface VariableReaders {
 }
 
 /**
- * Finds the services that read each variable. In doubt a variable counts as read, because a user may remove one that is
- * not.
+ * Finds the services that read each variable. In doubt a variable counts as read, because the user may remove a
+ * variable that is reported as unread.
  */
 export function variableReaders(inputs: VariableInputs): readonly VariableReaders[] {
   const { written, interpolating, envFiles, buildArguments, stored } = inputs;
@@ -73,7 +85,8 @@ export function variableReaders(inputs: VariableInputs): readonly VariableReader
       ...files.flatMap(({ text }) => namesReadBy(text)),
     ];
     for (const name of interpolated) readersOf(DOT_ENV, name).add(key);
-    // `environment` overrides the env files, and a later file an earlier one.
+    // A service does not read a variable from a file if something overrides it. `environment` overrides all env files,
+    // and a later file overrides an earlier file.
     const overridden = new Set([...environment].flatMap(([name, hasValue]) => (hasValue ? name : [])));
     for (const { file, text } of files.toReversed()) {
       readersOf(file, '').add(key);
@@ -99,7 +112,7 @@ export function variableReaders(inputs: VariableInputs): readonly VariableReader
   );
 }
 
-/** By name: whether the file gives it a value. */
+/** Maps each name in the service's `environment` to whether the Compose file gives it a value. */
 function environmentOf({ environment = [] }: WrittenService): ReadonlyMap<string, boolean> {
   const entries = Array.isArray(environment)
     ? environment.map((entry: string) => cutAt(entry, '='))
