@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, statSync, type Stats } from 'node:fs';
+import { existsSync, openSync, readdirSync, statSync, type Stats } from 'node:fs';
 
 const NAMED = '/run/netns';
 
@@ -8,6 +8,17 @@ const ownNamespace = (): Stats => (own ??= statSync('/proc/self/ns/net'));
 /** Identifies this machine among others that run in network namespaces of one kernel. */
 export function ownNamespaceId(): number {
   return ownNamespace().ino;
+}
+
+let ownDescriptor: number | undefined;
+
+/**
+ * The path by which other programs find this machine's namespace. Our process id would not do: it stands for the
+ * namespace of the main thread, which enters others for single system calls.
+ */
+export function ownNamespacePath(): string {
+  ownDescriptor ??= openSync('/proc/self/ns/net', 'r');
+  return `/proc/${process.pid}/fd/${ownDescriptor}`;
 }
 
 /** The number of the namespace at this path. Undefined if there is none, or only a left-over file. */

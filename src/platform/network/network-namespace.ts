@@ -18,7 +18,7 @@ import { BRIDGE, listLinks, OUT } from './links.js';
 import { DNS_PORT } from './name-clients.js';
 import { NameListener } from './name-listener.js';
 import { openNameSockets } from './name-sockets.js';
-import { namespaceId, namespaceName, namespacePath } from './namespaces.js';
+import { namespaceId, namespaceName, namespacePath, ownNamespacePath } from './namespaces.js';
 import type { NativeSockets } from './native-sockets.js';
 import { balancerRules, TABLE } from './rules.js';
 import { DeviceReader } from './namespace-reading.js';
@@ -188,7 +188,7 @@ function additions({ put }: Changes): readonly string[] {
   return [
     ...namesOf(put, 'address').map((address) => `address replace ${address} dev ${BRIDGE}`),
     ...itemsOf(put, 'veth').flatMap(({ name, mtu }) => [
-      `link add ${name} mtu ${mtu} type veth peer name ${name} mtu ${mtu} netns ${process.pid}`,
+      `link add ${name} mtu ${mtu} type veth peer name ${name} mtu ${mtu} netns ${ownNamespacePath()}`,
       `link set ${name} mtu ${mtu} master ${BRIDGE} up`,
     ]),
     ...itemsOf(put, 'neighbour').flatMap(({ name, mac }) => [

@@ -100,5 +100,6 @@ function listRules(tool: string): Promise<string> {
 }
 
 async function hasLegacySet(): Promise<boolean> {
-  return /^filter$/m.test(await readFile('/proc/self/net/ip_tables_names', 'utf8').catch(() => ''));
+  // Not /proc/self, which is the main thread. That may be in another namespace while this read runs.
+  return /^filter$/m.test(await readFile('/proc/thread-self/net/ip_tables_names', 'utf8').catch(() => ''));
 }

@@ -69,7 +69,7 @@ function addressOf(hex: string): string {
 /** Of the processes that share a socket, the first is usually the parent of the others. */
 async function ownersOf(links: ReadonlySet<string>, signal: AbortSignal): Promise<ReadonlyMap<string, Owner>> {
   const targetOf = (path: string): Promise<string> => readlink(`/proc/${path}`).catch(() => '');
-  const network = await targetOf('self/ns/net');
+  const network = await targetOf('thread-self/ns/net');
   const pids = (await readdir('/proc')).map(Number).filter(Number.isInteger);
   const networks = await Promise.all(pids.map((pid) => targetOf(`${pid}/ns/net`)));
   const owners = new Map<string, Owner>();

@@ -9,6 +9,7 @@ import { HOUR_MS, SILENT_LOGGER } from '../../../src/base/index.js';
 import { difference } from '../../../src/overlay/difference.js';
 import { ENCRYPTION, FENCE, HOST, networkPlace, type Item, type Place } from '../../../src/overlay/index.js';
 import { LinuxMachine } from '../../../src/platform/network/index.js';
+import { hasLink } from '../../../src/platform/network/links.js';
 import { namespacePath, ownNamespaceId } from '../../../src/platform/network/namespaces.js';
 import { NativeSockets } from '../../../src/platform/network/native-sockets.js';
 import { Shells } from '../../../src/platform/network/shells.js';
@@ -130,6 +131,16 @@ requires({ root: true, netns: true })('a machine that is set up', () => {
       expect(await repair(), command).toEqual(kinds);
       expect(await repair(), command).toEqual([]);
     }
+  });
+
+  it("gives the machine its end of a veth pair, also while this thread is in a network's namespace", async () => {
+    const { machine, network } = await setUp();
+    const veth = { kind: 'veth', name: 'veth-race', mtu: 1_450 } as const;
+    const stayInside = (): void =>
+      NativeSockets.shared()?.inside(namespacePath('blue'), () => void execFileSync('sleep', ['0.2']));
+    const staying = setInterval(stayInside, 1);
+    await machine.apply(network, { put: [veth], remove: [] }).finally(() => clearInterval(staying));
+    expect(hasLink(veth.name)).toBe(true);
   });
 
   it('adds the endpoints of many tasks with one ip and one bridge', async () => {
