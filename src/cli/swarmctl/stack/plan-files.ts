@@ -10,7 +10,7 @@ import {
   planDeployment,
   stackSurroundings,
   storeOf,
-  unchangeableNetworks,
+  planStoredNetworks,
 } from '../../../features/deployments/client/index.js';
 import { withHeldPorts } from '../../../features/deployments/client/held-ports.js';
 import type { ShownStep } from '../../../features/deployments/client/plan-view.js';
@@ -34,7 +34,7 @@ export async function planFiles(
   const flags = files.flatMap((file) => ['--compose-file', file]);
   const { items, messages } = await readStackFile(session, { stack, flags }, world, session);
   const copy = storeOf(session, await stackSurroundings(session, stack));
-  const ignored = copy.view((tx) => unchangeableNetworks(tx, stack, items));
+  const ignored = copy.view((tx) => planStoredNetworks(tx, stack, items));
   const sent = items.filter((item) => item.object.case !== 'network' || !ignored.has(itemName(item)));
   const declared = create(DeclaredStackSchema, { items: sent, prune });
   const planned = await planDeployment(session, { stack, declared, claims: {} }, world.files.random);

@@ -1,7 +1,7 @@
 import { Takeover_State } from '../../../api/index.js';
 import type { AdoptedVolumes } from '../../data/manager/deps.js';
 import { dataRecord, dataRecords } from '../../data/model/index.js';
-import { stillTakingOver } from '../model/admission.js';
+import { stillTakingOverError } from '../model/admission.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isAdoptedVolume } from '../model/handback-places.js';
 import { projectOf, takeovers } from '../model/takeovers.js';
@@ -22,7 +22,7 @@ export const adoptedVolumes: AdoptedVolumes = {
       const { stack, nodeId: projectNodeId } = projectOf(takeover);
       const mayResume = takeover.state === SWITCHING || takeover.state === REVERTING;
       const isOwn = takeover.request?.claims.includes(volume) === true || dataRecord(tx, volume)?.stack === stack;
-      if (mayResume && isOwn && nodeId !== projectNodeId) throw stillTakingOver(stack, takeover);
+      if (mayResume && isOwn && nodeId !== projectNodeId) throw stillTakingOverError(stack, takeover);
     }
   },
   forget: (tx, random, stack, volume) => {

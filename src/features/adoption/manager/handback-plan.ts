@@ -14,7 +14,7 @@ import { hasAbility, SINCE_0_14 } from '../../../specs/abilities.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
-import { beingChanged, nodeName, planMove } from '../../data/manager/rules.js';
+import { beingChangedError, nodeName, planMove } from '../../data/manager/rules.js';
 import type { VolumeInstance } from '../../data/manager/stack-volume-rules.js';
 import { servicesIn } from '../../data/manager/stack-volumes.js';
 import {
@@ -166,7 +166,7 @@ function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }
   const { record, copies, sharedWith } = stackVolume;
   const { volume } = record;
   const node = nodeName(tx, nodeId);
-  if (isMoving(record) || record.copyingTo !== '') return beingChanged(record).message;
+  if (isMoving(record) || record.copyingTo !== '') return beingChangedError(record).message;
   if ((checkOf(record)?.trouble ?? VolumeTrouble.NONE) !== VolumeTrouble.NONE)
     return `volume ${volume} does not have the recorded files: swarmctl cluster doctor says what to do`;
   if (nodeId === '' || record.nodeId === nodeId) return undefined;
@@ -177,7 +177,7 @@ function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }
   if (copy === undefined) return undefined;
   if (!record.earlierNodeIds.includes(nodeId))
     return `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${move} --replace`;
-  if (copy.hasDriver || isCurrentRelease(tx, nodeId)) return undefined;
+  if (copy.hasDriver || runsRelease014OrLater(tx, nodeId)) return undefined;
   return `${node} runs an earlier swarmd, which would delete its copy of ${volume} even if that has changed: upgrade it, or first run ${move} --replace`;
 }
 
@@ -185,7 +185,7 @@ function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }
  * Whether the node runs release 0.14 or later. Only such a node keeps a replaced copy that was written to, removes
  * labels from volumes, and reads env files.
  */
-export function isCurrentRelease(tx: ReadTransaction, nodeId: string): boolean {
+export function runsRelease014OrLater(tx: ReadTransaction, nodeId: string): boolean {
   const node = tx.get('node', nodeId);
   return node !== undefined && hasAbility(node, SINCE_0_14);
 }

@@ -14,13 +14,13 @@ import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { removeResource, type ReadTransaction } from '../../../store/index.js';
 import type { DataServer } from '../../data/manager/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
-import { afterForgetting, nodeName } from '../../data/manager/rules.js';
+import { recordAfterForgetting, nodeName } from '../../data/manager/rules.js';
 import { askNodes, nodesIn, servicesIn } from '../../data/manager/stack-volumes.js';
 import { asideName, dataRecord, dataResourceName } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isUnderWay, takeovers } from '../model/takeovers.js';
 import { compareVariables, withCopiesChecked } from './handback-checks.js';
-import { isCurrentRelease, planHandback, recordsOfStack, type NodeAnswers } from './handback-plan.js';
+import { runsRelease014OrLater, planHandback, recordsOfStack, type NodeAnswers } from './handback-plan.js';
 
 type SharedData = DataServer['shared'];
 
@@ -86,7 +86,7 @@ async function finish(request: FinishHandbackRequest, data: SharedData, signal: 
   const checkStackIsGone = (tx: ReadTransaction): void => {
     const [service] = servicesIn(tx, stack);
     if (service !== undefined) throw refusal(`stack ${stack} has service ${nameOf(service)}`);
-    for (const volume of plan.volumes) if (dataRecord(tx, volume) !== undefined) afterForgetting(tx, volume);
+    for (const volume of plan.volumes) if (dataRecord(tx, volume) !== undefined) recordAfterForgetting(tx, volume);
   };
   const forget = (volume: string) =>
     store.update((tx) => {
@@ -122,7 +122,7 @@ async function finish(request: FinishHandbackRequest, data: SharedData, signal: 
 async function removeHashes(plan: HandbackPlan, { deps }: SharedData, signal: AbortSignal): Promise<string[]> {
   const { nodeId, project } = plan;
   if (nodeId === '') return [];
-  const canRemove = deps.store.view((tx) => isCurrentRelease(tx, nodeId));
+  const canRemove = deps.store.view((tx) => runsRelease014OrLater(tx, nodeId));
   const isThere = (volume: string): boolean => deps.store.view((tx) => dataRecord(tx, volume))?.nodeId === nodeId;
   for (const volume of canRemove ? plan.volumes.filter(isThere) : []) {
     const remote = new RemoteVolume(volume, nodeId, deps, signal);

@@ -15,7 +15,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { supplyImage, type SupplyDeps } from '../../data/manager/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
 import { checkVariables } from '../../variables/model/variables.js';
-import { stillTakingOver } from '../model/admission.js';
+import { stillTakingOverError } from '../model/admission.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { withChoices } from '../model/own-files.js';
 import { isUnderWay, projectOf, takeovers, withoutVariables } from '../model/takeovers.js';
@@ -92,7 +92,7 @@ export class TakeoverServer implements Component {
   async around(request: DeployStackRequest, deploy: Deploy, signal: AbortSignal): ReturnType<Deploy> {
     const { store, random } = this.deps;
     const { stack } = request;
-    if (this.#stoppingCompose.has(stack)) throw stillTakingOver(stack);
+    if (this.#stoppingCompose.has(stack)) throw stillTakingOverError(stack);
     store.view((tx) => checkNoConflictingTakeover(tx, request));
     if (request.adoption === undefined) return deploy();
     this.#stoppingCompose.add(stack);
@@ -152,12 +152,12 @@ function withLogDrivers(tx: ReadTransaction, request: CompareProjectRequest): Co
 function checkNoConflictingTakeover(tx: ReadTransaction, { stack, order, adoption }: DeployStackRequest): void {
   const last = takeovers.get(tx, stack);
   if (last !== undefined && isUnderWay(last) && last.state !== Takeover_State.FINISHING)
-    throw stillTakingOver(stack, last);
+    throw stillTakingOverError(stack, last);
   if (adoption === undefined) return;
   if (last?.orderId === order?.id) throw refusal(`this takeover of ${stack} has ended already`);
   if (servicesOfStack(tx, stack).length > 0) throw refusal(`stack ${stack} exists already: choose another name`);
   for (const other of takeovers.all(tx).filter(isUnderWay).map(projectOf)) {
     const isSame = other.nodeId === adoption.project?.nodeId && other.project === adoption.project.project;
-    if (isSame || other.stack === stack) throw stillTakingOver(other.stack);
+    if (isSame || other.stack === stack) throw stillTakingOverError(other.stack);
   }
 }

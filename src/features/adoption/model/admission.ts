@@ -8,11 +8,11 @@ export function checkTakeovers(tx: ReadTransaction, service: Service, before: Se
   const stack = stackOf(service.spec);
   if (stack === undefined || stack === stackOf(before?.spec)) return;
   const takeover = takeovers.get(tx, stack);
-  if (takeover?.state === Takeover_State.REVERTING) throw stillTakingOver(stack, takeover);
+  if (takeover?.state === Takeover_State.REVERTING) throw stillTakingOverError(stack, takeover);
 }
 
 /** Makes the error that refuses a change until the stack's takeover has ended. */
-export function stillTakingOver(stack: string, takeover?: Takeover): Error {
+export function stillTakingOverError(stack: string, takeover?: Takeover): Error {
   const follow = commandLine(argv`swarmctl stack follow ${stack}`);
   const text = `stack ${stack} is still taking over a Compose project: wait for the end with ${follow}`;
   if (!takeover?.trouble) return refusal(text);

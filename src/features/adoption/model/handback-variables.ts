@@ -14,7 +14,7 @@ const BARE_TOKEN = /()\$\$|\$\{(\w+)\}|\$([A-Za-z_]\w*)/g;
 const ESCAPED: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
 /** The env files that Compose will read on the project's node, whose name is `hostname`. */
-export interface ServerFiles {
+export interface NodeEnvFiles {
   readonly stack: string;
   readonly hostname: string;
   /** The content of each file, by the file name that the stored variables use. A file that the node lacks is empty. */
@@ -25,7 +25,7 @@ export interface ServerFiles {
  * Warns of the variables that the swarm stores for the stack, and that Compose will not find with the same value in the
  * node's env files. The warnings name the variables, and never contain their values.
  */
-export function variableWarnings(stored: readonly StackVariable[], { stack, hostname, texts }: ServerFiles): string[] {
+export function variableWarnings(stored: readonly StackVariable[], { stack, hostname, texts }: NodeEnvFiles): string[] {
   const shared = valuesIn(texts.get(DOT_ENV) ?? '', new Map());
   return [...Map.groupBy(stored, ({ file }) => file)].flatMap(([file, variables]) => {
     const values = file === DOT_ENV ? shared : valuesIn(texts.get(file) ?? '', shared);

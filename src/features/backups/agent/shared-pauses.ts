@@ -20,8 +20,9 @@ export interface ReadyRun {
 
 /** The result of a shared pause. */
 export interface SharedInstant {
-  /** The id of the instant, which `volumes` share. Both are empty after an error, and each run then continues alone. */
+  /** The id of the instant. It is empty after an error, and each run then continues alone. */
   readonly id: string;
+  /** The volumes that share the instant. The list is empty after an error. */
   readonly volumes: readonly string[];
   /** What was copied in the pause. Absent if no volume has changed. */
   readonly copied?: CopiedChanges;

@@ -8,7 +8,10 @@ import { isVolumeName, mountsVolume } from '../../data/model/index.js';
 import { backedUpBy, BACKUP_LABEL, volumeMountsOf } from '../model/index.js';
 import { mountOf } from './repository.js';
 
-/** The stack's volumes that have a backup job, which may be outside the stack, and its writable volumes without one. */
+/**
+ * Lists the stack's volumes. `covered` are those that have a backup job, whether or not that job belongs to the stack.
+ * `uncovered` are the writable volumes that have none.
+ */
 export async function backupsOfStack(
   { control, call }: Connection,
   stack: string,
@@ -33,6 +36,7 @@ export async function backupsOfStack(
 export async function stacksWithVolumes(
   connection: Connection,
 ): Promise<{ readonly stacks: readonly string[]; readonly others: readonly DataVolume[] }> {
+  // Sizes are not needed here, so the nodes are not asked to measure the volumes.
   const volumes = await listVolumes(connection, false);
   const { services } = await connection.control.listServices({}, connection.call);
   const stacks = new Map(services.map((service) => [nameOf(service), stackOf(service.spec)]));

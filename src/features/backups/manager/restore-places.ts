@@ -92,7 +92,7 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
 /** Chooses the node of each volume for a copy or a test. No service uses the result, so each volume is placed alone. */
 export function placeApart(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const { mode, copy } = plan.request;
-  if (mode === RestoreMode.COPY) checkUnknown(tx, copy);
+  if (mode === RestoreMode.COPY) checkVolumeNameFree(tx, copy);
   return volumes.map((volume) => {
     const incoming = mode === RestoreMode.COPY ? copy : scratchName(volume, plan.id);
     const restored = placedVolume(tx, volume, nodeFor(tx, [volume], [], plan), incoming, plan);
@@ -127,7 +127,7 @@ export function placeReturns(tx: ReadTransaction, volumes: readonly string[], pl
 }
 
 /** Throws AlreadyExists if a service mounts a volume of this name, or the swarm has a record of one. */
-export function checkUnknown(tx: ReadTransaction, volume: string): void {
+export function checkVolumeNameFree(tx: ReadTransaction, volume: string): void {
   const user = tx
     .find('service', by.all())
     .find(

@@ -39,7 +39,7 @@ import { passwordWarnings } from './restore-passwords.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
 import { planSettings, refillOf } from './restore-settings.js';
-import { backedUpVolume, fillTask, sourceInStack, sourceOf, targetOf } from './restore-sources.js';
+import { backedUpVolume, fillTask, sourceInStack, sourceOf, restoreTargetOf } from './restore-sources.js';
 import { planStarts } from './restore-starts.js';
 import { ServiceSnapshots, type VolumeBackups } from './service-snapshots.js';
 
@@ -219,7 +219,7 @@ export class RestorePlanner {
     const lineage = deps.store.view(lineageOf);
     try {
       const series = source.settings ?? seriesInStack(request.stack, backedUp);
-      const target = deps.store.view((tx) => targetOf(tx, used, source.job, nodeId));
+      const target = deps.store.view((tx) => restoreTargetOf(tx, used, source.job, nodeId));
       const method = METHOD_NAMES[request.method];
       const selector = { volume: backedUp, series, lineage, id, from: request.from, method };
       const { snapshot, alternative, ...rest } = deps.store.view((tx) =>

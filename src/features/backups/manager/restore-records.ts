@@ -11,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { beingRestored } from '../../data/manager/index.js';
+import { beingRestoredError } from '../../data/manager/index.js';
 import { recordResults } from './test-results.js';
 
 export const RESTORE_KIND = { name: 'com.swarmkit.restore', description: 'Restores of volumes that are in progress' };
@@ -68,7 +68,7 @@ export function incomingOf(some: readonly RestoredVolume[]): ReadonlyMap<string,
 export function checkAlone(tx: ReadTransaction, plan: Restore): void {
   const taken = restores(tx).filter(isUnderWay).flatMap(writtenBy);
   const volume = writtenBy(plan).find((name) => taken.includes(name));
-  if (volume !== undefined) throw beingRestored(volume);
+  if (volume !== undefined) throw beingRestoredError(volume);
 }
 
 function writtenBy(restore: Restore): readonly string[] {

@@ -24,7 +24,7 @@ import { BackupTester, type TesterDeps } from './backup-tester.js';
 import { ContentSearch } from './content-search.js';
 import { exportDump } from './export-dump.js';
 import { listSnapshots, withFirstJobs } from './restore-jobs.js';
-import { checkUnknown } from './restore-places.js';
+import { checkVolumeNameFree } from './restore-places.js';
 import { RestorePlanner } from './restore-plan.js';
 import { checkAlone, isUnderWay, modeOf, placeOf, putRestore, restoreOf, restores } from './restore-records.js';
 import { sourceOf } from './restore-sources.js';
@@ -125,7 +125,7 @@ export class RestoreServer implements Component {
     }
     if (restoreOf(tx, plan.id) !== undefined) return;
     checkAlone(tx, plan);
-    if (request.mode === RestoreMode.COPY) checkUnknown(tx, request.copy);
+    if (request.mode === RestoreMode.COPY) checkVolumeNameFree(tx, request.copy);
     // Earlier restores of these volumes are outdated from now on. They are marked as reported, so that a repeated
     // command does not show their result instead of restoring.
     for (const other of request.isAutomatic ? [] : restores(tx)) {

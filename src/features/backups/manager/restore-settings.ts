@@ -24,7 +24,7 @@ import { chooseSnapshot, lineageOf, seriesInStack, type Snapshot } from '../mode
 import { boundSettings, settingsVolumes } from '../model/scratch-mounts.js';
 import type { RestoreDeps } from './restore-jobs.js';
 import { placeOf, settingsFor } from './restore-records.js';
-import { sourceInStack, startedServer } from './restore-sources.js';
+import { sourceInStack, scratchServerService } from './restore-sources.js';
 
 /**
  * The largest volume that is copied as a settings volume. A larger one probably holds data, and is too costly to
@@ -55,7 +55,7 @@ export async function planSettings(
   const copies: RestoredVolume[] = [];
   for (const restored of plan.volumes) {
     const { nodeId, volume: neededBy } = placeOf(restored);
-    const server = store.view((tx) => startedServer(tx, plan.request, restored, judgeEntry));
+    const server = store.view((tx) => scratchServerService(tx, plan.request, restored, judgeEntry));
     const node = store.view((tx) => tx.get('node', nodeId));
     if (server === undefined || node === undefined || !hasAbility(node, SINCE_0_11)) continue;
     for (const { volume, isReadable } of settingsVolumes(server)) {
@@ -100,7 +100,8 @@ export function bindWarnings(
   restored: RestoredVolume,
   deps: RestoreDeps,
 ): string[] {
-  const server = request?.mode === RestoreMode.TEST ? startedServer(tx, request, restored, deps.judgeEntry) : undefined;
+  const server =
+    request?.mode === RestoreMode.TEST ? scratchServerService(tx, request, restored, deps.judgeEntry) : undefined;
   const isUnknownProgram = server?.program === undefined && restored.snapshot?.kind === 'files';
   const paths = server === undefined || isUnknownProgram ? [] : boundSettings(server);
   if (paths.length === 0) return [];

@@ -127,7 +127,12 @@ export function fillTask(
 }
 
 /** Describes the service that would get the restored volume on this node, for the choice between files and dump. */
-export function targetOf(tx: ReadTransaction, volume: string, job: Service | undefined, nodeId: string): RestoreTarget {
+export function restoreTargetOf(
+  tx: ReadTransaction,
+  volume: string,
+  job: Service | undefined,
+  nodeId: string,
+): RestoreTarget {
   const server = serverOf(tx, volume, stackOf(job?.spec));
   const fingerprint = server && fingerprintOf(server, server.service.spec?.task, tx.get('node', nodeId));
   return { hasServer: server !== undefined, isDatabase: server?.program !== undefined, fingerprint: fingerprint ?? '' };
@@ -137,7 +142,7 @@ export function targetOf(tx: ReadTransaction, volume: string, job: Service | und
  * The service of which the restore will start a scratch server for this volume, to load a dump or for the trial start.
  * Undefined if the restore only writes files, or if the volume's repository cannot be found.
  */
-export function startedServer(
+export function scratchServerService(
   tx: ReadTransaction,
   request: RestoreRequest,
   restored: RestoredVolume,

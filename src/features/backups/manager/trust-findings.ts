@@ -162,7 +162,7 @@ function lastRestore({ restoredAt }: BackupTests): string {
 
 /**
  * Reports databases and uploads without a backup job. These are notes, not warnings: the user may back them up in
- * another way, and a warning would change the exit code of `swarmctl doctor`, on which scripts rely.
+ * another way, and a warning would change the exit code of `swarmctl cluster doctor`, on which scripts rely.
  */
 function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const valuable = dataRecords(tx).filter(

@@ -13,7 +13,7 @@ import {
 import type { Random } from '../../../base/index.js';
 import { runsOf } from '../../../specs/job-kinds.js';
 import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import type { BackupOf } from '../../data/model/last-backup.js';
+import type { LastBackupLookup } from '../../data/model/last-backup.js';
 import { CRON_STOPPED_LABEL } from '../../jobs/model/labels.js';
 import { backedUpBy, volumeMountsOf } from './backup-job.js';
 import { testStatusOf } from './backup-tests.js';
@@ -30,7 +30,7 @@ export interface EndedBackup {
  * Returns a function that tells the backup status of a volume. Of several jobs for one volume, the job with the latest
  * success counts. The function reads the services once, however many volumes it is asked about.
  */
-export function lastBackups(tx: ReadTransaction): BackupOf {
+export function lastBackups(tx: ReadTransaction): LastBackupLookup {
   let jobs: ReadonlyMap<string | undefined, readonly Service[]> | undefined;
   return (volume) => {
     jobs ??= Map.groupBy(tx.find('service', by.all()), backedUpBy);

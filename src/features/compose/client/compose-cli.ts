@@ -271,7 +271,7 @@ export class ComposeCli {
    * refers to, and those in `further`. An old Compose cannot list the project's variables, so only `further` is checked
    * then.
    */
-  async defaulted(further: readonly string[] = []): Promise<readonly string[]> {
+  async unsetVariables(further: readonly string[] = []): Promise<readonly string[]> {
     const { code, out } = await this.#run(['config', '--variables', '--format=json']);
     // Some versions of Compose print a table despite `--format=json`, so both forms are parsed.
     const output = code === 0 ? out : '';

@@ -8,8 +8,9 @@ export function failureText(message: string, { isPreview }: { readonly isPreview
   if (message.includes('no configuration file provided')) {
     return 'there is no compose.yaml in this folder or above: change to the project, or name its file with --file';
   }
-  // A preview gets other advice than `stack env import`. Nothing can be stored for a preview before its first
-  // deployment, and it must not get the values of production.
+  // For a missing variable or env file, the usual advice is to import the values with `swarmctl stack env import`. A
+  // preview is told to set test values instead. Nothing can be stored for a preview before its first deployment, and it
+  // must not get the values of production.
   if (isPreview && /env file .* not found/.test(message))
     return `docker compose: ${message}. For a preview, write that file first, with test values`;
   if (isPreview && /required variable .* is missing a value/.test(message))

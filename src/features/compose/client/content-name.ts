@@ -30,8 +30,9 @@ export function settingsDigest(image: ImageInspect): string {
 }
 
 /**
- * The tags that earlier releases would have given this image. They hashed all its platforms, or up to 0.9.0 only one
- * platform.
+ * The two tags that earlier releases may have given this image. Unlike `contentTag`, their hash includes the label with
+ * Compose's version. The first tag also covers the list of the image's platforms (`Manifests`). The second is that of
+ * releases up to 0.9.0, which left that list out.
  */
 export function earlierTags({ image }: WholeImage): readonly string[] {
   return [image, { ...image, Manifests: [] }].map((one) => imageFingerprint(one).slice(0, TAG_DIGITS));

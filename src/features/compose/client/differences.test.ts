@@ -161,7 +161,7 @@ it.each<[string, Spec | undefined, number]>([
   async (_what, deployed, refusals) => {
     const remarks = new Remarks();
     const project = projectOf({ db: { environment: { KEY: null, EMPTY: '' } } });
-    await checkHiddenVariables({ defaulted: async () => ['TAG'] }, project, siteWith(deployed), remarks);
+    await checkHiddenVariables({ unsetVariables: async () => ['TAG'] }, project, siteWith(deployed), remarks);
     expect(remarks.obstacles).toHaveLength(refusals);
     expect(
       [...remarks.obstacles, ...remarks.noted.map(({ text }) => text)].map(

@@ -33,8 +33,9 @@ export async function checkTools(
     ...(majorOf(cli.out) >= DOCKER_MAJOR_MIN ? [] : [`docker ${DOCKER_MAJOR_MIN} or later (package docker-ce-cli)`]),
     ...(compose.code === 0 && majorOf(compose.out) >= 2 ? [] : ['Compose 2 or later (package docker-compose-plugin)']),
   ];
-  if (lacking.length > 0) throw refusal(machine, `to deploy a Compose project, install ${lacking.join(' and ')}`);
-  if (context.code !== 0 && manager.context === undefined) throw refusal(machine, `docker: ${context.err}`);
+  if (lacking.length > 0)
+    throw dockerCommandError(machine, `to deploy a Compose project, install ${lacking.join(' and ')}`);
+  if (context.code !== 0 && manager.context === undefined) throw dockerCommandError(machine, `docker: ${context.err}`);
   return context.out.trim();
 }
 
@@ -45,7 +46,10 @@ export async function checkTools(
 export function checkEngine({ machine }: Pick<ComposeDeps, 'machine'>, address: string): void {
   if (address.startsWith('unix://')) return;
   const remedy = 'add --context default, or the name of your docker context';
-  throw refusal(machine, `the docker command uses ${address}, which is not a socket on this machine: ${remedy}`);
+  throw dockerCommandError(
+    machine,
+    `the docker command uses ${address}, which is not a socket on this machine: ${remedy}`,
+  );
 }
 
 /** Reads the state of the swarm, and checks that the docker command reaches a manager of the same swarm. */
@@ -93,7 +97,7 @@ export async function readDeployTarget(
 /**
  * Makes an error about the docker command. Under sudo it adds a hint, because docker then uses root's configuration.
  */
-export function refusal({ environment }: ComposeDeps['machine'], text: string): SwarmError {
+export function dockerCommandError({ environment }: ComposeDeps['machine'], text: string): SwarmError {
   const isRoots = environment['SUDO_USER'] !== undefined && environment['DOCKER_CONFIG'] === undefined;
   const hint = isRoots ? "; under sudo, docker has root's plugins, logins and variables, not yours" : '';
   return new SwarmError(Code.FAILED_PRECONDITION, text + hint);
@@ -101,7 +105,7 @@ export function refusal({ environment }: ComposeDeps['machine'], text: string): 
 
 function wrongEngine(machine: ComposeDeps['machine'], address: string, fault: string): SwarmError {
   const remedy = 'set DOCKER_HOST to the socket that this swarmd serves with --engine-api';
-  return refusal(machine, `the docker command uses ${address}, which ${fault}: ${remedy}`);
+  return dockerCommandError(machine, `the docker command uses ${address}, which ${fault}: ${remedy}`);
 }
 
 /**

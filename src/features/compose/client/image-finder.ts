@@ -11,7 +11,7 @@ import { isDatabase, runningDigest, type MatchedContainer } from '../model/adopt
 import type { Images } from '../model/builds.js';
 import { membersOf } from '../model/project.js';
 import type { ProjectDeps } from './compose-cli.js';
-import { refusal } from './environment-checks.js';
+import { dockerCommandError } from './environment-checks.js';
 import type { Prepared } from './prepare.js';
 
 const ALWAYS_PULL_POLICY = /^(always|daily|weekly|every_)/;
@@ -140,7 +140,7 @@ export class ImageFinder {
     const { code } = await docker.run(['pull', '--', name], { isShown: true }, connection.signal);
     if (code !== 0) {
       const remedy = 'correct the name, or see docker login';
-      throw refusal(machine, `services.${pullingService}.pull_policy: cannot pull ${name}: ${remedy}`);
+      throw dockerCommandError(machine, `services.${pullingService}.pull_policy: cannot pull ${name}: ${remedy}`);
     }
     const { RepoDigests } = await localImage(engine, name, connection.signal);
     const prefix = `${name.slice(0, name.lastIndexOf(':'))}@`;

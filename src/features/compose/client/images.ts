@@ -20,7 +20,7 @@ import { deployedImage, type DeployTarget } from '../model/placement.js';
 import { BuildInputs, combinedDigest, type PendingDigest } from './build-inputs.js';
 import type { BuildFlags, ProjectDeps } from './compose-cli.js';
 import { contentTag, earlierTags, settingsDigest, type WholeImage } from './content-name.js';
-import { refusal } from './environment-checks.js';
+import { dockerCommandError } from './environment-checks.js';
 import type { ImageFinder } from './image-finder.js';
 import { canCopy } from './image-sources.js';
 import type { Prepared } from './prepare.js';
@@ -151,7 +151,7 @@ async function build(
     manager === undefined
       ? ''
       : `. Base images must be on ${manager} or in a registry: to send one from this machine, run ${swarmctlFor(address)} image push IMAGE`;
-  throw refusal(
+  throw dockerCommandError(
     machine,
     `docker compose build failed on ${manager ?? 'this machine'}, and no service was changed${remedy}`,
   );
@@ -187,7 +187,7 @@ async function tagByContent(
   const sameContent = [plain, ofStack, ...earlierTags(built).map((one) => `${repository}:${one}`)];
   const tagAs = async (name: string, { Id }: ImageInspect): Promise<string> => {
     const { code, err } = await docker.run(['tag', Id, name], {}, connection.signal);
-    if (code !== 0) throw refusal(machine, `docker tag ${local.name}: ${err}`);
+    if (code !== 0) throw dockerCommandError(machine, `docker tag ${local.name}: ${err}`);
     return name;
   };
   const deployed = users
@@ -275,7 +275,7 @@ export async function deliverImages(
     const { code } = await docker.run(['push', image], { isShown: true }, connection.signal);
     if (code === 0) finder.notePush(image);
     else if (canCopy(deps, deployTarget)) failed.push(image);
-    else throw refusal(machine, `docker push ${image} failed, and no service was changed`);
+    else throw dockerCommandError(machine, `docker push ${image} failed, and no service was changed`);
   }
   if (failed.length > 0) throw new PushFailed(failed);
 }
@@ -302,7 +302,7 @@ export async function copiedInstead(
     const name = await tagByContent(deps, one, prepared.deployTarget, whole);
     for (const user of one.users) renamed.set(user.name, { ...image, name });
   }
-  return [{ ...prepared, written: withCopied(prepared.written, services) }, renamed];
+  return [{ ...prepared, intermediate: withCopied(prepared.intermediate, services) }, renamed];
 }
 
 /**
@@ -328,7 +328,7 @@ async function sendToNodes(
   if (failed.length > 0) {
     const names = new Map(deployTarget.nodes.map((node) => [node.id, shownNodeName(node)]));
     const remedy = `fix the errors above, or run ${swarmctlFor(manager)} node drain NODE, and deploy again`;
-    throw refusal(
+    throw dockerCommandError(
       machine,
       `${failed.map((id) => oneLine(names.get(id) || id)).join(', ')} would run ${name} but cannot receive it, and no service was changed: ${remedy}`,
     );

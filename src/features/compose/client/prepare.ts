@@ -35,10 +35,11 @@ export interface Prepared extends NodeData {
   readonly opened: OpenedProject;
   readonly folders: ProjectFolders;
   /**
-   * The project as it was before `withImageVolumes` and `withProjectFiles` changed it. After a build, `prepare` repeats
-   * its steps from here.
+   * The project after the steps that do not depend on built images: its image sources, folders and backup jobs are
+   * decided. It still lacks the volumes that its images declare, and the configs for its files. After a build,
+   * `prepare` repeats the remaining steps from here.
    */
-  readonly written: Project;
+  readonly intermediate: Project;
   /** The final project, from which the stack file was made. */
   readonly project: Project;
   readonly deployTarget: DeployTarget;
@@ -71,11 +72,14 @@ export async function prepare(
   const swarm = { ...current, ...opened.targetFacts, wantsNewDefaults: deps.wantsNewDefaults === true };
   const folders =
     reusable?.folders ??
-    (await readFolders(deps, await readProject(deps, opened.project, swarm, remarks), swarm, remarks));
-  const written =
-    reusable?.written ??
+    (await readFolders(deps, await completeProject(deps, opened.project, swarm, remarks), swarm, remarks));
+  const intermediate =
+    reusable?.intermediate ??
     (deps.only === undefined ? await withBackups(deps, folders.project, remarks) : folders.project);
-  const mounted = withInheritedBackups(await withImageVolumes({ ...deps, built }, written, swarm, remarks), remarks);
+  const mounted = withInheritedBackups(
+    await withImageVolumes({ ...deps, built }, intermediate, swarm, remarks),
+    remarks,
+  );
   noteDifferentSchedules(mounted, remarks);
   const deployTarget = {
     ...swarm,
@@ -107,7 +111,7 @@ export async function prepare(
   const notes = remarks.noted;
   const reported = new Set(earlier?.notes.map((note) => JSON.stringify(note)));
   await deps.report({ kind: 'translated', notes: notes.filter((note) => !reported.has(JSON.stringify(note))) });
-  return { ...data, opened, folders, written, project, deployTarget, file, whole, directories, notes };
+  return { ...data, opened, folders, intermediate, project, deployTarget, file, whole, directories, notes };
 }
 
 /** Reports and throws {@link ProjectRefused} if the remarks have obstacles. */
@@ -153,7 +157,7 @@ function missingDirectories(
  * Completes the project with what the swarm and the registries know. It looks up external networks, decides whether
  * each image is pulled, pushed or copied, and names the anonymous volumes.
  */
-export async function readProject(
+export async function completeProject(
   deps: ProjectDeps,
   opened: Project,
   deployTarget: DeployTarget,

@@ -74,7 +74,11 @@ export async function openInactive(
   // The image is copied to the nodes if possible, and not pushed, because this command shows no plan that would
   // announce a push.
   const copied = canCopy(deps, first.deployTarget) ? [swarmName(name)] : [];
-  const source = { ...first, written: withCopied(first.written, copied), project: withCopied(first.project, copied) };
+  const source = {
+    ...first,
+    intermediate: withCopied(first.intermediate, copied),
+    project: withCopied(first.project, copied),
+  };
   await using cleanUp = new AsyncDisposableStack();
   const built = await buildImages(deps, source, cleanUp);
   const prepared = built.size > 0 ? await prepare(deps, source, built) : first;

@@ -91,7 +91,7 @@ async function lostNames(
   const passedOn = Object.values(services).flatMap(({ environment = {} }) =>
     Object.keys(environment).filter((name) => environment[name] === null),
   );
-  const unset = await compose.defaulted(['COMPOSE_FILE', ...passedOn]);
+  const unset = await compose.unsetVariables(['COMPOSE_FILE', ...passedOn]);
   return used.names.filter((name) => unset.includes(name));
 }
 
@@ -101,7 +101,7 @@ async function lostNames(
  * service lacks it too. Variables that take their defaults get a note.
  */
 export async function checkHiddenVariables(
-  compose: Pick<ComposeCli, 'defaulted'>,
+  compose: Pick<ComposeCli, 'unsetVariables'>,
   project: Project,
   deployTarget: DeployTarget,
   remarks: Remarks,
@@ -118,7 +118,7 @@ export async function checkHiddenVariables(
       else remarks.refuse(key, text);
     }
   }
-  const names = await compose.defaulted();
+  const names = await compose.unsetVariables();
   if (names.length === 0) return;
   const remedy = `if your shell has other values, use sudo --preserve-env=${names.join(',')}`;
   remarks.note(

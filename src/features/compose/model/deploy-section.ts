@@ -65,8 +65,10 @@ function labelsOf(member: NamedService, deployTarget: DeployTarget): Named<strin
 }
 
 /**
- * Returns the service's `container_name` if the service gets no network alias with that name. A label then records the
- * name instead.
+ * Returns the value for the label `com.swarmkit.container-name`, or undefined if the service gets no such label.
+ * `hasContainerName` finds a service by its `container_name`, for commands such as `docker inspect NAME`, and normally
+ * reads that name from the network aliases. It needs the label where `container_name` gives no alias of its own: with
+ * `network_mode`, or if the name equals the service's name.
  */
 function nameWithoutAlias(member: NamedService, deployTarget: DeployTarget): string | undefined {
   const { container_name, network_mode } = member.service;

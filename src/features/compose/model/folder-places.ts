@@ -27,7 +27,12 @@ export interface NodeDirectory {
  * none is known, so that the files are sent. If there are only signs of such a directory, the deployment is refused
  * until the user decides with `from`.
  */
-export function placeOf(project: Project, root: Root, facts: FolderFacts, remarks: Remarks): NodeDirectory | undefined {
+export function resolveNodeDirectory(
+  project: Project,
+  root: Root,
+  facts: FolderFacts,
+  remarks: Remarks,
+): NodeDirectory | undefined {
   const { deployTarget, checkout, settings } = facts;
   if (deployTarget.isPreview === true) return undefined;
   const { from } = settings.get(root.source) ?? {};
@@ -39,8 +44,10 @@ export function placeOf(project: Project, root: Root, facts: FolderFacts, remark
   }
   const earlier = from === HERE ? undefined : earlierPlace(project, root, facts);
   if (deployTarget.isRemote !== true) {
-    // The project may have been moved together with its data, or checked out again without them. So the deployed
-    // directory is kept only if the folder in this checkout is empty.
+    // The stack may be deployed from another directory (`earlier`) than this checkout. If the checkout's folder has
+    // files, the project is taken to have moved here with its data, and this folder is used. If the folder is empty,
+    // the project was checked out again without its data, and the deployed directory is kept.
+    // Placeholders such as `.gitkeep` do not count as files. They have three names, so only a few files are listed.
     const isEmpty =
       checkout.filesAt(root.source, 3)?.every(({ path }) => PLACEHOLDER.test(path)) ?? !checkout.exists(root.source);
     return earlier !== undefined && isEmpty
@@ -62,18 +69,22 @@ export function placeOf(project: Project, root: Root, facts: FolderFacts, remark
 }
 
 /**
- * Whether the root can become a volume that is bound to the node's directory. Otherwise the root stays a bind mount,
- * which pins its services to that node.
+ * Whether the root can become a local volume that is bound to the node's directory, so that its files stay in place.
+ * Otherwise the root stays a bind mount, and its services get a constraint for that node.
  */
-export function takesVolume(
+export function canBecomeBoundVolume(
   { kind, source, binds }: Root,
   { nodeId }: NodeDirectory,
   { deployTarget, engine, mayBindFolders }: FolderFacts,
 ): boolean {
   const version = deployTarget.nodes.find(({ id }) => id === nodeId)?.description?.engine?.engineVersion ?? '';
   const hasSubpaths = !(Number.parseInt(version) < SUBPATH_MAJOR_MIN);
+  // Only a writable folder qualifies, and only if this command can create the volume on the project's node.
   if (kind !== 'folder' || engine === undefined || !mayBindFolders || nodeId !== projectNodeIdOf(deployTarget))
     return false;
+  // Every mount of the root must work as a volume mount. Its service must have Compose's defaults, and must not ask for
+  // several nodes, because only one has the directory. A mount of a subfolder needs `subpath`. A volume mount has no
+  // setting for propagation, so the bind mount must have the default.
   return binds.every(
     ({ member, mount, source: own }) =>
       hasComposeDefaults(member, deployTarget) &&
@@ -89,17 +100,22 @@ export function takesVolume(
  */
 function earlierPlace(project: Project, root: Root, { deployTarget }: FolderFacts): NodeDirectory | undefined {
   const written = new Set(membersOf(project).flatMap(({ service }) => service.volumes?.map(({ source }) => source)));
+  // Turns `./data`, `../data` or `~/data` into `/data`, with which the absolute path on the node must end.
   const endOf = (path: string): string => posix.resolve('/', path.replace(/^~/, '.')).replace(/^\/$/, '');
   const placeIn = ({ spec }: Service): readonly NodeDirectory[] => {
     const nodeId = spec?.task?.placement?.constraints.findLast((one) => one.startsWith('node.id=='))?.split('==')[1];
     const binds = (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type }) => type === Mount_Type.BIND);
     return binds.flatMap(({ source: mounted, target, readonly }) => {
       const source = posix.resolve(mounted);
+      // The Compose file still names this source for another mount, so it is not an earlier directory of this root.
       if (written.has(mounted) && !isWithin(source, root.source)) return [];
+      // The path `.` has no ending to compare, so that mount is recognized by its target in the container.
       const same = root.binds.find(({ path, mount }) =>
         path === '.' ? mount.target === target : endOf(path) !== '' && source.endsWith(endOf(path)),
       );
+      // A directory that was mounted read-only cannot hold the data of a writable mount.
       if (same === undefined || (readonly && same.mount.read_only !== true)) return [];
+      // The matching mount may be a subfolder of the root, so go up from it to the root's directory.
       return { nodeId, directory: posix.resolve(source, posix.relative(same.source, root.source)) };
     });
   };

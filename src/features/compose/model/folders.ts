@@ -7,7 +7,7 @@ import { keyOfFolder, projectPath, writtenPath } from '../../folders/model/folde
 import { managersHave } from './defaults.js';
 import { FolderArchives } from './folder-archives.js';
 import { nameOf, noteUnsent, type SentRoot } from './folder-contents.js';
-import { placeOf, takesVolume, type NodeDirectory } from './folder-places.js';
+import { resolveNodeDirectory, canBecomeBoundVolume, type NodeDirectory } from './folder-places.js';
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
 import { FOLDERS_KEY, HERE, settingText, sourceOfPath } from './folder-settings.js';
 import type { ExpectedFolder } from './local-data.js';
@@ -119,12 +119,12 @@ function resolveRoot(
   const isDecided =
     (root.isKnown && deployTarget.takeoverContainers === undefined) ||
     (root.kind === 'copy' && deployTarget.isRemote !== true);
-  const place = isDecided ? undefined : placeOf(project, root, facts, remarks);
+  const place = isDecided ? undefined : resolveNodeDirectory(project, root, facts, remarks);
   const directory = place?.directory ?? directoryOf(root, facts, remarks);
   const isHere = deployTarget.isRemote !== true && directory === root.source;
   const node = deployTarget.hostnames.get(place?.nodeId ?? '') ?? 'its node';
   const isOutsideProject = isHere && !isWithin(root.source, deployTarget.directory);
-  const staysBindMount = place !== undefined && (!takesVolume(root, place, facts) || isOutsideProject);
+  const staysBindMount = place !== undefined && (!canBecomeBoundVolume(root, place, facts) || isOutsideProject);
   if (staysBindMount) {
     const remedy =
       root.kind === 'folder'

@@ -66,6 +66,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
 export function checkKeys(project: Project, remarks: Remarks): void {
   for (const [location, known] of Object.entries(KNOWN_KEYS)) {
     for (const { path, key, value } of entriesAt(project, location === '' ? [] : location.split('.'))) {
+      // A key with its default value can be dropped. The default of a boolean key is false, except for `enable_ipv4`.
       const isDefault = value === null || value === (key === 'enable_ipv4');
       if (known.includes(key) || key.startsWith('x-') || isDefault) continue;
       remarks.refuse(path, REMEDIES.find(([keys]) => keys.test(key))?.[1] ?? 'a stack has no such setting: remove it');

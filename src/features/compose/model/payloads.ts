@@ -12,7 +12,7 @@ const EXECUTABLE = 0o555;
  * as under Compose. The exception is a file that is already deployed as not executable: the service has not needed that
  * permission, and adding it would replace the tasks.
  */
-export function usesOf(
+export function payloadMountsOf(
   member: NamedService,
   kind: 'secrets' | 'configs',
   deployTarget: DeployTarget,
@@ -57,8 +57,10 @@ export function mountedPayloads(project: Project, kind: 'secrets' | 'configs'): 
 }
 
 /**
- * Notes the secrets that releases up to 0.9.0 have stored wrongly in the swarm: those that no service mounts, and those
- * whose content came from a variable with a misread name.
+ * Adds a note for each secret that a release up to 0.9.0 may have stored wrongly in the swarm. There are two cases:
+ * - No service mounts the secret, so it should never have been stored.
+ * - The secret comes from a variable with a character such as a dash or a dot in its name. Those releases did not read
+ *   the value of such a variable correctly, so the services have run with wrong content.
  */
 export async function noteStoredPayloads(connection: Connection, project: Project, remarks: Remarks): Promise<void> {
   const mounted = mountedPayloads(project, 'secrets');

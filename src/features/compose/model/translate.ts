@@ -14,7 +14,7 @@ import { hostnameOf } from './hostname.js';
 import { checkKeys, UNCHANGED_KEYS } from './keys.js';
 import { isWithin, translateMounts } from './mounts.js';
 import { attachmentsOf, translateNetworks } from './networks.js';
-import { usesOf } from './payloads.js';
+import { payloadMountsOf } from './payloads.js';
 import { constraintsOf, deployedContainer, namesItsNode, pinnedNodeOf, type DeployTarget } from './placement.js';
 import { translatePorts } from './ports.js';
 import {
@@ -86,8 +86,8 @@ function translateService(member: NamedService, deployTarget: DeployTarget, rema
     networks: attachmentsOf(member),
     extra_hosts: extraHostsOf(service),
     volumes: translateMounts(member, (mount) => createsSource(member, mount, deployTarget), remarks),
-    secrets: usesOf(member, 'secrets', deployTarget, remarks),
-    configs: usesOf(member, 'configs', deployTarget, remarks),
+    secrets: payloadMountsOf(member, 'secrets', deployTarget, remarks),
+    configs: payloadMountsOf(member, 'configs', deployTarget, remarks),
     // Compose does not print a limit that is 0, so a missing `soft` or `hard` means 0.
     ulimits: mapValues(service.ulimits, (limit) =>
       typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },

@@ -25,8 +25,9 @@ export class VolumeInspector {
    * Reports what this node has under the volume's name. A volume without a stamp gets one first.
    * @param movedTo the name of the node that has the current files, which marks this copy as outdated. An empty text
    * removes that mark, and undefined leaves the stamp as it is.
-   * @param fingerprint the fingerprint of the files. The stamp gets it only if this call marks the copy as outdated,
-   * and keeps it for as long as the copy is outdated.
+   * @param fingerprint a text that changes whenever a file of the volume changes. It shows later whether something has
+   * written to the outdated copy. The stamp gets it only if this call marks the copy as outdated, and keeps it for as
+   * long as the copy is outdated.
    */
   async take(volume: string, signal: AbortSignal, movedTo?: string, fingerprint?: string): Promise<VolumeSight> {
     const { exists, stamp } = await this.#turns.run(() => this.#stamped(volume, { movedTo, fingerprint }, signal));

@@ -3,7 +3,7 @@ import { isNodeFailure } from '../../../rpc/index.js';
 import { byLastUse, dataRecord, homeName, tasksOfVolume } from '../model/index.js';
 import { withCheckResult } from './checks.js';
 import type { DataDeps } from './deps.js';
-import { assigned, writeRecords } from './records.js';
+import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { checkAssignment, checkNoStrayTask } from './rules.js';
 import { evict } from './users.js';
@@ -31,7 +31,11 @@ export async function assign(request: AssignDataRequest, deps: DataDeps, signal:
       checkAssignment(tx, request);
       return volumes.map((volume) => {
         const usedNodeIds = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
-        const record = assigned(dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }), nodeId, usedNodeIds);
+        const record = recordAfterAssigning(
+          dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }),
+          nodeId,
+          usedNodeIds,
+        );
         const restoredFrom = request.restoredFrom || record.restoredFrom;
         const accepted = { ...record, isNew: true, restoredFrom };
         const sight = sights.get(volume);

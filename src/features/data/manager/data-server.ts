@@ -30,7 +30,7 @@ import { Move, type MoveResult } from './move.js';
 import { QUICK_LISTING, OldCopyService, FULL_LISTING } from './old-copies.js';
 import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
-import { afterForgetting, planMove } from './rules.js';
+import { recordAfterForgetting, planMove } from './rules.js';
 import { listStackVolumes, removeStackVolume } from './stack-volumes.js';
 import { Stamper } from './stamper.js';
 import { servicesRestartedWith } from './users.js';
@@ -112,7 +112,7 @@ export class DataServer implements Component {
       forgetData: async ({ volume }) => {
         using _ = this.#claims.claim([volume]);
         await store.update((tx) => {
-          const rest = afterForgetting(tx, volume);
+          const rest = recordAfterForgetting(tx, volume);
           if (rest === undefined) removeResource(tx, dataResourceName(volume));
           else putDataRecord(tx, this.#deps.random, rest);
         });

@@ -2,7 +2,7 @@ import type { NodeVolume, Task } from '../../../api/index.js';
 import type { Clock, FeatureLog, Random } from '../../../base/index.js';
 import type { TunnelOpener } from '../../../rpc/index.js';
 import type { ReadTransaction, Store, WriteTransaction } from '../../../store/index.js';
-import type { BackupOf } from '../model/last-backup.js';
+import type { LastBackupLookup } from '../model/last-backup.js';
 
 /** A scheduler that works on a copy of the cluster's state, so that placements can be tried without any effect. */
 export interface TrialScheduler {
@@ -36,7 +36,7 @@ export interface DataDeps {
   /** Why the scheduler would not put the task on the node even if the task's volumes were there. */
   readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
   /** Returns a function that looks up the last backup of a volume. */
-  readonly lastBackups: (tx: ReadTransaction) => BackupOf;
+  readonly lastBackups: (tx: ReadTransaction) => LastBackupLookup;
   readonly adopted?: AdoptedVolumes;
   /** Makes a scheduler on which a drain's moves can be tried out. */
   readonly trial: (signal: AbortSignal) => Promise<TrialScheduler>;

@@ -35,7 +35,7 @@ import {
   volumeUsers,
   type VolumeUsers,
 } from '../model/index.js';
-import type { BackupOf } from '../model/last-backup.js';
+import type { LastBackupLookup } from '../model/last-backup.js';
 import { leftFinding } from './left-databases.js';
 import { plainServerFindings } from './plain-servers.js';
 import { nodesWithLeftovers } from './records.js';
@@ -54,7 +54,7 @@ const UNPINNED_MS = 10_000;
  * The findings about local volumes, as `swarmctl cluster doctor` lists them. A service that waits for the node of its
  * volume is not reported here, because the general finding for waiting services covers it.
  */
-export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: BackupOf): readonly Finding[] {
+export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastBackupLookup): readonly Finding[] {
   const services = tx.find('service', by.all()).filter(mountsLocalVolumes);
   const records = dataRecords(tx);
   const users = volumeUsers(tx);

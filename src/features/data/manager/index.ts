@@ -3,7 +3,7 @@ export { dataFindings } from './findings.js';
 export { databasesLeftBy } from './left-databases.js';
 export { supplyImage, type SupplyDeps } from './move-images.js';
 export { finalRefusal, isFinalRefusal, isNodeLost, type Replacer, type Arrival } from './replacer.js';
-export { beingRestored, nodeName, whatMovesWith } from './rules.js';
+export { beingRestoredError, nodeName, whatMovesWith } from './rules.js';
 export { servicesTiedTo } from './users.js';
 export { dataRemedy } from './troubles.js';
 export { DataServer } from './data-server.js';

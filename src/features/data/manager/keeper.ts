@@ -34,9 +34,9 @@ import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
 import { imageVolumeKeeper } from './image-volumes.js';
 import { keepOptionVolumes } from './option-volumes.js';
-import { abandoned, settled } from './records.js';
+import { recordAfterFailedMove, recordAfterSettling } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { hasLocalVolumes, keepsRecords, repin } from './users.js';
+import { hasLocalVolumes, needsRecords, repin } from './users.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
 
 /** The retries for a node that cannot clean up after a move, such as while a container mounts the partial copy. */
@@ -103,7 +103,7 @@ export class DataKeeper implements Component {
     for (const record of batch.update(dataRecords)) {
       if (moveTarget(record) === '' || this.claims.has(record.volume)) continue;
       isolation.run(`move of ${record.volume}`, () => {
-        batch.update((tx) => putDataRecord(tx, random, abandoned(record)));
+        batch.update((tx) => putDataRecord(tx, random, recordAfterFailedMove(record)));
         log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');
       });
     }
@@ -150,7 +150,7 @@ export class DataKeeper implements Component {
       if (!signal.aborted && record.settleError === '') await write({ ...record, settleError: errorText(error) });
       throw error;
     }
-    await write(settled(record, nodeId));
+    await write(recordAfterSettling(record, nodeId));
   }
 }
 
@@ -164,7 +164,7 @@ function concerns(event: ObjectEvent): boolean {
 /** The volumes for which the service asks for a record. */
 function stayingVolumes(tx: ReadTransaction, serviceId: string): ReadonlySet<string> {
   const service = tx.get('service', serviceId);
-  if (service === undefined || !keepsRecords(tx, service)) return new Set();
+  if (service === undefined || !needsRecords(tx, service)) return new Set();
   const ofTasks = tx
     .find('task', by.service(serviceId))
     .filter(({ desiredState }) => desiredState < TaskState.REMOVE)

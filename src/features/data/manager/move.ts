@@ -25,7 +25,7 @@ import { checkSourceOfMove } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { LiveCopy, needsAnotherPass } from './live-copy.js';
 import { canCopyLive, checkReadiness, type CopyPair } from './readiness.js';
-import { copying, settled, switched, writeRecords } from './records.js';
+import { recordWhileCopying, recordAfterSettling, recordAfterSwitch, writeRecords } from './records.js';
 import { RemoteVolume, type ReportProgress } from './remote-volume.js';
 import { checkSourceAndTarget, checkReplacement, jobUsing, planMove, withCompanions } from './rules.js';
 import { StallWatch } from './stall-watch.js';
@@ -86,7 +86,7 @@ export class Move {
     this.signal.throwIfAborted();
     const arriving = await this.#changeRecords(
       ({ movingTo }) => movingTo === this.request.nodeId,
-      (record) => switched(record, this.#id),
+      (record) => recordAfterSwitch(record, this.#id),
     );
     const asides: string[] = [];
     for (const record of arriving) {
@@ -97,7 +97,7 @@ export class Move {
     }
     await this.#changeRecords(
       ({ moveId }) => moveId === this.#id,
-      (record) => settled(record, record.nodeId),
+      (record) => recordAfterSettling(record, record.nodeId),
     );
     this.deps.log.info({ volumes: this.#volumes, 'node.id': this.request.nodeId }, 'moved volumes');
     return { stoppedAtMs: this.#stoppedAtMs, asides };
@@ -172,7 +172,7 @@ export class Move {
     this.signal.throwIfAborted();
     await this.#changeRecords(
       () => true,
-      (record) => copying(record, this.request.nodeId),
+      (record) => recordWhileCopying(record, this.request.nodeId),
     );
     const durationsMs: number[] = [];
     while (needsAnotherPass(durationsMs)) durationsMs.push(await this.#passWhileRunning());

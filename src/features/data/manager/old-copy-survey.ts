@@ -4,7 +4,7 @@ import { isSetAside, type CopyDetails } from './old-copy-rules.js';
 import { askForOtherWrites } from './other-writes.js';
 import { RemoteVolume } from './remote-volume.js';
 import type { VolumeInstance } from './stack-volume-rules.js';
-import { MEASURE_TIMEOUT_MS, REST_FACTOR, SurveyQueues, waitForAnswers } from './survey-queues.js';
+import { MEASURE_TIMEOUT_MS, MEASUREMENT_PAUSE_FACTOR, SurveyQueues, waitForAnswers } from './survey-queues.js';
 
 interface Entry {
   details?: CopyDetails | undefined;
@@ -71,7 +71,7 @@ export class OldCopySurvey {
       log.debug({ volume: copy.name, 'node.id': copy.nodeId, error: errorText(error) }, 'cannot measure an old copy');
     }
     const endMs = clock.monotonicMs();
-    entry.restsUntilMs = endMs + REST_FACTOR * (endMs - startMs);
+    entry.restsUntilMs = endMs + MEASUREMENT_PAUSE_FACTOR * (endMs - startMs);
     entry.asking = undefined;
   }
 }

@@ -23,8 +23,10 @@ export function writeRecords(batch: Batch, records: readonly DataRecord[], { ran
  * Returns the record for the phase of a move in which this node receives a copy while the tasks still run. The node is
  * added to `unsettledNodeIds`, so that any later leader has it remove the partial copy.
  */
-export function copying(record: DataRecord, nodeId: string): DataRecord {
+export function recordWhileCopying(record: DataRecord, nodeId: string): DataRecord {
   const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, nodeId])];
+  // `untoldNodeIds` are the earlier nodes that have yet to be told that their volume is outdated. If the target is an
+  // earlier node, it is listed again, because the move replaces its volume together with the stamp that says so.
   const untoldNodeIds = record.earlierNodeIds.filter((id) => id === nodeId || record.untoldNodeIds.includes(id));
   return { ...record, copyingTo: nodeId, unsettledNodeIds, untoldNodeIds };
 }
@@ -33,11 +35,12 @@ export function copying(record: DataRecord, nodeId: string): DataRecord {
  * Returns the record for the time after a failed move. The volume stays on its node, and both nodes are added to
  * `unsettledNodeIds`, because they may have something to clean up.
  */
-export function abandoned(record: DataRecord): DataRecord {
+export function recordAfterFailedMove(record: DataRecord): DataRecord {
   const { nodeId, earlierNodeIds } = record;
   const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, moveTarget(record), nodeId])];
-  // The earlier nodes are told again that their copies are outdated. If the target is one of them, the copy that it
-  // puts back has lost that mark together with its stamp.
+  // All earlier nodes are told again that their volumes are outdated, because the move's target may be one of them. To
+  // undo the move, the target creates its volume again from the saved files. That volume has no stamp, and so nothing
+  // marks it as outdated any more.
   return { ...record, movingTo: '', copyingTo: '', unsettledNodeIds, untoldNodeIds: earlierNodeIds };
 }
 
@@ -45,9 +48,9 @@ export function abandoned(record: DataRecord): DataRecord {
  * Returns the record for the moment when a move's copy is complete. It names the target as the volume's node, and has
  * `arriving` set until the target confirms that it keeps the copy.
  */
-export function switched(record: DataRecord, moveId: string): DataRecord {
+export function recordAfterSwitch(record: DataRecord, moveId: string): DataRecord {
   const { movingTo } = record;
-  const moved = assigned(record, movingTo);
+  const moved = recordAfterAssigning(record, movingTo);
   return { ...moved, moveId, arriving: true, unsettledNodeIds: [...moved.unsettledNodeIds, movingTo] };
 }
 
@@ -56,15 +59,15 @@ export function switched(record: DataRecord, moveId: string): DataRecord {
  * to be told that their copy is outdated.
  * @param others further nodes whose volume of this name is outdated from now on.
  */
-export function assigned(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
+export function recordAfterAssigning(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
   const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
   const earlierNodeIds = [...earlier].filter((id) => id !== nodeId && id !== '').slice(0, EARLIER_MAX);
   const unchecked = { check: undefined, isNew: false, untoldNodeIds: earlierNodeIds };
-  return settled({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '', earlierNodeIds }, nodeId);
+  return recordAfterSettling({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '', earlierNodeIds }, nodeId);
 }
 
 /** Returns the record for the time after this node has kept or undone the copy of a move. */
-export function settled(record: DataRecord, nodeId: string): DataRecord {
+export function recordAfterSettling(record: DataRecord, nodeId: string): DataRecord {
   const unsettledNodeIds = record.unsettledNodeIds.filter((id) => id !== nodeId);
   return { ...record, unsettledNodeIds, settleError: '', arriving: record.arriving && nodeId !== record.nodeId };
 }

@@ -32,9 +32,9 @@ import { assign } from './assign.js';
 import { checkHome, withCheckResult, wasRemoved } from './checks.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
-import { assigned, writeRecords } from './records.js';
+import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { beingChanged, checkNoStrayTask } from './rules.js';
+import { beingChangedError, checkNoStrayTask } from './rules.js';
 import { evict, liveTasksOf, tasksTiedTo, withCurrentPlacement } from './users.js';
 
 /** The errors which mean that a node has not answered, and how long `isLost` asks it again. */
@@ -114,7 +114,7 @@ export class Replacer {
    */
   async check({ volume, nodeId, incoming }: Replacement, signal: AbortSignal): Promise<VolumeReport> {
     const record = this.deps.store.view((tx) => dataRecord(tx, volume));
-    if (record !== undefined && isMoving(record)) throw beingChanged(record);
+    if (record !== undefined && isMoving(record)) throw beingChangedError(record);
     this.deps.store.view((tx) => this.deps.adopted?.checkMayLeave(tx, volume, nodeId));
     using _ = this.claims.claim([volume]);
     const target = this.on(nodeId, volume, signal);
@@ -133,7 +133,7 @@ export class Replacer {
   hold(tx: WriteTransaction, restoreId: string, replacements: readonly Replacement[]): void {
     for (const { volume, homeId, nodeId } of replacements) {
       const record = dataRecord(tx, volume);
-      if (record !== undefined && isMoving(record)) throw beingChanged(record);
+      if (record !== undefined && isMoving(record)) throw beingChangedError(record);
       if ((record?.nodeId ?? '') !== homeId)
         throw finalRefusal(`volume ${volume} has been assigned to another node meanwhile`);
       const current = record ?? create(DataRecordSchema, { volume, nodeId, isNew: true });
@@ -242,7 +242,7 @@ function replaced(
     : { nodeId, hostname: tx.get('node', nodeId)?.description?.hostname ?? '', volume: aside };
   const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
   const next = {
-    ...assigned(record, nodeId, used),
+    ...recordAfterAssigning(record, nodeId, used),
     restoreId: '',
     isNew: true,
     replaced:

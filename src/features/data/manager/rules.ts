@@ -40,7 +40,7 @@ import {
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
-import { movesWithoutCopy, keepsRecords, liveTasksOf, tasksTiedTo, withCurrentPlacement } from './users.js';
+import { movesWithoutCopy, needsRecords, liveTasksOf, tasksTiedTo, withCurrentPlacement } from './users.js';
 
 /** The most volumes in one move. Each keeps a tunnel open until all are copied, and a node allows 32 tunnels. */
 const VOLUMES_MAX = 24;
@@ -72,7 +72,7 @@ export function planMove(
   const to = checkRequest(tx, request);
   const group = whatMovesWith(tx, request.volumes).map((volume) => requiredRecord(tx, volume));
   const busy = group.find(isMoving);
-  if (busy !== undefined) throw beingChanged(busy);
+  if (busy !== undefined) throw beingChangedError(busy);
   const records = group.filter(({ nodeId }) => nodeId !== request.nodeId);
   if (records.length > VOLUMES_MAX)
     throw refusal(`${records.length} volumes would move at once, and ${VOLUMES_MAX} may`);
@@ -103,7 +103,7 @@ export function checkAssignment(tx: ReadTransaction, request: VolumeRequest): vo
   const to = checkRequest(tx, request);
   const records = whatMovesWith(tx, request.volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
   const moving = records.find(({ movingTo, restoreId }) => movingTo !== '' || restoreId !== '');
-  if (moving !== undefined) throw beingChanged(moving);
+  if (moving !== undefined) throw beingChangedError(moving);
   const unnamed = records.flatMap(({ volume, nodeId }) =>
     nodeId === request.nodeId || request.volumes.includes(volume) ? [] : volume,
   );
@@ -141,9 +141,9 @@ export function checkNoStrayTask(
  * the record without its list of mounts (`uses`), which ends the warning about the unused database.
  * @throws if a service still needs the volume, or if a move or a restore of it is unfinished.
  */
-export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord | undefined {
+export function recordAfterForgetting(tx: ReadTransaction, volume: string): DataRecord | undefined {
   const record = requiredRecord(tx, volume);
-  if (moveTarget(record) !== '' || record.restoreId !== '') throw beingChanged(record);
+  if (moveTarget(record) !== '' || record.restoreId !== '') throw beingChangedError(record);
   const keepingService = record.keptFor && servicesOf(tx, [volume]).find(({ spec }) => keepsImageVolumes(spec));
   if (keepingService !== undefined) {
     throw refusal(
@@ -151,7 +151,7 @@ export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord
     );
   }
   const stayingService = servicesOf(tx, [volume]).find(
-    (service) => keepsRecords(tx, service) && asksForRecord(service, volume) && needs(tx, service, volume),
+    (service) => needsRecords(tx, service) && asksForRecord(service, volume) && needs(tx, service, volume),
   );
   if (stayingService !== undefined) {
     if (withUses(tx, record, volumeUsers(tx)).isLeft) return { ...record, uses: [], isLeft: false };
@@ -208,17 +208,17 @@ export function nodeName(tx: ReadTransaction, nodeId: string): string {
   return tx.get('node', nodeId)?.description?.hostname || nodeId;
 }
 
-function beingMoved(volume: string): SwarmError {
+function beingMovedError(volume: string): SwarmError {
   return refusal(`volume ${volume} is being moved: wait until that has ended (swarmctl data ls)`);
 }
 
 /** Makes the error that refuses a command because the volume is being moved or restored. */
-export function beingChanged({ volume, restoreId }: DataRecord): SwarmError {
-  return restoreId === '' ? beingMoved(volume) : beingRestored(volume);
+export function beingChangedError({ volume, restoreId }: DataRecord): SwarmError {
+  return restoreId === '' ? beingMovedError(volume) : beingRestoredError(volume);
 }
 
 /** Makes the error that refuses a command because the volume is being restored. */
-export function beingRestored(volume: string): SwarmError {
+export function beingRestoredError(volume: string): SwarmError {
   const cancel = commandLine(argv`swarmctl data restore ${volume} --cancel`);
   return refusal(`volume ${volume} is being restored: wait until that has ended, or run ${cancel}`);
 }

@@ -26,7 +26,7 @@ import type { DataDeps } from './deps.js';
 import { backupFields } from './listing.js';
 import { askForOtherWrites } from './other-writes.js';
 import { RemoteVolume } from './remote-volume.js';
-import { afterForgetting, nodeName } from './rules.js';
+import { recordAfterForgetting, nodeName } from './rules.js';
 import { isLeftBehind, originOf } from './stack-volume-origins.js';
 import { baseName, keepReason, obstacleTo, type FoundVolume, type VolumeInstance } from './stack-volume-rules.js';
 
@@ -100,7 +100,7 @@ export async function removeStackVolume(
     const [service] = servicesIn(tx, stack);
     const obstacle = service ? `stack ${stack} has service ${nameOf(service)}` : obstacleTo(tx, stack, found);
     if (obstacle !== undefined) throw refusal(obstacle);
-    if (dataRecord(tx, volume) !== undefined) afterForgetting(tx, volume);
+    if (dataRecord(tx, volume) !== undefined) recordAfterForgetting(tx, volume);
   };
   const copies = await judgeCopies(stack, found, deps, signal);
   const home = copies.find((copy) => isHome(copy, record));

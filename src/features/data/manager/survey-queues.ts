@@ -6,7 +6,7 @@ export const MEASURE_TIMEOUT_MS = 15 * MINUTE_MS;
  * After a measurement of a volume, the next one waits this many times the duration of that measurement. For example, a
  * result that took 3 seconds is reused for a minute. So frequent listings cannot keep a node's disk busy.
  */
-export const REST_FACTOR = 20;
+export const MEASUREMENT_PAUSE_FACTOR = 20;
 
 /**
  * Queues the requests that listings send to nodes. The requests in one queue run one after the other. A request

@@ -4,7 +4,7 @@ import { isMoving, movingWord } from '../model/index.js';
 import { checkHome } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
-import { MEASURE_TIMEOUT_MS, REST_FACTOR, SurveyQueues, waitForAnswers } from './survey-queues.js';
+import { MEASURE_TIMEOUT_MS, MEASUREMENT_PAUSE_FACTOR, SurveyQueues, waitForAnswers } from './survey-queues.js';
 
 /** How long a listing waits for the nodes. Answers that arrive later are kept for the next listing. */
 const WAIT_MS = 2_000;
@@ -110,7 +110,7 @@ export class VolumeSurvey {
       bytes === undefined
         ? { size: entry.measurement?.size, error: error || 'its node cannot read all of its files' }
         : { size: { bytes, atMs: clock.nowMs() }, error };
-    entry.measurement = { atMs, restMs: REST_FACTOR * (atMs - startMs), ...outcome };
+    entry.measurement = { atMs, restMs: MEASUREMENT_PAUSE_FACTOR * (atMs - startMs), ...outcome };
   }
 
   async #ask(

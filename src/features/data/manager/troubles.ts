@@ -11,7 +11,7 @@ import {
   servicesOf,
   type VolumeUsers,
 } from '../model/index.js';
-import type { BackupOf, LastBackup } from '../model/last-backup.js';
+import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
 import { nodeName, withCompanions } from './rules.js';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
@@ -20,7 +20,7 @@ type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
  * Says why no task may start on the volume that the record's node has, and what the user can do. Undefined if tasks may
  * start.
  */
-export function troubleText(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf): string | undefined {
+export function troubleText(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): string | undefined {
   const trouble = volumeTrouble(tx, record, backupOf);
   return trouble && `${trouble.what}; ${trouble.action}`;
 }
@@ -32,7 +32,7 @@ export function troubleText(tx: ReadTransaction, record: DataRecord, backupOf: B
 export function troubleFinding(
   tx: ReadTransaction,
   record: DataRecord,
-  { users, backupOf }: { readonly users: VolumeUsers; readonly backupOf: BackupOf },
+  { users, backupOf }: { readonly users: VolumeUsers; readonly backupOf: LastBackupLookup },
   nowMs: number,
 ): Finding | undefined {
   const { volume, nodeId } = record;
@@ -63,7 +63,7 @@ function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean)
 }
 
 /** The advice for a task that waits because of one of its volumes. Undefined if its volumes are not the cause. */
-export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: BackupOf): Remedy | undefined {
+export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: LastBackupLookup): Remedy | undefined {
   for (const record of dataOfTask(tx, task)) {
     const found =
       volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record) ?? nodeRemedy(tx, record, backupOf);
@@ -72,7 +72,7 @@ export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: BackupOf):
   return undefined;
 }
 
-function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf): Trouble | undefined {
+function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): Trouble | undefined {
   const { trouble = VolumeTrouble.NONE, movedTo = '' } = checkOf(record) ?? {};
   if (trouble === VolumeTrouble.NONE) return undefined;
   const { volume } = record;
@@ -139,7 +139,7 @@ function rejoinedTrouble(tx: ReadTransaction, record: DataRecord): Trouble | und
   };
 }
 
-function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf): Remedy | undefined {
+function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): Remedy | undefined {
   const node = tx.get('node', record.nodeId);
   const trouble = nodeTrouble(node);
   const home = homeName(record, node);

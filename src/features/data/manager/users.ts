@@ -36,23 +36,28 @@ import {
 import type { DataDeps } from './deps.js';
 
 /**
- * Whether the service needs records of its volumes. The run of a cron job and a one-off command need them only until
- * their tasks have ended.
+ * Whether the service needs records of its volumes. A service with the label `com.swarmkit.data` does. If it exists
+ * only for one run of a cron job, or to run a single command for another service, it needs them only until its tasks
+ * have ended. A service without the label needs records only for the volumes that `unlabelledPatterns` names.
  */
-export function keepsRecords(tx: ReadTransaction, service: Service): boolean {
+export function needsRecords(tx: ReadTransaction, service: Service): boolean {
   if (!staysWithData(service.spec)) return unlabelledPatterns(service).length > 0;
   return isDeclared(service) || tx.find('task', by.service(service.id)).some((task) => !hasEnded(task));
 }
 
-/** Whether services mount the volume, and all of them declare this kind of storage. */
+/**
+ * Whether services mount the volume, and the driver and driver options in all their mounts mean this kind of storage,
+ * such as `plain` or `memory` (a tmpfs). {@link VolumeStorage} lists the kinds.
+ */
 export function isDeclaredAs(tx: ReadTransaction, volume: string, storage: VolumeStorage): boolean {
   const users = servicesOf(tx, [volume]);
   return users.length > 0 && users.every((service) => storageIn(service, volume) === storage);
 }
 
 /**
- * Whether the volume is a tmpfs or a bound directory. It changes its node together with the volumes that are mounted
- * with it, and nothing is copied.
+ * Whether a move only records another node for the volume, together with the volumes that are mounted with it, and
+ * copies nothing. That holds for a tmpfs, which keeps no files. It also holds for a volume that its driver options bind
+ * to a directory of the node (`o=bind`), because every node may have the same network file system in that directory.
  */
 export function movesWithoutCopy(tx: ReadTransaction, volume: string): boolean {
   return isDeclaredAs(tx, volume, 'memory') || isDeclaredAs(tx, volume, 'bound');
@@ -118,8 +123,9 @@ export function evict(
 
 /**
  * The tasks that `evict` considers. During an update, a slot may have two tasks: the old one, and a new one that stands
- * by to replace it. `evict` copies the spec of whichever is listed last. So the new task is listed last while the
- * update is under way. If the update is paused, the new task is shut down here, and the old spec is used.
+ * by to replace it. `evict` creates a replacement only when it stops the slot's last runnable task, and copies that
+ * task's spec. So the new task is listed last while the update is under way. If the update is paused, the new task is
+ * shut down here, and the old spec is used.
  */
 function tasksToEvict(batch: Batch, volumes: readonly string[]): readonly Task[] {
   return batch.update((tx) => {
@@ -199,6 +205,7 @@ function repinSpecs(tx: WriteTransaction, id: string): Service | undefined {
   const spec = repinned(service.spec);
   const previousSpec = service.previousSpec && repinned(service.previousSpec);
   if (spec === service.spec && previousSpec === service.previousSpec) return service;
+  // A client that has read the service before the pin changed may still update it without a version conflict.
   inheritReads(service.spec, spec);
   tx.update('service', { ...service, spec, previousSpec });
   return service;

@@ -17,14 +17,19 @@ import {
 /** What {@link foreseenSecondServer} needs to know about the swarm as it will be after a change. */
 export interface ForeseenSwarm extends SharingContext {
   readonly recordOf: (volume: string) => DataRecord | undefined;
-  /** Returns the advice on how a renamed service can replace the service `old`. */
+  /**
+   * The second server may be only the service `old` under a new name. This returns the advice for that case, such as to
+   * add `--prune`. It returns an empty text if `old` is still declared, and so was not renamed. If the result is
+   * undefined, as for a change of single services, the advice is to remove `old`.
+   */
   readonly handOver?: (old: DeclaredService) => string | undefined;
 }
 
 /**
  * Predicts from the specs that the service would be a second database server on files that already have a server, so
  * that its task would wait forever. Returns the explanation, or undefined if the specs show no such conflict.
- * @param before the service as it is stored. A service that has served the files so far keeps them.
+ * @param before the service as it is stored. If it already writes to the files, it counts as their first server and is
+ * not reported, unless the data record names the other service as their writer and not this one.
  */
 export function foreseenSecondServer(
   service: DeclaredService,

@@ -13,4 +13,4 @@ export interface LastBackup {
 }
 
 /** Looks up the last backup of a volume. Returns undefined if no job backs the volume up. */
-export type BackupOf = (volume: string) => LastBackup | undefined;
+export type LastBackupLookup = (volume: string) => LastBackup | undefined;

@@ -21,8 +21,8 @@ import {
  */
 export function withDataPin(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
   const nodeId = pinFor(tx, { id: old?.id ?? '', spec });
-  // A spec with the label `com.swarmkit.data` gets the field `placement` even while it has no pin. A pin that is added
-  // later is then the only change in the spec.
+  // A spec with the label `com.swarmkit.data` gets the field `placement` even while it has no pin. Removing a pin
+  // leaves an empty `placement`, so the spec before a pin is added then equals the later spec without its pin.
   return staysWithData(spec) && spec.task !== undefined
     ? { ...spec, task: pinnedTask(spec.task, nodeId) }
     : pinned(spec, nodeId);
@@ -38,7 +38,8 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
   const ofTasks = old === undefined ? [] : tx.find('task', by.service(old.id)).flatMap(localVolumesOf);
   for (const volume of new Set([...volumePatterns(service), ...ofTasks])) {
     if (!mountsVolume(service, volume) || dataRecord(tx, volume) !== undefined) continue;
-    // A volume with driver options may exist on every node, as long as plain volumes decide the service's node.
+    // If the service also has a plain volume, that volume decides the service's node. A volume with driver options is
+    // then allowed to be in use on several nodes, and is not checked.
     if (storageIn(service, volume) !== 'plain' && sourcesWith(spec.task, 'plain').length > 0) continue;
     const nodeIds = nodesUsing(tx, volume);
     if (nodeIds.size < 2) continue;

@@ -7,7 +7,7 @@ export { planRollback, type PlannedRollback } from './plan-rollback.js';
 export { readDeployments } from './records.js';
 export { RemovalsRefused, removeStack, type RemovalEvent } from './remove-stack.js';
 export { awaitRollbackPlan, submitRollback } from './roll-back.js';
-export { unchangeableNetworks } from './stored-networks.js';
+export { planStoredNetworks } from './stored-networks.js';
 export {
   orderOf,
   PlanOutdated,

@@ -15,7 +15,7 @@ import { checkLeaderKnowsAuth } from '../../proxy/client/auth-leader.js';
 import { basisOf } from '../manager/index.js';
 import type { PlannedDeployment, StackToPlan } from './planned-deployment.js';
 import { readRecord } from './records.js';
-import { unchangeableNetworks } from './stored-networks.js';
+import { planStoredNetworks } from './stored-networks.js';
 import { stackSurroundings, storeOf } from './swarm-copy.js';
 
 /**
@@ -80,7 +80,7 @@ async function withClientSideChecks(
   const read = () => withRetries(connection, () => stackSurroundings(connection, stack));
   const swarm = await read();
   const isOutdated = async () => basisOf(stack, await read()) !== basisOf(stack, swarm);
-  const networks = storeOf(connection, swarm).view((tx) => unchangeableNetworks(tx, stack, declared.items));
+  const networks = storeOf(connection, swarm).view((tx) => planStoredNetworks(tx, stack, declared.items));
   const steps = planned.plan.steps.map((step) =>
     step.kind === PlannedStep_Kind.NETWORK ? (networks.get(step.name) ?? step) : step,
   );

@@ -14,10 +14,10 @@ const { NONE, REFUSE } = PlannedStep_Action;
 
 /**
  * Compares the declared networks with those that the stack has already, and returns a plan step for each, by network
- * name. It is for a stock or older leader, which cannot change a network at all: other labels give a warning, and any
- * other difference refuses the step.
+ * name. It is for a stock or older leader, which cannot change a network at all. So changed labels give a warning that
+ * they are not applied, and any other difference refuses the step.
  */
-export function unchangeableNetworks(
+export function planStoredNetworks(
   tx: ReadTransaction,
   stack: string,
   items: readonly StackItem[],

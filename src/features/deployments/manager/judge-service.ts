@@ -123,6 +123,8 @@ export function judgeService(
     (hasDeployedSpec && progress.state === 'working'
       ? verdictWhileWaiting(counted, view.service, tasks, snapshot)
       : undefined) ?? verdictOf(counted, service, tasks, progress);
+  // The reason may quote a task's error, and that error may quote hidden values of the task's spec. They can be masked
+  // only while the task exists, so a masked reason is stored now. It stays empty if no task has had an error.
   const hasTaskError = counted.endedTaskIds.length > 0 || tasks.current.some(isOverdue);
   const specs = verdict.reason !== '' && hasTaskError ? [...new Set(tasks.all.map(({ spec }) => spec))] : [];
   const maskedReason = specs.length === 0 ? '' : textMask([service, ...specs], service.spec?.task)(verdict.reason);
@@ -134,9 +136,11 @@ function overtaken(entry: DeployedService, reason: string): DeployedService {
 }
 
 /**
- * Tells `judgeProgress` what counts as success. With `forward`, a rolled-back update is a failure, and with `rollback`
- * it is not. `rollback` applies if the service has the deployed spec, unless it has rolled itself back during this
- * deployment. A job must run to its `end`.
+ * Tells `judgeProgress` what counts as success. A job must run to its `end`. For other services, the only question is
+ * whether an update status that says "rolled back" is a failure: it is with the aim `forward`, and not with `rollback`.
+ * - `forward` is for a service that has rolled back this deployment's change by itself, and so must be reported.
+ * - `rollback` is for every service that has kept the deployed spec, also after an ordinary update. If its status says
+ *   "rolled back", that rollback has not undone this deployment. It may be left from an earlier one.
  */
 function aimOf({ isJob, change }: DeployedService, service: Service, hasDeployedSpec: boolean): Aim {
   if (isJob) return 'end';
@@ -215,8 +219,9 @@ function withoutNeedlessMonitoring(service: Service, { goesBack }: DeploymentCon
 }
 
 /**
- * Finds the slot whose tasks have ended most often, and the ids of those tasks. It adds to the ids in the service's
- * entry, because the swarm's task history keeps too few ended tasks to count them there.
+ * Finds the slot whose tasks have ended most often, and the ids of those tasks. The swarm keeps only the last few ended
+ * tasks of a slot, which is too few for this count. So the ids are collected in the service's entry (`known`), and each
+ * call adds the new ones.
  */
 function mostRestartedSlot(
   known: DeployedService,

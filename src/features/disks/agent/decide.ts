@@ -63,7 +63,7 @@ export function graceMs(keepMs: number): number {
  */
 export function planCleanup(survey: Survey, takesForeign: boolean): CleanupPlan {
   const { images, containers, records, kept, keepMs, nowMs, steadyMs } = survey;
-  const spare = new Set(spareContainers(survey, takesForeign));
+  const spare = new Set(removableContainers(survey, takesForeign));
   const users = Map.groupBy(containers, ({ imageId }) => imageId);
   const idle = images.filter(({ id }) => !kept.has(id) && (users.get(id) ?? []).every((each) => spare.has(each)));
   const others = new Set(takesForeign ? [] : images.filter((image) => !isOurs(image, records.get(image.id))));
@@ -107,7 +107,7 @@ function cost({ isDue, containers }: Removal): number {
 }
 
 /** The containers that may be removed, oldest first: those of ended tasks, except the newest one of each slot. */
-function spareContainers(
+function removableContainers(
   { containers, tasks, recordsSinceMs }: Survey,
   takesForeign: boolean,
 ): readonly StoredContainer[] {

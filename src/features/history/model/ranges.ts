@@ -1,4 +1,4 @@
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../base/duration.js';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../base/index.js';
 
 /** How long entries and the hourly points of charts are kept. */
 export const KEPT_MS = 35 * DAY_MS;

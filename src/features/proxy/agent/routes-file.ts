@@ -5,7 +5,8 @@ import { fileText, withBalancers, type HttpSection } from '../model/traefik-bala
 import { GUARD_TIMEOUT_MS } from '../model/traefik.js';
 
 /**
- * How long the addresses of former tasks stay guarded, so that the guard still resets open connections to a lost node.
+ * How long the addresses of former tasks stay guarded. Besides diverting new connections, the guard resets Traefik's
+ * open connections to tasks that are gone. If a task's node is lost, nothing else would close those connections.
  */
 const KEEP_FORMER_MS = 300_000;
 
@@ -117,6 +118,8 @@ export class RoutesFile {
 function upstreamsOf({ name, serviceId, networkId, fallback, tasks }: Balancer): readonly Upstream[] {
   if (fallback === undefined) return [];
   const common = { balancer: name, serviceId, networkId, virtualAddress: fallback.address };
+  // A substitute may get the connections that are diverted from a task that is not live. An excluded task gets no
+  // requests, and so is no substitute. The fallback, which is the service's virtual address, is treated the same way.
   return [...tasks, { ...fallback, isExcluded: true }].map(({ address, port, isExcluded }) => ({
     ...common,
     address,

@@ -53,7 +53,7 @@ import { nextChangeMs, routedHostsOf } from './served-certificates.js';
 import { countersNote, outageProblem } from './site-findings.js';
 import { SiteWatch, type SiteDeps } from './site-watch.js';
 import { tableOf, type Table } from './table.js';
-import { relabelled, runningTasks } from './routed-tasks.js';
+import { withNewRouteLabels, runningTasks } from './routed-tasks.js';
 
 /**
  * How long a symptom must last before it is stored, and so becomes a finding. `behind`: a node's proxy does not serve
@@ -299,7 +299,7 @@ export class ProxyServer implements Component {
 
 function relabelledTasks(tx: ReadTransaction): readonly Task[] {
   return labelledServices(tx)
-    .flatMap((service) => runningTasks(tx, service.id).flatMap((task) => relabelled(task, service) ?? []))
+    .flatMap((service) => runningTasks(tx, service.id).flatMap((task) => withNewRouteLabels(task, service) ?? []))
     .slice(0, RELABELLED_MAX);
 }
 

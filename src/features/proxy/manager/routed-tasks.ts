@@ -1,6 +1,6 @@
-// Finds the tasks behind a route, and the port and protocol of each. During an update these can differ, so they come
-// from the labels of the task's own version of the service. A change of only the labels replaces no task, and so
-// applies to the running tasks too.
+// Finds the tasks behind a route, and the port and protocol of each. During an update, old and new tasks can differ in
+// these. So each task gets them from the labels of the newest spec of its service that would run the same container. If
+// an update changes only labels, that is the new spec, also for the tasks that already run.
 import {
   NodeStatus_State,
   TaskState,
@@ -33,8 +33,9 @@ export function isStaying({ desiredState }: Task): boolean {
 }
 
 /**
- * The port on which the task serves these routes, which share one port in the service's current version. Undefined if
- * the task's version has none of the routes, or has them on different ports.
+ * The port on which the task serves the routes. Undefined if the task's version of the service has none of the routes,
+ * or has them on different ports.
+ * @param routes must all have the same port in the service's current version.
  */
 export function portOf(task: Task, service: Service, routes: readonly Route[]): TaskPort | undefined {
   const spec = lastSpecOf(task, service) ?? (service.spec && { ...service.spec, annotations: task.serviceAnnotations });
@@ -48,7 +49,7 @@ export function portOf(task: Task, service: Service, routes: readonly Route[]): 
  * A copy of the task with the route labels that its service has got while the task ran. Undefined if they are
  * unchanged. The leader stores this copy, so that the task's port is still known after further updates of the service.
  */
-export function relabelled(task: Task, service: Service): Task | undefined {
+export function withNewRouteLabels(task: Task, service: Service): Task | undefined {
   const stored = task.serviceAnnotations;
   const last = lastSpecOf(task, service)?.annotations;
   if (stored === undefined || last === undefined) return undefined;

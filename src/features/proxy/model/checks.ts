@@ -17,7 +17,10 @@ import { Claims } from './routes.js';
 
 /** The remedy for a name that another stack has. */
 const FOR_STACKS = 'choose another name, or remove it there first';
-/** The same remedy for a preview. The other stack is usually production, whose wildcard covers the preview's names. */
+/**
+ * The remedy if the stack that wants the name is a preview. The other stack is then usually production, which has a
+ * wildcard route such as `*.example.com` that covers the preview's names.
+ */
 const FOR_PREVIEWS =
   'give the preview another domain: write a variable such as ${DOMAIN} in the label, and set it for the preview';
 
@@ -75,6 +78,8 @@ function authProblem(
 ): string | undefined {
   const auth = basicAuthOf(tx, spec);
   if (auth === undefined) return undefined;
+  // `basicAuthOf` caches its result for each stored secret, so it returns the same object if both specs use the same
+  // secret. A missing secret gives a new object each time, and is always refused.
   if (auth.problem !== '' && auth !== basicAuthOf(tx, old)) return auth.problem;
   return authSecretName(old) === '' ? authObstacle(tx.find('node', by.all())) : undefined;
 }

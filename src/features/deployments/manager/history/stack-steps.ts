@@ -7,7 +7,7 @@ import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
 import { withServiceUpdates, withFailuresHandled, hasUnhandledFailure, nextDeployment } from './stack-deployments.js';
-import { isOnlyData, markFor, remedyFor, type StackView } from './stack-plan.js';
+import { isOnlyData, markFor, remedyFor, type StackView } from './rollback-decisions.js';
 import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
 import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 

@@ -46,7 +46,8 @@ import {
 } from './stack-steps.js';
 
 /**
- * The polling interval for a stack whose revision is not good yet. It grows with the number of tasks in the swarm,
+ * The polling interval for a stack whose current revision is not marked as `good` yet. A revision gets that mark when
+ * all its services have run for 30 seconds without a failure. The interval grows with the number of tasks in the swarm,
  * because each poll then costs more.
  */
 const POLL_MS = 5 * SECOND_MS;
@@ -58,7 +59,7 @@ const POLL_MS_MAX = MINUTE_MS;
  */
 const CRASH_POLL_MS = SECOND_MS;
 
-/** Records revisions of stacks, determines which ones are good, and rolls failed deployments back. */
+/** Records revisions of stacks, marks those that have run steadily as `good`, and rolls failed deployments back. */
 export class StackRevisions implements Component {
   constructor(
     private readonly deps: AutomationDeps & RollbackDeps,
@@ -142,8 +143,8 @@ class StackReconciler implements Reconciler {
   }
 
   /**
-   * Records a stack's updates, rolls failed ones back, and stores and marks its revision. Returns when to do that next,
-   * or undefined if the stack has no history to maintain.
+   * Records a stack's updates, rolls failed ones back, stores its current revision, and marks that revision as `ran`,
+   * `good` or `failed`. Returns when to do all this next, or undefined if the stack has no history to maintain.
    */
   async #reconcile(stack: string): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
@@ -169,7 +170,7 @@ class StackReconciler implements Reconciler {
     // A service was just updated, but its event has not arrived yet. That event will restart the quiet time, so wait.
     if (noted.isUpdated) return nextPollMs;
     let wentBack = false;
-    for (const name of noted.failed) if (await this.#rollBackTo(pass, name)) wentBack = true;
+    for (const name of noted.failed) if (await this.#handleFailedUpdate(pass, name)) wentBack = true;
     if (wentBack) return nextPollMs;
     const recorded = await store.update((tx) => updateRevisions(tx, pass));
     if (recorded === 'too large') {
@@ -181,8 +182,9 @@ class StackReconciler implements Reconciler {
   }
 
   /**
-   * Removes the deployment records of a stack that should no longer have a history. Its revisions are removed only if
-   * the stack has no services left (`isGone`).
+   * Removes the history of a stack that has no services left (`isGone`), or that has no record of a deployment as a
+   * whole and no service whose labels ask for revisions. The deployment records are removed, and so is the status
+   * record of releases 0.9.0 and 0.10.0. The revisions are removed only if `isGone` is set.
    */
   async #forget(stack: string, isGone: boolean): Promise<number | undefined> {
     const { store } = this.deps;
@@ -198,7 +200,7 @@ class StackReconciler implements Reconciler {
     return isGone || revisions.length === 0 ? undefined : Infinity;
   }
 
-  async #rollBackTo(pass: StackPass, name: string): Promise<boolean> {
+  async #handleFailedUpdate(pass: StackPass, name: string): Promise<boolean> {
     const { store, log } = this.deps;
     try {
       const revision = await store.update((tx) => rollBackFailedUpdate(tx, pass, name));

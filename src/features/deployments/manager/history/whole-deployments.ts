@@ -12,7 +12,7 @@ import {
 import { judgeIn } from '../judge.js';
 import { latestOf, storeLatest } from './deployment-records.js';
 import { withServiceUpdates, nextDeployment } from './stack-deployments.js';
-import { markFor } from './stack-plan.js';
+import { markFor } from './rollback-decisions.js';
 import { undoTarget } from './stack-rollback.js';
 import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import { viewOf } from './stack-steps.js';
