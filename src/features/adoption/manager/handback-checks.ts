@@ -11,9 +11,10 @@ import { DOT_ENV } from '../../variables/model/variables.js';
 import { variableWarnings } from '../model/handback-variables.js';
 
 /**
- * Adds to the plan of a handback what will happen to the outdated copies on the project's node that its moves replace.
- * An unchanged copy will be deleted, and the plan gets a note for a copy that was written to. The node decides again
- * during the move.
+ * A handback moves volumes to the project's node. That node may still have outdated copies of them, which the moves
+ * replace. This function asks the node whether anything has written to those copies, and returns the plan with the
+ * answers. An unchanged copy is listed as such, and will be deleted. A changed copy gets a note for the user. The node
+ * checks again during the move.
  */
 export async function withCopiesChecked(
   plan: HandbackPlan,
@@ -51,6 +52,7 @@ export async function compareVariables(
     `Compose reads no stored variables, and ${why}: compare its env files with ${list}`,
   ];
   if (directory === '') return manualAdvice("the project's folder is unknown");
+  // Every request to the node names a volume. This one is about no volume, so `all` is only a placeholder.
   const node = new RemoteVolume('all', nodeId, deps, signal);
   const texts = new Map<string, string>();
   try {

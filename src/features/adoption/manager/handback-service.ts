@@ -157,8 +157,9 @@ async function requestHandback(
 }
 
 /**
- * Marks the copies on the volumes' earlier nodes as outdated. The handback removes the records, so only these marks can
- * tell a later deployment not to use those copies. Returns a line for the user about each node.
+ * Has the volumes' earlier nodes record in the stamps of their copies that these are outdated. A stamp is the file that
+ * identifies a volume on a node. The handback removes the data records, so only the stamps can tell a later deployment
+ * not to use those copies. Returns a line for the user about each node.
  */
 async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps }: SharedData, signal: AbortSignal) {
   const copies = plan.volumes.flatMap((volume) => {

@@ -23,7 +23,8 @@ export function digestOfValue(value: string): string {
 /**
  * One digest of the paths and contents of a mount's files. Undefined if they are missing, unreadable, too many or too
  * large.
- * @param list lists the files, without the paths for which its argument returns true.
+ * @param list lists the mount's files. It gets the predicate `isLeftOut`, and must skip each path for which that
+ * returns true. The predicate leaves out `.git`, and everything after `ENTRIES_MAX` entries.
  */
 export function digestOfFiles(list: (isLeftOut: (path: string) => boolean) => readonly Entry[]): string | undefined {
   let count = 0;

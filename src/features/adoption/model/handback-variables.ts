@@ -8,7 +8,9 @@ const ASSIGNMENT =
 
 /** Matches what is expanded inside double quotes: an escaped character, `$$`, or a variable without a default value. */
 const QUOTED_TOKEN = /\\([\\"$nrt])|\$\$|\$\{(\w+)\}|\$([A-Za-z_]\w*)/g;
-/** The same for a value without quotes, which has no escapes. The empty group keeps the numbers of the others. */
+/**
+ * The same for a value without quotes, which has no escapes. The empty capture group keeps the numbers of the others.
+ */
 const BARE_TOKEN = /()\$\$|\$\{(\w+)\}|\$([A-Za-z_]\w*)/g;
 
 const ESCAPED: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };

@@ -23,7 +23,7 @@ export interface LedgerKeeper {
 
 export interface KeeperDeps {
   readonly store: Store;
-  /** Reaches the leader, which may be a stock manager. */
+  /** A client of the leader's Control service. Stock Docker has that service too, so it works under any leader. */
   readonly control: () => RpcClient<typeof Control>;
   readonly clock: Clock;
   readonly log: FeatureLog;

@@ -56,7 +56,7 @@ export interface BackupSchedule {
 }
 
 interface VolumeSource {
-  /** Has the driver and options with which the volume's services mount it. */
+  /** A mount of the volume, with the same driver and options as in the volume's services. */
   readonly mount: Mount;
   readonly series: Series;
 }
@@ -106,6 +106,7 @@ async function specOf(connection: Connection, name: string, request: BackupSched
     ? taskFrom(request.repository)
     : create(TaskSpecSchema, { runtime: { case: 'container', value: { image: RESTIC_IMAGE } } });
   const { mount, series } = await findVolume(connection, volume);
+  // `turn` staggers the first runs of jobs that are created together. This job is created alone, so it need not wait.
   const settings = { ...series, volume, schedule, keep, allowsChanges, pauseMs, turn: 0, test: request.test };
   const task = resticTask({ task: base }, { kind: 'backup', settings, mount });
   const restart = create(RestartPolicySchema, {

@@ -59,8 +59,9 @@ export async function* exportDump(
 }
 
 /**
- * Yields the output of a command of scripts/swarm.sh. A command that succeeds prints a mark and keeps running, and the
- * caller stops reading at that mark. So if the command ends, it has failed, and this function throws.
+ * Yields the output of a command of scripts/swarm.sh. A command that succeeds prints an end mark, which is a random
+ * text from the caller, and keeps running, and the caller stops reading at that mark. So if the command ends, it has
+ * failed, and this function throws.
  */
 async function* outputOf(
   tunnels: TunnelOpener,

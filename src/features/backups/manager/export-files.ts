@@ -44,7 +44,13 @@ export async function* readPath(snapshot: Snapshot, path: string, read: ReadOutp
     yield* read(['fetch', `${part.id}:${fullPath}`, '/'], part === last ? 0 : ARCHIVE_END_BYTES);
 }
 
-/** Yields the output up to the mark, without the mark and the `droppedBytes` before it. */
+/**
+ * Yields the output of a command of scripts/swarm.sh, up to its end mark. A command that has succeeded prints that mark
+ * after its data, and keeps running, so the stream itself does not end.
+ * @param mark the random text that the command was told to print. It is not yielded.
+ * @param droppedBytes how many bytes before the mark are left out too, such as the end of a tar archive that another
+ * archive continues.
+ */
 export async function* untilMark(
   output: AsyncIterable<Uint8Array>,
   mark: string,

@@ -45,7 +45,8 @@ import { attemptsOf, lastAttemptMs, putAttempts, removeAttempts, STATE_SUBJECT, 
 import { withLeaderJob } from './leader-job.js';
 
 /**
- * The time between checks. Each check reads the next of `SHARES` parts of the data, so all is read four times a year.
+ * The time between checks. The data are divided into 13 shares, and each check reads the next share. So all data are
+ * read four times a year.
  */
 const PERIOD_MS = 7 * DAY_MS;
 const SHARES = 13;
@@ -68,7 +69,11 @@ export interface CheckedRepository {
   readonly nodeId: string;
 }
 
-/** The swarm's repository, and one for each set of secrets with which a job has stored a backup. */
+/**
+ * Lists the repositories that the leader has to check: the swarm's repository, and those of jobs that have their own
+ * and have stored a backup. Jobs with the same secrets count as one repository.
+ * @param includes selects the jobs to consider. The swarm's repository is always listed.
+ */
 export function checkedRepositories(
   tx: ReadTransaction,
   includes: (job: Service) => boolean = () => true,
@@ -129,7 +134,8 @@ export class RepositoryChecks implements Component {
 
   run(signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
-    // The first round comes only after an hour too, because the agents have yet to connect to a new leader.
+    // The leader looks for due checks and prunes once an hour. It also waits an hour before the first round, because
+    // the agents have yet to connect to a new leader.
     let pollMs = clock.monotonicMs() + HOUR_MS;
     const reconciler: Reconciler = {
       tables: ['resource', 'service'],

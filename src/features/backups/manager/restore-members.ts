@@ -22,9 +22,9 @@ export function replacesPatroni(tx: ReadTransaction, { mode }: RestoreRequest, v
 }
 
 /**
- * Chooses the newest snapshot of files among all members of a Patroni group. All members get this same snapshot: with
- * files of different times the standbys may be unable to follow the primary, and an empty member would create a new
- * database if etcd is empty too.
+ * Chooses the newest snapshot of files among all members of a replicated group that runs Patroni. All members get this
+ * same snapshot: with files of different times the standbys may be unable to follow the primary, and an empty member
+ * would create a new database if etcd is empty too.
  */
 export function choosePatroniFiles(
   tx: ReadTransaction,

@@ -89,7 +89,10 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
   return placed;
 }
 
-/** Chooses the node of each volume for a copy or a test. No service uses the result, so each volume is placed alone. */
+/**
+ * Chooses the node of each volume for a copy or a test. No service uses the result, so no volumes have to stay
+ * together, and each is placed on its own. They may still get the same node.
+ */
 export function placeApart(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const { mode, copy } = plan.request;
   if (mode === RestoreMode.COPY) checkVolumeNameFree(tx, copy);
@@ -101,8 +104,9 @@ export function placeApart(tx: ReadTransaction, volumes: readonly string[], plan
 }
 
 /**
- * Places the volumes for an undo: each returns to the node with the files that its last restore has replaced. Volumes
- * that must share a node with it, and that the restore has moved too, return with it.
+ * Chooses the nodes for an undo (`--undo`). A volume's last restore has left the replaced files on some node, and the
+ * volume returns to that node. Volumes that must share a node with it, and that the restore has moved too, return with
+ * it.
  */
 export function placeReturns(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const placed = new Map<string, RestoredVolume>();
@@ -199,10 +203,14 @@ function fellowOn(
 }
 
 /**
- * Chooses a new node for volumes whose node is lost. In this order, it prefers a node that can do restores, that has no
- * other member of the replicated group, on which the services can run, that has the lost node's host name, and that has
- * few volumes. Members of groups that shared the lost node go to the same new node, as they may need the same node
- * label.
+ * Chooses a new node for volumes whose node is lost. It prefers, in this order, a node:
+ * 1. that can do restores;
+ * 2. that has no other member of the same replicated group;
+ * 3. on which the services can run;
+ * 4. for a member of a replicated group: that this restore has already chosen for a member of another replicated group
+ *    from the same lost node, because both may need the same node label;
+ * 5. that has the lost node's host name;
+ * 6. that has few volumes.
  */
 function bestNode(
   tx: ReadTransaction,

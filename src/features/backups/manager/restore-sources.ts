@@ -36,7 +36,10 @@ export interface Source {
   readonly repository: TaskSpec;
   /** The volume's backup job, if it has one. */
   readonly job: Service | undefined;
-  /** The settings of that job. Undefined if there is no job, or if its settings are not trusted. */
+  /**
+   * That job's settings, from its `BACKUP_` variables. Undefined if there is no job, or if its settings are not
+   * trusted.
+   */
   readonly settings: RunSettings | undefined;
 }
 
@@ -44,8 +47,8 @@ export interface Source {
 function ownSource(tx: ReadTransaction, volume: string, given: TaskSpec | undefined): Source | undefined {
   const job = jobFor(backupJobs(tx), volume);
   // A user can forge a job's series by writing another stack's name into its variables. In a repository other than the
-  // job's own, that series would select the other stack's data. So there the settings count only if `ownSeries` accepts
-  // them.
+  // job's own, that series would select the other stack's data. So there the job's settings count only if `ownSeries`
+  // accepts them.
   const isTrusted = job !== undefined && (given === undefined || ownSeries(job) !== undefined);
   const settings = isTrusted ? settingsOf(job) : undefined;
   const repository = given ?? (job && settings && repositoryOfJob(tx, job));

@@ -28,10 +28,16 @@ import { checkedRepositories, prunedRepositories } from './repository-checks.js'
 import { scheduledMs } from './state-plan.js';
 import { candidateFor, otherWork, secondTestMs, testableJobs } from './test-rules.js';
 
-/** How long a backup or a test may be late. It covers an election, the wait for a lock, and large images. */
+/**
+ * How long a backup or a test may be late. That is enough time to elect a leader, to wait for a repository's lock, and
+ * to pull large images.
+ */
 const LATE_MS = 30 * 60_000;
 
-/** The findings about the swarm's own backup, its repositories, restore tests, and data without a backup. */
+/**
+ * The findings on whether users can rely on their backups: about the swarm's own backup, the checks and prunes of
+ * repositories, restore tests, and data without a backup.
+ */
 export function trustFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   return [
     ...stateFindings(tx, nowMs),
@@ -185,13 +191,15 @@ function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Findi
       why: 'no job backs up that volume, so its data would be lost with its node',
       ...remedy(repository, `give the volume the label ${BACKUP_LABEL}: "0 3 * * *" in the Compose file, and deploy`),
       sinceMs: nowMs,
+      // Only a finding with an event can be dismissed, and a new event brings it back. This one never changes, so the
+      // dismissal lasts.
       event: 'ever',
     }));
 }
 
 /**
- * Whether the volume needs no backup because of its replicated group. One member's backup is enough for a group. A
- * group of etcd needs none, because its clients, such as Patroni, write their keys again.
+ * Whether the volume needs no backup because of its replicated group. One member's backup is enough for such a group. A
+ * replicated group of etcd needs none, because its clients, such as Patroni, write their keys again.
  */
 function isSafeInGroup(tx: ReadTransaction, record: DataRecord, covered: ReadonlySet<string | undefined>): boolean {
   const fellows = fellowVolumes(tx, record.volume);

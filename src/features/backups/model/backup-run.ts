@@ -49,8 +49,8 @@ export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry,
     (candidate) =>
       taskState(candidate) === TaskState.RUNNING && (!isLocal || localVolumesOf(candidate).includes(settings.volume)),
   );
-  // The fingerprint comes from the spec of the running task, which has written the files. The service's spec may be
-  // newer.
+  // The database's fingerprint, a hash of its version, user, directory and accounts, comes from the spec of the running
+  // task, because that task has written the database's files. The service's spec may be newer.
   const fingerprint = server && serverTask && fingerprintOf(server, serverTask.spec, tx.get('node', serverTask.nodeId));
   const services = tx.find('service', by.all());
   const others = { partners: partnersOf(services, settings.volume), leftOut: leftOutWith(services, settings.volume) };

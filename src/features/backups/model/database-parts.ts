@@ -19,7 +19,12 @@ export interface DatabaseParts {
   readonly outside: readonly string[];
 }
 
-/** Where a database has files besides its main volume, according to its spec and to the snapshot being restored. */
+/**
+ * Finds where a database has files besides its main volume. The server's spec tells that, and in a restore also the
+ * snapshot, which is the second argument. Its `kind` says whether it has files or a dump. Its `needs` say where
+ * PostgreSQL had files outside the volume: each is the target path of a symlink, or the word `pg_wal` if that directory
+ * was a mount point.
+ */
 export function databaseParts(
   server: DatabaseServer | undefined,
   { kind, needs }: { readonly kind: string; readonly needs: readonly string[] } = { kind: '', needs: [] },

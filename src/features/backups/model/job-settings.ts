@@ -10,7 +10,11 @@ import { BACKUP_OF_LABEL } from './labels.js';
 import type { Series } from './series.js';
 
 export const RESTIC_IMAGE = 'restic/restic:0.18.1';
-/** The default image for the swarm's repository, of this release and of releases up to 0.12.0. */
+/**
+ * The default image for the swarm's repository, of this release (`current`) and of releases up to 0.12.0 (`unmarked`).
+ * Those did not record whether an image was the default or the user's choice, so their default is recognised by its
+ * name.
+ */
 export const RESTIC_DEFAULTS: ImageDefaults = { current: RESTIC_IMAGE, unmarked: 'restic/restic:0.18.1' };
 
 /** The file name under which a task mounts the secret with the repository's address and keys. */
@@ -142,7 +146,10 @@ export function settingsOf({ spec }: Pick<Service, 'spec'>): RunSettings | undef
   return { ...series, volume, keep, allowsChanges, allowsEmpty, pauseMs, turn, test, dump, load };
 }
 
-/** The user with whose rights a job dumps and loads. Undefined for the job of an admin, or of an earlier release. */
+/**
+ * The user with whose rights a job dumps and loads. Undefined for an admin's job, and for a job from an earlier
+ * release, which recorded no author. Neither is limited to a user's rights.
+ */
 export function authorOf(spec: ServiceSpec | undefined): string | undefined {
   return variableIn(containerOfSpec(spec?.task)?.env ?? [], AUTHOR_VARIABLE);
 }

@@ -7,7 +7,7 @@ import { runsPatroni, serverOf } from './database-server.js';
 
 /**
  * The volume's fellow volumes: those that the other members of its replicated group mount at the same path. Empty if
- * the volume's service is in no group.
+ * the volume's service is in no replicated group.
  */
 export function fellowVolumes(tx: ReadTransaction, volume: string): readonly string[] {
   const service = servicesOf(tx, [volume]).find((user) => memberOf(user) !== undefined);

@@ -54,7 +54,9 @@ export interface Backup extends ServerAccess {
   readonly swarm?: string | undefined;
   /** Whether only containers of one node can write to the volume. */
   readonly isLocal?: boolean;
-  /** The database's fingerprint, which becomes a tag of the snapshot. */
+  /**
+   * The database's fingerprint: a hash of its version, user, directory and accounts. It becomes a tag of the snapshot.
+   */
   readonly fingerprint?: string | undefined;
   /** The other volumes of the same services that have a backup job, and so may share the pause. */
   readonly partners?: readonly string[];

@@ -39,7 +39,10 @@ export interface RestoreTarget {
   readonly isDatabase: boolean;
   /** Whether any service could load a dump. */
   readonly hasServer: boolean;
-  /** The fingerprint of the database as it would run now. Empty if it has none. */
+  /**
+   * The fingerprint of the database as it would run now: a hash of its version, user, directory and accounts. Empty if
+   * it has none.
+   */
   readonly fingerprint: string;
 }
 

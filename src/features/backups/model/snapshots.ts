@@ -59,7 +59,10 @@ export interface Snapshot extends Series {
   readonly run: string;
   /** The id of the second snapshot, with the files that changed during the backup. Empty if there is none. */
   readonly changesId: string;
-  /** The fingerprint of the database that has written the files. Empty if it is unknown. */
+  /**
+   * The fingerprint of the database that has written the files: a hash of its version, user, directory and accounts.
+   * Empty if it is unknown.
+   */
   readonly fingerprint: string;
   /** Whether the database rejected a password from its service's variables at the time of the backup. */
   readonly hasOtherPasswords?: boolean;

@@ -59,14 +59,19 @@ const STEP_KEYWORD = /(?<=^#\d+ \[[^\]]*\d+\/\d+\] )\S+/gm;
 type Digest = string | undefined;
 
 /**
- * The second half of {@link BuildInputs.begin}. Called with the built image, it returns the hash of the build's inputs.
+ * The function that {@link BuildInputs.begin} returns, to be called after the build with the built image. It returns
+ * the hash of the build's inputs, or undefined if they are unknown or the image was built on another base than
+ * expected.
  */
 export type PendingDigest = (built: ImageInspect) => Promise<Digest>;
 
 /** The inputs of a build whose files are hashed, and whose base images are being identified. */
 interface StartedInputs {
   readonly digest: Promise<Digest>;
-  /** The build's base image, if it has exactly one, and the built image will contain that image's layers. */
+  /**
+   * The build's base image. It is set only if the built image's layers can confirm it afterwards: the build is for one
+   * platform, and has no other base image than that of its final stage.
+   */
   readonly onlyBase: Promise<ImageInspect | undefined> | undefined;
 }
 
@@ -82,7 +87,7 @@ export class BuildInputs {
   readonly #runId: string;
   readonly #flags: BuildFlags;
   readonly #bases = new Map<string, Promise<ImageInspect | undefined>>();
-  /** Each context that was hashed. `stamp` summarises the sizes and times that its files had then. */
+  /** Each context that was hashed. The text `stamp` summarises the sizes and times that its files had then. */
   readonly #hashed: { readonly context: BuildContext; readonly stamp: string }[] = [];
   #defaultPlatform: Promise<string> | undefined;
 

@@ -101,8 +101,8 @@ export interface ProjectRequest extends Pick<ProjectDeps, 'offerTakeover'> {
 
 /**
  * A built project that can be submitted. `agree` plans it, has the user review the plan, and delivers the images.
- * `submitDeployment` calls `agree` again if the plan has become outdated. `order` identifies the request, with its user
- * and commit.
+ * `submitDeployment` calls `agree` again if the plan has become outdated. `order` (a `DeploymentOrder`) identifies the
+ * request, with its user and commit.
  */
 interface ReadyProject extends Pick<Submission, 'order' | 'agree'> {
   /** Whether the last plan that the user has agreed to takes over a Compose project. */
@@ -110,8 +110,8 @@ interface ReadyProject extends Pick<Submission, 'order' | 'agree'> {
 }
 
 /**
- * Reads, translates and builds a Compose project, so that it can be submitted. With `--plan` or `--print`, it only
- * shows the result, and returns undefined.
+ * Makes a Compose project ready to be submitted: reads and translates it, and builds its images. With `--plan` or
+ * `--print`, it builds nothing, only shows the result, and returns undefined.
  */
 export async function readyProject(
   toolchain: Toolchain,
@@ -145,8 +145,9 @@ export async function readyProject(
   ordering.catch(() => undefined);
   await using cleanUp = new AsyncDisposableStack();
   let built = await buildImages(deps, first, cleanUp, flags);
-  // Images are pulled to learn their volumes, except in a takeover. There a pull could move the tags of the running
-  // containers, and the containers show their volumes anyway.
+  // Images are pulled to learn which volumes they declare, except in a takeover. There a pull could point a tag at a
+  // newer image than the one that Compose's container runs, so that the takeover might change the image. The containers
+  // show their volumes anyway.
   const learnsVolumes =
     first.opened.takeover === undefined && (await pullNewImages({ ...deps, built }, first.project, first.deployTarget));
   let prepared = learnsVolumes || built.size > 0 ? await prepare(deps, first, built) : first;
@@ -165,6 +166,7 @@ export async function readyProject(
         return agreed;
       },
       async (error: unknown) => {
+        // If a push has failed, plan again with those images copied to the nodes. Any other error is rethrown.
         [prepared, built] = await copiedInstead(deps, prepared, built, error);
         return agree(false);
       },
@@ -175,7 +177,8 @@ export async function readyProject(
 
 /**
  * Refuses the deployment if the user may not change the stack, or if `--preview` does not match whether the existing
- * stack is a preview. The leader checks both when it plans an empty stack, so the user learns of it before the build.
+ * stack is a preview. The leader checks both in every plan. So this function has it plan an empty stack of that name,
+ * and discards the plan. The user thus learns of a refusal before the build.
  */
 async function checkStack(
   { connection, machine, isAdmin }: Pick<Toolchain, 'connection' | 'machine' | 'isAdmin'>,
@@ -248,8 +251,9 @@ async function reportData(deps: ProjectDeps, prepared: TranslatedProject, items:
 }
 
 /**
- * The services that `--prune` must keep because their profile is off. Without `--prune`, they only affect the wording
- * of the plan, so it is then no error if Compose cannot read all profiles.
+ * The deployed services that `--prune` must keep, because they are only left out by an inactive profile. To find them,
+ * Compose has to read all profiles, which may fail. With `--prune`, that failure is an error. Without it, the list only
+ * affects the wording of the plan, so the failure is ignored.
  */
 async function servicesToSpare(
   compose: ComposeCli,

@@ -42,12 +42,19 @@ export async function withImageSources(
 }
 
 /**
- * How a service with `build` and `image` gets its image. `pulled`: it is not built. `copied`: it is built, and copied
- * to the nodes as before. `published`: it is built and copied, because its registry already has that name, and a push
- * could overwrite somebody else's image. Undefined: it is built, and pushed if the name has a registry.
+ * How a service with `build` and `image` gets its image:
+ * - `pulled`: it is not built.
+ * - `copied`: it is built and copied to the nodes, because the deployed service already has a copied image.
+ * - `published`: a registry already publishes an image of that name. The build is copied to the nodes and not pushed,
+ *   because a push could overwrite somebody else's image.
+ * - undefined: it is built, and pushed if the name has a registry.
  */
 type Source = 'pulled' | 'copied' | 'published' | undefined;
 
+/**
+ * Decides the source of one image for the services (`members`) that build it. `pull_policy` decides first. After that,
+ * deployed services keep getting the image as they did in the last deployment, and only otherwise is it `published`.
+ */
 async function sourceOf(
   deps: Toolchain,
   image: string,
@@ -58,11 +65,13 @@ async function sourceOf(
   if (first === undefined || referenceIn(image) === undefined) return undefined;
   const policies = members.map(({ service }) => service.pull_policy ?? '');
   if (policies.includes('build')) return undefined;
+  // The image's repository in a normal build, and its repository if the build is copied to the nodes.
   const usual = repositoryOf(first);
   const copied = repositoryOf(first, true);
   const having = (repository: string): readonly NamedService[] =>
     members.filter((one) => deployedImage(one, deployTarget).startsWith(`${repository}:`) && !isPulled(one));
   const isPulled = (one: NamedService): boolean => isImageOf(deployedImage(one, deployTarget), image);
+  // A service that was deployed with a built image, and lacks the Compose defaults, does not change to a pulled image.
   const staysBuilt = [...having(usual), ...having(copied)].some((one) => !hasComposeDefaults(one, deployTarget));
   const mayPull = policies.some((policy) => PULLING_POLICY.test(policy)) && !staysBuilt;
   if (mayPull && (members.some(isPulled) || (await isInRegistry(deps, image)))) return 'pulled';

@@ -50,7 +50,7 @@ export async function findData(
     volumes.length === 0 ? [] : listInventory(connection, { volumes, compose: isAdmin }).catch(unlessDenied),
   ]);
   // The manager's own volumes come directly from its engine. Unlike `listInventory`, that also works if the leader is
-  // stock Docker or an older release.
+  // stock Docker or an older release, which cannot ask the nodes for their volumes.
   const nodes = [...deployTarget.hostnames].map(([nodeId, hostname]) =>
     nodeId === deployTarget.nodeId && own !== undefined
       ? create(NodeInventorySchema, { nodeId, hostname, volumes: own.volumes.map(engineVolumeOf) })

@@ -10,8 +10,9 @@ const ENVIRONMENT = 'task.container.env';
 const PAYLOADS = ['task.container.secrets', 'task.container.configs'];
 
 /**
- * Returns a function that adapts a step of the leader's plan for display. It marks jobs and backup jobs, and splits a
- * change of the variables, secrets or configs into one change for each of them.
+ * Returns an adapter for the steps of the leader's plan, which prepares one step at a time for display. The adapter
+ * adds whether the service is a job or a backup job, and splits a change of the variables, secrets or configs into one
+ * change for each of them.
  */
 export function projectSteps(project: Project): (step: ShownStep) => ShownStep {
   const jobs = membersOf(project)

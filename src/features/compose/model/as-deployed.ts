@@ -24,7 +24,7 @@ const DROPPED_MODE = 0o1777;
 /**
  * A value of `DEFAULTS_LABEL`. It marks a service that has the Compose defaults, but still mounts a whole volume
  * although the Compose file names a `subpath`. An old `docker stack deploy` dropped that key, and applying it now would
- * hide the service's files. The mark tells later deployments to keep mounting the whole volume.
+ * hide the service's files. This value tells later deployments to keep mounting the whole volume.
  */
 const EXCEPT_SUBPATH = 'except-subpath';
 
@@ -32,7 +32,8 @@ const HEALTH_DURATIONS = ['interval', 'timeout', 'startPeriod', 'startInterval']
 
 /**
  * Adjusts a new spec to the form of the deployed spec, so that an unchanged project replaces no task. Earlier releases
- * deployed through `docker stack deploy`, whose versions sorted lists differently and dropped some settings.
+ * deployed through `docker stack deploy`, whose versions sorted lists differently and dropped some keys of the Compose
+ * file.
  * @param old the deployed spec. Undefined for a new service.
  * @param key the service's key in the project, for notes.
  */
@@ -138,9 +139,9 @@ function withWholeVolumes(mounts: readonly Mount[], deployed: ContainerSpec, key
 }
 
 /**
- * Leaves out the settings that earlier releases dropped: the mode of a tmpfs, `oom_score_adj` and variables without a
- * value. Adding them would replace the tasks, so the service gets them only when its image, command, variables or
- * mounts change too.
+ * Leaves out the settings of a service that earlier releases dropped: the mode of a tmpfs, `oom_score_adj` and
+ * variables without a value. Adding them would replace the tasks, so the service gets them only when its image,
+ * command, variables or mounts change too.
  */
 function withoutSettingsNeverDeployed(
   exact: ContainerSpec,
@@ -166,8 +167,8 @@ function withoutSettingsNeverDeployed(
 }
 
 /**
- * The fields that `withoutSettingsNeverDeployed` compares, in a form that ignores order. If one of them has changed,
- * the deployment replaces the tasks in any case, and may as well add the dropped settings.
+ * The fields that `withoutSettingsNeverDeployed` compares, in a form that ignores the order of lists. If one of them
+ * has changed, the deployment replaces the tasks in any case, and may as well add the dropped settings.
  */
 function replacingFieldsOf({ image, env, command, args, mounts, oomScoreAdj }: ContainerSpec): unknown {
   const mounted = mounts.map(({ target, source, tmpfsOptions }) => `${target} ${source} ${tmpfsOptions?.mode ?? 0}`);

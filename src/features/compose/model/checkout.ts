@@ -25,7 +25,8 @@ export interface SentBefore {
 }
 
 /**
- * The files that earlier deployments have sent as settings, for one mounted file or folder of the project (`source`).
+ * The files that earlier deployments have sent as settings (the files that every deployment sends, unlike data), for
+ * one mounted file or folder of the project (`source`).
  */
 export interface EarlierFiles {
   readonly source: string;
@@ -180,7 +181,7 @@ export class Checkout {
 
 /**
  * Whether a local file equals a file that was sent before, in kind, content and permissions. Owners, times, and the
- * write bits of group and others are ignored, because they differ between checkouts.
+ * write bits for the Unix group and for others are ignored, because they differ between checkouts.
  */
 export function isSameFile(file: Pick<LocalFile, 'kind' | 'mode' | 'size' | 'read'>, earlier: ListedFile): boolean {
   if (file.kind !== earlier.kind || file.kind === 'folder') return file.kind === earlier.kind;

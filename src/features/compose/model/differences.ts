@@ -12,7 +12,7 @@ import type { Remarks } from './remarks.js';
  */
 const SEED_NAME = /(^|[._-])(seed(s|er)?|fixtures?|migrat(e|ions?|or)|init|setup|bootstrap)($|[._-])/;
 
-/** Notes the keys that a swarm accepts, but applies differently from Compose. */
+/** Adds a note for the user about each key that a swarm accepts, but applies differently from Compose. */
 export function noteDifferences(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
   const { name, service, project } = member;
   const key = `services.${name}`;

@@ -34,7 +34,8 @@ export function pinToDownNode(
  * Reports a service that is pinned to a node that is down, and says how to move it. That is only a note, unless one of
  * the volumes is now on another node, as after a restore. Then the deployment is refused, because waiting for the old
  * node no longer helps.
- * @param records the swarm's records of the volumes that the service and the others in its group use.
+ * @param records the swarm's records of the volumes that the service uses, or that the services use which must share
+ * its node.
  */
 export function reportDownNodePin(
   { member, node, cause }: DownNodePin,

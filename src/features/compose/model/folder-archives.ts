@@ -28,7 +28,10 @@ const PART_BYTES = 480 * 2 ** 10;
 /** The limit for all archives of a project. Managers keep secrets in memory, and accept stacks of up to 64 MiB. */
 const PROJECT_BYTES_MAX = 32 * 2 ** 20;
 
-/** A tag in the names of the secrets with a folder's settings. It records that git decided which files are settings. */
+/**
+ * A tag in the names of the secrets with a folder's settings, which are the files that every deployment sends. It
+ * records that git decided which files are settings.
+ */
 const BY_GIT = 'git';
 
 /**

@@ -18,7 +18,7 @@ const NEVER_SENT = /(^|\/)\.(git|swarmkit-(sent|partial|kept-\w+))$/;
 
 /**
  * The note about unsent files gives advice on at most this many paths. If more files have changed, they are unlikely to
- * be settings, and the advice is about their folders.
+ * be settings (files that every deployment should send), and the advice is about their folders.
  */
 const ADVISED_MAX = 3;
 

@@ -212,8 +212,8 @@ export function checkExpected(
 
 /**
  * Whether a new volume that several services share must be assigned to the manager in use. That is needed only for
- * services without the Compose defaults, as under older managers, because they form no groups. If the first task chose
- * the volume's node, another service that is pinned elsewhere could not run.
+ * services without the Compose defaults, as under older managers, because no group label keeps them on one node. If the
+ * first task chose the volume's node, another service that is pinned elsewhere could not run.
  */
 function needsThisNode(
   users: readonly NamedService[],

@@ -17,8 +17,10 @@ export interface MissingFiles {
 
 /**
  * Decides for each file that was sent before, and that this checkout lacks, whether it is kept or deleted. A file
- * counts as deleted only if git tracked it. An empty file or folder in the place of an untracked file counts as missing
- * too.
+ * counts as deleted only if git tracked it.
+ *
+ * An untracked file is also kept if the checkout has only an empty file or folder in its place. A clean checkout may
+ * have such a placeholder, which must not replace the real file.
  */
 export function missingFiles(
   { source, files, isReadOnly }: EarlierFiles,

@@ -49,7 +49,10 @@ export interface DeployTarget {
   readonly inventory?: readonly NodeInventory[] | undefined;
   /** The names of all networks of the swarm. */
   readonly networkNames?: ReadonlySet<string>;
-  /** Whether `--new-defaults` was given, so that services of earlier releases get the current defaults. */
+  /**
+   * Whether `--new-defaults` was given, so that services which an earlier release has deployed get the current Compose
+   * defaults. Without the flag, they keep their form, so that their tasks are not replaced.
+   */
   readonly wantsNewDefaults?: boolean;
   /** The manager's architecture, as engines name it, such as x86_64. */
   readonly architecture: string;

@@ -155,9 +155,9 @@ export function isDeployedAsConfigs({ member, mount }: FileBind, deployTarget: D
 }
 
 /**
- * The mode and owner with which a file's config is mounted. Owners and the write bits of group and others differ
- * between checkouts. In the spec they would make a deployment from another checkout replace the tasks, so they are left
- * out. The owner is kept only if others may not read the file.
+ * The mode and owner with which a file's config is mounted. Owners and the write bits for the Unix group and for others
+ * differ between checkouts. In the spec they would make a deployment from another checkout replace the tasks, so they
+ * are left out. The owner is kept only if others may not read the file.
  */
 function permissionsOf({ mode, uid, gid }: FoundFile): Omit<PayloadUse, 'source'> {
   return { mode: mode & 0o755, ...((mode & 0o004) === 0 && { uid: String(uid), gid: String(gid) }) };

@@ -19,7 +19,8 @@ import { isGlobal, isJob, membersOf, replicasOf, type NamedService, type Project
 /**
  * Lists how the stack's services would differ from Compose's containers, each as `SERVICE: text`. It compares images,
  * variables, ports and replicas, and never prints the value of a variable.
- * @param reported the differences that the project's node has found. The node compares all other settings.
+ * @param reported the differences that the project's node has found. The node compares all other options of the
+ * containers.
  */
 export function takeoverDifferences(
   project: Project,

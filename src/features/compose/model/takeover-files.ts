@@ -28,7 +28,7 @@ interface UsedFile {
 
 /**
  * Refuses a takeover if the containers were created from a Compose file that this command does not read, because the
- * stack would lack that file's settings. If the file exists neither here nor on the node, that only gets a note.
+ * stack would lack what that file declares. If the file exists neither here nor on the node, that only gets a note.
  */
 export function checkComposeFiles(
   files: readonly Pick<ContainerDetails_ComposeFile, 'path' | 'isMissing'>[],

@@ -42,8 +42,8 @@ export interface VariableInputs {
   /** The files under `env_file`, by service. `text` is empty if this machine lacks the file. */
   readonly envFiles: Named<readonly { readonly file: string; readonly text: string }[]>;
   /**
-   * The names of the build arguments, by service. They are needed because `written` lacks the arguments without a
-   * value.
+   * The names of the build arguments, by service. They are needed because `written`, the project as its Compose files
+   * have it, lacks the arguments without a value.
    */
   readonly buildArguments: Named<readonly string[]>;
   /** The variables that are stored in the swarm, each with the env file that it stands for. */

@@ -55,7 +55,7 @@ export class FileReports {
 
   /**
    * Sends reports periodically for as long as the agent's session lasts. These also cover tasks that have started
-   * without a report, under an older release of the agent or the leader.
+   * without a report, because the agent or the leader then ran an older release, which has no such reports.
    */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;

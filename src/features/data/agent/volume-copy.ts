@@ -20,9 +20,10 @@ export type Progress = (step: string, bytes: number) => Promise<void>;
  * - The mark, `NAME.swarmkit-incomplete`, exists until the copy is kept or undone.
  * - The spare, `NAME.swarmkit-replaced`, holds the files that the copy replaces. It is complete before the mark exists.
  *
- * Files that must not be deleted end up in an old copy, which is created empty in advance. That applies to replaced
- * files that others may have written to, and to a partial copy that a container has used. All these volumes have a
- * label with the id of the move.
+ * Two kinds of files must not be deleted: replaced files that others may have written to, and a partial copy that a
+ * container has used. They end up in an old copy, which is a volume for files that are set aside. That volume is
+ * created as soon as the need is known, and stays empty until `settle` fills it. So its existence records the decision,
+ * even across a crash. All these volumes have a label with the id of the move.
  */
 export class IncomingVolume {
   readonly #mark: string;
@@ -88,9 +89,11 @@ export class IncomingVolume {
     const { name, volumes, signal } = this;
     await this.#create(this.#spare, withDirectoryOf(old, old.labels), moveId);
     await this.#copy(name, this.#spare);
-    // A leader of an older release sends no name for an old copy. It has told its user that the files are deleted.
+    // `aside` is the name for the old copy. A leader of an older release sends none, and has told its user that the
+    // replaced files will be deleted. So no old copy is reserved then, and the files are deleted with the spare.
     if (isAsideName(aside) && (await this.#mustKeep(old)))
       await this.#create(aside, oldCopyLabels(`the files of ${name} that a move has replaced`, stack), moveId);
+    // The engine removes no volume that a container still mounts, so the containers of earlier tasks go first.
     for (const user of old.users) if (user.isTask) await volumes.removeContainer(user.name, signal);
     await this.#create(this.#mark, {}, moveId);
     await this.#remove(name);
@@ -197,7 +200,9 @@ export class IncomingVolume {
 
   async #create(name: string, labels: LocalVolume['labels'], moveId: string): Promise<void> {
     const { volumes, signal } = this;
-    // An abort does not end this wait. Otherwise the clean-up could run while the engine still creates the volume.
+    // `turns` is the lock that keeps a prune from running at the same time. It gets no signal, so an abort does not
+    // make this method return while the call is queued or under way. Otherwise the clean-up of the move could run while
+    // the engine still creates the volume.
     await volumes.turns.run(() => volumes.create(name, { ...labels, [DATA_MOVE_LABEL]: moveId }, signal));
     const made = await volumes.inspect(name, signal);
     if (made === undefined) throw refusal(`another program has removed volume ${name} during the move: try again`);
@@ -257,7 +262,10 @@ export async function readVolume(volume: OpenVolume, take: (data: Uint8Array) =>
   }
 }
 
-/** Throws if a container other than the move's own has used the volume while it was open. */
+/**
+ * Checks that the move was the volume's only user while it had the volume open. Throws if any container other than the
+ * move's own has used it.
+ */
 export async function checkAlone(volume: OpenVolume, name: string): Promise<void> {
   const user = await volume.otherUser();
   if (user !== undefined) throw usedDuringMove(user, name);
@@ -268,17 +276,18 @@ function usedDuringMove(container: string, volume: string): SwarmError {
 }
 
 /**
- * The value of the move label on the old copy for a partial copy that a container has used. The suffix tells that old
- * copy from the one for the replaced files, which has the plain id of the move.
+ * A move may reserve two old copies, and finds each again by its `DATA_MOVE_LABEL`. The one for the replaced files has
+ * the plain id of the move. The one for a partial copy that a container has used has the value returned here.
  */
 function usedId(moveId: string): string {
   return `${moveId}.used`;
 }
 
 /**
- * Returns the labels for a new volume, with the host directory to which the replaced volume was bound. A handback to
- * Compose needs that directory. If the labels name a directory of the source node, which means nothing on this node,
- * the value becomes `true`.
+ * Returns the labels for a new volume, with `DIRECTORY_LABEL` set for this node. If the replaced volume (`old`) has a
+ * host directory, the label gets its path, because a handback to Compose needs it. Otherwise, if `labels` have that
+ * label already, it may name a directory of the source node, which means nothing here. Its value then becomes `true`,
+ * which keeps the label but names no directory.
  */
 function withDirectoryOf(old: LocalVolume | undefined, labels: LocalVolume['labels']): LocalVolume['labels'] {
   if (!old?.directory && !(DIRECTORY_LABEL in labels)) return labels;
@@ -286,7 +295,9 @@ function withDirectoryOf(old: LocalVolume | undefined, labels: LocalVolume['labe
 }
 
 /**
- * Whether the volume is bound to a host directory. The files then stay in that directory when the volume is removed.
+ * Whether the volume's files are in a host directory, where they stay when the volume is removed. `directory` alone
+ * does not tell. An ordinary volume that has replaced a bound one only remembers the directory, as the value of its
+ * `DIRECTORY_LABEL` (see `withDirectoryOf`). A bound volume has the path in its driver options instead.
  */
 function isBoundToDirectory({ directory = '', labels }: LocalVolume): boolean {
   return directory !== '' && labels[DIRECTORY_LABEL] !== directory;

@@ -6,8 +6,8 @@ import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
 
 /**
  * Removes a label from a volume. Engines cannot change a volume's labels, so the files wait in a second volume, the
- * holding volume, while the first is recreated. The files are only renamed, and the volume keeps its stamp. After a
- * crash at any point, another call continues the work.
+ * holding volume, while the first is recreated. The files are only renamed, and the volume keeps its stamp, the file
+ * that identifies it on this node. After a crash at any point, another call continues the work.
  *
  * The label stays if the volume has driver options or no stamp, or if a container outside the swarm mounts it.
  */

@@ -14,8 +14,9 @@ import {
  * Gives the volume `name` the files of the volume `incoming`, and keeps its previous files in the volume `aside`.
  * Returns whether there were files to keep.
  *
- * Before each step, the name of that step is written into the volume's stamp. So after a crash, another call continues
- * at that step. The changed stamp also keeps the leader from starting a task on a half-swapped volume.
+ * Before each step, the name of that step is written into the volume's stamp, the file that identifies the volume on
+ * this node. So after a crash, another call continues at that step. The changed stamp also keeps the leader from
+ * starting a task on a half-swapped volume.
  */
 export async function swapFiles(
   name: string,

@@ -29,7 +29,10 @@ export async function volumesOn(connection: Connection, node: Node): Promise<Nod
   };
 }
 
-/** The volumes that have data records. Empty if the leader runs stock Docker, or the user's role may not list them. */
+/**
+ * The volumes that have data records. Empty if the leader runs stock Docker, which does not know the call, or if the
+ * user's role may not list them.
+ */
 export async function recordedVolumes({ data, call }: Connection): Promise<readonly DataVolume[]> {
   try {
     return (await data.listData({}, call)).volumes;

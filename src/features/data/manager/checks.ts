@@ -25,8 +25,9 @@ import { claimDatabase } from './server-claims.js';
 import { troubleText } from './troubles.js';
 
 /**
- * Limits on the fields of a stamp that a node reports. The id is cut, because the record stores it. The host name is
- * checked, because it appears in commands that users paste into their shell.
+ * Limits on the fields of a volume's stamp, as a node reports them. The stamp is the file that identifies the volume on
+ * that node. The id is cut, because the record stores it. The host name is checked, because it appears in commands that
+ * users paste into their shell.
  */
 const STAMP_ID_LENGTH_MAX = 64;
 const HOSTNAME = /^\w[\w.-]{0,252}$/;

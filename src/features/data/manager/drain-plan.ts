@@ -193,7 +193,7 @@ function isSettled(tx: ReadTransaction, nodeId: string, claims: VolumeClaims): b
     .every((record) => !isMoving(record) && !claims.has(record.volume) && nodesWithLeftovers(record).length === 0);
 }
 
-/** The node's volumes, in groups that must move together. */
+/** The node's volumes, in sets that must move together. */
 function groupsOn(tx: ReadTransaction, nodeId: string): readonly (readonly string[])[] {
   const records = dataRecords(tx).filter((record) => record.nodeId === nodeId);
   const own = records.map(({ volume }) => volume);

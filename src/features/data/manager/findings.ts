@@ -46,7 +46,8 @@ import { isDeclaredAs } from './users.js';
 
 /**
  * How long a service may lack its pin, the constraint for the node of its volumes, before that is reported. A leader of
- * this release restores the pin at once. So after this time, the leader must run stock Docker or an older release.
+ * this release restores the pin at once. So after this time, the leader must run stock Docker or an older release,
+ * which does not restore it.
  */
 const UNPINNED_MS = 10_000;
 

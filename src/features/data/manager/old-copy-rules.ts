@@ -44,8 +44,9 @@ export function isOldCopy(tx: ReadTransaction, volume: VolumeInstance): boolean 
   const record = dataRecord(tx, volume.name);
   if (record !== undefined && mayBeCurrentOn(record, volume.nodeId)) return false;
   if (isSetAside(volume) || volume.movedTo !== '') return true;
-  // A node that can write stamps marks its outdated copies, so an unmarked volume there is somebody else's. On any
-  // other node, a volume counts as outdated if the record lists that node as an earlier one.
+  // A node that can write stamps, the files that identify its volumes, records in them which copies are outdated. So a
+  // volume there whose stamp does not say so is somebody else's. On any other node, a volume counts as outdated if the
+  // record lists that node as an earlier one.
   const hasStamps = volume.stampId !== undefined;
   return !hasStamps && record?.earlierNodeIds.includes(volume.nodeId) === true;
 }

@@ -5,7 +5,7 @@ import type { RemoteVolume } from './remote-volume.js';
 
 /**
  * Asks a node whether something has written to the outdated copy that a move has left there. The result is `unknown` if
- * the node runs an older release.
+ * the node runs an older release, which cannot answer that question.
  */
 export async function askForOtherWrites(copy: RemoteVolume): Promise<DeletionFacts['otherWrites']> {
   try {

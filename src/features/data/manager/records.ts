@@ -26,7 +26,8 @@ export function writeRecords(batch: Batch, records: readonly DataRecord[], { ran
 export function recordWhileCopying(record: DataRecord, nodeId: string): DataRecord {
   const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, nodeId])];
   // `untoldNodeIds` are the earlier nodes that have yet to be told that their volume is outdated. If the target is an
-  // earlier node, it is listed again, because the move replaces its volume together with the stamp that says so.
+  // earlier node, it is listed again, because the move replaces its volume together with the volume's stamp, the file
+  // that says so.
   const untoldNodeIds = record.earlierNodeIds.filter((id) => id === nodeId || record.untoldNodeIds.includes(id));
   return { ...record, copyingTo: nodeId, unsettledNodeIds, untoldNodeIds };
 }

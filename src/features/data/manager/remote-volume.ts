@@ -71,7 +71,10 @@ export class RemoteVolume {
     return sight;
   }
 
-  /** Like `stamp`, but returns undefined for a node that runs stock Docker or an older swarmd. */
+  /**
+   * Like `stamp`, but returns undefined for a node that runs stock Docker or an older swarmd, and so cannot write
+   * stamps.
+   */
   stampIfAble(movedTo?: string): Promise<VolumeSight | undefined> {
     return this.stamp(movedTo).catch((error: unknown) => {
       if (isNodeFailure(error, 'unsupported')) return undefined;

@@ -129,7 +129,10 @@ export class Replacer {
     throw refusal(`container ${user.name} uses volume ${volume} on ${target.nodeName}: stop it first`);
   }
 
-  /** Marks the records as being restored. From this commit on, the scheduler gives no task of the volumes a node. */
+  /**
+   * Stores in the volumes' records that they are being restored. From this commit on, the scheduler gives no task of
+   * the volumes a node.
+   */
   hold(tx: WriteTransaction, restoreId: string, replacements: readonly Replacement[]): void {
     for (const { volume, homeId, nodeId } of replacements) {
       const record = dataRecord(tx, volume);

@@ -35,8 +35,11 @@ import {
 } from '../model/index.js';
 
 /**
- * Answers a node that is about to start a task on the files of a database. Returns what the task has to wait for, or
- * undefined if it may start. It also notes in the volume's record which service serves those files.
+ * Answers a node that asks whether a task may start on the files of a database. Returns what the task has to wait for,
+ * or undefined if it may start. It also stores in the volume's record which service serves those files, and stops an
+ * older task that has the files if this task replaces it.
+ *
+ * Despite the name, this has nothing to do with the claim (the lock) that a command has on a volume.
  */
 export function claimDatabase(
   tx: WriteTransaction,
@@ -75,8 +78,8 @@ export function sharingContextIn(tx: ReadTransaction): SharingContext {
 }
 
 /**
- * Finds the first of the conflicting containers in the node's request with which the task may not share the files, and
- * describes the wait for it.
+ * The node's request lists the containers that use the same files as the task (`rivals`). Returns the wait for the
+ * first one that may not share the files with the task, or undefined if all may.
  */
 function runningRival(tx: ReadTransaction, task: Task, request: ClaimDatabaseRequest): ServerWait | undefined {
   for (const { taskId, name, rivalry } of request.rivals) {
@@ -114,8 +117,9 @@ function absentRival(
 }
 
 /**
- * The conflict that the node has found between the waiting task and the other service's last task, as the waiting
- * task's status has it. It takes precedence over the specs, because the node also sees the containers' processes.
+ * Returns the conflict that the node found earlier, when it made the task wait for the service `other`. The task's
+ * status still has it. It takes precedence over the specs, because the node also sees the containers' processes. It no
+ * longer counts once another task of `other` runs (`runsAgain`), because the node had looked at the previous task.
  */
 function seenRivalry(tx: ReadTransaction, { status }: Task, other: Service): Rivalry {
   const runsAgain = tx
@@ -129,8 +133,9 @@ function seenRivalry(tx: ReadTransaction, { status }: Task, other: Service): Riv
 }
 
 /**
- * Stops `holder`, the task that has the files, if `next` replaces it in its slot. A start-first update would otherwise
- * wait forever. That happens if the spec does not show that the service is a database, and only the node has found it.
+ * Stops `holder`, the task that has the files, if `next` replaces it in its slot. In a start-first update, each of the
+ * two would otherwise wait for the other forever. A database gets such an update if its spec does not show that it is a
+ * database, and only the node has found that out.
  */
 function stopIfReplaced(tx: WriteTransaction, holder: Task | undefined, next: Task): void {
   if (holder === undefined || !isRunnable(holder) || !isRunnable(next) || next.jobIteration !== undefined) return;

@@ -85,7 +85,9 @@ export function databaseNamed(name: string): Database | undefined {
 }
 
 /**
- * Recognizes a database by its files. The first list has the file names in a directory, and each further list has the
+ * Returns the database whose typical files are among the given file names. The other `database…` functions find one by
+ * a name, a mount path or a record instead.
+ * @param directories lists of file names. `directories[0]` has the names in a directory, and each further list has the
  * names in one of its subdirectories.
  */
 export function databaseWith(directories: readonly (readonly string[])[]): Database | undefined {

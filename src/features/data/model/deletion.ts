@@ -7,7 +7,7 @@ export interface DeletionFacts {
   /**
    * How the swarm has come by this volume, container or log on this node. It is `made` if the swarm has created it, and
    * `given` if a user has handed it over, as in a takeover of a Compose project. The proof must be a record of the
-   * swarm, or a label or stamp that the swarm has written. A matching name or prefix proves nothing.
+   * swarm, or a label or a volume's stamp that the swarm has written. A matching name or prefix proves nothing.
    */
   readonly origin: 'made' | 'given' | 'unknown';
   /** Whether anything other than the swarm and its tasks has written to the data since the swarm made or got them. */

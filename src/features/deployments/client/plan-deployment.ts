@@ -24,7 +24,10 @@ import { stackSurroundings, storeOf } from './swarm-copy.js';
  */
 const MESSAGE_BYTES_MAX = 2 ** 20;
 
-/** Asks the leader to plan the stack. Under a stock or older leader, the client makes the plan itself. */
+/**
+ * Asks the leader to plan the stack. A stock or older leader has no Deployments service, so the client then makes the
+ * plan itself.
+ */
 export async function planDeployment(
   connection: Connection,
   wanted: StackToPlan,

@@ -56,8 +56,8 @@ export interface PlannedRollback {
   /** Why the rollback would be refused. Empty if it would be accepted. */
   readonly obstacle: string;
   /**
-   * Starts the rollback. Repeating the call with the same order does no harm. The outcome's `case` is undefined if an
-   * older leader has rolled back without storing a deployment record.
+   * Starts the rollback. Repeating the call with the same `DeploymentOrder` does no harm. The outcome's `case` is
+   * undefined if an older leader has rolled back without storing a deployment record.
    * @param basis the basis of the plan that the user has agreed to.
    */
   send(order: DeploymentOrder, basis: string): Promise<Acceptance['outcome']>;

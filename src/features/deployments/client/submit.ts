@@ -29,7 +29,10 @@ const WITHOUT_ANSWER = [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.UNKNOWN];
  */
 const PLANS_MAX = 20;
 
-/** The account is cut to this length, which is safely below the leader's limit of 200 characters. */
+/**
+ * The length to which the name of who deploys (`account`, such as `ann@laptop`) is cut. It is safely below the leader's
+ * limit of 200 characters.
+ */
 const ACCOUNT_LENGTH_MAX = 128;
 
 /** Volumes that the client assigns to a node just before it deploys, with that node's id and name. */
@@ -48,7 +51,7 @@ export interface Agreed {
 /** What `submitDeployment` needs to plan a stack, ask the user and deploy. */
 export interface Submission {
   readonly stack: string;
-  /** Every attempt is sent with this same order, so the leader carries out at most one of them. */
+  /** Every attempt is sent with this same `DeploymentOrder`, so the leader carries out at most one of them. */
   readonly order: DeploymentOrder;
   /** Whether to overtake a running deployment of the stack, instead of waiting for it (`--take-over`). */
   readonly takeOver: boolean;
@@ -91,7 +94,10 @@ export class StackBusy extends SwarmError {
 }
 
 /**
- * Makes the protocol's `DeploymentOrder`: the id that makes a request idempotent, and who sends it from which commit.
+ * Makes the protocol's `DeploymentOrder`, which identifies a client's request for a deployment or a rollback.
+ * @param id makes the request idempotent.
+ * @param account who runs the client, such as `ann@laptop`.
+ * @param commit the git commit that is deployed.
  */
 export function orderOf(id: string, account: string, commit = ''): DeploymentOrder {
   return create(DeploymentOrderSchema, { id, account: printable(account).trim().slice(0, ACCOUNT_LENGTH_MAX), commit });
@@ -102,14 +108,17 @@ export type ClientFacts = Pick<DeploymentOrder, 'account' | 'commit'>;
 
 /** What `newOrder` needs. */
 export interface OrderDeps {
-  /** Finds out who runs this program, and the git commit of a directory. Without it, the order names neither. */
+  /**
+   * Finds out who runs this program, and the git commit of a directory. Without it, the `DeploymentOrder` names
+   * neither.
+   */
   readonly describeClient?: (directory: string | undefined, signal: AbortSignal) => Promise<ClientFacts>;
   readonly files: { readonly random: Random };
 }
 
 /**
  * Makes a `DeploymentOrder` with a new id.
- * @param directory the directory of the Compose project, if there is one. The order gets its git commit.
+ * @param directory the directory of the Compose project, if there is one. The result gets its git commit.
  */
 export async function newOrder(
   { signal }: Connection,
@@ -182,7 +191,10 @@ export async function untilPlanHolds<T>(
   }
 }
 
-/** Reports `answer-lost` if the call ends without an answer, because the swarm may have accepted it nevertheless. */
+/**
+ * Awaits a call to the leader, and passes on its result or error. If the leader's answer is lost, it first reports the
+ * event `answer-lost`, because the swarm may have accepted the call nevertheless.
+ */
 export function reportingLoss<T>({ signal }: Connection, call: Promise<T>, report: Report<SubmitEvent>): Promise<T> {
   return call.catch(async (error: unknown) => {
     const isAnswerLost = signal.aborted || WITHOUT_ANSWER.some((code) => isSwarmError(error, code));

@@ -36,8 +36,8 @@ import { replaceTasks } from './write-service.js';
 const STACK_BYTES_MAX = 64 * 2 ** 20;
 
 /**
- * The most characters in an order's `account` and `commit`, and in its list of backup snapshots. Every record stores
- * them.
+ * The most characters in the `account` and `commit` of a client's request (`DeploymentOrder`), and in its list of
+ * backup snapshots. Every record stores them.
  */
 const ORDER_TEXT_MAX = 200;
 const SNAPSHOTS_TEXT_MAX = 20_000;

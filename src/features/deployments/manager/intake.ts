@@ -60,8 +60,8 @@ type Write = (tx: WriteTransaction, begun: Deployment) => Deployment;
  */
 export class Intake {
   /**
-   * The order ids of the requests whose parts are being stored right now. No record refers to these parts yet, so
-   * `DeploymentWatch` would otherwise remove them as leftovers.
+   * The ids (`DeploymentOrder.id`) of the requests whose parts are being stored right now. No record refers to these
+   * parts yet, so `DeploymentWatch` would otherwise remove them as leftovers.
    */
   readonly pendingRequestIds = new Set<string>();
   /**
@@ -72,8 +72,8 @@ export class Intake {
   constructor(private readonly deps: IntakeDeps) {}
 
   /**
-   * Returns the answer if the request must not be written: it repeats an accepted request, another deployment is still
-   * running, or its plan is outdated. Returns undefined otherwise. Throws if the user may not deploy the stack.
+   * Returns the answer if the request must not be carried out: it repeats an accepted request, another deployment is
+   * still running, or its plan is outdated. Returns undefined otherwise. Throws if the user may not deploy the stack.
    */
   knownAnswer(tx: ReadTransaction, { stack, user, order, takeOver, basis }: IntakeRequest): IntakeResult | undefined {
     this.deps.permitsOf(tx, user, stack);

@@ -34,9 +34,9 @@ export type CheckUrls = (
 export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckUrls | undefined): Deployment {
   if (judged.state !== Deployment_State.SUCCEEDED || check === undefined) return judged;
   const { stack, number, order, services: entries } = judged;
-  // Choose the services whose URLs are checked. A record without an order (single changes, automatic rollbacks) has
-  // entries only for changed services, so the stack's other services are added. A service that runs no task because its
-  // node is down is left out.
+  // Choose the services whose URLs are checked. A deployment that no client has requested as a whole (single changes,
+  // automatic rollbacks) has entries only for changed services, so the stack's other services are added. A service that
+  // runs no task because its node is down is left out.
   const services = servicesOfStack(tx, stack).filter(({ id }) => {
     const entry = entries.find(({ serviceId }) => serviceId === id);
     return entry === undefined ? order === undefined : !lacksNode(entry) || entry.running > 0;

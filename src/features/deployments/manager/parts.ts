@@ -126,7 +126,7 @@ function itemsOfPart(tx: ReadTransaction, id: string, at: number): readonly Stac
   return decoded(part.spec.data);
 }
 
-/** The stored parts that can be removed: those whose request's order id is not in `needed`. */
+/** The stored parts that can be removed: those whose request's id (`DeploymentOrder.id`) is not in `needed`. */
 export function orphanedParts(tx: ReadTransaction, needed: ReadonlySet<string>): readonly Secret[] {
   return tx
     .find('secret', by.namePrefix(PART_PREFIX))

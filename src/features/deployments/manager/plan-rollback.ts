@@ -82,8 +82,9 @@ async function forecast(
   const rehearsal = await rehearse({ ...swarm, services: remaining }, ({ id }) => successors.get(id));
   const slots = new Map<string, readonly PlannedSlot[]>();
   for (const { name, next } of moving) {
-    // `plan` treats the spec as an ordinary update, and so refuses some labels that a rollback may restore. Such a
-    // service gets no prediction.
+    // `plan` treats the spec as an ordinary update, which `admitService` checks more strictly than a rollback. For
+    // example, it refuses labels with a start order that can never be met. A rollback may restore those, because the
+    // user cannot correct an earlier spec. A service that `plan` refuses for any reason only gets no prediction.
     const plan = await (next.spec && rehearsal.plan(next.id, next.spec))?.catch((error: unknown) => {
       if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
     });

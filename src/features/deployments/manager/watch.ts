@@ -68,7 +68,9 @@ const PART_PAUSE_MS = 1;
 export interface WatchDeps extends WriteDeps {
   readonly store: Store;
   readonly log: Logger;
-  /** The order ids of the requests whose parts are still being stored. These parts must not be removed. */
+  /**
+   * The ids (`DeploymentOrder.id`) of the requests whose parts are still being stored. These parts must not be removed.
+   */
   readonly pendingRequestIds: ReadonlySet<string>;
   readonly checkUrls?: CheckUrls;
 }

@@ -32,7 +32,10 @@ export function ownWayBack(service: Service): Argv {
   return argv`swarmctl service rollback ${nameOf(service)}`;
 }
 
-/** Whether a client has requested the deployment as a whole. Single changes and automatic rollbacks have no order. */
+/**
+ * Whether a client has requested the deployment as a whole. Single changes and automatic rollbacks have no
+ * `DeploymentOrder`.
+ */
 export function wasRequested({ order }: Deployment): boolean {
   return order !== undefined;
 }

@@ -27,7 +27,7 @@ const DEFAULTABLE: readonly string[] = [ENCRYPTED_OPTION, MTU_OPTION];
 
 /**
  * Creates a declared network, or updates its labels. Any other change is refused, because the nodes have already set
- * the network up with those settings.
+ * the network up with its stored spec.
  */
 export function writeNetwork(
   tx: WriteTransaction,

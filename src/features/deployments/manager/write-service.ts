@@ -118,8 +118,8 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
 
 /**
  * Whether the service has failed so that an unchanged deployment must force new tasks: a replica has failed and does
- * not run, and either the update is paused or no task runs at all. A service that still runs is not restarted for one
- * replica.
+ * not run, and either the update is paused or no task runs at all. So unless its update is paused, one failed replica
+ * does not restart a service whose other replicas run.
  */
 function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
   if (isJob(service) || isStopped(service)) return false;

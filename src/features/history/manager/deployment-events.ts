@@ -29,7 +29,7 @@ interface Result {
 const { UNCHANGED, CREATED, UPDATED, REMOVED } = DeployedService_Change;
 
 /**
- * What the timeline calls a deployment of each origin. Any other origin is a group of single changes to services, and
+ * What the timeline calls a deployment of each origin. Any other origin is a series of single changes to services, and
  * is called an update.
  */
 const NOUNS = new Map([

@@ -92,7 +92,7 @@ class RelatedEntries {
   readonly #commands = new Map<string, TimelineEntry[]>();
   /** The changes of services, by the version of the spec that each belongs to. */
   readonly #changes = new Map<string, TimelineEntry[]>();
-  /** The versions of specs that deployments have written. */
+  /** The versions of service specs that deployments have stored. */
   readonly #deployedVersions = new Set<string>();
   /** The entries for removals of stacks, by the stack's name. */
   readonly #stackRemovals = new Map<string, TimelineEntry[]>();

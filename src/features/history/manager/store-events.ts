@@ -193,7 +193,7 @@ function stackRemovalEvent(tx: ReadTransaction, change: ChangeOf<'service'>, now
 
 /**
  * Describes each change of the spec in words that follow the service's name, such as "was scaled from 1 to 2". The list
- * is empty if the spec was written again without a change.
+ * is empty if the spec was stored again without a change.
  */
 function specChangeTexts(old: Service, service: Service): readonly string[] {
   const before = old.spec;

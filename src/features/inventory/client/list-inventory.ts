@@ -4,7 +4,10 @@ import type { InventoryQuerySchema, NodeInventory } from '../../../api/index.js'
 import { withRetries, type Connection } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 
-/** Undefined under a stock or older leader. */
+/**
+ * Has the leader ask nodes what they have, such as volumes or ports in use. Undefined under a stock or older leader,
+ * which does not know the call.
+ */
 export async function listInventory(
   connection: Connection,
   query: MessageInitShape<typeof InventoryQuerySchema>,

@@ -1,6 +1,7 @@
 /**
- * How much earlier than the line before it a line's timestamp may be. The engine stamps standard output and standard
- * error separately, so their lines can be slightly out of order. A larger difference means that the clock was set back.
+ * How much earlier than the line before it a line's timestamp may be. The engine timestamps standard output and
+ * standard error separately, so their lines can be slightly out of order. A larger difference means that the clock was
+ * set back.
  */
 export const OVERLAP_MS = 1_000;
 
@@ -18,8 +19,9 @@ export interface StepBack {
 type Mark = readonly [atMs: number, count: number];
 
 /**
- * How far a task's log was read. It has a mark for each stream (standard output and standard error), because timestamps
- * are in order only within one stream, and only as long as the clock is not set back. It is stored as JSON.
+ * How far a task's log was read. It has a mark, which is the position reached, for each stream (standard output and
+ * standard error), because timestamps are in order only within one stream, and only as long as the clock is not set
+ * back. It is stored as JSON.
  */
 export interface Cursor {
   [stream: number]: Mark;

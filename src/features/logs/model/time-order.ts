@@ -35,7 +35,8 @@ interface Input<Line = LogMessage> {
 }
 
 /**
- * Merges streams that are each in order of time. It holds only one batch of each stream, and reads no further ahead.
+ * Merges streams of log lines, each sorted by time, into one stream that is sorted by time. It holds only one batch of
+ * each stream, and reads no further ahead.
  */
 export async function* merged<Line extends LogMessage>(
   streams: readonly AsyncIterable<Lines<Line>>[],
@@ -69,7 +70,8 @@ async function refill(input: Input): Promise<boolean> {
 
 /**
  * Remembers the newest line of each task in the history, which is the output from before a command began. With
- * `--follow`, the live stream overlaps the history, and these marks tell which of its lines were already shown.
+ * `--follow`, the live stream overlaps the history, and these remembered lines, the marks, tell which of its lines were
+ * already shown.
  */
 export class LogMarks {
   /** By task: its newest line, and how many lines have that time. */

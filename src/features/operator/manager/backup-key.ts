@@ -41,7 +41,8 @@ export function backupSecret(given: string | Uint8Array, where: string): Uint8Ar
   if (secret.length < SECRET_CHARACTERS_MIN) {
     throw invalid(`${where}: must have at least ${SECRET_CHARACTERS_MIN} characters`);
   }
-  // The blanks of a short passphrase count, as they did in earlier releases.
+  // Earlier releases did not trim a passphrase, so its blanks counted towards the minimum length. A passphrase that
+  // would be too short without them therefore keeps them.
   const trimmed = new TextEncoder().encode(text?.trim());
   return trimmed.length < SECRET_CHARACTERS_MIN ? secret : trimmed;
 }

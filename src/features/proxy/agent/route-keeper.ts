@@ -92,7 +92,8 @@ export class RouteKeeper {
         }
       } catch (error) {
         signal.throwIfAborted();
-        // Under a stock or older leader, the proxy keeps the file that it has.
+        // A stock or older leader does not know the call, so asking it again is useless. The proxy keeps the routes
+        // file that it has.
         if (isSwarmError(error, Code.UNIMPLEMENTED)) await aborted(signal);
         reportBug(this.deps.log, error);
         this.deps.log.debug({ error: errorText(error) }, "cannot follow the proxy's routes, will retry");

@@ -28,7 +28,7 @@ export class RoutesFile {
    * It is put into the file, and our plugin prints it, which shows which write Traefik has loaded.
    */
   #written = { text: '', stamp: '', atMs: 0, count: 0 };
-  /** The stamp that Traefik last said it serves. */
+  /** The `stamp` of the routes file that Traefik last said it serves. */
   #loadedStamp: string | undefined;
 
   constructor(

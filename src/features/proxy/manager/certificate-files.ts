@@ -62,7 +62,8 @@ export async function ownCertificateIn(
 }
 
 /**
- * Parses the certificate that a CA has issued for a name. If it cannot be served, throws an error that ends the order.
+ * Parses the certificate that a CA has issued for a name. If it cannot be served, throws an error that ends the ACME
+ * order.
  */
 export function issuedFor(name: string, pem: string, key: PrivateKey) {
   try {
@@ -103,7 +104,7 @@ function isOldRoot(der: Uint8Array): boolean {
   }
 }
 
-/** The chain in order: the certificate that belongs to the key, then its issuer, and so on. */
+/** The sorted chain: the certificate that belongs to the key, then its issuer, and so on. */
 function chainFor(key: PrivateKey, given: readonly Certificate[]): readonly [Certificate, ...Certificate[]] {
   const [leaf] = given.filter((each) => isMadeFor(each, key)).sort((a, b) => b.notAfterMs - a.notAfterMs);
   if (leaf === undefined)

@@ -24,7 +24,7 @@ import {
 import { noticeMs, OWN_NOTICE_MS, shadowedBy, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /**
- * How long DNS may point elsewhere before that is reported. The next two limits are for failing orders, and for
+ * How long DNS may point elsewhere before that is reported. The next two limits are for failing ACME orders, and for
  * certificates that are missing without a failure. They cover a restart of a node or of the CA.
  */
 const ELSEWHERE_MS = 30_000;
@@ -118,7 +118,7 @@ function dnsFinding(
   };
 }
 
-/** Until when the weekly limit for previews delays the name's first order. Zero if it does not. */
+/** Until when the weekly limit for previews delays the name's first ACME order. Zero if it does not. */
 function limitedUntilMs(tx: ReadTransaction, host: RoutedHost, nowMs: number): number {
   const waits = host.isPreview && host.isOrdered && !host.certificate && !HOST_RECORDS.get(tx, host.name)?.order;
   return waits ? previewsWaitUntilMs(ACCOUNTS.get(tx, ''), nowMs) : 0;
@@ -177,8 +177,8 @@ export function hostProblem(tx: ReadTransaction, host: RoutedHost, nowMs: number
 }
 
 /**
- * Merges a group of problems into one finding. It has the texts of the worst problem, and lists the names of all
- * problems with the same code.
+ * Merges related problems into one finding. It has the texts of the worst problem, and lists the names of all problems
+ * with the same code.
  */
 function mergedFinding(problems: readonly Problem[]): readonly Finding[] {
   const weight = ({ severity, code }: Problem): number =>

@@ -62,7 +62,9 @@ const REPROBE_MS_MIN = 5_000;
 const REPROBE_MS_MAX = MINUTE_MS;
 /** With many such names the delay grows by this much for each, so that the leader makes about two probes a second. */
 const REPROBE_MS_PER_NAME = 500;
-/** The longest that an order waits until all proxies can answer its challenge. A stuck proxy must not block orders. */
+/**
+ * The longest that an ACME order waits until all proxies can answer its challenge. A stuck proxy must not block orders.
+ */
 const ROUTES_WAIT_MS_MAX = 15_000;
 const ROUTES_POLL_MS = 250;
 /** The shortest wait before a name is handled again, if the result could not be stored. */

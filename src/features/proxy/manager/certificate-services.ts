@@ -120,7 +120,7 @@ function removeServed(
   });
 }
 
-/** Copies a removed certificate into the name's record, so that it is served until an order has succeeded. */
+/** Copies a removed certificate into the name's record, so that it is served until an ACME order has succeeded. */
 function keepUntilReplaced(
   tx: WriteTransaction,
   { name, isPreview }: RoutedHost,

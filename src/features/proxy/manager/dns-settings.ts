@@ -31,7 +31,7 @@ const QUOTED = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\.)*)")\s*(?:#.*)?$/;
 
 /**
  * Stores that a name is ordered by the DNS challenge, and with which provider. The name keeps its current certificate,
- * but an open order with other settings is given up.
+ * but an open ACME order with other DNS settings is given up.
  */
 export function orderByDns(
   tx: WriteTransaction,

@@ -67,7 +67,7 @@ const IMAGE_DEFAULTS: ImageDefaults = { current: DEFAULT_SETTINGS.image, unmarke
 
 /**
  * Creates the proxy's network and service, or updates them. Repeating the same request changes nothing.
- * @param image the image to run instead of the one in the settings, usually the same with its digest added.
+ * @param image the image to run instead of the one in the proxy's settings, usually the same with its digest added.
  */
 export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, context: ChangeContext, image?: string) {
   const wanted = requestedSettings(storedSettings(tx), request);
@@ -127,7 +127,10 @@ export function disableProxy(tx: WriteTransaction, force: boolean, context: Chan
   removeService(tx, context, service);
 }
 
-/** The stored or default settings, with the fields that the request names. Throws InvalidArgument for a wrong value. */
+/**
+ * The proxy's stored or default settings, with the fields that the request names. Throws InvalidArgument for a wrong
+ * value.
+ */
 export function requestedSettings(
   stored: ProxySettings | undefined,
   { settings, fields }: EnableProxyRequest,

@@ -21,8 +21,8 @@ const RETRY_REASON_PREFIX = '[WARN] retry: ';
 
 /**
  * The shell code that prints lego's log with the provider's keys masked. It also ends the job if lego is about to sleep
- * for a rate limit, or for any Retry-After of a minute or more, because the orders of all other names would wait. sed
- * is started for each line, because it would otherwise buffer the output.
+ * for a rate limit, or for any Retry-After of a minute or more, because the ACME orders of all other names would wait.
+ * sed is started for each line, because it would otherwise buffer the output.
  */
 const FILTER_LOG = String.raw`while IFS= read -r line; do
   printf '%s\n' "$line" | sed -f hide.sed
@@ -48,7 +48,7 @@ export function legoTask({ image }: DnsChallenge, secretId: string, secretName: 
 }
 
 /**
- * The shell script for one order. It prints lego's log and then the certificate chain, or fails. Its files stay in
+ * The shell script for one ACME order. It prints lego's log and then the certificate chain, or fails. Its files stay in
  * memory.
  */
 export function legoScript(

@@ -14,9 +14,12 @@ import { by, type Store } from '../../../store/index.js';
 import { digestOf, isImageOf, plainName, referenceIn } from '../../images/model/image-names.js';
 import type { InventoryServer } from '../../inventory/manager/index.js';
 
+/** What `resolveImage` needs to look up the digest of the proxy's image. */
 export interface ImageDeps {
   readonly store: Pick<Store, 'view'>;
+  /** Sends a question to nodes. Here it has each node ask the image's registry for the digest of a tag. */
   readonly inventory: InventoryServer;
+  /** Returns the credentials for the image's registry, if there are any. */
   readonly loginFor: (image: string, signal: AbortSignal) => Promise<string | undefined>;
 }
 
@@ -26,9 +29,9 @@ export interface ResolvedImage {
 }
 
 /**
- * The proxy's image, pinned to the digest that its tag has now. That needs an answer from the registry on every node of
- * the proxy, because a node without access could not pull the new digest. Otherwise the proxy keeps its current image,
- * unless the user has asked for another.
+ * Returns the proxy's image, pinned to the digest that its tag has now. Each node of the proxy is asked to look that
+ * digest up, because a node that cannot reach the registry could not pull it. If any node fails to, the proxy keeps its
+ * current image. If the user has asked for another image, that one is returned without a digest.
  * @param isGiven whether the request sets the image, to a name or back to the default.
  */
 export async function resolveImage(

@@ -314,7 +314,7 @@ function authProblem(tx: ReadTransaction, { service }: Route): string {
 }
 
 /**
- * Whether the event only records the progress of a probe or an order, without a new certificate. Such events are
+ * Whether the event only records the progress of a probe or an ACME order, without a new certificate. Such events are
  * frequent and do not change the table, so they are ignored.
  */
 function isOrderProgress(event: ObjectEvent): boolean {

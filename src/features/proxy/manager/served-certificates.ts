@@ -57,7 +57,8 @@ export function routedHostsOf(
     const certificate = own ?? ordered;
     const isByHttp = !name.startsWith('*') && dnsName === undefined;
     const isOrdered = isByHttp && isHttps && nowMs >= orderMs && settings.acmeDirectory !== '';
-    // A probe uses port 80, as a CA does. So a name without an order is probed only if the proxy listens on that port.
+    // A probe uses port 80, as a CA does. So a name for which the swarm orders no certificate is probed only if the
+    // proxy listens on that port.
     const isProbed = isOrdered || (isByHttp && settings.httpPort === 80);
     const changesAtMs = Math.min(...[orderMs, switchMs, certificate?.notAfterMs ?? 0].filter((ms) => ms > nowMs));
     return { name, service, isHttps, certificate, own, isPreview, dnsName, isOrdered, isProbed, changesAtMs };
@@ -106,8 +107,8 @@ export function servedCertificates(hosts: readonly RoutedHost[], nowMs: number):
 
 /**
  * The hosts for which Traefik may serve this certificate, although they have another that expires later. If several
- * certificates match a name, Traefik chooses by their names and ignores their dates. The order differs between its
- * releases; only a wildcard always comes last.
+ * certificates match a name, Traefik chooses by their names and ignores their dates. Which name it prefers differs
+ * between its releases; only a wildcard always comes last.
  */
 export function shadowedBy(
   { names, notAfterMs }: SiteCertificate,

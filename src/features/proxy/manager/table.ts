@@ -94,8 +94,8 @@ function routersOf(route: Route, id: string, handling: RouteHandling): readonly 
     ...(middlewares.length > 0 && { middlewares }),
   };
   if (!isHttps) return [[`http-${id}`, { ...router, entryPoints: ['http'] }]];
-  // The HTTP router also has the route's middlewares, because `secure` does not always redirect: it passes a request on
-  // if a trusted proxy has already terminated TLS.
+  // `secure` is the middleware that redirects HTTP to HTTPS. It passes a request on instead if a trusted proxy has
+  // already terminated TLS. So the HTTP router needs the route's own middlewares too.
   const overHttp = redirectTo === undefined ? ['secure', ...middlewares] : middlewares;
   return [
     [`http-${id}`, { ...router, entryPoints: ['http'], middlewares: overHttp }],

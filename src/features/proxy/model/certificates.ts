@@ -24,7 +24,7 @@ export const ACCOUNTS = messageKind(
   () => AcmeAccountSchema,
   () => '',
 );
-/** For each routed name: the result of its last probe, and its order and certificate by the HTTP challenge. */
+/** For each routed name: the result of its last probe, and its ACME order and certificate by the HTTP challenge. */
 export const HOST_RECORDS = messageKind(
   'host',
   () => HostRecordSchema,

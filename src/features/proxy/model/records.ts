@@ -11,7 +11,7 @@ import { resourceKind, type ReadTransaction, type WriteTransaction } from '../..
 /** The name of the proxy's service and of its network. */
 export const PROXY_NAME = 'swarm-proxy';
 
-/** The settings that users may change, with their defaults. */
+/** The proxy's settings that users may change, with their defaults. */
 export const DEFAULT_SETTINGS = {
   email: '',
   acmeDirectory: 'https://acme-v02.api.letsencrypt.org/directory',

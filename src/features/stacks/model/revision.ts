@@ -5,7 +5,10 @@ import { cached } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { STACK_FROM_LABEL, STACK_NUMBER_LABEL, STACK_STATE_LABEL, STACK_UNPROVEN_LABEL } from './labels.js';
 
-/** Kind of the resources that hold revisions. Stock managers replicate them, too. */
+/**
+ * Kind of the resources that hold revisions. Stock managers replicate resources of any kind, so revisions survive while
+ * such a manager leads.
+ */
 export const REVISION_KIND = 'com.swarmkit.stack.revision';
 
 /** Maximum unpacked size of a revision. A larger one is damaged, because no stack can be that large. */

@@ -21,7 +21,10 @@ export interface Change {
    * For reading all objects except services. It already has the networks, secrets and configs that the change creates.
    */
   readonly tx: ReadTransaction;
-  /** The nodes, the records of volumes and the tasks of the written services, as they are before the change. */
+  /**
+   * The nodes, the records of volumes and the tasks of the services that the change creates or updates, as they are
+   * before the change.
+   */
   readonly facts: Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
   /** Where the scheduler would put the new tasks, by the name of their service. */
   readonly forecasts: ReadonlyMap<string, Forecast>;

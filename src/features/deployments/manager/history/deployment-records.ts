@@ -46,8 +46,12 @@ export function latestIn(history: readonly Deployment[], stack: string): LatestD
 }
 
 /**
- * Stores the newest deployment, and any records that `historyOf` has derived from the status record of release 0.9.0 or
- * 0.10.0. Unchanged records are not written. The old status record is removed once the stack's status differs from it.
+ * Stores the newest deployment, and any records that `historyOf` has derived from an old status record, in which
+ * releases 0.9.0 and 0.10.0 keep a stack's status. Unchanged records are not stored again. A record that `historyOf`
+ * has left out as a duplicate is removed.
+ *
+ * The old status record stays as long as it is up to date, because a manager of those releases can still use it if it
+ * becomes the leader again. It is removed once the stack's status differs from it.
  */
 export function storeLatest(tx: WriteTransaction, random: Random, latest: LatestDeployment): void {
   const { stack, number } = latest;
@@ -67,8 +71,9 @@ export function storeLatest(tx: WriteTransaction, random: Random, latest: Latest
 }
 
 /**
- * Whether the history differs from the stored records only by the status that was imported from an older release's
- * record. Nothing is written then, and that record stays.
+ * Whether the history differs from the stored deployments only by the status that was imported from the old status
+ * record. Nothing has happened to the stack then. The old record stays, and each read imports it again, so there is
+ * nothing to store.
  */
 function isOnlyImported(
   history: readonly Deployment[],
@@ -82,8 +87,9 @@ function isOnlyImported(
 }
 
 /**
- * The stack's last automatic rollback, unless somebody has deployed since. If that rollback restored only secrets and
- * configs, then giving them new data also counts as deploying.
+ * Returns the note (`WentBack`) about the stack's last automatic rollback, if that rollback still stands, which means
+ * that nobody has deployed since. A rollback that restored only secrets and configs also stops standing when a secret
+ * or config gets new data.
  */
 export function standingRollback(history: readonly Deployment[]): WentBack | undefined {
   const newest = history.slice(-NEWEST_KEPT);
@@ -97,8 +103,11 @@ export function standingRollback(history: readonly Deployment[]): WentBack | und
 }
 
 /**
- * Removes old deployment records, and the stack's status from all records but the newest. The last deployment by
- * swarmctl always stays, because a stack without the revisions label keeps a history only while it has such a record.
+ * Removes old deployment records, and the stack's status from all records but the newest.
+ *
+ * The record of the last `swarmctl stack deploy` always stays. The leader maintains a stack's history only if the stack
+ * has such a record, or if a service asks for it with a label such as `com.swarmkit.stack.revisions`. So without that
+ * record, a stack that has no such label would get no further revisions.
  */
 export function trimDeployments(tx: WriteTransaction, random: Random, stack: string): void {
   const deployments = deploymentsOf(tx, stack);

@@ -79,8 +79,8 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
     const fixesCause = plan.changed.some(({ now }) => isBroken(view, now));
     const changed = new Set([...plan.changed.map(({ now }) => now), ...plan.created].map(nameOf));
     const restored = servicesIn(target).filter((each) => (fixesCause ? changed : names).has(nameOf(each)));
-    // Skip a revision whose specs are known to crash. Besides the stack's status, ask the task history, which also has
-    // the crashes from the time when an older release was the leader.
+    // Skip a revision whose specs are known to crash. The stack's status may lack the crashes from a time when the
+    // leader ran an older release. Every leader keeps the task history, so that is asked too.
     if (restored.some((each) => isCrashing(latest, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
     if (isBroken(view, service) && !fixesCause) break;
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
@@ -130,14 +130,17 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackCh
   return created.length === 0 && changed.every(isSameOtherwise);
 }
 
-/** Judges the current revision by its services, tasks and URLs. Returns undefined if its mark should stay as it is. */
+/**
+ * Judges the current revision by its services, tasks and URLs. Returns undefined if the revision's mark (`ran`, `good`
+ * or `failed`) should stay as it is.
+ */
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, current, nowMs } = view;
   if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';
   const urlFailure = urlFailureOf(tx, services);
   if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
   // A good revision stays good here: nothing has crashed, so missing tasks have only lost their node, which is not the
-  // revision's fault. While a failed update awaits a decision, the mark does not change either.
+  // revision's fault. While a failed update awaits a decision, the revision's mark does not change either.
   if (current?.state === 'good' || latest.stackStatus.services.some(hasUnhandledFailure)) return undefined;
   const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
   if (leastMs < 0) return undefined;

@@ -54,7 +54,7 @@ export type LatestDeployment = Deployment & { readonly stackStatus: StackStatus 
 /** An update, creation or removal of a service that the stack's status does not have yet. */
 interface Update extends Pick<TrackedService, 'name' | 'serviceId' | 'specVersion' | 'digest' | 'updatedMs'> {
   readonly origin: Deployment_Origin;
-  /** False if the service was written again with the same spec. */
+  /** False if the service was updated with the same spec. */
   readonly isChange: boolean;
 }
 
@@ -96,9 +96,9 @@ export function withServiceUpdates(
       entries = new Map();
     }
     if (!isSingleRequest) changedMs = updatedMs;
-    // New data of a secret or config do not count as a change of their own if the service's update has failed, or still
-    // waits for its start order. The service stays assigned to the earlier deployment, and would be rolled back with
-    // it.
+    // `changedIn` is the number of the deployment that last changed the service. New data of a secret or config leave
+    // that number as it is if the earlier change is unfinished: its update has failed, or the service still waits for
+    // the services that start before it. A rollback of the earlier deployment then still includes this service.
     const isRetry =
       origin === NEW_DATA && old && (hasUnhandledFailure(old) || (service !== undefined && isWaiting(tx, service)));
     const isNew = old === undefined || (isChange && !isRetry);
@@ -111,8 +111,9 @@ export function withServiceUpdates(
     if (!isWriting) entries.set(name, entryOf(old ?? update, service, changedIn === latest.number));
   }
   if (updates.length > 0 && !isWriting) latest = reopened(latest, [...entries.values()]);
-  // Keep a removed service in the status while its deployment is the newest, or the last to have changed some other
-  // service. A rollback of that deployment must create the service again.
+  // A service stays in the status while the deployment that last changed it is in use: it is the newest deployment, or
+  // the last one to have changed an existing service. That is always true for existing services, so the filter drops
+  // only removed ones. Until then, a rollback of the deployment that removed a service must create it again.
   const deploymentsInUse = new Set([
     latest.number,
     ...services.map((service) => tracked.get(nameOf(service))?.changedIn),
@@ -159,9 +160,10 @@ function reopened(latest: LatestDeployment, services: readonly DeployedService[]
 }
 
 /**
- * The entry for one service in a deployment that consists of single changes.
+ * Makes the entry for one service in a deployment that consists of single changes. No plan says what kind of change it
+ * was, so this function derives the kind from the service, and passes it to `deployedService`.
  * @param service undefined if the service was removed.
- * @param isChanged false if the service was only written again with the same spec.
+ * @param isChanged false if the service was only updated with the same spec.
  */
 export function entryOf(
   { name, serviceId }: Pick<TrackedService, 'name' | 'serviceId'>,
@@ -174,7 +176,7 @@ export function entryOf(
   return deployedService(service, isNew ? CREATED : UPDATED);
 }
 
-/** The entry for a service in a deployment's record, before it is judged. */
+/** Makes the entry for a service in a deployment's record, for a known kind of change. It is judged later. */
 export function deployedService(service: Service, change: DeployedService_Change): DeployedService {
   return create(DeployedServiceSchema, {
     ...versionOf(service),
@@ -258,8 +260,9 @@ function failedDeploymentMs({ name, changedIn }: TrackedService, latest: Deploym
 type Crashes = TrackedService['crashes'];
 
 /**
- * Updates the list of the service's specs that were seen crashing. The current spec is added if it crashes, and removed
- * once its tasks have run for the crash's `recoveryMs`.
+ * Updates the list of the service's specs that were seen crashing. The current spec is added if it crashes, together
+ * with the time for which its tasks must run to prove that it has recovered (`crash.recoveryMs`). The spec is removed
+ * once they have run that long, and the task history no longer shows it as crashing.
  */
 function crashesOf(tx: ReadTransaction, service: Service, known: Crashes, nowMs: number): Crashes {
   const digest = taskDigest(service.spec?.task);

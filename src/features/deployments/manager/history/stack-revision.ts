@@ -151,7 +151,7 @@ export function recordRevision(
   return revisionFrom(tx.get('resource', resource.id) ?? resource);
 }
 
-/** Stores the mark in the revision's labels, if it differs. */
+/** Stores the revision's mark (`ran`, `good` or `failed`) in its labels, if it differs. */
 export function markRevision(tx: WriteTransaction, { resource }: StackRevision, mark: RevisionMark): void {
   const annotations = resource.annotations ?? create(AnnotationsSchema);
   const { [STACK_UNPROVEN_LABEL]: unproven, ...labels } = annotations.labels;

@@ -90,8 +90,8 @@ export function updateRevisions(tx: WriteTransaction, pass: StackPass): 'known' 
 }
 
 /**
- * Updates the mark of the current revision. Returns true if it is good: the stack then needs no polling until a service
- * changes or a task fails.
+ * Updates the mark of the current revision: `ran`, `good` or `failed`. Returns true if it is good: the stack then needs
+ * no polling until a service changes or a task fails.
  */
 export function judgeRevision(tx: WriteTransaction, pass: StackPass): boolean {
   const view = viewOf(tx, pass);

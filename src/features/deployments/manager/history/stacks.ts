@@ -216,7 +216,7 @@ class StackReconciler implements Reconciler {
   }
 }
 
-/** Whether a deployment has begun, has been written, or has ended. */
+/** Whether a deployment has begun, has written all its items to the store, or has ended. */
 function hasNewState(event: ObjectEvent & { readonly table: 'resource' }): boolean {
   const before = event.kind === 'update' ? deploymentIn(event.oldObject)?.state : undefined;
   return deploymentIn(event.object)?.state !== before;
