@@ -99,8 +99,10 @@ export function judgeService(
   const hasDeployedSpec = digestOf(service) === entry.digest;
   if (!hasDeployedSpec && !hasRolledItselfBack(service)) return overtaken(entry, 'it was changed again');
   const tasks = classifyTasks(entry, service, hasDeployedSpec, snapshot, context);
+  // A task that has exited with code 0 looks finished, until the orchestrator has paused the update for it.
+  const hasQuit = tasks.ended.some(isComplete);
   const view = {
-    service: withoutNeedlessMonitoring(service, context),
+    service: hasQuit ? service : withoutNeedlessMonitoring(service, context),
     tasks: tasks.all,
     nodes: [...snapshot.nodes.values()],
   };
