@@ -121,7 +121,7 @@ function override(files: string[], patterns: ForbiddenImport[], nested: string[]
 /** The page of the dashboard runs in browsers, so it shares only pure code with the server. */
 function pageRules(): OxlintOverride[] {
   const message =
-    'the page may import src/dashboard/model, preact and xterm only; the model imports only what shows a finding or groups replicas';
+    'the page may import src/dashboard/model, preact and xterm only; the model imports only units of time, and what shows a finding or groups replicas';
   const files = ['src/dashboard/page/**/*.tsx', 'src/dashboard/page/**/*.ts'];
   const foreign = { regex: '^(\\.\\./\\.\\./|\\.\\./[\\w-]+\\.js$|node:|@[^x])', message };
   const markup = ['innerHTML', 'outerHTML', 'insertAdjacentHTML', 'dangerouslySetInnerHTML'].map((property) => ({
@@ -156,6 +156,10 @@ function pageRules(): OxlintOverride[] {
                   'groupReplicas',
                   'keyOfReplica',
                   'ReplicaGroup',
+                  'SECOND_MS',
+                  'MINUTE_MS',
+                  'HOUR_MS',
+                  'DAY_MS',
                 ],
                 message,
               },

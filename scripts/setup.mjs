@@ -28,6 +28,7 @@ async function build() {
     'package.json',
     'scripts/bundle.mjs',
     'scripts/bundle-modules.mjs',
+    'scripts/bundle-codecs.mjs',
     'scripts/bundle-page.mjs',
     'scripts/generate-codecs.ts',
     'scripts/generate-scripts.ts',

@@ -57,6 +57,8 @@ function checkout(more: Readonly<Record<string, string>> = {}, name = 'setup-'):
       ['buf.gen.yaml', 'package.json', 'tsconfig.json', 'tsconfig.build.json', 'proto/a', 'src/a']
         .concat(
           'scripts/bundle.mjs',
+          'scripts/bundle-codecs.mjs',
+          'scripts/bundle-modules.mjs',
           'scripts/bundle-page.mjs',
           'scripts/generate-codecs.ts',
           'scripts/generate-scripts.ts',

@@ -18,7 +18,7 @@ export * from './roles.js';
 export * from './root-ca.js';
 export * from './root-rotation.js';
 export * from './security-config.js';
-export { createRootCa, localSigner } from './signing.js';
+export { createRootCa } from './signing.js';
 export * from './tls-problem.js';
 export * from './tls-renewer.js';
 export * from './unlock-key.js';
