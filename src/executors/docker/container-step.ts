@@ -41,6 +41,6 @@ export interface StepDeps {
 
 export interface StartedContainer {
   readonly id: string;
-  /** Runs `work`. If any step reports a loss meanwhile, stops the container, aborts `work` and throws. */
+  /** Runs `work`. If any step reports a loss meanwhile, aborts `work`, stops the container and throws. */
   unlessLost<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T>;
 }

@@ -156,3 +156,22 @@ it.each(['start', 'wait'] as const)('stops an adopted sidecar whose owner is gon
   await expect(newController()[operation](NEVER)).rejects.toThrow(DisplacedError);
   expect(effects).toContain('stop');
 });
+
+it('ends the hook of a sidecar whose owner is gone before the stop removes the files of the hook', async () => {
+  await newController().prepare(NEVER);
+  engine.start(taskName(TASK));
+  effects = [];
+  const answerAtOnce = engine.mishap;
+  const hookArrived = Promise.withResolvers<void>();
+  engine.mishap = (request, response) => {
+    if (request.url?.endsWith('/containers/web/exec')) {
+      response.on('close', () => effects.push('end hook'));
+      hookArrived.resolve();
+    } else if (request.url?.endsWith(`/containers/${ownerId}/json`)) {
+      void hookArrived.promise.then(() => response.writeHead(404).end('{}'));
+    } else return answerAtOnce?.(request, response) ?? false;
+    return true;
+  };
+  await expect(newController().start(NEVER)).rejects.toThrow(DisplacedError);
+  expect(effects).toEqual(['end hook', 'stop']);
+});

@@ -70,12 +70,8 @@ export class StepRunner {
 
   /** Stops the container and throws a `DisplacedError` if a step reports a loss. */
   async checkLosses(container: ContainerInspect, signal: AbortSignal): Promise<void> {
-    for (const step of this.#steps) {
-      const loss = await step.lossOf?.(container, signal);
-      if (loss === undefined) continue;
-      await this.#shutdown(signal);
-      throw new DisplacedError(loss);
-    }
+    const loss = await this.#lossOf(container, signal);
+    if (loss !== undefined) await this.#stopAfter(loss, signal);
   }
 
   /** Notifies when {@link checkLosses} should be called again. */
@@ -85,6 +81,20 @@ export class StepRunner {
     return watches;
   }
 
+  async #lossOf(container: ContainerInspect, signal: AbortSignal): Promise<string | undefined> {
+    for (const step of this.#steps) {
+      const loss = await step.lossOf?.(container, signal);
+      if (loss !== undefined) return loss;
+    }
+    return undefined;
+  }
+
+  async #stopAfter(loss: string, signal: AbortSignal): Promise<never> {
+    await this.#shutdown(signal);
+    throw new DisplacedError(loss);
+  }
+
+  /** After a loss, the work ends before the container is stopped, because the stop removes files that the work writes. */
   async #unlessLost<T>(
     container: ContainerInspect,
     work: (signal: AbortSignal) => Promise<T>,
@@ -93,18 +103,20 @@ export class StepRunner {
     const wakeUp = new WakeUp();
     using _losses = this.watch(wakeUp);
     using both = new LinkedController(signal);
-    const watchLosses = async (): Promise<never> => {
+    const untilLost = async (): Promise<string> => {
       for (;;) {
-        // With the outer signal: the stop of the container ends the work, and must not be aborted by that.
-        await this.checkLosses(container, signal);
+        // With the outer signal, because a loss also counts if it has made the work fail.
+        const loss = await this.#lossOf(container, signal);
+        if (loss !== undefined) return loss;
         await wakeUp.wait(both.signal);
       }
     };
     const working = work(both.signal);
     const otherHasEnded = canceled('the wait for hooks');
     const endOther = (): void => both.abort(otherHasEnded);
-    const [watched] = await Promise.allSettled([watchLosses().finally(endOther), working.finally(endOther)]);
-    if (watched.status === 'rejected' && watched.reason !== otherHasEnded) throw watched.reason;
+    const [watched] = await Promise.allSettled([untilLost().finally(endOther), working.finally(endOther)]);
+    if (watched.status === 'fulfilled') return this.#stopAfter(watched.value, signal);
+    if (watched.reason !== otherHasEnded) throw watched.reason;
     return working;
   }
 }
