@@ -249,7 +249,8 @@ requires(STACKS)('the stacks of an earlier release', () => {
 
       it('can run their backup job', async () => {
         await machine.swarmctl('data backup shop_uploads');
-        expect(lost(stored, await machine.objects(), (name) => name === 'data shop_uploads')).toContain('backedUpAt');
+        const volumes = await machine.objectsOf('data');
+        expect(lost(stored, volumes, (name) => name === 'data shop_uploads')).toContain('backedUpAt');
       });
     });
   }

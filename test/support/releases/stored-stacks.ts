@@ -168,13 +168,18 @@ export class StackHost implements Disposable {
       // The state of the current revision follows its tasks.
       objects[command] = revisions.map((revision) => (revision.present ? { ...revision, state: undefined } : revision));
     }
-    type Listed = { readonly name?: string; readonly spec?: { readonly annotations: { readonly name: string } } };
     for (const kind of ['data', 'service', 'network', 'secret', 'config']) {
-      for (const object of (await this.#shown(`${kind} ls`)) as readonly Listed[]) {
-        objects[`${kind} ${object.name ?? object.spec?.annotations.name}`] = object;
-      }
+      Object.assign(objects, await this.objectsOf(kind));
     }
     return objects;
+  }
+
+  /** What `swarmctl KIND ls` shows. */
+  async objectsOf(kind: string): Promise<StoredObjects> {
+    type Listed = { readonly name?: string; readonly spec?: { readonly annotations: { readonly name: string } } };
+    const listed = (await this.#shown(`${kind} ls`)) as readonly Listed[];
+    const nameOf = (object: Listed) => object.name ?? object.spec?.annotations.name;
+    return Object.fromEntries(listed.map((object) => [`${kind} ${nameOf(object)}`, object]));
   }
 
   /** Cuts the power, and stores the disk. */
