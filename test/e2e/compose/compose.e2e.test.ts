@@ -227,6 +227,9 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
       'user add',
       'image build',
       'image tag',
+      // The temporary names of the built image and of its two base images.
+      'image remove',
+      'image remove',
       'image remove',
       'image push',
       'stack deploy',

@@ -75,7 +75,8 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
   beforeAll(async () => {
     const output = await swarm.swarmctl(`stack deploy shop --yes ${await project('shop.test:8080')}`);
     expect(output).toContain(`${SHOP} -> shop_web:8080`);
-    expect(output).not.toMatch(/warning/i);
+    // The nodes have the site's image, and no registry does.
+    expect(output).not.toMatch(/warning: (?!no registry gave the digest)/i);
     // The deployment has waited for its routes, but not for the certificate.
     for (const one of doors()) expect(await ask(one, 'http://shop.test/a')).toMatchObject({ location: `${SHOP}/a` });
     await expectSite(SHOP, 'shop');
