@@ -1,6 +1,6 @@
 // The library takes 3 MiB and a tenth of a second to load. Only what signs certificates imports it, so workers do not.
-// It needs this polyfill for its decorators, which must be loaded first.
-import 'reflect-metadata';
+// The polyfill must be loaded first.
+import './reflect-polyfill.js';
 import * as x509 from '@peculiar/x509';
 
 import type { Certificate } from './certificate.js';
