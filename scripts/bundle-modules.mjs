@@ -2,7 +2,7 @@
 import { rolldown } from 'rolldown';
 
 /** Modules of ours that do something when they are merely imported. */
-const WITH_SIDE_EFFECTS = /\/ca\/(reflect-polyfill|x509)\.[jt]s$/;
+const WITH_SIDE_EFFECTS = /\/(ca\/reflect-polyfill|ca\/x509|sim\/require-node-version)\.[jt]s$/;
 
 export const BUNDLE_OPTIONS = {
   platform: 'node',

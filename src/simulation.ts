@@ -1,5 +1,5 @@
 /** What `swarmkit-ts/simulation` exports: a cluster of real nodes in one process, on virtual time. */
-import { nodeVersionProblem } from './base/node-version.js';
+import './sim/require-node-version.js';
 
 export { create } from '@bufbuild/protobuf';
 export * from './api/index.js';
@@ -9,8 +9,5 @@ export * from './gossip/bootstrap-keys.js';
 export * from './rpc/index.js';
 export * from './sim/cluster.js';
 export { by } from './store/index.js';
-
-const tooOld = nodeVersionProblem('the simulation');
-if (tooOld !== undefined) throw new Error(tooOld);
 // The messages have one of this name too.
 export type { HostPort } from './base/index.js';
