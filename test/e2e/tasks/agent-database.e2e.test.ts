@@ -12,7 +12,7 @@ const DIST = fileURLToPath(new URL('../../../dist/', import.meta.url));
 /** Assigns tasks, changes their states, and removes every third one. Prints each committed step before the next one. */
 const WRITER = `
 const { writeSync } = await import('node:fs');
-const { SqliteAgentDatabase } = await import('${DIST}platform/agent-database.js');
+const { SqliteAgentDatabase } = await import('${DIST}platform/storage/agent-database.js');
 const { TaskSchema, TaskStatusSchema } = await import('${DIST}api/index.js');
 const { create } = await import('@bufbuild/protobuf');
 const database = new SqliteAgentDatabase(process.argv[1]);
@@ -33,7 +33,7 @@ describe("the agent's database", () => {
   const lab = useLab();
 
   it('keeps each committed transaction completely, whenever its process is killed', async () => {
-    const { SqliteAgentDatabase } = (await import(`${DIST}platform/agent-database.js`)) as {
+    const { SqliteAgentDatabase } = (await import(`${DIST}platform/storage/agent-database.js`)) as {
       SqliteAgentDatabase: new (
         path: string,
       ) => {
