@@ -22,6 +22,8 @@ const REPLACEMENTS = Number(process.env['SOAK_REPLACEMENTS'] ?? 1_000);
 /** Only `web` has a published port, which doubles the engine's work for a task. */
 const REPLICAS = { web: 2, work: 18 };
 const WARM_UP_ROUNDS = 3;
+/** A node remembers the last MAC address of each address in a subnet. In a large one, that would look like a leak. */
+const NETWORKS = { default: { ipam: { config: [{ subnet: '10.9.0.0/25' }] } } };
 /** These vary with the compiler's work, and with the entries that the Raft log holds at the moment. */
 const LEAST_SLACK = new Map(
   Object.entries({ [ARRAYS_KIB]: 1_024, [BUFFERS_KIB]: 1_024, string: 300, Array: 90, '{}': 90, bigint: 90 }),
@@ -91,7 +93,7 @@ async function replaceTasks({ docker }: Cluster, version: number): Promise<void>
     [...(await runningTasks(docker, 'shop_web')), ...(await runningTasks(docker, 'shop_work'))].map(({ ID }) => ID);
   const old = version === 1 ? [] : await running();
   await docker.ok(words('stack deploy --detach --resolve-image never --compose-file - shop'), {
-    stdin: JSON.stringify({ services }),
+    stdin: JSON.stringify({ services, networks: NETWORKS }),
   });
   const areNew = async () =>
     (await running()).filter((id) => !old.includes(id)).length === REPLICAS.web + REPLICAS.work;
