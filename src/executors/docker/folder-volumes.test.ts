@@ -1,5 +1,5 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir, userInfo } from 'node:os';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 
@@ -36,7 +36,7 @@ function begin(Labels: Readonly<Record<string, string>> = {}) {
     vi.restoreAllMocks();
     rmSync(beside, { recursive: true });
   });
-  const { uid, gid } = userInfo();
+  const { uid, gid } = statSync(data);
   const engine = {
     info: async () => ({ SecurityOptions: ['name=userns'], DockerRootDir: `/docker/${uid}.${gid}` }),
     find: async (): Promise<object | undefined> => ({ Driver: 'local', Mountpoint: data, Labels }),
