@@ -6,7 +6,7 @@ const UNPROTECTED = [
   // The meter is part of the log's writes, which fail fast.
   /disk-meter.ts (measured|watchFile)/,
   // These contain the `catch` for all that they call.
-  /start-order.ts (load|observe|holds|admitted|act|fail)$/,
+  /start-order.ts (load|observe|concernsTask|observeTask|holds|admitted|act|fail)$/,
   /agent\/tunnels.ts serve$/,
   /piped-controller.ts repeat$/,
   /pull-logins.ts (isOver|toSend|awaited|forget|withLogins|mayPull)$/,

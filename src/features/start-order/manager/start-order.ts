@@ -45,6 +45,8 @@ const EVENT_PAUSE_RATIO = 0.2;
 const RETRY_MS_MAX = 60_000;
 const AFTER_ERROR: Wait = { ...DEPLOYMENT_WAIT, obstacle: 'busy', text: 'waits after an internal error' };
 
+type TaskEvent = ObjectEvent & { readonly table: 'task' };
+
 /** A service whose current spec may not run yet. */
 interface Gate {
   readonly spec: ServiceSpec | undefined;
@@ -106,16 +108,18 @@ class StartOrder implements StartGate {
     }
   }
 
-  concernsTask(event: ObjectEvent & { readonly table: 'task' }): boolean {
-    if (this.#gates.size === 0 || event.kind !== 'update') return false;
-    const state = taskState(event.object);
-    const readyState = event.object.jobIteration === undefined ? TaskState.RUNNING : TaskState.COMPLETE;
-    return state === readyState && state !== taskState(event.oldObject);
+  concernsTask(event: TaskEvent): boolean {
+    return this.#gates.size > 0 && contained(this.deps.supervisor, 'start-order', () => hasBecomeReady(event)) === true;
   }
 
-  observeTask(event: ObjectEvent & { readonly table: 'task' }): void {
-    if (!this.concernsTask(event)) return;
-    const stack = event.object.serviceAnnotations?.labels[NAMESPACE_LABEL];
+  /** An error here only delays a service until its next poll. */
+  observeTask(event: TaskEvent): void {
+    if (this.concernsTask(event)) contained(this.deps.supervisor, 'start-order', () => this.#checkSooner(event.object));
+  }
+
+  /** Advances the next check of the services that wait in the task's stack. */
+  #checkSooner(task: Task): void {
+    const stack = task.serviceAnnotations?.labels[NAMESPACE_LABEL];
     for (const gate of this.#gates.values()) {
       if (stackOf(gate.spec) === stack) gate.reconcileAtMs = Math.min(gate.reconcileAtMs, gate.earliestMs ?? Infinity);
     }
@@ -242,6 +246,14 @@ class StartOrder implements StartGate {
       tx.update('task', { ...withoutWaitLabel(task), desiredState });
     } else if (!isSameWait(storedWait, wait)) tx.update('task', asWaiting(task, wait));
   }
+}
+
+/** Whether the task has just begun to run or, if it is a job's, has just completed. */
+function hasBecomeReady(event: TaskEvent): boolean {
+  if (event.kind !== 'update') return false;
+  const state = taskState(event.object);
+  const readyState = event.object.jobIteration === undefined ? TaskState.RUNNING : TaskState.COMPLETE;
+  return state === readyState && state !== taskState(event.oldObject);
 }
 
 function isSuperseded(service: Service, task: Task): boolean {
