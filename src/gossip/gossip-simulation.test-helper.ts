@@ -193,9 +193,11 @@ class GossipRun {
   async #stop(home: Home, isHandover = false): Promise<void> {
     const { member } = home;
     if (isHandover) this.#trace(`${home.host} hands over`);
-    const stopped = member?.stop();
+    let hasStopped = member === undefined;
+    const stopped = member?.stop().finally(() => (hasStopped = true));
     home.member = undefined;
     await this.#hosts.clock.advance(1);
+    if (!hasStopped) throw new Error(`${home.host} does not stop at once`);
     await stopped;
     home.resume = isHandover && member !== undefined ? snapshotOf(member.gossip) : undefined;
   }

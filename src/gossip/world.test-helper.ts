@@ -5,6 +5,7 @@ import {
   aborted,
   canceled,
   Code,
+  orAborted,
   sameBytes,
   SILENT_LOGGER,
   sleep,
@@ -101,7 +102,7 @@ export class TestHosts {
         await sleep(this.clockOf(to, 1), 3, signal);
         const receiver = this.#receivers.get(to);
         if (receiver === undefined) throw new SwarmError(Code.UNAVAILABLE, `${to} is not there`);
-        const reply = await receiver.onFrame(frame);
+        const reply = await orAborted(receiver.onFrame(frame), signal);
         await sleep(this.clockOf(host, 1), 1, signal);
         return reply ?? frame;
       },
