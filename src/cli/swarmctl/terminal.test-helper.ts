@@ -1,3 +1,4 @@
+import type { DataLoss } from '../../api/index.js';
 import type { Terminal } from './terminal.js';
 import { UsageError } from './usage-error.js';
 
@@ -13,6 +14,8 @@ export class FakeTerminal implements Terminal {
   readonly files = new Map<string, string | Uint8Array>();
   out = '';
   err = '';
+  /** Those that the user has been warned of. */
+  readonly losses: DataLoss[] = [];
 
   readonly size = undefined;
 
@@ -30,6 +33,10 @@ export class FakeTerminal implements Terminal {
 
   async writeError(data: string | Uint8Array): Promise<void> {
     this.err += typeof data === 'string' ? data : new TextDecoder().decode(data);
+  }
+
+  lossShown(loss: DataLoss): void {
+    this.losses.push(loss);
   }
 
   /** Lines that the user types. */

@@ -1,3 +1,4 @@
+import type { DataLoss } from '../../api/index.js';
 import type { Stdio } from '../../features/tunnels/client/stdio.js';
 
 /** Input and output of a command. `process-terminal.ts` has the real one. */
@@ -16,4 +17,6 @@ export interface Terminal extends Stdio {
   readLine(prompt: string, signal: AbortSignal): Promise<string>;
   /** Reads a file. Throws an ArgumentError if it is unreadable or exceeds `bytesMax`. */
   readFile(path: string, bytesMax: number): Promise<Uint8Array>;
+  /** Called when the warning of a loss has been written. The simulator's judge takes nothing else for consent. */
+  lossShown?(loss: DataLoss): void;
 }

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
+import { create, DataLossSchema } from '../../../api/index.js';
 import type { Clock } from '../../../base/index.js';
 import { FakeTerminal } from '../terminal.test-helper.js';
 import { Failure, Reporter } from './report.js';
@@ -39,6 +40,17 @@ function screen(output: string): readonly string[] {
 }
 
 describe('in a pipe', () => {
+  test('a loss is shown at once and only once, with its remedy', async () => {
+    const { terminal, report } = setUp();
+    const remedy = { remedy: 'to return to it', remedyCommand: 'swarmctl data restore pg --undo' };
+    const loss = create(DataLossSchema, { name: 'pg', text: 'pg on h1 is left behind', ...remedy });
+    await report.warnOfLosses([loss, loss]);
+    expect(terminal.err).toBe(
+      'warning: pg on h1 is left behind\n  to return to it:\n    swarmctl data restore pg --undo\n',
+    );
+    expect(terminal.losses).toEqual([loss]);
+  });
+
   test('a step is printed when it has ended or gone wrong, and after a long silence', async () => {
     const { terminal, report, pass, timers } = setUp();
     await report.step({ label: 'db', state: 'running' }, { label: 'worker', state: 'waiting', detail: 'waits for db' });

@@ -1,3 +1,4 @@
+import type { DataLoss } from '../../../api/index.js';
 import { errorText, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import type { TransferEvent } from '../../../features/transfer.js';
@@ -146,7 +147,19 @@ export class Reporter {
     if (!this.#warnings.has(text)) this.#warnings.set(text, () => this.#write(lines));
   }
 
-  /** The same on standard output, for a warning that is part of a plan. Further lines of the text stay lines. */
+  /** Shows at once what the command is about to delete or leave behind. Call it before the question and the deed. */
+  async warnOfLosses(losses: readonly DataLoss[]): Promise<void> {
+    for (const loss of losses) {
+      const { text, remedy, remedyCommand } = loss;
+      if (this.#warnings.has(text) && this.#warnings.get(text) === undefined) continue;
+      this.#warnings.set(text, undefined);
+      const advice = remedy === '' ? [] : [{ text: remedy, ...(remedyCommand !== '' && { command: remedyCommand }) }];
+      await this.#write(this.#prose(`warning: ${oneLine(text)}`, advice, '  '));
+      this.terminal.lossShown?.(loss);
+    }
+  }
+
+  /** Like {@link warn} on standard output, for a plan. Further lines of the text stay lines. */
   printWarning(text: string): void {
     if (!this.#warnings.has(text)) this.#warnings.set(text, () => this.print(`warning: ${text}`));
   }
