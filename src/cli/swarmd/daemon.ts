@@ -13,29 +13,31 @@ import {
   type Logger,
 } from '../../base/index.js';
 import { parseUnlockKey, tlsProblemOf } from '../../ca/index.js';
+import { isCrash, recordCrash } from '../../daemon/crash-record.js';
+import { createNode } from '../../daemon/create-node.js';
+import { engineTls } from '../../daemon/engine-access.js';
+import { checkEngineSwarm } from '../../daemon/engine-swarm.js';
+import { runEngine } from '../../daemon/engine.js';
+import { withListenFlag } from '../../daemon/flag-error.js';
+import { createLocalNode, ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
+import { raftTiming } from '../../daemon/raft-timing.js';
+import { createWorld, type World } from '../../daemon/world.js';
 import { warnOfEarlierUnit } from '../../features/machines/client/setup/installed.js';
 import type { NodeOptions } from '../../node/index.js';
-import { NodeDisk, raisePriority } from '../../platform/index.js';
+import { NodeDisk, PinoLogger, raisePriority } from '../../platform/index.js';
 import { thisHost } from '../../platform/machines/this-host.js';
 import { releaseMemoryAfterWork } from '../../platform/system/release-memory.js';
-import { isCrash, recordCrash } from './crash-record.js';
-import { createNode } from './create-node.js';
 import type { ServedDashboard } from './dashboard.js';
 import { checkEarlierState } from './earlier-state.js';
-import { engineTls } from './engine-access.js';
-import { checkEngineSwarm } from './engine-swarm.js';
-import { ENGINE_NODE_DIRECTORY, runEngine } from './engine.js';
 import { externalCasOf } from './external-ca.js';
-import { withListenFlag } from './flag-error.js';
 import { checkForcedState, checkSocketPath, isTcp } from './flag-rules.js';
 import type { DaemonFlags } from './flags.js';
 import { importFromFlags } from './import-docker.js';
+import { listenersOf } from './listeners.js';
 import { Observation } from './observation.js';
-import { raftTiming } from './raft-timing.js';
 import { restoreFromFlags } from './restore.js';
 import { withSecretFiles } from './secret-files.js';
 import { withDirectoryRemedy } from './state-directory.js';
-import { createWorld, type World } from './world.js';
 
 const DEFAULT_STATE_DIR = '/var/lib/swarmd';
 const DEFAULT_SOCKET = '/var/run/swarmd.sock';
@@ -51,7 +53,10 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
   setMaxListeners(0);
   const outside = { disk: new NodeDisk(), environment: process.env };
   const flags = await withSecretFiles(completed(given), outside.disk);
-  const world = await createWorld(flags, isTcp(flags.engineAddr) ? await engineTls(flags, outside) : undefined);
+  const world = await createWorld(flags, {
+    engineTls: isTcp(flags.engineAddr) ? await engineTls(flags, outside) : undefined,
+    log: PinoLogger.create({ level: flags.logLevel, format: logFormat(flags) }),
+  });
   const signal = stopSignal(world.deps.log);
   const onCrash = (error: unknown): void => recordCrash(flags.stateDir, error, world.deps.log);
   process.on('uncaughtExceptionMonitor', onCrash);
@@ -71,10 +76,7 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
     }
     if (flags.engineApi === undefined)
       await runNode(flags, restored?.unlockKey, withLinks(world, dashboard), observation, signal);
-    else {
-      const local = { url: flags.engineApi, controlSocket: controlSocket(flags), resumption: resumption(flags) };
-      await runEngine(flags, local, withLinks(world, dashboard), observation, signal);
-    }
+    else await runWithEngineApi(flags, flags.engineApi, withLinks(world, dashboard), observation, signal);
     return 0;
   } catch (error) {
     if (signal.aborted) return 0;
@@ -83,9 +85,28 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
   } finally {
     life.abort(canceled('swarmd'));
     await releasing;
-    await world.deps.executor.close();
-    world.closePlugins();
+    await world.close();
   }
+}
+
+/** Text for terminals, JSON for everything else. */
+function logFormat({ logFormat: format }: DaemonFlags): 'text' | 'json' {
+  if (format !== 'auto') return format;
+  return process.stderr.isTTY ? 'text' : 'json';
+}
+
+async function runWithEngineApi(
+  flags: DaemonFlags,
+  url: string,
+  world: World,
+  current: Observation,
+  signal: AbortSignal,
+): Promise<void> {
+  const resumed = resumption(flags);
+  const deps = { ...world.deps, listeners: listenersOf(flags) };
+  const node = createLocalNode(flags, controlSocket(flags), { ...world, deps }, current);
+  const startNode = () => node.resume(signal, resumed);
+  await runEngine(flags, { url, urlName: '--engine-api', node, current, startNode }, world, signal);
 }
 
 async function dashboardOf(

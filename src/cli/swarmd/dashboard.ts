@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { canceled, errorText, invalid, isUnspecifiedHost, joinHostPort, splitHostPort } from '../../base/index.js';
 import { createWebCertificate, parseCertificates, webFingerprint } from '../../ca/index.js';
 import { readKeyPair } from '../../ca/tls-files.js';
+import { blameOn } from '../../daemon/flag-error.js';
 import { Dashboard, managerAt, withSocket, type Grant, type Manager } from '../../dashboard/index.js';
 import type { DashboardLink } from '../../features/operator/manager/index.js';
 import type { Node, NodeDeps } from '../../node/index.js';
@@ -10,7 +11,6 @@ import { askLink } from '../../platform/http/http-request.js';
 import { HttpServer, type ServerTls } from '../../platform/index.js';
 import { PRODUCT_VERSION } from '../../platform/product.js';
 import { openPage } from '../page-file.js';
-import { blameOn } from './flag-error.js';
 
 /** Flags of the dashboard that a manager serves to others. */
 export interface DashboardFlags {

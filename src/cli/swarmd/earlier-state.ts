@@ -1,5 +1,5 @@
 import { refusal, type Disk } from '../../base/index.js';
-import { ENGINE_NODE_DIRECTORY } from './engine.js';
+import { ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
 import type { DaemonFlags } from './flags.js';
 
 /** Exists from the first start of a node until it leaves its swarm. */

@@ -1,37 +1,19 @@
 import type { ExternalCA } from '../../api/index.js';
+import type { EngineTlsFlags } from '../../daemon/engine-access.js';
+import type { DaemonSettings } from '../../daemon/settings.js';
 import type { DashboardFlags } from './dashboard.js';
-import type { AccessFlags, EngineTlsFlags } from './engine-access.js';
 import type { ObservationFlags } from './observation.js';
-import type { RaftFlags } from './raft-timing.js';
-import type { UserFlags } from './users.js';
 import type { SecretFlags } from './secret-files.js';
 
-export interface DaemonFlags
-  extends RaftFlags,
-    ObservationFlags,
-    SecretFlags,
-    AccessFlags,
-    UserFlags,
-    EngineTlsFlags,
-    DashboardFlags {
+export interface DaemonFlags extends DaemonSettings, ObservationFlags, SecretFlags, EngineTlsFlags, DashboardFlags {
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error' | 'silent';
   readonly logFormat: 'auto' | 'text' | 'json';
-  readonly stateDir: string;
-  readonly hostname?: string;
   readonly joinAddr?: string;
   readonly listenRemoteApi: string;
   readonly advertiseRemoteApi?: string;
   readonly listenControlApi?: string;
   readonly engineApi?: string;
-  readonly defaultAdvertiseAddr?: string;
   readonly executor: 'process' | 'docker';
-  readonly engineAddr: string;
-  readonly genericNodeResources?: string;
-  readonly allowDevice?: readonly string[];
-  readonly allowGpus?: boolean;
-  readonly allowPrivileged?: boolean;
-  readonly label: readonly string[];
-  readonly csiPlugin: readonly string[];
   readonly externalCa: readonly ExternalCA[];
   readonly autolock?: boolean;
   readonly forceNewCluster?: boolean;
@@ -39,7 +21,4 @@ export interface DaemonFlags
   readonly restore?: string;
   readonly restoreKey?: string;
   readonly restoreKeyFile?: string;
-  readonly gossipRelay: boolean;
-  readonly exec: boolean;
-  readonly overlayNetworks: boolean;
 }

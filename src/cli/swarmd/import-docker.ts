@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 
+import type { World } from '../../daemon/world.js';
 import { isFileLocked } from '../../platform/index.js';
-import type { World } from './world.js';
 
 /** Flags for replacing a Docker engine that is a manager. */
 export interface ImportFlags {

@@ -1,4 +1,5 @@
 import { sleep, splitHostPort, type Clock } from '../../base/index.js';
+import { blameOn } from '../../daemon/flag-error.js';
 import type { HttpResponse, IncomingRequest } from '../../engine-api/index.js';
 import {
   EXPOSITION_TYPE,
@@ -11,7 +12,6 @@ import type { Node } from '../../node/index.js';
 import { collectProcessMetrics, cpuProfile, EventLoopDelay, HttpServer } from '../../platform/index.js';
 import { PRODUCT_VERSION } from '../../platform/product.js';
 import { DebugPages } from './debug-pages.js';
-import { blameOn } from './flag-error.js';
 
 /** Flags with secret values. */
 const SECRET_FLAG = /^--(?:join-token|unlock-key|restore-key)(=|$)/;

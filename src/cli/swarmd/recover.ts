@@ -4,9 +4,9 @@ import { Command } from 'commander';
 
 import { Code, errorText, NEVER, SILENT_LOGGER, SwarmError } from '../../base/index.js';
 import { tlsProblemOf } from '../../ca/index.js';
+import { ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
 import { AesGcm, createRpcNetwork, CryptoRandom, NodeDisk, SystemClock, WEB_CRYPTO } from '../../platform/index.js';
 import { resumption } from './daemon.js';
-import { ENGINE_NODE_DIRECTORY } from './engine.js';
 import type { DaemonFlags } from './flags.js';
 import { withSecretFiles } from './secret-files.js';
 

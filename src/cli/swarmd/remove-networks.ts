@@ -3,10 +3,10 @@ import { resolve } from 'node:path';
 import { Command } from 'commander';
 
 import { NEVER, refusal } from '../../base/index.js';
+import { networkProcessOf } from '../../daemon/executor.js';
 import { CryptoRandom, PinoLogger, SystemClock } from '../../platform/index.js';
 import { overlayObstacle } from '../../platform/network/obstacle.js';
 import { removeDeadPlugins } from '../../platform/engine/plugin-server.js';
-import { networkProcessOf } from './executor.js';
 
 /** `swarmd remove-networks`. It shares two flags with `parent`. */
 export function removeNetworksCommand(parent: Command): Command {

@@ -6,6 +6,7 @@ import { resolve } from 'node:path';
 import { minuteText, msFromTimestamp } from '../../api/index.js';
 import { errorText, NEVER, refusal, shellWord, SILENT_LOGGER, splitHostPort, type Disk } from '../../base/index.js';
 import { formatUnlockKey } from '../../ca/index.js';
+import { ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
 import { completeAddress } from '../../engine-api/cluster/addresses.js';
 import { builtImages } from '../../features/backups/manager/index.js';
 import type { RestoredSwarm } from '../../features/machines/client/machine.js';
@@ -23,7 +24,6 @@ import {
   WEB_CRYPTO,
 } from '../../platform/index.js';
 import { openSource, type BackupSource } from './backup-source.js';
-import { ENGINE_NODE_DIRECTORY } from './engine.js';
 import { flagsToServe } from './listeners.js';
 import { rememberStart } from './restore.js';
 

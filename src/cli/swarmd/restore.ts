@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
 
 import { invalid } from '../../base/index.js';
+import { ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
+import type { World } from '../../daemon/world.js';
 import { StateFile } from '../../engine-api/index.js';
 import type { Restored } from '../../node/restore.js';
 import { BackupCipher } from '../../platform/index.js';
-import { ENGINE_NODE_DIRECTORY } from './engine.js';
-import type { World } from './world.js';
 
 /** Flags for starting from a backup. */
 export interface RestoreFlags {

@@ -3,11 +3,11 @@ import { resolve } from 'node:path';
 import { Command } from 'commander';
 
 import { errorText, invalid, NEVER, parseIp, refusal, sleep, type Clock } from '../../base/index.js';
+import { ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
 import { AddressChangeFile } from '../../engine-api/cluster/address-change.js';
 import { interfaceWith, isUnspecifiedAddress, resolveDataPathAddress } from '../../engine-api/cluster/addresses.js';
 import { StateFile } from '../../engine-api/index.js';
 import { hostInterfaces, NodeDisk, SystemClock, tlsTarget } from '../../platform/index.js';
-import { ENGINE_NODE_DIRECTORY } from './engine.js';
 import { managerAddress } from './program.js';
 
 /** A daemon that has just started waits 20 s for its node before it begins, and the restart takes up to 15 s. */

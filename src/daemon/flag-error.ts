@@ -1,4 +1,4 @@
-import { Code, SwarmError, toSwarmError } from '../../base/index.js';
+import { Code, SwarmError, toSwarmError } from '../base/index.js';
 
 /** Throws the error again, with the name of the flag that led to it. */
 export function blameOn(flag: string): (error: unknown) => never {

@@ -1,9 +1,9 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-import type { Disk, Logger } from '../../base/index.js';
-import { readCertificates, readKeyPair, type NamedFile } from '../../ca/tls-files.js';
-import { hostGroup, type EngineTls, type HttpAccess, type HttpAddress, type ServerTls } from '../../platform/index.js';
+import type { Disk, Logger } from '../base/index.js';
+import { readCertificates, readKeyPair, type NamedFile } from '../ca/tls-files.js';
+import { hostGroup, type EngineTls, type HttpAccess, type HttpAddress, type ServerTls } from '../platform/index.js';
 
 /** Members of this group may use Docker's socket. */
 const DEFAULT_GROUP = 'docker';

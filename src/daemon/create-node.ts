@@ -1,16 +1,20 @@
-import { Node, type NodeDeps, type NodeOptions } from '../../node/index.js';
-import { overlayObstacle } from '../../platform/network/obstacle.js';
-import type { DaemonFlags } from './flags.js';
+import { Node, type NodeDeps, type NodeOptions } from '../node/index.js';
+import { overlayObstacle } from '../platform/network/obstacle.js';
+import type { DaemonSettings } from './settings.js';
 import { RelayingNode } from './relaying-node.js';
 
 /** Flags that determine whether this node takes part in the gossip about networks. */
-export type NetworkFlags = Pick<DaemonFlags, 'gossipRelay' | 'overlayNetworks' | 'executor' | 'engineAddr'>;
+export type NetworkFlags = Pick<DaemonSettings, 'gossipRelay' | 'overlayNetworks' | 'executor' | 'engineAddr'>;
 
 /**
  * Creates the node. It relays the gossip of Docker engines, unless it takes part in the gossip itself or the user
  * disabled the relay.
  */
-export function createNode(flags: NetworkFlags & Pick<DaemonFlags, 'exec'>, given: NodeOptions, deps: NodeDeps): Node {
+export function createNode(
+  flags: NetworkFlags & Pick<DaemonSettings, 'exec'>,
+  given: NodeOptions,
+  deps: NodeDeps,
+): Node {
   const options = { ...given, noExec: !flags.exec };
   const relays = flags.gossipRelay && overlayRefusal(flags) !== undefined;
   return relays ? new RelayingNode(options, deps) : new Node(options, deps);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { Code, errorText, SwarmError } from '../../base/index.js';
+import { Code, errorText, SwarmError } from '../base/index.js';
 import { blameOn, withListenFlag } from './flag-error.js';
 
 const ADDRESSES = { '--listen-remote-api': '0.0.0.0:4242', '--listen-control-api': '/run/swarmd.sock' };

@@ -1,6 +1,6 @@
-import type { MachineEngine } from '../../engine-api/index.js';
-import { DockerClient, DockerMachineEngine, EngineGateway, type EngineTls } from '../../platform/index.js';
-import type { DaemonFlags } from './flags.js';
+import type { MachineEngine } from '../engine-api/index.js';
+import { DockerClient, DockerMachineEngine, EngineGateway, type EngineTls } from '../platform/index.js';
+import type { DaemonSettings } from './settings.js';
 
 /** The Docker engine of this machine, behind our Engine API. */
 export interface Machine extends Disposable {
@@ -11,7 +11,7 @@ export interface Machine extends Disposable {
 
 /** The engine that runs this node's containers; undefined with the process executor. */
 export function openMachine(
-  { executor, engineAddr }: Pick<DaemonFlags, 'executor' | 'engineAddr'>,
+  { executor, engineAddr }: Pick<DaemonSettings, 'executor' | 'engineAddr'>,
   tls: EngineTls | undefined,
 ): Machine | undefined {
   if (executor !== 'docker') return undefined;

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { makeDurableDirectory, SILENT_LOGGER } from '../../base/index.js';
-import { HttpServer, SystemClock } from '../../platform/index.js';
-import { SimDisk } from '../../sim/index.js';
+import { makeDurableDirectory, SILENT_LOGGER } from '../base/index.js';
+import { HttpServer, SystemClock } from '../platform/index.js';
+import { SimDisk } from '../sim/index.js';
 import { checkEngineSwarm } from './engine-swarm.js';
 
 let directory: string;

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 
 import { describe, expect, it } from 'vitest';
 
-import { SILENT_LOGGER } from '../../base/index.js';
-import { newKeyPair } from '../../ca/key-pair.test-helper.js';
-import type { HttpAccess } from '../../platform/index.js';
-import { SimDisk } from '../../sim/index.js';
+import { SILENT_LOGGER } from '../base/index.js';
+import { newKeyPair } from '../ca/key-pair.test-helper.js';
+import type { HttpAccess } from '../platform/index.js';
+import { SimDisk } from '../sim/index.js';
 import { engineAccess, type AccessFlags } from './engine-access.js';
 
 const { cert: CERTIFICATE, key: KEY } = await newKeyPair();

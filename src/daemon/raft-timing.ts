@@ -1,4 +1,4 @@
-import type { RaftTiming } from '../../manager/index.js';
+import type { RaftTiming } from '../manager/index.js';
 
 /** Flags for the timing of elections. */
 export interface RaftFlags {

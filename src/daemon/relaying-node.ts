@@ -1,6 +1,6 @@
-import { canceled, LinkedController } from '../../base/index.js';
-import { Node, type NodeDeps, type NodeOptions } from '../../node/index.js';
-import { GossipRelay } from '../../platform/index.js';
+import { canceled, LinkedController } from '../base/index.js';
+import { Node, type NodeDeps, type NodeOptions } from '../node/index.js';
+import { GossipRelay } from '../platform/index.js';
 
 /** A node that relays the gossip of Docker engines while it is a manager, so that they find each other. */
 export class RelayingNode extends Node {

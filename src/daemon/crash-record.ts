@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 
-import { errorText, isBug, type Logger } from '../../base/index.js';
-import { PRODUCT_VERSION } from '../../platform/product.js';
+import { errorText, isBug, type Logger } from '../base/index.js';
+import { PRODUCT_VERSION } from '../platform/product.js';
 
 const FILE = 'crash.json';
 

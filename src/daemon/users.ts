@@ -1,10 +1,10 @@
 import { hostname } from 'node:os';
 
-import { DAY_MS, isUnspecifiedHost, splitHostPort } from '../../base/index.js';
-import { certifyListener } from '../../ca/index.js';
-import { UserApi } from '../../engine-api/index.js';
-import type { Node, NodeDeps } from '../../node/index.js';
-import { HttpServer, type Gateway, type TlsByAddress, type ServerTls } from '../../platform/index.js';
+import { DAY_MS, isUnspecifiedHost, splitHostPort } from '../base/index.js';
+import { certifyListener } from '../ca/index.js';
+import { UserApi } from '../engine-api/index.js';
+import type { Node, NodeDeps } from '../node/index.js';
+import { HttpServer, type Gateway, type TlsByAddress, type ServerTls } from '../platform/index.js';
 import { blameOn } from './flag-error.js';
 
 export interface UserFlags {

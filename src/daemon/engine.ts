@@ -1,95 +1,51 @@
 import { dirname } from 'node:path';
 
-import { newId } from '../../base/index.js';
-import { rootIssuer } from '../../ca/index.js';
+import { newId } from '../base/index.js';
+import { rootIssuer } from '../ca/index.js';
 import {
   auditedApi,
   engineRoutes,
   EventLog,
   GuardedPrunes,
-  LocalNode,
   offeredVersion,
   Router,
-  type Resumption,
+  type LocalNode,
   type RouteContext,
-} from '../../engine-api/index.js';
-import { engineConnections } from '../../platform/engine/engine-connections.js';
-import {
-  hostInterfaces,
-  HttpServer,
-  parseHttpAddress,
-  runningInterfaces,
-  serveUpgraded,
-  sourceAddress,
-  systemInfo,
-} from '../../platform/index.js';
-import { API_VERSION, BUILD, MIN_API_VERSION, PRODUCT_VERSION } from '../../platform/product.js';
-import { isCrash, recordCrash } from './crash-record.js';
-import { createNode } from './create-node.js';
+} from '../engine-api/index.js';
+import { engineConnections } from '../platform/engine/engine-connections.js';
+import { HttpServer, parseHttpAddress, serveUpgraded, systemInfo } from '../platform/index.js';
+import { API_VERSION, BUILD, MIN_API_VERSION, PRODUCT_VERSION } from '../platform/product.js';
 import { engineAccess } from './engine-access.js';
 import { blameOn } from './flag-error.js';
-import type { DaemonFlags } from './flags.js';
-import { listenersOf } from './listeners.js';
+import type { CurrentNode } from './local-node.js';
 import { openMachine } from './machine.js';
-import type { Observation } from './observation.js';
-import { raftTiming } from './raft-timing.js';
+import type { DaemonSettings } from './settings.js';
 import type { World } from './world.js';
 
 const ENGINE_ID_FILE = 'engine-id';
 
-/** Subdirectory of the state directory for the node that the Engine API controls. */
-export const ENGINE_NODE_DIRECTORY = 'swarm';
-
-/** Addresses of this daemon, and options for restarting its node. */
+/** Where the Engine API is served, and for which node. */
 export interface EngineStart {
-  /** Address of the Engine API. */
   readonly url: string;
-  readonly controlSocket: string;
-  readonly resumption: Resumption;
+  /** The flag or option that has given the URL, for errors. */
+  readonly urlName: string;
+  readonly node: LocalNode;
+  readonly current: CurrentNode;
+  /** Starts the node. It is called once the API listens, and requests wait until it has resolved. */
+  readonly startNode: () => Promise<void>;
 }
 
-/** Serves the Engine API, which starts, stops and erases the node. */
+/** Serves the Engine API, which starts, stops and erases the node. Stops the node at its end. */
 export async function runEngine(
-  flags: DaemonFlags,
-  { url, controlSocket, resumption }: EngineStart,
+  flags: DaemonSettings,
+  { url, urlName, node, current, startNode }: EngineStart,
   world: World,
-  observation: Observation,
   signal: AbortSignal,
 ): Promise<void> {
   const { deps } = world;
   const { clock, random, log, disk } = deps;
   const address = parseHttpAddress(url);
   await disk.makeDirectory(flags.stateDir, 0o700);
-  const node: LocalNode = new LocalNode(
-    {
-      stateDir: `${flags.stateDir}/${ENGINE_NODE_DIRECTORY}`,
-      controlSocket,
-      defaultAdvertiseAddr: flags.defaultAdvertiseAddr ?? '',
-    },
-    {
-      disk,
-      clock,
-      log,
-      interfaces: hostInterfaces,
-      sourceAddress,
-      createNode: (options, dataPathAddr) => {
-        world.setAddresses(options.advertiseRemoteApi, dataPathAddr);
-        const created = createNode(
-          flags,
-          { ...options, timing: raftTiming(flags) },
-          { ...deps, listeners: listenersOf(flags), lostAddress: () => node.lostAddress(runningInterfaces()) },
-        );
-        observation.node = created;
-        return created;
-      },
-      onError: (error) => {
-        if (!isCrash(error)) return;
-        recordCrash(flags.stateDir, error, log);
-        deps.supervisor?.noteCrash(clock.nowMs());
-      },
-      removeTasks: (nodeId) => world.removeTasks(nodeId),
-    },
-  );
   const own = {
     id: await engineId(flags.stateDir, world),
     rootDir: flags.stateDir,
@@ -105,7 +61,7 @@ export async function runEngine(
   const volumes = deps.executor.localVolumes;
   const prunes =
     machine && volumes && new GuardedPrunes({ node, machine: machine.engine, volumes, clock, random, log });
-  const users = () => observation.node?.users();
+  const users = () => current.node?.users();
   const context: RouteContext = {
     node,
     clock,
@@ -142,24 +98,24 @@ export async function runEngine(
   };
   const access = await engineAccess(flags, address, { disk, log, environment: process.env });
   if (address.kind === 'unix') {
-    await disk.makeDirectory(dirname(address.path), 0o755).catch(blameOn('--engine-api'));
+    await disk.makeDirectory(dirname(address.path), 0o755).catch(blameOn(urlName));
   }
   const server: HttpServer = await HttpServer.listen(address, answers, machine?.gateway, {
     ...access,
     hasSessions: true,
-  }).catch(blameOn('--engine-api'));
+  }).catch(blameOn(urlName));
   let userServer: HttpServer | undefined;
   try {
     const { listenUsers } = flags;
     if (listenUsers !== undefined) {
       const { serveUsers } = await import('./users.js');
-      const serving = { ...deps, node: () => observation.node, gateway: machine?.gateway };
+      const serving = { ...deps, node: () => current.node, gateway: machine?.gateway };
       userServer = await serveUsers({ ...flags, listenUsers }, [versions, { context, events, router, users }], serving);
     }
     await Promise.all([
       events.run(signal),
       prunes?.run(signal),
-      node.resume(signal, resumption).then(() => {
+      startNode().then(() => {
         isResumed = true;
         resumed.resolve();
         log.info({ 'engine.api': url }, 'Engine API is served');

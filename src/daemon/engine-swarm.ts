@@ -1,6 +1,6 @@
-import { refusal, within, type Clock, type Disk, type Logger } from '../../base/index.js';
-import { DockerClient, type EngineInfo, type EngineTls } from '../../platform/index.js';
-import type { DaemonFlags } from './flags.js';
+import { refusal, within, type Clock, type Disk, type Logger } from '../base/index.js';
+import { DockerClient, type EngineInfo, type EngineTls } from '../platform/index.js';
+import type { DaemonSettings } from './settings.js';
 
 /** Timeout for asking the engine. If the engine is down, the node waits for it later. */
 const ANSWER_TIMEOUT_MS = 5_000;
@@ -11,13 +11,13 @@ const ANSWER_TIMEOUT_MS = 5_000;
  * @throws SwarmError FailedPrecondition with the remedies.
  */
 export async function checkEngineSwarm(
-  { executor, engineAddr }: Pick<DaemonFlags, 'executor' | 'engineAddr'>,
+  { executor, engineAddr }: Pick<DaemonSettings, 'executor' | 'engineAddr'>,
   tls: EngineTls | undefined,
   nodeDir: string,
   { disk, clock, log }: { readonly disk: Pick<Disk, 'exists'>; readonly clock: Clock; readonly log: Logger },
   signal: AbortSignal,
 ): Promise<void> {
-  if (executor !== 'docker' || !(await isInSwarm(new DockerClient(engineAddr, tls), clock, signal))) return;
+  if (executor !== 'docker' || !(await isEngineInSwarm(new DockerClient(engineAddr, tls), clock, signal))) return;
   const message =
     `the Docker Engine at ${engineAddr} is in a swarm itself: take over that swarm (--import-docker), ` +
     `take the engine out (docker -H ${engineAddr} swarm leave), or name another with --engine-addr`;
@@ -25,7 +25,8 @@ export async function checkEngineSwarm(
   log.warn({}, message);
 }
 
-async function isInSwarm(client: DockerClient, clock: Clock, signal: AbortSignal): Promise<boolean> {
+/** False if the engine does not answer. Closes the client. */
+export async function isEngineInSwarm(client: DockerClient, clock: Clock, signal: AbortSignal): Promise<boolean> {
   try {
     const { Swarm: swarm } = await within(clock, ANSWER_TIMEOUT_MS, signal, (limited) =>
       client.json<EngineInfo>({ method: 'GET', path: '/info' }, limited),

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 
-import { parseGenericResources } from '../../api/index.js';
-import { cutAt, NEVER, shellWord, splitHostPort, Supervisor } from '../../base/index.js';
-import { joinCsiPlugins, parseCsiPlugins, SocketCsiPlugins } from '../../executors/csi-plugins.js';
-import type { NodeDeps } from '../../node/index.js';
+import { parseGenericResources } from '../api/index.js';
+import { cutAt, NEVER, shellWord, splitHostPort, Supervisor, type Logger } from '../base/index.js';
+import { joinCsiPlugins, parseCsiPlugins, SocketCsiPlugins } from '../executors/csi-plugins.js';
+import type { NodeDeps } from '../node/index.js';
 import {
   AesGcm,
   BackupCipher,
@@ -16,21 +16,20 @@ import {
   NodeHttpPoster,
   NodeHttpsClient,
   NodeOutsideWeb,
-  PinoLogger,
   PluginSecretDrivers,
   SqliteAgentDatabase,
   SystemClock,
   WEB_CRYPTO,
   type EngineTls,
-} from '../../platform/index.js';
-import { nodeLogs } from '../../platform/log-store/node-logs.js';
-import { SqliteHistoryFile } from '../../platform/storage/history-file.js';
-import { kernelBootId } from '../../platform/system/proc.js';
-import { PRODUCT_VERSION, SWARMD_PATH } from '../../platform/product.js';
+} from '../platform/index.js';
+import { nodeLogs } from '../platform/log-store/node-logs.js';
+import { SqliteHistoryFile } from '../platform/storage/history-file.js';
+import { kernelBootId } from '../platform/system/proc.js';
+import { PRODUCT_VERSION, SWARMD_PATH } from '../platform/product.js';
 import { lastCrashMs } from './crash-record.js';
 import { flagRefusal, overlayRefusal } from './create-node.js';
-import { createExecutor } from './executor.js';
-import type { DaemonFlags } from './flags.js';
+import { createOurExecutor, type CreateExecutor } from './executor.js';
+import type { DaemonSettings } from './settings.js';
 
 /**
  * Resolution of the event loop delays. `swarmctl cluster doctor` only reports delays above half a second, and a finer
@@ -45,21 +44,29 @@ export interface World {
   readonly engineTls: EngineTls | undefined;
   /** Tells the networks which addresses the user has given: `host:port`, and a host or nothing. */
   readonly setAddresses: (advertised: string | undefined, dataPath: string) => void;
-  /** Closes the connections to plugins. */
-  readonly closePlugins: () => void;
+  /** Closes the executor and the connections to plugins, after the node has ended. */
+  readonly close: () => Promise<void>;
   /** Removes what tasks of this node left behind. Called when the node leaves its swarm. */
   readonly removeTasks: (nodeId: string) => Promise<void>;
 }
 
-/** Creates the implementations for these flags. Throws InvalidArgument that names a wrong flag. */
-export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Promise<World> {
+/** What the program that runs the node brings. */
+export interface WorldDeps {
+  readonly log: Logger;
+  readonly engineTls?: EngineTls | undefined;
+  /** Default: the one of ours that the settings name. */
+  readonly createExecutor?: CreateExecutor | undefined;
+}
+
+/** Creates the implementations for these settings. Throws InvalidArgument that names a wrong flag. */
+export async function createWorld(flags: DaemonSettings, given: WorldDeps): Promise<World> {
+  const { log, engineTls, createExecutor = createOurExecutor } = given;
   const clock = new SystemClock();
   const random = new CryptoRandom();
-  const log = PinoLogger.create({ level: flags.logLevel, format: logFormat(flags) });
   const refusal = overlayRefusal(flags);
   if (flags.executor === 'docker' && refusal !== undefined) {
     log.warn({ reason: refusal }, 'this node takes no part in overlay networks');
-    const { ownerOfNetworks } = await import('../../platform/network-process/client.js');
+    const { ownerOfNetworks } = await import('../platform/network-process/client.js');
     const remedy = 'stop swarmd, and run "swarmd remove-networks"';
     if (ownerOfNetworks() === flags.stateDir)
       log.warn({ remedy }, 'the networks of an earlier run are still on this machine');
@@ -86,7 +93,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
   );
   const network = createRpcNetwork({ clock, log });
   const named = new SocketCsiPlugins(parseCsiPlugins(flags.csiPlugin), `${flags.stateDir}/csi`, { network });
-  const docker = flags.executor === 'docker' ? await import('../../executors/docker/index.js') : undefined;
+  const docker = flags.executor === 'docker' ? await import('../executors/docker/index.js') : undefined;
   const managed = docker && new docker.EnginePlugins(flags.engineAddr);
   const csiPlugins =
     docker === undefined || managed === undefined
@@ -95,7 +102,8 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
   return {
     engineTls,
     setAddresses: (addr, dataPath) => setAddresses?.({ advertised: addr ? splitHostPort(addr).host : '', dataPath }),
-    closePlugins: () => {
+    close: async () => {
+      await executor.close();
       csiPlugins.close();
       managed?.close();
     },
@@ -117,7 +125,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
       aead: new AesGcm(),
       backupCrypto: new BackupCipher(),
       executor,
-      loadManager: () => import('../../node/manager-code.js'),
+      loadManager: () => import('../node/manager-code.js'),
       secretDrivers: new PluginSecretDrivers({}, managed === undefined ? {} : { managed }),
       openDatabase: (path) => new SqliteAgentDatabase(path, clock),
       openLogs: (path) => nodeLogs(path, { clock }),
@@ -131,15 +139,9 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
 }
 
 /** Names the program by its path, because `sudo` may not find it. Never holds the key itself: it goes into the log. */
-function recoverLine({ stateDir, unlockKeyFile }: DaemonFlags, isLocked: boolean): string {
+function recoverLine({ stateDir, unlockKeyFile }: DaemonSettings, isLocked: boolean): string {
   const key = isLocked ? ['--unlock-key-file', unlockKeyFile === undefined ? 'FILE' : resolve(unlockKeyFile)] : [];
   return [SWARMD_PATH, 'recover', '--state-dir', stateDir, ...key].map(shellWord).join(' ');
-}
-
-/** Text for terminals, JSON for everything else. */
-function logFormat({ logFormat: format }: DaemonFlags): 'text' | 'json' {
-  if (format !== 'auto') return format;
-  return process.stderr.isTTY ? 'text' : 'json';
 }
 
 function labelsOf(given: readonly string[]): Record<string, string> {
