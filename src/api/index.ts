@@ -47,4 +47,4 @@ export * from './task-transitions.js';
 export * from './task.js';
 export * from './time.js';
 export * from './volume-state.js';
-export { causeInOldReason, isUnsupportedInOldOutcome, waitInOldLabel, waitInOldMessage } from './old-sentences.js';
+export * from './old-sentences.js';

@@ -1,5 +1,7 @@
-// Reads state that has no note: releases up to 0.9.0 store only these sentences, and stock managers drop notes.
-// The sentences here never change, whatever the current ones say.
+// The only file that finds its way by the words of another program's sentences. Earlier releases store and send some
+// facts only as sentences, and read them back from ours. Stock managers drop the typed notes. So the sentences here
+// never change, whatever the current ones say.
+import { PlannedStep_Action, PlannedStep_Cause, type PlannedStep } from './messages.js';
 
 interface OldWait {
   readonly state: 'waiting' | 'blocked' | 'failed';
@@ -55,4 +57,43 @@ export function isUnsupportedInOldOutcome(error: string): boolean {
     'it runs processes, and has no volumes',
     'its swarmd is too old for this: upgrade it',
   ].includes(error);
+}
+
+const WARNING = 'warning: ';
+
+/** How the `detail` of a planned step begins. */
+export const CAUSE_SENTENCES: Readonly<Record<PlannedStep_Cause, string>> = {
+  [PlannedStep_Cause.NO_CAUSE]: '',
+  [PlannedStep_Cause.NEW_DATA]: 'new data',
+  [PlannedStep_Cause.NEW_LABELS]: 'new labels',
+  [PlannedStep_Cause.JOB_RUNS_AGAIN]: 'the job runs again',
+  [PlannedStep_Cause.HAS_COMPLETED]: 'it has completed, and does not run again',
+  [PlannedStep_Cause.IS_RETRIED]: 'it has failed, and is retried',
+  [PlannedStep_Cause.STARTS_AGAIN]: 'it is stopped, and starts again',
+};
+
+/** Adds the sentence from which clients up to 0.14.0 read the step's cause, reason and warnings. */
+export function withOldDetail(step: PlannedStep): PlannedStep {
+  const { reason = '', warnings } = step;
+  return { ...step, reason, detail: [reason, ...warnings.map((text) => WARNING + text)].filter(Boolean).join('; ') };
+}
+
+/** Fills in the fields that leaders up to 0.14.0 do not send. */
+export function stepFromOldDetail(step: PlannedStep): PlannedStep {
+  if (step.reason !== undefined) return step;
+  if (step.action === PlannedStep_Action.REFUSE) return { ...step, reason: step.detail };
+  const [reason = '', ...warnings] = step.detail.split(new RegExp(`(?:^|; )${WARNING}`));
+  const causes = Object.values(PlannedStep_Cause).filter((value) => typeof value === 'number');
+  const cause = causes.find((one) => CAUSE_SENTENCES[one] === reason.split('; ')[0]) ?? PlannedStep_Cause.NO_CAUSE;
+  return { ...step, cause, reason, warnings };
+}
+
+/** The text of the warning, if this line of a list of notes or of a move's steps is one. */
+export function warningInLine(line: string): string | undefined {
+  return line.toLowerCase().startsWith(WARNING) ? line.slice(WARNING.length) : undefined;
+}
+
+/** Replaces SwarmKit's message about a paused update, which names a task by its id. */
+export function withPausedUpdateAs(text: string, replacement: string): string {
+  return text.replaceAll(/update paused due to failure or early termination of task [^\s;]+/g, replacement);
 }

@@ -1,4 +1,4 @@
-import { minuteText } from '../../api/index.js';
+import { minuteText, warningInLine } from '../../api/index.js';
 import { counted, errorText, oneLine, refusal } from '../../base/index.js';
 import type { NetworkOptionsEvent } from '../../features/encryption/client/network-options.js';
 import type { AddEvent, AddRequest } from '../../features/machines/client/add-checks.js';
@@ -152,7 +152,10 @@ export async function add(first: Session, world: World, host: string, flags: Add
 
 /** An event is news, or else the current text of the machine's step. */
 async function showEvent({ report }: Session, host: string, kind: string, text: string): Promise<void> {
-  if (kind in NEWS_TEXTS) return report.tell([text.replace(/^(warning: )?/, (start) => `${start}${host}: `)]);
+  if (kind in NEWS_TEXTS) {
+    const warning = warningInLine(text);
+    return report.tell([warning === undefined ? `${host}: ${text}` : `warning: ${host}: ${warning}`]);
+  }
   await report.detail(oneLine(`${host}: ${text}`));
   await report.step({ label: host, state: kind === 'done' ? 'done' : 'running', detail: text });
 }

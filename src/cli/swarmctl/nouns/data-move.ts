@@ -1,5 +1,5 @@
-import type { MoveDataResponse } from '../../../api/index.js';
-import { listOf, oneLine } from '../../../base/index.js';
+import { warningInLine, type MoveDataResponse } from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
 import { moveVolumes, outageMsOf, UNLESS_SWITCHED } from '../../../features/data/client/volumes.js';
 import { asStep, followAsStep, type ShowStep } from '../as-step.js';
 import { readVolumeNames } from '../names.js';
@@ -50,10 +50,10 @@ function move(session: Session, request: MoveRequest, show: ShowStep): Promise<M
   const startsMs = new Map<string, number>();
   return moveVolumes(session, request, ({ step, bytes, totalBytes }) => {
     const nowMs = session.clock.monotonicMs();
-    const isFirst = !startsMs.has(step);
-    if (isFirst) startsMs.set(step, nowMs);
+    if (!startsMs.has(step)) startsMs.set(step, nowMs);
     // A warning comes before the outage, while Ctrl-C can still avoid it.
-    if (step.startsWith('warning: ')) return isFirst ? session.report.note(oneLine(step)) : undefined;
+    const warning = warningInLine(step);
+    if (warning !== undefined) return session.report.warn(warning);
     const elapsedMs = nowMs - (startsMs.get(step) ?? nowMs);
     return show(step, { amount: bytes === 0n ? '' : copyProgress(bytes, totalBytes, elapsedMs) });
   });

@@ -1,4 +1,9 @@
-import { PlannedStep_Action, PlannedStep_Kind, PlanServiceResponseSchema } from '../../../api/index.js';
+import {
+  PlannedStep_Action,
+  PlannedStep_Cause,
+  PlannedStep_Kind,
+  PlanServiceResponseSchema,
+} from '../../../api/index.js';
 import { inOrder } from '../../../client/text/deploy-plan.js';
 import type { ShownStep } from '../../../features/deployments/client/plan-view.js';
 import type { ShownPlan } from '../../../features/explain/manager/shown-plan.js';
@@ -8,15 +13,19 @@ import { messageJson, renderJson } from '../render/json.js';
 const FILE_ACTIONS = { add: 'create', fill: 'create', change: 'update', remove: 'remove' } as const;
 
 export function deployPlanJson(steps: readonly ShownStep[], files: readonly FileChange[] = []): string {
-  const rows = inOrder(steps).map(({ kind, name, action, detail, stranded, volumeSwitches, plan }) => ({
-    kind: PlannedStep_Kind[kind].toLowerCase(),
-    name,
-    action: PlannedStep_Action[action].toLowerCase(),
-    ...(detail === '' ? {} : { detail }),
-    ...(stranded === 0 ? {} : { stranded }),
-    ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),
-    ...(plan === undefined ? {} : { plan: planJson(plan) }),
-  }));
+  const rows = inOrder(steps).map(
+    ({ kind, name, action, detail, cause, warnings, stranded, volumeSwitches, plan }) => ({
+      kind: PlannedStep_Kind[kind].toLowerCase(),
+      name,
+      action: PlannedStep_Action[action].toLowerCase(),
+      ...(detail === '' ? {} : { detail }),
+      ...(cause === PlannedStep_Cause.NO_CAUSE ? {} : { cause: PlannedStep_Cause[cause].toLowerCase() }),
+      ...(warnings.length === 0 ? {} : { warnings }),
+      ...(stranded === 0 ? {} : { stranded }),
+      ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),
+      ...(plan === undefined ? {} : { plan: planJson(plan) }),
+    }),
+  );
   return renderJson([
     ...rows,
     ...files.map(({ path, action }) => ({ kind: 'file', name: path, action: FILE_ACTIONS[action] })),

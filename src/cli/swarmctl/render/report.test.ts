@@ -44,7 +44,8 @@ describe('in a pipe', () => {
     const { terminal, report } = setUp();
     const remedy = { remedy: 'to return to it', remedyCommand: 'swarmctl data restore pg --undo' };
     const loss = create(DataLossSchema, { name: 'pg', text: 'pg on h1 is left behind', ...remedy });
-    await report.warnOfLosses([loss, loss]);
+    await report.warnOfLosses([loss]);
+    report.warn(loss.text);
     expect(terminal.err).toBe(
       'warning: pg on h1 is left behind\n  to return to it:\n    swarmctl data restore pg --undo\n',
     );
@@ -82,7 +83,7 @@ describe('in a pipe', () => {
     expect(terminal.err).toMatch(/^ {2}> image {2}2(\.0)? KiB of 4(\.0)? KiB, /);
   });
 
-  test('warnings stand once, above the result, and details need --verbose', async () => {
+  test('warnings come at once and only once, and details need --verbose', async () => {
     const { terminal, report } = setUp();
     report.warn('no backup', { text: 'to make one', command: 'swarmctl data backup' });
     await report.detail('slot 1');
@@ -91,7 +92,7 @@ describe('in a pipe', () => {
     report.warn('no backup');
     await report.settle();
     expect(terminal.err).toBe(
-      'a  [2Jnote\nwarning: no backup\n  to make one:\n    swarmctl data backup\ndone\nto look:\n  swarmctl stack ps\n',
+      'warning: no backup\n  to make one:\n    swarmctl data backup\na  [2Jnote\ndone\nto look:\n  swarmctl stack ps\n',
     );
   });
 

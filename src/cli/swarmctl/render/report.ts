@@ -1,4 +1,4 @@
-import type { DataLoss } from '../../../api/index.js';
+import { warningInLine, type DataLoss } from '../../../api/index.js';
 import { errorText, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import type { TransferEvent } from '../../../features/transfer.js';
@@ -64,8 +64,8 @@ export interface ReporterOptions {
  */
 export class Reporter {
   readonly #steps = new Map<string, TimedStep>();
-  /** How to show each warning. Undefined once it was shown. */
-  readonly #warnings = new Map<string, (() => Promise<void>) | undefined>();
+  /** The warnings so far. Each promise resolves when its lines are written. */
+  readonly #warnings = new Map<string, Promise<void>>();
   /** What is known about an error that is on its way to the end of the command. */
   #explanation: FailureParts = {};
   #drawnRows = 0;
@@ -141,36 +141,33 @@ export class Reporter {
     return this.above(() => this.terminal.write(joined(this.#prose(text))));
   }
 
-  /** Keeps a warning until the question, the result or the end of the command. Each is shown once. */
+  /** Shows a warning at once, so that it never follows the deed that it warns of. Each is shown once. */
   warn(text: string, ...remedies: readonly Advice[]): void {
-    const lines = this.#prose(`warning: ${oneLine(text)}`, remedies, '  ');
-    if (!this.#warnings.has(text)) this.#warnings.set(text, () => this.#write(lines));
+    this.#showOnce(text, () => this.#write(this.#prose(`warning: ${oneLine(text)}`, remedies, '  ')));
   }
 
-  /** Shows at once what the command is about to delete or leave behind. Call it before the question and the deed. */
+  /** The same on standard output, for a warning that is part of a plan. Further lines of the text stay lines. */
+  printWarning(text: string): void {
+    this.#showOnce(text, () => this.print(`warning: ${text}`));
+  }
+
+  /** Shows what the command is about to delete or leave behind. Call it before the question and the deed. */
   async warnOfLosses(losses: readonly DataLoss[]): Promise<void> {
     for (const loss of losses) {
       const { text, remedy, remedyCommand } = loss;
-      if (this.#warnings.has(text) && this.#warnings.get(text) === undefined) continue;
-      this.#warnings.set(text, undefined);
       const advice = remedy === '' ? [] : [{ text: remedy, ...(remedyCommand !== '' && { command: remedyCommand }) }];
-      await this.#write(this.#prose(`warning: ${oneLine(text)}`, advice, '  '));
+      this.warn(text, ...advice);
+      await this.#warnings.get(text);
       this.terminal.lossShown?.(loss);
     }
   }
 
-  /** Like {@link warn} on standard output, for a plan. Further lines of the text stay lines. */
-  printWarning(text: string): void {
-    if (!this.#warnings.has(text)) this.#warnings.set(text, () => this.print(`warning: ${text}`));
-  }
-
-  /** For lines that a manager or the client has worded: those that begin with `warning:` are kept, the others are notes. */
+  /** For a list of notes in which some begin with `warning:`. Those come last. */
   async tell(texts: readonly string[]): Promise<void> {
-    for (const text of texts) {
-      const warning = /^warning: (.*)/is.exec(text)?.[1];
-      const [first = '', ...rest] = warning?.split('\n') ?? [];
-      if (warning === undefined) await this.note(text);
-      else this.warn(first, ...rest.map((line) => ({ text: line.trim() })));
+    for (const text of texts) if (warningInLine(text) === undefined) await this.note(text);
+    for (const warning of texts.flatMap((text) => warningInLine(text) ?? [])) {
+      const [first = '', ...rest] = warning.split('\n');
+      this.warn(first, ...rest.map((line) => ({ text: line.trim() })));
     }
   }
 
@@ -179,14 +176,14 @@ export class Reporter {
     this.#explanation = { ...this.#explanation, ...parts };
   }
 
-  /** Shows the warnings, the result, and what the user can do next. `isOutput` puts the result on standard output. */
+  /** Shows the result, and what the user can do next. `isOutput` puts the result on standard output. */
   async result(text: string, { next = [], isOutput = false }: ResultOptions = {}): Promise<void> {
     await this.settle();
     if (text !== '') await (isOutput ? this.print(text) : this.note(text));
     await this.#write(next.flatMap((advice) => this.#advice(advice)));
   }
 
-  /** Shows the warnings, the cause, the log lines, what runs now, and the next step. */
+  /** Shows the cause, the log lines, what runs now, and the next step. */
   async failure(error: unknown, isInterrupted = false): Promise<void> {
     const { interruption, logs = [], standing = [], next } = error instanceof Failure ? error.parts : this.#explanation;
     const message = isInterrupted && !(error instanceof Failure) ? interruption : errorText(error);
@@ -204,13 +201,10 @@ export class Reporter {
     ]);
   }
 
-  /** Leaves the steps as they are, and shows the warnings. Questions and the end of a command call it. */
+  /** Leaves the steps as they are, and waits until the warnings are written. Questions and the end of a command call it. */
   async settle(): Promise<void> {
     this.#forgetSteps();
-    for (const [text, show] of this.#warnings) {
-      this.#warnings.set(text, undefined);
-      await show?.();
-    }
+    await Promise.all(this.#warnings.values());
   }
 
   /** Lets `write` put whole lines on the terminal: above steps that continue, or below those that have ended. */
@@ -223,6 +217,14 @@ export class Reporter {
     if (this.#drawnRows === 0) return write();
     // No await between the three, or the timer could draw in between.
     await Promise.all([this.#draw(0), write(), this.#draw()]);
+  }
+
+  #showOnce(text: string, show: () => Promise<void>): void {
+    if (this.#warnings.has(text)) return;
+    const shown = show();
+    // A failure to write is thrown by `settle`.
+    shown.catch(() => undefined);
+    this.#warnings.set(text, shown);
   }
 
   #forgetSteps(): void {

@@ -5,6 +5,7 @@ import {
   isRunnable,
   TaskState,
   taskState,
+  withPausedUpdateAs,
   type DeployedService,
   type Deployment,
   type Task,
@@ -57,11 +58,10 @@ export class DeploymentView {
   inUsersWords(deployment: Deployment, text: string): string {
     if (this.isVerbose) return text;
     const names = new Set(deployment.services.map(({ name }) => name));
-    return text
-      .replaceAll(/update paused due to failure or early termination of task [^\s;]+/g, 'its new version has failed')
-      .replaceAll(/(?:swarmctl|docker) [^;]*|[\w./-]+/g, (word) =>
-        names.has(word) ? this.nameOf(deployment, word) : word,
-      );
+    return withPausedUpdateAs(text, 'its new version has failed').replaceAll(
+      /(?:swarmctl|docker) [^;]*|[\w./-]+/g,
+      (word) => (names.has(word) ? this.nameOf(deployment, word) : word),
+    );
   }
 
   /** They only add to the words, so a failure does not count. */

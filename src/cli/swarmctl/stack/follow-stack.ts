@@ -116,20 +116,17 @@ async function failureOf(session: Session, deployment: Deployment, view: Deploym
 
 /** Services that stand alike share a line. Those that are down come last. */
 function standingLines(deployment: Deployment, view: DeploymentView, haveAllStarted = false): readonly string[] {
-  const standings = deployment.services.flatMap((member) => {
-    const text = standingOf(haveAllStarted ? { ...member, state: DeployedService_State.DONE } : member);
-    return text === undefined ? [] : { name: view.nameOf(deployment, member.name), text };
+  const standings = deployment.services.flatMap((service) => {
+    const shown = haveAllStarted ? { ...service, state: DeployedService_State.DONE } : service;
+    const standing = standingOf(shown, { isBrief: !view.isVerbose });
+    return standing === undefined ? [] : { ...standing, name: view.nameOf(deployment, service.name) };
   });
   if (view.isVerbose) return standings.map(({ name, text }) => `${name} ${text}`);
-  const brief = (text: string) =>
-    text.replace(': no task runs; its tasks continue starting', ' until its new tasks are ready');
-  return [...Map.groupBy(standings, ({ text }) => brief(text))]
-    .map(([text, alike]) => {
-      const names = listOf(alike.map(({ name }) => name));
-      if (alike.length === 1) return `${names} ${text}`;
-      return /^runs (unchanged|the new version)$/.test(text)
-        ? `${names} ${text.replace('runs', 'run')}`
-        : `each of ${names} ${text}`;
-    })
-    .sort((a, b) => Number(a.includes('DOWN')) - Number(b.includes('DOWN')));
+  const downLast = standings.toSorted((a, b) => Number(a.isDown) - Number(b.isDown));
+  return [...Map.groupBy(downLast, ({ text }) => text)].map(([text, alike]) => {
+    const names = listOf(alike.map(({ name }) => name));
+    if (alike.length === 1) return `${names} ${text}`;
+    const plural = alike[0]?.plural;
+    return plural === undefined ? `each of ${names} ${text}` : `${names} ${plural}`;
+  });
 }

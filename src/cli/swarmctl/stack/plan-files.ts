@@ -2,7 +2,9 @@ import {
   create,
   DeclaredStackSchema,
   PlannedStep_Action,
+  PlannedStep_Cause,
   PlannedStep_Kind,
+  withOldDetail,
   type PlannedStep,
 } from '../../../api/index.js';
 import { readStackFile, type StackFileDeps } from '../../../client/stack-file/read-stack-file.js';
@@ -51,12 +53,12 @@ export async function planFiles(
 /** The docker command leaves a network as it is, whatever the file says. */
 function asWarning(step: PlannedStep): PlannedStep {
   if (step.action !== PlannedStep_Action.REFUSE) return step;
-  return { ...step, action: PlannedStep_Action.NONE, detail: `warning: ${step.detail}` };
+  return withOldDetail({ ...step, action: PlannedStep_Action.NONE, reason: '', warnings: [step.reason ?? ''] });
 }
 
 /** Only swarmctl's own deployments give a failed service another try. */
 function withoutRetry(step: ShownStep): ShownStep {
   return step.kind === PlannedStep_Kind.SERVICE && step.action === PlannedStep_Action.NONE
-    ? { ...step, detail: '' }
+    ? { ...step, detail: '', cause: PlannedStep_Cause.NO_CAUSE, reason: '', warnings: [] }
     : step;
 }

@@ -1,4 +1,4 @@
-import { HIDDEN, isSwarmImage, PlannedStep_Action, PlannedStep_Kind } from '../../../api/index.js';
+import { HIDDEN, isSwarmImage, PlannedStep_Action, PlannedStep_Cause, PlannedStep_Kind } from '../../../api/index.js';
 import { counted, listOf, oneLine } from '../../../base/index.js';
 import { carriesFiles, inOrder, keptText } from '../../../client/text/deploy-plan.js';
 import type { PlanView, ShownStep } from '../../../features/deployments/client/plan-view.js';
@@ -33,10 +33,10 @@ export function planSummary(stack: string, steps: readonly ShownStep[], view: Pl
   const rows = [
     ...services.flatMap((step) => serviceRow(step, view) ?? []),
     ...[...Map.groupBy(backups, ({ action }) => action)].flatMap(([action, jobs]) => backupRow(action, jobs) ?? []),
-    ...others.map(({ kind, name, action, detail }) => ({
+    ...others.map(({ kind, name, action, reason }) => ({
       name: `${PlannedStep_Kind[kind].toLowerCase()} ${shortName(stack, name)}`,
       action: action === REFUSE ? 'refused' : PlannedStep_Action[action].toLowerCase(),
-      why: action === REFUSE ? '' : withoutWarning(detail),
+      why: action === REFUSE ? '' : reason,
     })),
   ].map((row) => ({ ...row, name: shortName(stack, row.name) }));
   const files = fileChangeLines(view.files ?? []);
@@ -92,8 +92,8 @@ function totalsOf(changing: number, unchanged: number): string {
 
 /** Such as `new image; MODE and TOKEN change; replicas 1 -> 3`. */
 export function changesText(changes: readonly Change[], age: 'new' | 'earlier' = 'new'): string {
-  const isNewValue = ({ kind, title }: Change): boolean => kind === 'changed' && title.startsWith('variable ');
-  const variables = changes.filter(isNewValue).map(({ title }) => title.replace('variable ', ''));
+  const isNewValue = ({ kind, variable }: Change): boolean => kind === 'changed' && variable !== undefined;
+  const variables = changes.filter(isNewValue).flatMap(({ variable }) => variable ?? []);
   const meant = changes.filter(({ title }) => !OWN_LABEL.test(title));
   const imageFirst = (meant.length > 0 ? meant : changes).toSorted(
     (a, b) => Number(b.topic === 'image') - Number(a.topic === 'image'),
@@ -117,29 +117,28 @@ function changeText({ kind, title, topic, before, after }: Change, age: string):
 }
 
 function serviceRow(step: ShownStep, { spared = [] }: PlanView): PlanRow | undefined {
-  const { name, action, plan, isJob } = step;
-  const detail = withoutWarning(step.detail);
+  const { name, action, cause, reason, plan, isJob } = step;
   switch (action) {
     case CREATE:
-      return { name, action: isJob ? 'run' : 'create', why: detail };
+      return { name, action: isJob ? 'run' : 'create', why: reason };
     case UPDATE:
       return {
         name,
         action: updateText(step),
-        why: [changesText(plan?.differences ?? []), detail].filter(Boolean).join('; '),
+        why: [changesText(plan?.differences ?? []), reason].filter(Boolean).join('; '),
       };
     case REMOVE:
-      return { name, action: 'remove', why: detail };
+      return { name, action: 'remove', why: reason };
     case KEEP:
-      if (spared.includes(name) && detail === '') return undefined;
-      return { name, action: 'keep', why: [`it ${keptText(name, spared)}`, detail].filter(Boolean).join(': ') };
+      if (spared.includes(name) && reason === '') return undefined;
+      return { name, action: 'keep', why: [`it ${keptText(name, spared)}`, reason].filter(Boolean).join(': ') };
     case REFUSE:
       return { name, action: 'refused', why: '' };
     case NONE:
-      if (detail === '' || detail === 'it has completed, and does not run again') return undefined;
-      return detail === 'the job runs again'
+      if (reason === '' || cause === PlannedStep_Cause.HAS_COMPLETED) return undefined;
+      return cause === PlannedStep_Cause.JOB_RUNS_AGAIN
         ? { name, action: 'run again', why: '' }
-        : { name, action: 'unchanged', why: detail };
+        : { name, action: 'unchanged', why: reason };
   }
 }
 
@@ -162,9 +161,4 @@ function backupRow(action: PlannedStep_Action, jobs: readonly ShownStep[]): Plan
 function isOtherNews(step: ShownStep, { files }: PlanView, haveServicesRows: boolean): boolean {
   if (step.kind === PlannedStep_Kind.SERVICE || step.action === NONE) return false;
   return !(files !== undefined && carriesFiles(step)) && !(step.action === CREATE && haveServicesRows);
-}
-
-/** The leader ends the detail of a step with its warning. */
-function withoutWarning(detail: string): string {
-  return detail.replace(/(^|[;:,] )warning: .*/s, '');
 }

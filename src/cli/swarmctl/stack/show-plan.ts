@@ -1,4 +1,4 @@
-import { PlannedStep_Action, type StackPlan } from '../../../api/index.js';
+import { PlannedStep_Action, warningInLine, type StackPlan } from '../../../api/index.js';
 import { counted, oneLine, printable } from '../../../base/index.js';
 import { deployPlanText } from '../../../client/text/deploy-plan.js';
 import { shownSteps, type PlanView, type ShownStep } from '../../../features/deployments/client/plan-view.js';
@@ -30,18 +30,23 @@ export async function showPlan(
   const isBrief = !flags.json && !report.isVerbose && view.showValues !== true;
   const notes = isBrief && !steps.some(reshapes) ? [] : lastingNotes;
   const repeated = new Set(steps.flatMap((step) => step.plan?.warnings ?? []));
-  await report.tell([...notes, ...messages.filter((line) => !repeated.has(line))].map(printable));
+  const lines = [...notes, ...messages.filter((line) => !repeated.has(line))].map(printable);
+  await report.tell(lines.filter((line) => warningInLine(line) === undefined));
   if (isBrief) {
     const left = lastingNotes.length - notes.length;
     await report.print(
       planSummary(stack, steps, view) + (left === 0 ? '' : ` --verbose shows ${counted(left, 'note')}.`),
     );
-    const warnings = steps.flatMap((step) => warningsOf(step).map((text) => ({ name: step.name, text })));
-    for (const warning of briefWarnings(stack, warnings)) report.printWarning(warning);
   } else if (steps.length > 0) {
     await session.print(
       flags.json ? deployPlanJson(steps, view.files) : deployPlanText(steps, view.spared, view.files),
     );
+  }
+  // The warnings stand last, where the user is asked.
+  await report.tell(lines.filter((line) => warningInLine(line) !== undefined));
+  if (isBrief) {
+    const warnings = steps.flatMap((step) => warningsOf(step).map((text) => ({ name: step.name, text })));
+    for (const warning of briefWarnings(stack, warnings)) report.printWarning(warning);
   }
   const refusal = refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
@@ -52,9 +57,8 @@ function reshapes({ action, plan }: ShownStep): boolean {
   return action === PlannedStep_Action.CREATE || plan.differences.some(({ topic }) => !DAILY_TOPICS.includes(topic));
 }
 
-function warningsOf({ name, action, detail, plan, risks, volumeSwitches }: ShownStep): readonly string[] {
-  const ofDetail = action === PlannedStep_Action.REFUSE ? undefined : /warning: (.*)/s.exec(detail)?.[1];
-  const own = [...(plan?.warnings ?? []).filter((text) => !risks.includes(text)), ...(ofDetail ? [ofDetail] : [])];
+function warningsOf({ name, plan, risks, volumeSwitches, ...step }: ShownStep): readonly string[] {
+  const own = [...(plan?.warnings ?? []).filter((text) => !risks.includes(text)), ...step.warnings];
   const named = own.map((text) => (text.includes(name) ? text : `${name}: ${text}`));
   const warnings = [...named, ...risks, ...volumeSwitches].map(oneLine);
   const errors = (plan?.slots ?? []).flatMap(({ start }) => start?.error || []);

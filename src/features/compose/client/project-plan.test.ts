@@ -31,5 +31,7 @@ it('gives each changed variable a field in JSON, without its value', () => {
 
 function inJson(changes: { field: string; before?: string; after?: string }[]) {
   const plan = shownPlan(create(PlanServiceResponseSchema, { changes }));
-  return projectSteps({ name: 'shop', services: {} })({ ...create(PlannedStepSchema), plan }).plan?.changes ?? [];
+  return (
+    projectSteps({ name: 'shop', services: {} })({ ...create(PlannedStepSchema), reason: '', plan }).plan?.changes ?? []
+  );
 }

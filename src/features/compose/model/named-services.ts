@@ -6,6 +6,7 @@ import {
   imageOfSpec,
   isJob,
   nameOf,
+  PlannedStep_Cause,
   PlannedStep_Kind,
   ServiceSchema,
   type PlannedStep,
@@ -68,7 +69,7 @@ export function neededServices(
         reasons.set(other, `${name} starts only after this job has run with the new image`);
     }
   }
-  for (const { kind, name } of steps.filter(({ detail }) => detail.startsWith('new data'))) {
+  for (const { kind, name } of steps.filter(({ cause }) => cause === PlannedStep_Cause.NEW_DATA)) {
     for (const [other, { spec }] of deployedByName) {
       const { secrets = [], configs = [] } = containerOfSpec(spec?.task) ?? {};
       const used =

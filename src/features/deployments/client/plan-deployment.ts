@@ -5,6 +5,7 @@ import {
   OutdatedPlanSchema,
   PlannedStep_Kind,
   StackItemSchema,
+  stepFromOldDetail,
   type DeclaredStack,
   type StackItem,
   type StackPlan,
@@ -66,9 +67,10 @@ export function emptyStack(stack: string, previewMs = 0): StackToPlan {
   return { stack, declared: create(DeclaredStackSchema, { previewMs }), claims: {} };
 }
 
-function askForPlan(connection: Connection, { stack, declared, claims }: StackToPlan): Promise<StackPlan> {
+async function askForPlan(connection: Connection, { stack, declared, claims }: StackToPlan): Promise<StackPlan> {
   const ask = () => connection.deployments.planStack(inMessages({ stack, claims }, declared), longCall(connection));
-  return withRetries(connection, ask);
+  const plan = await withRetries(connection, ask);
+  return { ...plan, steps: plan.steps.map(stepFromOldDetail) };
 }
 
 /**

@@ -6,6 +6,7 @@ import type { FileChange } from '../../folders/model/changes.js';
 /** A step of a plan, prepared for display. */
 export interface ShownStep extends PlannedStep {
   readonly plan?: ShownPlan | undefined;
+  readonly reason: string;
   /** Whether the step is about a job. This field and `backupOf` are set only for a Compose project. */
   readonly isJob?: boolean;
   /** If the step is about a backup job: the volume that it backs up, by its name in the Compose file. */
@@ -27,8 +28,9 @@ export interface PlanView {
 /** The steps that a user sees: without unchanged networks, and with values hidden unless they are asked for. */
 export function shownSteps(plan: StackPlan, { showValues = false, adapt = (step) => step }: PlanView): ShownStep[] {
   return plan.steps.filter(isWorthShowing).map((step) => {
-    const detail = showValues ? step.detail : withoutTemplate(step.detail);
-    return adapt({ ...step, detail, plan: step.plan && shownPlan(step.plan, showValues) });
+    const shown = (text = ''): string => (showValues ? text : withoutTemplate(text));
+    const texts = { detail: shown(step.detail), reason: shown(step.reason), warnings: step.warnings.map(shown) };
+    return adapt({ ...step, ...texts, plan: step.plan && shownPlan(step.plan, showValues) });
   });
 }
 

@@ -4,6 +4,7 @@ import {
   PlannedStep_Kind,
   PlannedStepSchema,
   stackOf,
+  withOldDetail,
   type PlannedStep,
   type StackItem,
 } from '../../../api/index.js';
@@ -28,9 +29,11 @@ export function planStoredNetworks(
     const [old] = tx.find('network', by.name(name));
     if (old === undefined || stackOf(old.spec) !== stack) return [];
     const obstacle = networkObstacle(tx, old, object.value);
-    const detail = obstacle ?? (hasSameLabels(old, object.value) ? '' : 'warning: it keeps its old labels');
+    const keepsLabels = obstacle === undefined && !hasSameLabels(old, object.value);
+    const warnings = keepsLabels ? ['it keeps its old labels'] : [];
     const action = obstacle === undefined ? NONE : REFUSE;
-    return create(PlannedStepSchema, { kind: PlannedStep_Kind.NETWORK, name, action, detail });
+    const kind = PlannedStep_Kind.NETWORK;
+    return withOldDetail(create(PlannedStepSchema, { kind, name, action, reason: obstacle ?? '', warnings }));
   });
   return new Map(steps.map((step) => [step.name, step]));
 }

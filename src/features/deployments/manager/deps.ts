@@ -1,6 +1,7 @@
 import type {
   DeployedService,
   PlannedStep_Action,
+  PlannedStep_Cause,
   PlanServiceResponse,
   Service,
   ServiceSpec,
@@ -41,15 +42,10 @@ export interface Writer {
 /** What writing one item has done. */
 export interface WriteResult {
   readonly action: PlannedStep_Action;
-  readonly detail?: string;
+  readonly cause?: PlannedStep_Cause;
+  readonly warning?: string | undefined;
   /** The service's entry for the deployment's record, if the item declares or removes a service. */
   readonly entry?: DeployedService;
-}
-
-/** Appends the warning, if there is one, to the result's `detail`. */
-export function withWarning(outcome: WriteResult, warning: string | undefined): WriteResult {
-  if (warning === undefined) return outcome;
-  return { ...outcome, detail: `${outcome.detail ? `${outcome.detail}; ` : ''}warning: ${warning}` };
 }
 
 /** A copy of a swarm, in which changes can be tried one after the other. */

@@ -9,6 +9,7 @@ import {
   MTU_OPTION,
   NetworkSchema,
   PlannedStep_Action,
+  PlannedStep_Cause,
   StackItemSchema,
   StoreSnapshotSchema,
   TaskSchema,
@@ -41,7 +42,10 @@ function deploy(object: object): Promise<string> {
   return swarm.store
     .update((tx) => writeItem(tx, item, { stack: 'shop', context: swarm.context, permits: undefined }))
     .then(
-      ({ action, detail = '' }) => `${PlannedStep_Action[action]} ${detail}`.trim(),
+      ({ action, cause, warning }) =>
+        [PlannedStep_Action[action], cause && PlannedStep_Cause[cause], warning && `warning: ${warning}`]
+          .filter(Boolean)
+          .join(' '),
       (error: unknown) => `REFUSE ${errorText(error)}`,
     );
 }
@@ -122,7 +126,7 @@ describe('a network that the stack has', () => {
   it('gets new labels, and keeps its addresses', async () => {
     await put({});
     const annotations = { name: 'shop_back', labels: { ...labels, team: 'red' } };
-    expect([await declare({ annotations }), await declare({ annotations })]).toEqual(['UPDATE new labels', 'NONE']);
+    expect([await declare({ annotations }), await declare({ annotations })]).toEqual(['UPDATE NEW_LABELS', 'NONE']);
     expect(swarm.store.view((tx) => tx.get('network', 'back'))).toMatchObject({
       spec: { annotations },
       ipam: { configs: { length: 1 } },

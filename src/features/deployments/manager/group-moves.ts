@@ -34,7 +34,7 @@ export function withGroupMoves(
       .find('service', by.name(step.name))
       .flatMap(({ id }) => tx.find('task', by.service(id)))
       .some((task) => isLive(task) && ![groupNode.id, ''].includes(task.nodeId) && dataOfTask(tx, task).length === 0);
-    const details = [step.detail, `it moves to ${nodeName(groupNode)} with its group`];
-    return runsElsewhere ? { ...step, detail: details.filter(Boolean).join('; ') } : step;
+    const reasons = [step.reason, `it moves to ${nodeName(groupNode)} with its group`];
+    return runsElsewhere ? { ...step, reason: reasons.filter(Boolean).join('; ') } : step;
   });
 }

@@ -1,10 +1,13 @@
 import {
+  CAUSE_SENTENCES,
   create,
   DataRecordSchema,
   PlannedStep_Action,
+  PlannedStep_Cause,
   PlannedStep_Kind,
   PlannedStepSchema,
   StackPlanSchema,
+  withOldDetail,
   type DeclaredStack,
   type PlannedStep,
   type StackItem,
@@ -61,7 +64,7 @@ export async function planStack(
   const placedLate = await rehearsal.placeWaiting();
   return store.view((tx) => {
     const kept = undeclared(tx, stack, items).map((name) =>
-      create(PlannedStepSchema, { name, action: KEEP, detail: leftWaiting(name, swarm, steps) }),
+      create(PlannedStepSchema, { name, action: KEEP, reason: leftWaiting(name, swarm, steps) }),
     );
     const planned = steps.flatMap(({ name, plan }) => (plan === undefined ? [] : [[name, plan.slots] as const]));
     const results = checkChange({
@@ -77,7 +80,7 @@ export async function planStack(
     const byStep = Map.groupBy(results, ({ service }) => stepFor(service, steps));
     const judged = steps.map((step) => withResults(step, byStep.get(step) ?? []));
     return create(StackPlanSchema, {
-      steps: [...withGroupMoves(judged, rehearsal, tx), ...kept],
+      steps: [...withGroupMoves(judged, rehearsal, tx), ...kept].map(withOldDetail),
       // Stranded tasks are left out here. Their number is in each step's `stranded`, from which clients build the
       // message.
       obstacles: verdictOf(results.filter(({ stranded }) => stranded === undefined)).obstacles,
@@ -117,12 +120,20 @@ async function planItem(
     const desired =
       object.case === 'service' ? store.view((tx) => desiredServiceOf(tx, object.value, writerIn(tx))) : undefined;
     const plan = desired && (await rehearsal.plan(desired.serviceId, desired.spec));
-    const { action, detail = '' } = await store.update((tx) => writeItem(tx, item, writerIn(tx)));
+    const written = await store.update((tx) => writeItem(tx, item, writerIn(tx)));
+    const { action, cause = PlannedStep_Cause.NO_CAUSE, warning } = written;
     const outages = store.view((tx) => outageWarnings(tx, desired?.spec));
-    return { ...step, action, detail, plan: plan && { ...plan, warnings: [...plan.warnings, ...outages] } };
+    return {
+      ...step,
+      action,
+      cause,
+      reason: CAUSE_SENTENCES[cause],
+      warnings: warning === undefined ? [] : [warning],
+      plan: plan && { ...plan, warnings: [...plan.warnings, ...outages] },
+    };
   } catch (error) {
     if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
-    return { ...step, action: REFUSE, detail: errorText(error) };
+    return { ...step, action: REFUSE, reason: errorText(error) };
   }
 }
 
@@ -139,7 +150,7 @@ function withClaims(swarm: StoreSnapshot, claims: Readonly<Record<string, string
 export function refusalOf({ steps, obstacles }: StackPlan): SwarmError | undefined {
   const refused = steps
     .filter(({ action }) => action === REFUSE)
-    .map(({ kind, name, detail }) => `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${detail}`);
+    .map(({ kind, name, reason }) => `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${reason}`);
   const stranded = steps.flatMap(({ name, action, stranded }) => (stranded > 0 && action !== NONE ? name : [])).sort();
   const remedy = 'correct what the plan says about the nodes, or stop them yourself first';
   const loss = `no node can take the replacements of the running tasks of ${stranded.join(', ')}: ${remedy}`;

@@ -4,6 +4,7 @@ import {
   create,
   DeployedService_Change,
   PlannedStep_Action,
+  PlannedStep_Cause,
   stackOf,
   unlessInternal,
   VersionSchema,
@@ -19,7 +20,7 @@ import { by, type WriteTransaction } from '../../../store/index.js';
 import { EMPTY_DATA_WARNING, MANAGERS_LABELS, payloadLabelWarning } from '../../secret-versions/manager/index.js';
 import { renewPreview } from '../../previews/model/renewal.js';
 import { deployedService } from './history/stack-deployments.js';
-import { withWarning, type WriteResult, type Writer } from './deps.js';
+import type { WriteResult, Writer } from './deps.js';
 import { checkSameDrivers, checkSameVolumes } from './fixed-settings.js';
 import { writeNetwork } from './write-network.js';
 import { writeService } from './write-service.js';
@@ -53,7 +54,7 @@ export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: W
       return writePayload(tx, object.case, object.value, writer);
     case 'service': {
       const [old] = tx.find('service', by.name(object.value.annotations?.name ?? ''));
-      return withWarning(writeService(tx, object.value, writer), old && checkSameVolumes(tx, old, object.value));
+      return { ...writeService(tx, object.value, writer), warning: old && checkSameVolumes(tx, old, object.value) };
     }
     case 'removal':
       return writeRemoval(tx, object.value, writer);
@@ -72,16 +73,16 @@ function writePayload(
   const old = table === 'secret' ? unlessInternal(tx.find(table, name)[0]) : tx.find(table, name)[0];
   permits?.change(table, old, given);
   if (old === undefined) {
-    return withWarning({ action: CREATE }, payloadLabelWarning(createPayload(tx, context, table, given).spec));
+    return { action: CREATE, warning: payloadLabelWarning(createPayload(tx, context, table, given).spec) };
   }
   const version = old.meta?.version ?? create(VersionSchema);
   const written = updatePayload(tx, context, table, { old, given, version });
   const isEmpty = given.data.length === 0 && !('driver' in given && given.driver !== undefined);
   const warning = isEmpty ? EMPTY_DATA_WARNING : payloadLabelWarning(written.spec);
-  if (written.id !== old.id) return withWarning({ action: UPDATE, detail: 'new data' }, warning);
+  if (written.id !== old.id) return { action: UPDATE, cause: PlannedStep_Cause.NEW_DATA, warning };
   checkSameDrivers(tx, table, old, given);
   const isSame = isDeepStrictEqual(usersLabels(old), usersLabels(written));
-  return withWarning(isSame ? { action: NONE } : { action: UPDATE, detail: 'new labels' }, warning);
+  return isSame ? { action: NONE, warning } : { action: UPDATE, cause: PlannedStep_Cause.NEW_LABELS, warning };
 }
 
 function usersLabels({ spec }: Secret | Config): ReadonlyMap<string, string> {

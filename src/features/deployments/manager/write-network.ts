@@ -8,6 +8,7 @@ import {
   networkName,
   OVERLAY_DRIVER,
   PlannedStep_Action,
+  PlannedStep_Cause,
   stackOf,
   type IPAMConfig,
   type Network,
@@ -17,7 +18,7 @@ import { formatSubnet, parseSubnet, refusal, subnetContains } from '../../../bas
 import { createNetwork, relabelNetwork } from '../../../manager/control-api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { defaultNetworkOptions } from '../../encryption/model/index.js';
-import { withWarning, type WriteResult, type Writer } from './deps.js';
+import type { WriteResult, Writer } from './deps.js';
 import { difference, unusedName } from './fixed-settings.js';
 
 const { NONE, CREATE, UPDATE } = PlannedStep_Action;
@@ -43,10 +44,10 @@ export function writeNetwork(
   const obstacle = networkObstacle(tx, old, spec);
   if (obstacle !== undefined) throw refusal(obstacle);
   const warning = keptOptions(tx, old, spec);
-  if (hasSameLabels(old, spec)) return withWarning({ action: NONE }, warning);
+  if (hasSameLabels(old, spec)) return { action: NONE, warning };
   permits?.change('network', old, spec);
   relabelNetwork(tx, old, spec);
-  return withWarning({ action: UPDATE, detail: 'new labels' }, warning);
+  return { action: UPDATE, cause: PlannedStep_Cause.NEW_LABELS, warning };
 }
 
 export function hasSameLabels(old: Network, spec: NetworkSpec): boolean {

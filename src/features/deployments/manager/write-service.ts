@@ -10,6 +10,7 @@ import {
   nameOf,
   NAMESPACE_LABEL,
   PlannedStep_Action,
+  PlannedStep_Cause,
   ServiceSpecSchema,
   stackOf,
   taskState,
@@ -68,7 +69,7 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
   const service = tx.get('service', result.entry?.serviceId ?? '');
   if (service === undefined || !isStopped(service)) return result;
   tx.update('service', resumed(service));
-  return { ...result, detail: 'it is stopped, and starts again' };
+  return { ...result, cause: PlannedStep_Cause.STARTS_AGAIN };
 }
 
 /** Replaces a service's tasks by raising its `forceUpdate` counter, as `service restart` does. */
@@ -105,15 +106,14 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
     return { action: PlannedStep_Action.UPDATE, entry: store(UPDATED) };
   }
   const action = PlannedStep_Action.NONE;
-  if (isJob(before)) return { action, detail: 'the job runs again', entry: store(REPEATED) };
-  if (needsForce || isPaused(before))
-    return { action, detail: 'it has failed, and is retried', entry: store(REPEATED) };
+  if (isJob(before)) return { action, cause: PlannedStep_Cause.JOB_RUNS_AGAIN, entry: store(REPEATED) };
+  if (needsForce || isPaused(before)) return { action, cause: PlannedStep_Cause.IS_RETRIED, entry: store(REPEATED) };
   // The service has rolled itself back to the spec that is now declared. Writing it clears the status of the failed
   // update, which would otherwise block the services that start after it.
   if (hasRolledItselfBack(before)) return { action, entry: store(UNCHANGED) };
   checkService(tx, context, draft);
-  const detail = hasCompleted(before, tasks) ? 'it has completed, and does not run again' : '';
-  return { action, detail, entry: deployedService(before, UNCHANGED) };
+  const cause = hasCompleted(before, tasks) ? PlannedStep_Cause.HAS_COMPLETED : PlannedStep_Cause.NO_CAUSE;
+  return { action, cause, entry: deployedService(before, UNCHANGED) };
 }
 
 /**

@@ -14,6 +14,8 @@ export interface Change {
   readonly kind: 'added' | 'changed' | 'removed';
   /** Such as `image`, `variable DB_URL` or `port 8080`. */
   readonly title: string;
+  /** The name of the environment variable, if the change is about one. */
+  readonly variable?: string;
   /** The part of the spec, for summaries: `image`, `variables`, `ports`. */
   readonly topic: string;
   /** Empty if it is not set, or the title says all. `(hidden)` if it may be a password. */
@@ -95,7 +97,9 @@ function describeField(change: FieldChange, view: ChangeView): readonly Change[]
     const item = `${title} ${name === 'networks' ? (view.networkName?.(key) ?? key) : key}`;
     const pair = [old.get(key), now.get(key)] as const;
     if (items !== undefined) return describeItem({ path, title: item, main: items.main }, pair, view);
-    return pair[0] === pair[1] ? [] : [{ ...valuesOf([...path, key], ...pair, view), title: item }];
+    return pair[0] === pair[1]
+      ? []
+      : [{ ...valuesOf([...path, key], ...pair, view), title: item, ...(name === 'env' && { variable: key }) }];
   });
   const order = { ...WITHOUT_VALUES, title: `order of the ${title}s` };
   return [

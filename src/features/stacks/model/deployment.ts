@@ -77,18 +77,36 @@ export function wayBackCommand({ stack, wayBack, wayBackPrunes }: Deployment): A
   return wayBack === 0 ? undefined : argv`swarmctl stack rollback ${stack} --to ${wayBack} ${prune}`;
 }
 
-/** What runs of a service, as the end of a sentence that begins with its name. Undefined if it needs no tasks. */
-export function standingOf(member: DeployedService): string | undefined {
-  const { isJob, change, state, wanted, running, runningOld } = member;
+/** What runs of a service. */
+interface Standing {
+  /** The end of a sentence that begins with the service's name. */
+  readonly text: string;
+  /** The same after several names, where that reads well. */
+  readonly plural?: string;
+  /** It ran before the deployment, and has no running task now. */
+  readonly isDown: boolean;
+}
+
+/** Undefined if the service needs no tasks. */
+export function standingOf(service: DeployedService, { isBrief }: { readonly isBrief: boolean }): Standing | undefined {
+  const { isJob, change, state, wanted, running, runningOld } = service;
   if (isJob || wanted === 0 || (state === DONE && running === 0)) return undefined;
-  if (state === DONE) return change === UNCHANGED ? 'runs unchanged' : 'runs the new version';
+  if (state === DONE) {
+    const version = change === UNCHANGED ? 'unchanged' : 'the new version';
+    return { text: `runs ${version}`, plural: `run ${version}`, isDown: false };
+  }
   const future = {
     [WORKING]: '; its tasks continue starting',
     [WAITING]: '; it continues when its dependencies are ready',
   };
   const next = state === WORKING || state === WAITING ? future[state] : '';
-  if (runsNothing(member)) return `${change === CREATED ? 'does not run' : 'is DOWN: no task runs'}${next}`;
-  if (running === 0 && state === HELD_BACK) return 'keeps its old version';
-  if (running === 0 && runningOld >= wanted) return `runs its old version${next}`;
-  return `has ${counted(running, 'task')} of the new version and ${runningOld} of the old one, and needs ${wanted}${next}`;
+  if (runsNothing(service)) {
+    if (change === CREATED) return { text: `does not run${next}`, isDown: false };
+    const rest = isBrief && state === WORKING ? ' until its new tasks are ready' : `: no task runs${next}`;
+    return { text: `is DOWN${rest}`, isDown: true };
+  }
+  if (running === 0 && state === HELD_BACK) return { text: 'keeps its old version', isDown: false };
+  if (running === 0 && runningOld >= wanted) return { text: `runs its old version${next}`, isDown: false };
+  const tasks = `${counted(running, 'task')} of the new version and ${runningOld} of the old one`;
+  return { text: `has ${tasks}, and needs ${wanted}${next}`, isDown: false };
 }

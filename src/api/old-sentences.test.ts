@@ -1,0 +1,77 @@
+import { globSync, readFileSync } from 'node:fs';
+
+import { describe, expect, it } from 'vitest';
+
+import { create, PlannedStep_Action, PlannedStep_Cause, PlannedStepSchema } from './index.js';
+import { CAUSE_SENTENCES, stepFromOldDetail, withOldDetail } from './old-sentences.js';
+
+const { NO_CAUSE, NEW_DATA, NEW_LABELS, JOB_RUNS_AGAIN, HAS_COMPLETED, IS_RETRIED, STARTS_AGAIN } = PlannedStep_Cause;
+
+describe('a planned step', () => {
+  it.each([
+    ['', NO_CAUSE, []],
+    ['new data', NEW_DATA, []],
+    ['new data; warning: it is empty; so it stays', NEW_DATA, ['it is empty; so it stays']],
+    ['new labels', NEW_LABELS, []],
+    ['the job runs again', JOB_RUNS_AGAIN, []],
+    ['it has completed, and does not run again', HAS_COMPLETED, []],
+    ['it has failed, and is retried', IS_RETRIED, []],
+    ['it is stopped, and starts again', STARTS_AGAIN, []],
+    ['warning: it keeps its old labels', NO_CAUSE, ['it keeps its old labels']],
+  ])('is exchanged with release 0.14.0 as "%s"', (detail, cause, warnings) => {
+    const sent = withOldDetail(create(PlannedStepSchema, { cause, reason: CAUSE_SENTENCES[cause], warnings }));
+    expect(sent.detail).toBe(detail);
+    expect(stepFromOldDetail(create(PlannedStepSchema, { detail }))).toEqual(sent);
+  });
+
+  it('keeps its fields whatever a later leader says, and a refusal stays whole', () => {
+    const later = create(PlannedStepSchema, { cause: NEW_DATA, reason: 'another content', detail: 'new labels' });
+    expect(stepFromOldDetail(later)).toEqual(later);
+    const detail = 'no; warning: none';
+    const refused = create(PlannedStepSchema, { action: PlannedStep_Action.REFUSE, detail });
+    expect(stepFromOldDetail(refused)).toMatchObject({ reason: detail, warnings: [] });
+  });
+});
+
+/** A string or a pattern that begins with a word and a space. */
+const WORDS = String.raw`(?:['\x60]|/[\^(]*)[a-zA-Z]+:? [a-zA-Z(']`;
+const SEARCH = String.raw`\.(?:startsWith|endsWith|includes|indexOf|match|replace|replaceAll|split)\(`;
+/** The fields in which a leader sends sentences. */
+const PROSE = String.raw`\b(?:detail|reason|summary|risk|obstacle|step)\??`;
+
+const READS_PROSE = new RegExp(
+  String.raw`${PROSE}(?:${SEARCH}| [=!]== )${WORDS}|${WORDS}.*/\w*\.(?:test|exec)\((?:\w+\.)?${PROSE}\)`,
+);
+const READS_WORDS = new RegExp(String.raw`${SEARCH}(?:${WORDS}|'[A-Z]{3,}')|/\W*warning.*/\w*\.(?:test|exec)\(`);
+
+/** The code that shows what a leader has sent. */
+const RENDERERS = 'src/{cli/swarmctl/{stack,render,service,nouns,pages},client/text,features/deployments/client}/*.ts';
+
+function linesThat(pattern: RegExp, files: string): readonly string[] {
+  return globSync(files)
+    .filter((file) => !/\.(test|test-helper|gen)\.ts$|\/gen\/|old-sentences/.test(file))
+    .flatMap((file) =>
+      readFileSync(file, 'utf8')
+        .split('\n')
+        .flatMap((line) => (pattern.test(line) ? `${file}: ${line.trim()}` : [])),
+    );
+}
+
+describe("the words of a leader's sentences", () => {
+  it('are read by no other file', () => {
+    expect([
+      ...linesThat(READS_PROSE, 'src/{api,specs,features,client,cli,dashboard}/**/*.ts'),
+      ...linesThat(READS_WORDS, RENDERERS),
+    ]).toEqual([]);
+  });
+
+  it.each([
+    "steps.filter(({ detail }) => detail.startsWith('new data'))",
+    "detail === 'the job runs again'",
+    '/warning: (.*)/s.exec(detail)',
+    "text.replace(/update paused due to/, '')",
+    "Number(a.includes('DOWN'))",
+  ])('would be found in %s', (line) => {
+    expect(READS_PROSE.test(line) || READS_WORDS.test(line)).toBe(true);
+  });
+});
