@@ -12,6 +12,7 @@ import {
 } from '../api/index.js';
 import { NEVER, refusal, sleep, type Clock } from '../base/index.js';
 import { digestOfValue } from '../features/adoption/model/digests.js';
+import { isDiscarded, pathsToDiscard } from '../features/adoption/model/discarded-files.js';
 import { writtenDirectories } from '../features/adoption/model/written-directories.js';
 import { ADOPTED_DIRECTORY } from '../features/data/model/index.js';
 import { composeContainerOf } from '../features/inventory/model/index.js';
@@ -118,7 +119,8 @@ export class SimProjects implements ComposeProjects {
       const { volumes, containers } = this.compose;
       const container = containers.get(id);
       if (container === undefined) return volumes.volumes.has(volume);
-      const files = discardsFiles ? [] : container.files.map((path) => posix.join('files', path));
+      const discarded = new Set(discardsFiles ? discardablePaths(container) : []);
+      const files = container.files.flatMap((path) => (isDiscarded(path, discarded) ? [] : posix.join('files', path)));
       const kept = [...files, ...container.log.map((line) => `container.log:${line}`)];
       if (kept.length === 0) return false;
       if (volumes.disk === 'full') throw refusal('cannot set its files and log aside: no space left on device');
@@ -168,6 +170,15 @@ function detailsOf(container: ComposeContainer): ContainerDetails {
     variables: Object.fromEntries(variables),
     hasImageCommand: true,
     writtenDirectories: writtenDirectories(container.files),
-    ownFiles: { filesBytes: container.files.length * FILE_BYTES, logBytes: container.log.join().length },
+    ownFiles: {
+      filesBytes: container.files.length * FILE_BYTES,
+      logBytes: container.log.join().length,
+      keepsSmallFiles: true,
+      discardablePaths: discardablePaths(container),
+    },
   });
+}
+
+function discardablePaths({ files }: ComposeContainer): string[] {
+  return [...pathsToDiscard(files.map((path) => ({ path, bytes: FILE_BYTES })))];
 }

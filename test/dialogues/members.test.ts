@@ -138,6 +138,12 @@ describe.each([
 
   it('has a warning for one missing member, and a critical finding for two', async () => {
     await run('lose w3', 'advance 3m');
+    const unknown = await findings();
+    expect(unknown).toMatch(/warning service-.*if this member is the primary, first make another.*data assign/);
+    expect(unknown).not.toContain('needs no restore');
+
+    await run('return w3', 'advance 1m', 'image patroni:4 start=5s', ...declare('patroni:4'), DEPLOY);
+    await run('lose w3', 'advance 3m');
     const one = await findings();
     expect(one).toMatch(/warning service-.*2 of the 3 members of db are healthy.*needs no restore.*data assign/);
     expect(one).not.toMatch(/critical|data restore/);

@@ -24,6 +24,7 @@ export interface ContainerAside {
   readonly id: string;
   readonly volume: string;
   readonly labels: Readonly<Record<string, string>>;
+  /** Leaves out what `pathsToDiscard` chooses. */
   readonly discardsFiles: boolean;
   /** Keeps only the last lines of the log. */
   readonly discardsLog: boolean;

@@ -38,7 +38,7 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
       return [`the stack takes over ${project}, ${ending}`, ...differences].map(oneLine).join('\n  ');
     }
     case 'left-behind':
-      return event.lines.map(oneLine).join('\n  ');
+      return [event.lines.map(oneLine).join('\n  '), ...event.losses.map(({ text }) => oneLine(`warning: ${text}`))];
     case 'takeover-ready':
       return oneLine(`stopping ${event.project}`);
     case 'not-built':

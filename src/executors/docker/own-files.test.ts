@@ -11,6 +11,7 @@ import type { Engine } from './engine.js';
 import { describeOwnFiles, setAside, type AsideVolumes } from './own-files.js';
 
 const LONG = `/srv/${'é'.repeat(120)}`;
+const LARGE_FILE_BYTES = 1_100 * 2 ** 20;
 const LABELS = { [OLD_COPY_LABEL]: 'the files and the log of the container web' };
 
 /** An engine with one container. */
@@ -21,6 +22,8 @@ let world: {
   /** Paths with their contents, or their headers. */
   exported: Record<string, string | Partial<Header>>;
   exportedBytesMax: number;
+  /** Whether it also has `/srv/blob`. */
+  hasLargeFile?: boolean;
   log: string[];
   logError?: Error;
   sizeRw: number;
@@ -31,6 +34,7 @@ let volume: { labels: LocalVolume['labels']; files: Record<string, string> } | u
 let volumes: AsideVolumes;
 
 async function* exported(): AsyncGenerator<Buffer> {
+  if (world.hasLargeFile === true) yield* largeFile();
   const archive = pack();
   for (const [path, entry] of Object.entries(world.exported)) {
     const isFile = typeof entry === 'string';
@@ -39,6 +43,16 @@ async function* exported(): AsyncGenerator<Buffer> {
   archive.finalize();
   const bytes = (await buffer(archive as AsyncIterable<Buffer>)).subarray(0, world.exportedBytesMax);
   for (let at = 0; at < bytes.length; at += 700) yield bytes.subarray(at, at + 700);
+}
+
+/** A tar entry whose content is the same buffer again and again. */
+function* largeFile(): Generator<Buffer> {
+  const header = Buffer.alloc(512);
+  header.write('srv/blob');
+  header.write(LARGE_FILE_BYTES.toString(8), 124);
+  yield header;
+  const piece = Buffer.alloc(2 ** 20);
+  for (let bytes = 0; bytes < LARGE_FILE_BYTES; bytes += piece.length) yield piece;
 }
 
 async function* logged({ query }: EngineRequest): AsyncGenerator<Buffer> {
@@ -60,8 +74,12 @@ const engine = {
   client: {
     stream: (request: EngineRequest) => (request.path.endsWith('/export') ? exported() : logged(request)),
     response: async ({ query }: EngineRequest) => {
-      const mode = typeof world.exported[String(query?.['path'])] === 'string' ? 0o644 : 2 ** 31 + 0o755;
-      return { headers: { 'x-docker-container-path-stat': btoa(JSON.stringify({ mode })) }, chunks: [] };
+      const path = String(query?.['path']);
+      const entry = world.exported[path];
+      const other =
+        typeof entry === 'string' ? { mode: 0o644, size: entry.length } : { mode: 2 ** 31 + 0o755, size: 0 };
+      const stat = path === '/srv/blob' ? { mode: 0o644, size: LARGE_FILE_BYTES } : other;
+      return { headers: { 'x-docker-container-path-stat': btoa(JSON.stringify(stat)) }, chunks: [] };
     },
   },
 } as unknown as Engine;
@@ -140,10 +158,18 @@ it('makes no volume for a container that has only mount points', async () => {
 
 it('leaves out only what the user has chosen to discard', async () => {
   await run({ discardsFiles: true });
-  expect(volume?.files).toEqual({ '/container.log': 'one\ntwo\n' });
+  expect(volume?.files).toEqual(WHOLE);
   world.log = ['first\n', ...Array.from({ length: 10_000 }, () => '.')];
   await run({ discardsLog: true });
   expect(volume?.files).toEqual({ ...WHOLE, '/container.log': '.'.repeat(10_000) });
+});
+
+it('names a large file in the plan, and discards only that', async () => {
+  Object.assign(world, { hasLargeFile: true, sizeRw: LARGE_FILE_BYTES + 2_003 });
+  world.changes['/srv/blob'] = 1;
+  expect((await describeOwnFiles(engine, 'id', NEVER)).ownFiles?.discardablePaths).toEqual(['/srv/blob']);
+  await run({ discardsFiles: true });
+  expect(volume?.files).toEqual({ ...WHOLE, '/discarded.txt': '/srv/blob\n' });
 });
 
 it('completes the copy that a crash has left', async () => {

@@ -4,7 +4,8 @@ import { pipeline } from 'node:stream/promises';
 import type { ContainerAside, LocalVolumes } from '../../agent/exec/index.js';
 import { create, OwnFilesSchema, type ContainerDetails } from '../../api/index.js';
 import { argv, commandLine, errorText, humanSize, NEVER, refusal } from '../../base/index.js';
-import { LAST_LOG_LINES, spaceFor } from '../../features/adoption/model/own-files.js';
+import { isDiscarded, pathsToDiscard, type SizedFile } from '../../features/adoption/model/discarded-files.js';
+import { LARGE_BYTES, LAST_LOG_LINES, LOG_FILE, spaceFor } from '../../features/adoption/model/own-files.js';
 import {
   isDispensable,
   writtenDirectories,
@@ -19,9 +20,10 @@ import { containerPath, type Engine } from './engine.js';
 import { lengthOf, logSize, logText, type LoggingContainer } from './saved-log.js';
 import { filterTar, type TarEntry } from './tar-filter.js';
 
-/** The names of a container's files and log in the volume that keeps them. */
+/** The directory of a container's files in the volume that keeps them. */
 const FILES_DIRECTORY = 'files';
-const LOG_FILE = 'container.log';
+/** Lists what the user has chosen to discard. */
+const DISCARDED_FILE = 'discarded.txt';
 
 /** The kinds of changes, indexed by the engine's numbers. Source: Docker Engine API, changes of a container. */
 const CHANGE_KINDS = ['modified', 'added', 'deleted'] as const;
@@ -31,6 +33,9 @@ const DIRECTORY_MODE = 2 ** 31;
 
 /** A plan asks the engine about this many changed paths. The others count as files. */
 const LOOKUPS_MAX = 50;
+
+/** A plan names the files that it would discard if the container has at most this many. Each costs a request. */
+const MEASURED_FILES_MAX = 200;
 
 /** A sparse file takes its full size in the copy, so the free space is checked again before a file of this size. */
 const CHECKED_FILE_BYTES = 16 * 2 ** 20;
@@ -63,10 +68,18 @@ export async function describeOwnFiles(
   for (const { path, kind } of written.filter((change) => !isDispensable(change.path))) {
     // A directory counts as modified if a file has come and gone in it.
     const mayBeDirectory = kind === 'modified' && lookups++ < LOOKUPS_MAX;
-    if (!mayBeDirectory || !(await isDirectory(engine, id, path, signal))) files.push(path);
+    if (!mayBeDirectory || (await statOf(engine, id, path, signal))?.isDirectory !== true) files.push(path);
+  }
+  const filesBytes = await filesSize(engine, id, signal);
+  const measured: SizedFile[] = [];
+  for (const { path } of filesBytes > LARGE_BYTES && written.length <= MEASURED_FILES_MAX ? written : []) {
+    const stat = await statOf(engine, id, path, signal);
+    if (stat?.isDirectory === false) measured.push({ path, bytes: stat.bytes });
   }
   const ownFiles = create(OwnFilesSchema, {
-    filesBytes: await filesSize(engine, id, signal),
+    filesBytes,
+    keepsSmallFiles: true,
+    discardablePaths: [...pathsToDiscard(measured)],
     logBytes: await logSize(engine, container, signal),
     freeBytes: await freeSpace(engine),
   });
@@ -99,26 +112,36 @@ export async function setAside(aside: ContainerAside, deps: AsideDeps): Promise<
 async function copy(container: Container, aside: ContainerAside, deps: AsideDeps): Promise<boolean> {
   const { engine, volumes, signal } = deps;
   const { id, volume, labels, discardsFiles, discardsLog } = aside;
-  const changes = discardsFiles ? [] : await changesOf(engine, id, signal);
+  const changes = await changesOf(engine, id, signal);
   const hasFiles = writtenPaths(changes, targetsOf(container)).length > 0;
-  const filesBytes = hasFiles ? await filesSize(engine, id, signal) : 0;
+  const filesBytes = Math.min(
+    hasFiles ? await filesSize(engine, id, signal) : 0,
+    discardsFiles ? LARGE_BYTES : Infinity,
+  );
   // The leader keeps trying, so a full disk must be found without reading a large log.
   await checkSpace(engine, filesBytes + (discardsLog ? 0 : await logSize(engine, container, signal)));
   const readLog = () => logText(engine, container, discardsLog ? LAST_LOG_LINES : 'all', signal);
   const logBytes = await lengthOf(readLog());
   const otherWrites = hasFiles || logBytes > 0 ? 'some' : 'none';
   if (judgeDeletion({ origin: 'given', otherWrites }).action === 'delete') return false;
+  const discarded = discardsFiles ? pathsToDiscard(await measureFiles(id, changes, deps)) : [];
   await volumes.create(volume, labels, signal);
-  await volumes.unpack(volume, '', topArchive(readLog(), logBytes, engine.clock.nowMs()), signal);
-  if (hasFiles) await volumes.unpack(volume, FILES_DIRECTORY, changedFiles(id, changes, deps), signal);
+  await volumes.unpack(volume, '', topArchive(readLog(), logBytes, discarded, engine.clock.nowMs()), signal);
+  if (hasFiles) await volumes.unpack(volume, FILES_DIRECTORY, changedFiles(id, changes, discarded, deps), signal);
   return true;
 }
 
-/** An archive with the log and an empty directory for the files. */
-async function* topArchive(log: AsyncIterable<Buffer>, size: number, nowMs: number): AsyncGenerator<Uint8Array> {
+/** An archive with the log, the list of discarded paths, and an empty directory for the files. */
+async function* topArchive(
+  log: AsyncIterable<Buffer>,
+  size: number,
+  discarded: readonly string[],
+  nowMs: number,
+): AsyncGenerator<Uint8Array> {
   const archive = (await import('tar-stream')).pack();
   const mtime = new Date(nowMs);
   archive.entry({ name: FILES_DIRECTORY, type: 'directory', mode: 0o755, mtime });
+  if (discarded.length > 0) archive.entry({ name: DISCARDED_FILE, mode: 0o600, mtime }, `${discarded.join('\n')}\n`);
   const entry = archive.entry({ name: LOG_FILE, size, mode: 0o600, mtime });
   const writing = pipeline(Readable.from(log), entry as unknown as NodeJS.WritableStream).then(
     () => archive.finalize(),
@@ -132,19 +155,40 @@ async function* topArchive(log: AsyncIterable<Buffer>, size: number, nowMs: numb
   }
 }
 
-/**
- * An archive of the files that the container has changed. The engine's export has no mounts, but all files of the
- * image.
- */
-function changedFiles(id: string, changes: readonly PathChange[], { engine, signal }: AsideDeps) {
-  const paths = new Set(changes.map(({ path }) => comparable(path)));
-  const isKept = async ({ path, linkedPath, size }: TarEntry): Promise<boolean> => {
-    // A hard link to an unchanged file has nothing that the image lacks.
-    if (!paths.has(comparable(path)) || !paths.has(comparable(linkedPath ?? path))) return false;
-    if (size >= CHECKED_FILE_BYTES) await checkSpace(engine, size);
+/** An archive of the files that the container has changed, without the discarded ones. */
+function changedFiles(id: string, changes: readonly PathChange[], discarded: readonly string[], deps: AsideDeps) {
+  const discardedPaths = new Set(discarded);
+  return exportChanges(id, changes, deps, async ({ path, linkedPath, size }) => {
+    if (isDiscarded(path, discardedPaths) || isDiscarded(linkedPath ?? path, discardedPaths)) return false;
+    if (size >= CHECKED_FILE_BYTES) await checkSpace(deps.engine, size);
     return true;
+  });
+}
+
+/** The engine tells the sizes of many files only in an archive, so this reads one to its end. */
+async function measureFiles(id: string, changes: readonly PathChange[], deps: AsideDeps): Promise<SizedFile[]> {
+  const files: SizedFile[] = [];
+  const measure = async ({ path, size }: TarEntry): Promise<boolean> => {
+    if (size > 0) files.push({ path, bytes: size });
+    return false;
   };
-  return filterTar(engine.client.stream({ method: 'GET', path: `${containerPath(id)}/export` }, signal), isKept);
+  await lengthOf(exportChanges(id, changes, deps, measure));
+  return files;
+}
+
+/** An archive of the chosen changes. The engine's export has no mounts, but all files of the image. */
+function exportChanges(
+  id: string,
+  changes: readonly PathChange[],
+  { engine, signal }: AsideDeps,
+  isChosen: (entry: TarEntry) => Promise<boolean>,
+) {
+  const paths = new Set(changes.map(({ path }) => comparable(path)));
+  // A hard link to an unchanged file has nothing that the image lacks.
+  const isChanged = ({ path, linkedPath }: TarEntry): boolean =>
+    paths.has(comparable(path)) && paths.has(comparable(linkedPath ?? path));
+  const exported = engine.client.stream({ method: 'GET', path: `${containerPath(id)}/export` }, signal);
+  return filterTar(exported, async (entry) => isChanged(entry) && isChosen(entry));
 }
 
 /** The engine and Node.js put different numbers of replacement characters for bytes that are no UTF-8. */
@@ -175,17 +219,23 @@ async function filesSize(engine: Engine, id: string, signal: AbortSignal): Promi
   return Math.max(0, SizeRw);
 }
 
-/** False if the engine cannot tell. */
-async function isDirectory(engine: Engine, id: string, path: string, signal: AbortSignal): Promise<boolean> {
+/** Undefined if the engine cannot tell. */
+async function statOf(
+  engine: Engine,
+  id: string,
+  path: string,
+  signal: AbortSignal,
+): Promise<{ readonly isDirectory: boolean; readonly bytes: number } | undefined> {
   try {
     const request = { method: 'HEAD', path: `${containerPath(id)}/archive`, query: { path } } as const;
     const { headers, chunks } = await engine.client.response(request, signal);
     await lengthOf(chunks);
     const answer = Buffer.from(String(headers['x-docker-container-path-stat']), 'base64').toString();
-    return (JSON.parse(answer) as { readonly mode: number }).mode >= DIRECTORY_MODE;
+    const { mode, size } = JSON.parse(answer) as { readonly mode: number; readonly size: number };
+    return { isDirectory: mode >= DIRECTORY_MODE, bytes: size };
   } catch {
     signal.throwIfAborted();
-    return false;
+    return undefined;
   }
 }
 

@@ -163,5 +163,26 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
       expect(await inOldCopy('app-cache-1', 'ls files; cat container.log')).toMatch(/^\d{4}-\S+ warming/);
       expect(await shell(server, 'cat conf.d/new.conf')).toBe('true');
     });
+
+    step('discards a large file after naming it, and keeps a small database', async () => {
+      const wiki = `${home}/srv/wiki`;
+      const service = { image: 'ledger', pull_policy: 'never', command: ['sleep', '9999'], stop_signal: 'SIGKILL' };
+      await writeFiles(wiki, { 'compose.yaml': JSON.stringify({ services: { web: service } }) });
+      await shell(
+        wiki,
+        `docker compose up -d
+         docker exec wiki-web-1 sh -c 'echo page >>/srv/ledger/db.sqlite3'
+         fallocate -l 1100M /proc/$(docker inspect -f {{.State.Pid}} wiki-web-1)/root/srv/ledger/thumbnails`,
+      );
+      const told = await shell(
+        wiki,
+        'export COLUMNS=999; swarmctl stack deploy wiki --adopt --yes --large-files discard',
+      );
+      expect(told).toMatch(/warning: wiki-web-1: .* \/srv\/ledger\/thumbnails is DISCARDED.*stopping .*wiki/s);
+      await eventually(async () => expect(await shell(wiki, 'docker compose ps --all --quiet')).toBe(''), HEAVY);
+      expect(await inOldCopy('wiki-web-1', 'cat files/srv/ledger/* discarded.txt')).toBe(
+        '0\npage\n/srv/ledger/thumbnails\n',
+      );
+    });
   });
 });

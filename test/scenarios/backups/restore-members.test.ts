@@ -10,7 +10,7 @@ const DATABASES = SLOTS.map((slot) => `ha_db${slot}`);
 const STORES = SLOTS.map((slot) => `ha_etcd${slot}`);
 
 /** The stack `ha` has a member of Patroni and one of etcd on each worker. Only the first two of Patroni have backups. */
-async function withGroups(): Promise<RestoreSwarm> {
+async function withGroups(databaseImage = 'patroni:4'): Promise<RestoreSwarm> {
   const swarm = await RestoreSwarm.start(1, { db: { volumes: ['pg', 'uploads'] } });
   for (const slot of SLOTS) {
     await swarm.succeed(`node update ${swarm.cluster.workers[slot - 1]?.name} --label-add db=${slot}`);
@@ -23,7 +23,7 @@ async function withGroups(): Promise<RestoreSwarm> {
         target,
       },
     });
-    await swarm.deploy(member('db', 'patroni:4', '/var/lib/postgresql/data'), 'ha');
+    await swarm.deploy(member('db', databaseImage, '/var/lib/postgresql/data'), 'ha');
     await swarm.deploy(member('etcd', 'etcd', '/var/lib/etcd'), 'ha');
   }
   for (const volume of ['ha_db1', 'ha_db2'])
@@ -68,6 +68,19 @@ it('lets a majority of the members refill a lost one', async () => {
   await swarm.succeed(`node update ${added.name} --label-add db=1`);
   expect((await swarm.succeed('data restore --stack ha --yes')).err).toContain(`ha_db1 starts empty on ${added.name}`);
   expect([swarm.found('ha_db1'), swarm.found('ha_etcd1')]).toEqual([[], []]);
+});
+
+it('does not count on members of another program to refill a lost one', async () => {
+  const swarm = await withGroups('postgres:17');
+  await swarm.lose(swarm.home);
+  const added = await addWorker(swarm);
+  await swarm.succeed(`node update ${added.name} --label-add db=1`);
+  const { snapshots } = swarm;
+  swarm.snapshots = [];
+  expect((await swarm.run('data restore --stack ha --yes')).err).toContain('--allow-empty');
+  swarm.snapshots = snapshots;
+  await swarm.succeed('data restore --stack ha --yes');
+  expect(swarm.found('ha_db1')).toEqual(filesOf('a1'));
 });
 
 it('sets a running group back only as a whole, and only with files', async () => {

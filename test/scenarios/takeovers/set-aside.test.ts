@@ -38,7 +38,7 @@ it('says in the plan and in the result where the files and the log are', async (
 
 it.each([
   ['keep', 12],
-  ['discard', 1],
+  ['discard', 11],
 ])('stops nothing until the user has chosen to %s large files', async (choice, count) => {
   const { swarm, adopt, states, oldCopies } = await begin(OVER_THE_LIMIT);
   expect(await swarm.run(adopt())).toEqual({ code: 1, text: expect.stringContaining('add --large-files keep') });

@@ -24,6 +24,10 @@ export function composeDeps(session: Session, tools: DeployTools, lastingNotes?:
       lastingNotes.push(...noteLines(event.notes.filter(isLasting)).map((line) => `note: ${line}`));
       return tell({ ...event, notes: event.notes.filter((note) => !isLasting(note)) });
     }
+    if (event.kind === 'left-behind') {
+      await tell({ ...event, losses: [] });
+      return report.warnOfLosses(event.losses);
+    }
     await tell(event);
     if (event.kind === 'stack-file') await session.print(event.text);
   };

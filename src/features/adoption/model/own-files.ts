@@ -7,6 +7,9 @@ import { oldCopyLabels } from '../../data/model/old-copies.js';
  */
 export const LARGE_BYTES = 2 ** 30;
 
+/** The name of a container's log in the volume that keeps it. */
+export const LOG_FILE = 'container.log';
+
 /** How many of its last lines are still saved of a log that the user has chosen to discard. */
 export const LAST_LOG_LINES = 10_000;
 
@@ -34,6 +37,6 @@ export function withChoices(saved: SavedProject, request: TakeoverRequest): Save
 /** The labels of the volume that keeps a removed container's files and log. */
 export function containerCopyLabels(container: SavedProject_Container, stack: string): Record<string, string> {
   const log = container.discardsLog ? 'the end of the log' : 'the log';
-  const content = container.discardsFiles ? log : `the files and ${log}`;
-  return oldCopyLabels(`${content} of the container ${container.name}`, stack);
+  const files = container.discardsFiles ? 'the smaller files' : 'the files';
+  return oldCopyLabels(`${files} and ${log} of the container ${container.name}`, stack);
 }

@@ -3,10 +3,11 @@ import { RestoreMode, type RestoredVolume, type RestoreRequest } from '../../../
 import { argv, commandLine, isSwarmError, listOf, refusal } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { isNodeLost } from '../../data/manager/index.js';
+import { fellowVolumes, isKnownToRefill } from '../../data/model/fellow-volumes.js';
 import { dataRecord } from '../../data/model/index.js';
 import { runsPatroni, serverOf } from '../model/database-server.js';
 import { chooseSnapshot, seriesInStack, type Snapshot } from '../model/index.js';
-import { fellowVolumes, interchangeableVolumes } from '../model/member-volumes.js';
+import { interchangeableVolumes } from '../model/member-volumes.js';
 import type { ChosenSnapshot, SnapshotSelector } from '../model/snapshots.js';
 import { placeOf } from './restore-records.js';
 import { sourceInStack } from './restore-sources.js';
@@ -65,13 +66,13 @@ function tryToChoose(all: readonly Snapshot[], selector: SnapshotSelector): read
 }
 
 /**
- * Whether a majority of the volume's replicated group still has its files. Those members then refill an empty volume,
- * with newer data than any backup has. Without that majority, the empty members could form a quorum of their own.
+ * Whether the other members are known to refill an empty volume, with newer data than any backup has. That needs a
+ * majority of them with their files. Without that majority, the empty members could form a quorum of their own.
  */
 export function isRefilledByGroup(tx: ReadTransaction, volume: string, lost: ReadonlySet<string>): boolean {
   const fellows = fellowVolumes(tx, volume);
   const intact = fellows.filter((fellow) => !lost.has(fellow) && dataRecord(tx, fellow) !== undefined);
-  return 2 * intact.length > fellows.length + 1;
+  return isKnownToRefill(tx, volume) && 2 * intact.length > fellows.length + 1;
 }
 
 /** Warns if the restore covers only some members of a replicated group, because the others keep their newer data. */

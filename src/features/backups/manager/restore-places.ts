@@ -14,6 +14,7 @@ import { argv, Code, commandLine, compareTexts, listOf, refusal, SwarmError } fr
 import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isNodeLost, nodeName, servicesTiedTo, whatMovesWith, type Replacer } from '../../data/manager/index.js';
+import { fellowVolumes } from '../../data/model/fellow-volumes.js';
 import {
   asideName,
   dataRecord,
@@ -25,7 +26,6 @@ import {
   volumeUsers,
 } from '../../data/model/index.js';
 import { volumeMountsOf } from '../model/index.js';
-import { fellowVolumes } from '../model/member-volumes.js';
 import { placeOf } from './restore-records.js';
 
 const NODE_LABELS = 'node.labels.';

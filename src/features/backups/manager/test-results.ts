@@ -23,9 +23,9 @@ import {
 } from '../../../api/index.js';
 import { errorText, oneLine, type Random } from '../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { fellowVolumes } from '../../data/model/fellow-volumes.js';
 import { mountsOfVolume, nodeTrouble } from '../../data/model/index.js';
 import { BACKUP_FAILURES, backupFailureOf, lastFailure, putTests, testsOf } from '../model/index.js';
-import { fellowVolumes } from '../model/member-volumes.js';
 
 const { NONE, FILES, DUMP } = BackupTestResult_Kind;
 

@@ -12,6 +12,7 @@ import {
 import { argv, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
+import { fellowVolumes } from '../../data/model/fellow-volumes.js';
 import { dataRecords, volumeUsers } from '../../data/model/index.js';
 import {
   allTests,
@@ -22,7 +23,6 @@ import {
   swarmRepositorySettings,
   testsOf,
 } from '../model/index.js';
-import { fellowVolumes } from '../model/member-volumes.js';
 import { attemptsOf, lastAttemptMs, STATE_SUBJECT } from './attempts.js';
 import { checkedRepositories, prunedRepositories } from './repository-checks.js';
 import { scheduledMs } from './state-plan.js';

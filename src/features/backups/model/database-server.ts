@@ -18,6 +18,7 @@ import {
 } from '../../../api/index.js';
 import { FOLDERS_LABEL, NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { startsPatroni } from '../../data/model/fellow-volumes.js';
 import { databaseOf, dataRecordIn, dataResourceName, mountsOfVolume, serviceAsWriter } from '../../data/model/index.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
 import { DUMP_PROGRAMS, type DumpProgram } from './dump-programs.js';
@@ -135,10 +136,7 @@ export function scratchProgram(server: DatabaseServer, target: Mount): TaskSpec 
  * `PATRONI_` variables count as signs too.
  */
 export function runsPatroni({ service, program }: DatabaseServer): boolean {
-  const { image = '', command = [], args = [], env = [] } = containerOfSpec(service.spec?.task) ?? {};
-  const isStarted = [...command, ...args].some((word) => /(^|[\s/])patroni(\s|$)/.test(word));
-  const isConfigured = env.some((entry) => entry.startsWith('PATRONI_'));
-  return program?.kind === 'postgres' && (isStarted || isConfigured || image.includes('patroni'));
+  return program?.kind === 'postgres' && startsPatroni(service);
 }
 
 /** Whether the service is a member of a MongoDB replica set. */

@@ -26,7 +26,7 @@ import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { describeProject } from '../model/found-projects.js';
-import { largeFilesObstacle, leftBehindLines, type LargeFiles } from '../model/left-behind.js';
+import { discardLosses, largeFilesObstacle, leftBehindLines, type LargeFiles } from '../model/left-behind.js';
 import { hostPathsOf } from '../model/mounts.js';
 import { neededServices, unsharedValues } from '../model/named-services.js';
 import { membersOf } from '../model/project.js';
@@ -243,7 +243,9 @@ async function reportData(deps: ProjectDeps, prepared: TranslatedProject, items:
     const { found, matches } = opened.takeover;
     const differences = await compareWithCompose(deps, prepared, matches, items);
     await report({ kind: 'takeover-planned', project: describeProject(found), differences });
-    await report({ kind: 'left-behind', lines: leftBehindLines(matches, found.node.hostname, flags.largeFiles) });
+    const { hostname } = found.node;
+    const lines = leftBehindLines(matches, hostname, flags.largeFiles);
+    await report({ kind: 'left-behind', lines, losses: discardLosses(matches, hostname, flags.largeFiles) });
   }
   const created = directories.filter((path) => !docker.exists(path));
   const origins = dataOrigins(project, { ...prepared, bound: folders.bound, created });
@@ -317,7 +319,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const unshared = deps.services === undefined ? [] : unsharedValues(specs, steps, { project, deployed });
   if (deps.services !== undefined) {
     obstacles.push(...neededServices(specs, steps, { stack, deployed, all: Object.keys(project.services) }));
-    steps = steps.filter(({ action, detail }) => action !== PlannedStep_Action.KEEP || detail !== '');
+    steps = steps.filter(({ action, reason }) => action !== PlannedStep_Action.KEEP || reason !== '');
   }
   const replaced = new Set([
     ...specs.map((spec) => nameOf({ spec })),

@@ -1,3 +1,4 @@
+import type { DataLoss } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import type { Connection, Report } from '../../connection.js';
 import type { OrderDeps } from '../../deployments/client/submit.js';
@@ -59,7 +60,7 @@ export type ComposeEvent =
   /** A takeover was planned. `project` describes the Compose project, with its name, folder and node. */
   | { readonly kind: 'takeover-planned'; readonly project: string; readonly differences: readonly string[] }
   /** What the stack does not get from the containers that it takes over. The first line is a heading. */
-  | { readonly kind: 'left-behind'; readonly lines: readonly string[] }
+  | { readonly kind: 'left-behind'; readonly lines: readonly string[]; readonly losses: readonly DataLoss[] }
   | { readonly kind: 'takeover-ready'; readonly project: string }
   | { readonly kind: 'not-built'; readonly services: readonly string[] }
   /** These services keep their deployed image, because the new build had the same inputs. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ComposeContainerSchema, ContainerDetailsSchema, create, type OwnFiles } from '../../../api/index.js';
-import { discardedOf, largeFilesObstacle, leftBehindLines } from './left-behind.js';
+import { discardedOf, discardLosses, largeFilesObstacle, leftBehindLines } from './left-behind.js';
 
 const GIB = 2 ** 30;
 
@@ -40,11 +40,21 @@ it('says in the plan what each choice means', () => {
     expect.stringContaining('you have to choose'),
   ]);
   expect(leftBehindLines(ALL, 'w1', 'keep').at(-1)).toContain('may need 8 GiB, and w1 has 5 GiB free');
-  expect(leftBehindLines(ALL, 'w1', 'discard').slice(1)).toEqual([
+  expect(leftBehindLines(ALL, 'w1', 'discard').slice(1)).toEqual([without]);
+});
+
+it('warns of what is discarded, and names the files if the node has measured them', () => {
+  const textOf = (sizes: object) =>
+    discardLosses([takeoverContainers('web', { filesBytes: 2 * GIB, ...sizes })], 'w1', 'discard')[0]?.text;
+  expect(discardLosses(ALL, 'w1', 'keep')).toEqual([]);
+  expect(discardLosses(ALL, 'w1', 'discard').map(({ text }) => text)).toEqual([
     'db: its log of 3 GiB is DISCARDED, but for the last 10000 lines',
-    without,
-    'web: its 2 GiB of files are DISCARDED',
+    'web: ALL of its 2 GiB of files outside volumes are DISCARDED, also the small ones: upgrade w1 to keep those',
   ]);
+  expect(textOf({ keepsSmallFiles: true, discardablePaths: ['/srv/blob'] })).toBe(
+    'web: of its 2 GiB of files outside volumes, /srv/blob is DISCARDED; the rest is set aside',
+  );
+  expect(textOf({ keepsSmallFiles: true })).toContain('largest folder are DISCARDED, until 1 GiB is left');
 });
 
 it('promises nothing of an older node', () => {

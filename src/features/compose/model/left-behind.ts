@@ -1,6 +1,13 @@
-import type { OwnFiles, TakeoverRequest } from '../../../api/index.js';
+import {
+  create,
+  DataLoss_Fate,
+  DataLossSchema,
+  type DataLoss,
+  type OwnFiles,
+  type TakeoverRequest,
+} from '../../../api/index.js';
 import { humanSize, listOf } from '../../../base/index.js';
-import { LARGE_BYTES, LAST_LOG_LINES, spaceFor } from '../../adoption/model/own-files.js';
+import { LARGE_BYTES, LAST_LOG_LINES, LOG_FILE, spaceFor } from '../../adoption/model/own-files.js';
 import { cleanPath } from '../../data/model/index.js';
 import type { MatchedContainer } from './adoption.js';
 import { localVolumesOf } from './mounts.js';
@@ -13,6 +20,8 @@ import type { Remarks } from './remarks.js';
  * files outside their volumes.
  */
 export type LargeFiles = 'keep' | 'discard' | undefined;
+
+const NAMED_PATHS_MAX = 10;
 
 /** A container that a takeover removes. Its log and its files outside volumes do not go to the stack. */
 type RemovedContainer = Pick<MatchedContainer, 'container' | 'details'>;
@@ -60,23 +69,45 @@ export function leftBehindLines(
   const open = largeFilesObstacle(all, choice);
   return [
     heading,
-    ...all.flatMap((removed) => linesOf(removed, choice)),
+    ...all.flatMap(linesOf),
     ...(open === undefined ? spaceWarning(all, hostname, choice) : [`you have to choose, because ${open}`]),
   ];
 }
 
-function linesOf({ container: { name }, details }: RemovedContainer, choice: LargeFiles): string[] {
-  const { writtenDirectories, ownFiles } = details;
-  const lines: string[] = [];
-  if (writtenDirectories.length > 0)
-    lines.push(`${name}: the stack starts without its files in ${listOf(writtenDirectories, Infinity)}`);
-  if (choice === 'discard' && hasLargeFiles(ownFiles))
-    lines.push(`${name}: its ${sizeText(ownFiles.filesBytes)} of files are DISCARDED`);
-  if (choice === 'discard' && hasLargeLog(ownFiles))
-    lines.push(
-      `${name}: its log of ${sizeText(ownFiles.logBytes)} is DISCARDED, but for the last ${LAST_LOG_LINES} lines`,
-    );
-  return lines;
+function linesOf({ container: { name }, details: { writtenDirectories } }: RemovedContainer): string[] {
+  if (writtenDirectories.length === 0) return [];
+  return [`${name}: the stack starts without its files in ${listOf(writtenDirectories, Infinity)}`];
+}
+
+/** What the takeover deletes for good because the user has chosen `discard`. */
+export function discardLosses(all: readonly RemovedContainer[], hostname: string, choice: LargeFiles): DataLoss[] {
+  if (choice !== 'discard') return [];
+  return all.flatMap(({ container: { name }, details: { ownFiles } }) => {
+    const loss = (fields: Pick<DataLoss, 'text' | 'paths'>): DataLoss =>
+      create(DataLossSchema, {
+        fate: DataLoss_Fate.DELETED,
+        name,
+        hostname,
+        remedy: 'to set that aside instead, use --large-files keep',
+        ...fields,
+      });
+    const log = (bytes: number) =>
+      `${name}: its log of ${sizeText(bytes)} is DISCARDED, but for the last ${LAST_LOG_LINES} lines`;
+    return [
+      ...(hasLargeFiles(ownFiles)
+        ? [loss({ text: `${name}: ${discardedFilesText(ownFiles, hostname)}`, paths: ownFiles.discardablePaths })]
+        : []),
+      ...(hasLargeLog(ownFiles) ? [loss({ text: log(ownFiles.logBytes), paths: [LOG_FILE] })] : []),
+    ];
+  });
+}
+
+function discardedFilesText({ filesBytes, keepsSmallFiles, discardablePaths }: OwnFiles, hostname: string): string {
+  const files = `its ${sizeText(filesBytes)} of files outside volumes`;
+  if (!keepsSmallFiles) return `ALL of ${files} are DISCARDED, also the small ones: upgrade ${hostname} to keep those`;
+  const named = `${listOf(discardablePaths, NAMED_PATHS_MAX)} ${discardablePaths.length === 1 ? 'is' : 'are'} DISCARDED`;
+  const unnamed = `caches and then the largest files of the largest folder are DISCARDED, until ${sizeText(LARGE_BYTES)} is left`;
+  return `of ${files}, ${discardablePaths.length > 0 ? named : unnamed}; the rest is set aside`;
 }
 
 /**
@@ -85,8 +116,11 @@ function linesOf({ container: { name }, details }: RemovedContainer, choice: Lar
  */
 function spaceWarning(all: readonly RemovedContainer[], hostname: string, choice: LargeFiles): string[] {
   const sizes = all.flatMap(({ details }) => details.ownFiles ?? []);
-  const parts = sizes.flatMap(({ filesBytes, logBytes }) => [filesBytes, logBytes]);
-  const kept = parts.filter((bytes) => choice !== 'discard' || bytes <= LARGE_BYTES);
+  const kept = sizes.flatMap(({ filesBytes, logBytes }) =>
+    choice === 'discard'
+      ? [Math.min(filesBytes, LARGE_BYTES), logBytes > LARGE_BYTES ? 0 : logBytes]
+      : [filesBytes, logBytes],
+  );
   const neededBytes = spaceFor(kept.reduce((sum, bytes) => sum + bytes, 0));
   const freeBytes = sizes[0]?.freeBytes ?? Infinity;
   if (freeBytes >= neededBytes) return [];

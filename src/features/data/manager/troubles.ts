@@ -11,6 +11,7 @@ import {
   servicesOf,
   type VolumeUsers,
 } from '../model/index.js';
+import { fellowVolumes, isKnownToRefill, NOT_AS_PRIMARY } from '../model/fellow-volumes.js';
 import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
 import { nodeName, withCompanions } from './rules.js';
 
@@ -43,7 +44,8 @@ export function troubleFinding(
   if (trouble !== undefined) return { ...trouble, ...about, severity };
   if (tx.get('node', nodeId) !== undefined) return undefined;
   const lost = nodeRemoved(record, isMounted, backupOf(volume) !== undefined);
-  return { ...lost, ...about, severity, ...refillAdvice(tx, volume, 'NODE') };
+  const advice = refillAdvice(tx, volume, 'NODE') ?? remedy(primaryAdvice(tx, volume), lost);
+  return { ...lost, ...about, severity, ...advice };
 }
 
 function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean): Trouble {
@@ -98,7 +100,13 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
     why: 'its files are not there any more, and no task starts without them unless you say so',
     ...(refillAdvice(tx, volume, home) ??
-      remedy(backupAdvice(volume, backupOf(volume)), olderCopyAdvice(tx, record, home), own, accept)),
+      remedy(
+        primaryAdvice(tx, volume),
+        backupAdvice(volume, backupOf(volume)),
+        olderCopyAdvice(tx, record, home),
+        own,
+        accept,
+      )),
   };
 }
 
@@ -159,6 +167,7 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBacku
   if (fromMembers !== undefined) return remedy(state, fromMembers);
   return remedy(
     state,
+    primaryAdvice(tx, volume),
     restore,
     'this continues without a restore, and starts EMPTY unless NODE has the files:',
     assignCommand(tx, volume, 'NODE'),
@@ -178,11 +187,17 @@ function hasOtherCopies(tx: ReadTransaction, volume: string): boolean {
  * any backup, and a restored member could disagree with them.
  */
 function refillAdvice(tx: ReadTransaction, volume: string, node: string): Remedy | undefined {
-  if (!hasOtherCopies(tx, volume)) return undefined;
+  if (!isKnownToRefill(tx, volume) || !hasOtherCopies(tx, volume)) return undefined;
   return remedy(
     'the other members have its data, so it needs no restore; to start with an empty volume that they fill again:',
     assignCommand(tx, volume, node),
   );
+}
+
+/** For a member of a group that the swarm cannot know to refill it. */
+function primaryAdvice(tx: ReadTransaction, volume: string): string | undefined {
+  if (isKnownToRefill(tx, volume) || fellowVolumes(tx, volume).length === 0) return undefined;
+  return `the other members of its group may have its data; if this member is the primary, ${NOT_AS_PRIMARY}`;
 }
 
 /** The command that assigns the volume to a node, together with those that are mounted with it. */

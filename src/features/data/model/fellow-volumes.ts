@@ -1,0 +1,80 @@
+// The volumes of a replicated group, whose members keep copies of the same data.
+import {
+  containerOfSpec,
+  create,
+  DataLoss_Fate,
+  DataLossSchema,
+  type DataLoss,
+  type Service,
+} from '../../../api/index.js';
+import { fellowMembers, memberOf } from '../../../specs/members.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { homeName } from './data-record.js';
+import { dataRecord, servicesOf } from './data-records.js';
+import { mountsOfVolume, writtenMounts } from './database-mounts.js';
+import { volumeInSlot, volumePattern } from './local-volumes.js';
+
+/**
+ * The volume's fellow volumes: those that the other members of its replicated group mount at the same path. Empty if
+ * the volume's service is in no replicated group.
+ */
+export function fellowVolumes(tx: ReadTransaction, volume: string): readonly string[] {
+  const service = servicesOf(tx, [volume]).find((user) => memberOf(user) !== undefined);
+  const [mount] = service === undefined ? [] : mountsOfVolume(service, volume);
+  if (service === undefined || mount === undefined) return [];
+  const group = [service, ...fellowMembers(service, tx.find('service', by.all()))];
+  const volumes = new Set(group.flatMap((member) => volumesAt(member, mount.target)));
+  volumes.delete(volume);
+  return [...volumes].sort();
+}
+
+/**
+ * Whether the volume's program is known to refill a member that has no data or older data. Patroni and etcd do, because
+ * they never elect such a member. A group with a fixed primary does the opposite: its replicas copy the empty primary.
+ */
+export function isKnownToRefill(tx: ReadTransaction, volume: string): boolean {
+  return dataRecord(tx, volume)?.database === 'etcd' || servicesOf(tx, [volume]).some(startsPatroni);
+}
+
+export function startsPatroni({ spec }: Service): boolean {
+  const { image = '', command = [], args = [], env = [] } = containerOfSpec(spec?.task) ?? {};
+  const isStarted = [...command, ...args].some((word) => /(^|[\s/])patroni(\s|$)/.test(word));
+  const isConfigured = env.some((entry) => entry.startsWith('PATRONI_'));
+  return isStarted || isConfigured || image.includes('patroni');
+}
+
+/** What a user must do before a member of an unknown program starts with no data or older data. */
+export const NOT_AS_PRIMARY = 'first make another member the primary, because replicas copy even an empty primary';
+
+/**
+ * What the other members may lose if these volumes start empty, or with older files. The swarm cannot see which member
+ * is the primary, so each loss is uncertain.
+ */
+export function lossesOfFellows(tx: ReadTransaction, volumes: readonly string[]): DataLoss[] {
+  const endangered = new Map<string, string>();
+  for (const volume of volumes.filter((one) => !isKnownToRefill(tx, one)))
+    for (const fellow of fellowVolumes(tx, volume)) if (!volumes.includes(fellow)) endangered.set(fellow, volume);
+  return [...endangered].flatMap(([fellow, volume]) => {
+    const record = dataRecord(tx, fellow);
+    if (record === undefined) return [];
+    const hostname = homeName(record, tx.get('node', record.nodeId));
+    return create(DataLossSchema, {
+      fate: DataLoss_Fate.DELETED,
+      name: fellow,
+      hostname,
+      isUncertain: true,
+      text: `${fellow} on ${hostname} LOSES its data too if the member with ${volume} is the primary: ${NOT_AS_PRIMARY}`,
+    });
+  });
+}
+
+/** The volumes that the service's replicas write to at a path. */
+function volumesAt({ id, spec }: Service, path: string): readonly string[] {
+  const container = containerOfSpec(spec?.task);
+  const mount = container && writtenMounts(container).find(({ target, isVolume }) => isVolume && target === path);
+  const pattern = mount && volumePattern(mount.source, id, spec?.annotations);
+  if (pattern === undefined || spec?.mode.case !== 'replicated') return [];
+  // A service that is scaled to 0 keeps its volume.
+  const slots = Math.max(1, Number(spec.mode.value.replicas));
+  return Array.from({ length: slots }, (_, index) => volumeInSlot(pattern, BigInt(index + 1)));
+}
