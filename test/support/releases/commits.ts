@@ -11,6 +11,7 @@ export const COMMITS = {
   '0.11.0': '44c7a595',
   '0.12.0': '426a6a85',
   '0.13.0': 'a7cbd752',
+  '0.14.0': '2a90b9ef',
 } as const;
 
 export type Release = keyof typeof COMMITS;

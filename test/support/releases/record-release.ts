@@ -5,6 +5,7 @@ import { beforeAll, it } from 'vitest';
 import { useLab } from '../lab/lab.js';
 import { callSurface } from './call-surface.js';
 import { commandSurface } from './command-surface.js';
+import { makeCopies } from './make-copies.js';
 import { makeStacks } from './make-stacks.js';
 import { makeState } from './make-state.js';
 import { methodsIn, writeMessages } from './message-surface.js';
@@ -32,6 +33,8 @@ it(`records the node of ${version}`, () => recordNode(`${directory}/node.cjs.br`
 it(`records what ${version} stores`, () => makeState(lab, `${directory}/state.tar.gz`));
 
 it(`records the stacks of ${version}`, () => makeStacks(lab, `${directory}/stacks.tar.gz`));
+
+it(`records the old copies of ${version}`, () => makeCopies(lab, `${directory}/copies.tar.gz`));
 
 function lines(items: readonly string[]): string {
   return `${items.join('\n')}\n`;
