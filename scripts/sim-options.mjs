@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util';
 export const SIMULATORS = {
   quorum: { seeds: 50, about: 'several managers under random operators and faults' },
   snapshots: { seeds: 30, about: 'managers that all go back to disk snapshots of different times' },
-  'old-snapshots': { seeds: 30, about: 'a minority of the managers that goes back to disk snapshots of any age' },
+  histories: { seeds: 846, about: 'every case in which managers with an old state meet the others' },
   scenario: { seeds: 100, about: 'one manager under random operators and faults' },
   upgrades: { seeds: 20, about: 'managers of release 0.1.0 that are upgraded one at a time' },
   rollouts: { seeds: 100, about: 'updates and jobs with random settings' },

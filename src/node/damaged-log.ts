@@ -10,7 +10,9 @@ const POLLS_PER_REMINDER = 60;
 export const FROM_BACKUP =
   'restore a backup into an empty state directory, with swarmd --restore FILE --restore-key-file FILE';
 
-const FROM_OWN_STATE = 'continue from the state of this one with docker swarm init --force-new-cluster';
+const FROM_OWN_STATE =
+  'To keep this state, stop the other managers and run docker swarm init --force-new-cluster, which gives up all ' +
+  'that only they have';
 
 export interface DamagedLogDeps {
   readonly disk: Disk;
@@ -37,8 +39,8 @@ export async function awaitRecovery(
   const damage = damageIn(error);
   if (damage === undefined) throw error;
   const fault = outdatedCause(error) ?? 'damaged';
-  const alone = fault === 'damaged' ? FROM_BACKUP : FROM_OWN_STATE;
-  const text = `${damage}. Nothing was changed. Without other managers, ${alone}. If they have a quorum, run: ${deps.command()}`;
+  const otherWay = fault === 'damaged' ? `Without other managers, ${FROM_BACKUP}` : FROM_OWN_STATE;
+  const text = `${damage}. Nothing was changed. ${otherWay}. To recover while they have a quorum, run: ${deps.command()}`;
   if (forceNewCluster === true || !deps.knowsOtherManagers()) throw new SwarmError(Code.DATA_LOSS, text);
   deps.onRefusal(text, fault);
   try {

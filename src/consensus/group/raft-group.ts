@@ -51,6 +51,8 @@ export interface GroupStatus {
   readonly members: readonly GroupMember[];
   /** Ids of removed members. They are never reused. */
   readonly removed: readonly bigint[];
+  /** The running managers that have another history and are no members: their addresses, or else their ids. */
+  readonly outsiders?: readonly string[];
 }
 
 /**

@@ -46,6 +46,8 @@ export interface RaftTransport {
   /** Queues the messages; never blocks and never throws. Drops those to unknown members. MsgSnap carries its data. */
   send(messages: readonly Message[]): void;
   peer(id: RaftId): PeerView;
+  /** The address that a manager has reported, if it is no member. */
+  callerAddr?(id: RaftId): string | undefined;
   /** Sends queued messages for up to `drainMs`, then closes every connection. */
   close(drainMs: number): Promise<void>;
 }
@@ -57,7 +59,7 @@ export interface RaftReceiver {
   /** Addresses of members, for `ResolveAddress`; undefined for an unknown one. */
   addressOf(id: RaftId): string | undefined;
   isRemoved(id: RaftId): boolean;
-  /** Undefined if the asker is no member: it may belong to the group that a forced new cluster has left behind. */
+  /** Answers the report of any manager. Undefined if that is an older release, and no member. */
   logReport?(asker: RaftId, theirs: LogReport | undefined): LogReport | undefined;
   /**
    * Passes a message to the core. Resolves when the core has processed it, not when it is durable.

@@ -1,83 +1,89 @@
 import type { LogReport } from '../../api/index.js';
 import type { Logger } from '../../base/index.js';
-import { MessageType, type Message, type RaftId } from '../../raft/index.js';
+import { MessageType, NONE, type Message, type RaftId } from '../../raft/index.js';
 import type { LogReports } from '../group/index.js';
+import { generationOf } from './generation.js';
 import { messageContradicts, reportContradicts, reportOf, rulesOut, type History } from './history.js';
 import { IGNORED_ELECTIONS_MAX } from './loss-detector.js';
+import { OlderRivals } from './older-rivals.js';
+import { Rivals, type Side } from './rivals.js';
 
 export interface HistoriesDeps {
   readonly log: Logger;
   readonly own: () => History;
   readonly isMember: (id: RaftId) => boolean;
+  readonly isAlone: () => boolean;
   /** How many members have ever joined in the own log, including removed ones. */
   readonly joinedCount: () => number;
-}
-
-/** What is known about a member as the leader of a term. */
-interface Office {
-  readonly term: bigint;
-  /** Whether a quorum has stored an entry of this term, and so shares the leader's history. */
-  hasCommitted: boolean;
-  /** Ticks in which its heartbeats were ignored, and the last of them. */
-  ignoredTicks: number;
-  ignoredAt: number;
+  /** Stops this member, because the other history continues. */
+  readonly stop: () => void;
 }
 
 /**
- * Keeps two histories apart. They arise when a majority goes back to disk snapshots, and continues without a member
- * that knows more. Each side ignores the other, so only a side with a quorum keeps a leader. A member gives up when it
- * sees that the other side does.
+ * Keeps two histories apart. They arise when managers go back to disk snapshots, or a new cluster is forced, and they
+ * continue without a member that knows more. Each side ignores the other's messages, so only a side with a quorum keeps a
+ * leader. {@link Rivals} decides which side gives up.
  *
- * Both sides have a quorum if the snapshots are from a time with fewer members. The side that has missed joins is then
- * the one that went back, and gives up.
+ * Every manager sends its report to each of its members every few seconds, and gets one back, whether or not the other
+ * knows it. So two histories meet as soon as one manager has the address of one on the other side.
  */
 export class Histories implements LogReports {
   readonly #deps: HistoriesDeps;
-  readonly #ignoredTicksMax: number;
-  readonly #diverged = new Set<RaftId>();
-  /** The last reports of the other members, also of those that are down. */
+  readonly #recentTicks: number;
+  readonly #rivals: Rivals;
+  readonly #olderRivals: OlderRivals;
+  /** The managers with another history, each with the tick at which it was last heard. */
+  readonly #diverged = new Map<RaftId, number>();
+  /** The last answers of the other members, also of those that are down. */
   readonly #reports = new Map<RaftId, LogReport>();
-  /** From the same reports, also those of the other history. */
-  readonly #joinedCounts = new Map<RaftId, number>();
-  readonly #offices = new Map<RaftId, Office>();
+  /** The managers whose reports name their leader. */
+  readonly #reportingLeader = new Set<RaftId>();
   #ticks = 0;
 
   constructor(electionTicks: number, deps: HistoriesDeps) {
     this.#deps = deps;
-    this.#ignoredTicksMax = IGNORED_ELECTIONS_MAX * electionTicks;
+    this.#recentTicks = IGNORED_ELECTIONS_MAX * electionTicks;
+    this.#rivals = new Rivals(electionTicks, { ...deps, own: () => this.#side() });
+    this.#olderRivals = new OlderRivals(electionTicks, deps);
   }
 
   hasDiverged(id: RaftId): boolean {
     return this.#diverged.has(id);
   }
 
-  report(): LogReport {
-    const divergedIds = [...this.#diverged].filter(this.#deps.isMember);
-    return { ...reportOf(this.#deps.own()), divergedIds, joinedCount: this.#deps.joinedCount() };
+  /** The running managers that have another history, and are no members of this one. */
+  get outsiders(): readonly RaftId[] {
+    return [...this.#diverged]
+      .filter(([id, heardTicks]) => !this.#deps.isMember(id) && this.#ticks - heardTicks <= this.#recentTicks)
+      .map(([id]) => id);
   }
 
-  /** Answers a member's report. Often only the one with the longer log can compare the two. */
-  answer(id: RaftId, theirs: LogReport | undefined): LogReport {
-    const contradictsAsker = theirs !== undefined && reportContradicts(this.#deps.own(), theirs);
+  report(): LogReport {
+    const divergedIds = [...this.#diverged.keys()].filter(this.#deps.isMember);
+    return { ...reportOf(this.#deps.own()), ...this.#side(), divergedIds, givesUp: this.#rivals.givesUp };
+  }
+
+  /** Answers a manager's report. Often only the one with the longer log can compare the two. */
+  answer(id: RaftId, theirs: LogReport | undefined): LogReport | undefined {
+    const contradictsAsker = theirs !== undefined && this.#contradicts(id, theirs);
     if (contradictsAsker) this.#diverge(id);
-    const report = { ...this.report(), contradictsAsker };
+    this.#heard(id, theirs);
     // An older manager would hold this history against the candidates of its own.
+    if (theirs?.term === undefined && !this.#deps.isMember(id)) return undefined;
+    const report = { ...this.report(), contradictsAsker };
     const isHarmful = theirs === undefined && this.hasDiverged(id);
     return isHarmful ? { ...report, committedIndex: 0n, committedTerm: 0n, lastTerm: 0n } : report;
   }
 
   answered(id: RaftId, report: LogReport | undefined, isNewConnection: boolean): void {
-    if (report !== undefined && (report.contradictsAsker || reportContradicts(this.#deps.own(), report))) {
+    if (report !== undefined && (report.contradictsAsker || this.#contradicts(id, report))) {
       this.#diverge(id);
     } else if (isNewConnection) {
-      // It may have restarted from another disk. If not, its messages will show that again.
+      // It may have restarted from another disk. If not, its next report or its messages will show that again.
       this.#diverged.delete(id);
     }
-    if (report === undefined) return;
-    this.#joinedCounts.set(id, report.joinedCount);
-    if (!this.hasDiverged(id)) this.#reports.set(id, report);
-    const office = this.#offices.get(id);
-    if (office?.term === report.committedTerm) office.hasCommitted = true;
+    this.#heard(id, report);
+    if (report !== undefined && !this.hasDiverged(id)) this.#reports.set(id, report);
   }
 
   rulesOut(request: Message): boolean {
@@ -85,60 +91,65 @@ export class Histories implements LogReports {
     return rulesOut(this.#deps.own(), reports, request);
   }
 
-  /** @param hasLeader whether this member's own history has a leader. */
-  tick(hasLeader: boolean): void {
+  tick(): void {
     this.#ticks++;
-    if (!hasLeader) return;
-    for (const [id, office] of this.#offices) if (!this.#knowsLaterJoins(id)) office.ignoredTicks = 0;
+    const { leaderId } = this.#deps.own();
+    this.#olderRivals.tick(leaderId !== NONE && !this.hasDiverged(leaderId));
+    this.#rivals.tick();
   }
 
-  /**
-   * 'ask' means to answer this one heartbeat, so that the leader sends an append, which shows its commit index.
-   * 'outvoted' and 'set-back' stop this member: the other history has a quorum, and in the second case also later joins.
-   */
-  judge(message: Message): 'take' | 'ignore' | 'ask' | 'outvoted' | 'set-back' {
-    const { type, from } = message;
-    if (showsOwnCommit(message)) this.#officeOf(message).hasCommitted = true;
-    if (messageContradicts(this.#deps.own(), message)) this.#diverge(from);
+  /** 'ask' means to answer this one heartbeat; see {@link OlderRivals.judge}. */
+  judge(message: Message): 'take' | 'ignore' | 'ask' {
+    const { type, from, term } = message;
+    this.#olderRivals.received(message);
+    const isLeftBehind = this.#isLeftBehind(from, term);
+    if (isLeftBehind || this.hasDiverged(from) || messageContradicts(this.#deps.own(), message)) this.#diverge(from);
     if (!this.hasDiverged(from)) return 'take';
-    if (type !== MessageType.MsgHeartbeat) return 'ignore';
-    const office = this.#officeOf(message);
-    if (office.ignoredAt !== this.#ticks) office.ignoredTicks++;
-    office.ignoredAt = this.#ticks;
-    if (office.ignoredTicks <= this.#ignoredTicksMax) return 'ignore';
-    office.ignoredTicks = 0;
-    if (!office.hasCommitted) return 'ask';
-    return this.#knowsLaterJoins(from) ? 'set-back' : 'outvoted';
+    if (type !== MessageType.MsgHeartbeat || isLeftBehind || this.#reportingLeader.has(from)) return 'ignore';
+    const verdict = this.#olderRivals.judge(message);
+    if (verdict !== 'give up') return verdict;
+    this.#deps.stop();
+    return 'ignore';
   }
 
-  /** Whether a message may be sent. The other side gets only heartbeats, by which it learns that it must give up. */
+  /** Whether a message may be sent. The other side gets only heartbeats, by which an older one learns to give up. */
   allows({ type, to }: Message): boolean {
     return type === MessageType.MsgHeartbeat || !this.hasDiverged(to);
   }
 
-  #knowsLaterJoins(id: RaftId): boolean {
-    return !this.#deps.isMember(id) || (this.#joinedCounts.get(id) ?? 0) > this.#deps.joinedCount();
+  #side(): Omit<Side, 'givesUp'> {
+    const { term, leaderId, committed } = this.#deps.own();
+    const hasQuorum = committed.term === term && !this.hasDiverged(leaderId);
+    return { term, leaderId: hasQuorum ? leaderId : NONE, joinedCount: this.#deps.joinedCount() };
   }
 
-  #officeOf({ from, term }: Message): Office {
-    const known = this.#offices.get(from);
-    if (known?.term === term) return known;
-    const office = { term, hasCommitted: false, ignoredTicks: 0, ignoredAt: -1 };
-    this.#offices.set(from, office);
-    return office;
+  #heard(id: RaftId, report: LogReport | undefined): void {
+    if (report !== undefined) this.#olderRivals.heard(id, report);
+    if (report?.term === undefined) {
+      this.#reportingLeader.delete(id);
+      return;
+    }
+    this.#reportingLeader.add(id);
+    // The logs may be too far apart to compare. But within one history, a replaced leader soon loses its quorum.
+    const isProven = this.hasDiverged(id) || this.#deps.own().isLeader;
+    this.#rivals.heard(id, { ...report, term: report.term }, isProven);
+  }
+
+  #contradicts(id: RaftId, report: LogReport): boolean {
+    return this.#isLeftBehind(id, report.term ?? 0n) || reportContradicts(this.#deps.own(), report);
+  }
+
+  /** Whether this is a manager from before a forced start, which did not know it. One that joins has no term yet. */
+  #isLeftBehind(id: RaftId, term: bigint): boolean {
+    return term > 0n && !this.#deps.isMember(id) && generationOf(term) < generationOf(this.#deps.own().term);
   }
 
   #diverge(id: RaftId): void {
-    if (this.hasDiverged(id)) return;
-    this.#diverged.add(id);
+    const isNews = !this.hasDiverged(id);
+    this.#diverged.set(id, this.#ticks);
+    if (!isNews) return;
     this.#reports.delete(id);
-    const text = 'the log of another manager contradicts this one, as after the restore of disk snapshots: ignoring it';
+    const text = 'another manager has another history, as after a forced new cluster or a disk snapshot: ignoring it';
     this.#deps.log.warn({ 'raft.peer': id.toString(16) }, text);
   }
-}
-
-function showsOwnCommit({ type, term, index, logTerm, commit, entries, snapshot }: Message): boolean {
-  if (type === MessageType.MsgSnap) return snapshot?.metadata.term === term;
-  if (type !== MessageType.MsgApp) return false;
-  return (logTerm === term && index <= commit) || entries.some(({ Term, Index }) => Term === term && Index <= commit);
 }

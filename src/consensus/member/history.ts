@@ -1,11 +1,13 @@
 import { create, LogReportSchema, type LogReport } from '../../api/index.js';
-import { MessageType, type Entry, type EntryId, type Message } from '../../raft/index.js';
+import { MessageType, NONE, type Entry, type EntryId, type Message, type RaftId } from '../../raft/index.js';
 import { crc32c } from '../log/index.js';
 
 /** This member's log at one moment. */
 export interface History {
   readonly term: bigint;
   readonly isLeader: boolean;
+  /** The leader of the term; NONE if none is known. */
+  readonly leaderId: RaftId;
   readonly committed: EntryId;
   readonly last: EntryId;
   /** Undefined if the log does not have the entry yet, or only in a snapshot. */
@@ -26,12 +28,14 @@ export function reportOf({ committed, last, entryAt }: History): LogReport {
 export function reportContradicts(own: History, report: LogReport): boolean {
   const committed = committedOf(report);
   const isAheadOfLeader = own.isLeader && committed.term === own.term && committed.index > own.last.index;
+  if (isSecondLeader(own, report.leaderId, report.term)) return true;
   return isAheadOfLeader || excludes(own, committed) || hasOtherData(own, committed, () => report.committedChecksum);
 }
 
 /** Whether a message proves another history. This needs nothing but Raft, so it also works for stock members. */
 export function messageContradicts(own: History, message: Message): boolean {
-  const { type, term, index, logTerm, commit, entries, snapshot, reject } = message;
+  const { type, from, term, index, logTerm, commit, entries, snapshot, reject } = message;
+  if (type === MessageType.MsgHeartbeat) return isSecondLeader(own, from, term);
   if (type === MessageType.MsgAppResp) return own.isLeader && term === own.term && !reject && index > own.last.index;
   if (type === MessageType.MsgSnap) return snapshot !== undefined && excludes(own, snapshot.metadata);
   if (type !== MessageType.MsgApp) return false;
@@ -62,6 +66,11 @@ export function rulesOut(own: History, reports: ReadonlyMap<bigint, LogReport>, 
     if (isDisputed || replaces(own.last, committed) || excludes(own, committed)) return false;
     return request.term <= report.lastTerm || request.logTerm < committed.term || request.index < committed.index;
   });
+}
+
+/** One history has at most one leader in each term (Raft, section 5.2). */
+function isSecondLeader(own: History, leaderId: RaftId, term: bigint | undefined): boolean {
+  return term === own.term && leaderId !== NONE && own.leaderId !== NONE && leaderId !== own.leaderId;
 }
 
 function committedOf({ committedIndex, committedTerm }: LogReport): EntryId {

@@ -10,6 +10,7 @@ import {
 import { Code, makeDurableDirectory, SwarmError } from '../../base/index.js';
 import type { Entry, HardState } from '../../raft/index.js';
 import { DIRECTORY_MODE, SegmentLog, type SnapshotContents, writeSnapshot } from '../log/index.js';
+import { nextGenerationTerm } from './generation.js';
 import { type LogDeps, stateDirectories } from './load-state.js';
 
 /** The initial state of a new group with a single member. */
@@ -27,7 +28,7 @@ export interface InitialState {
 
 /**
  * Writes the state of a single-member group that starts with existing data: a snapshot at an index, and an empty log
- * that continues it. Durable when it resolves.
+ * that continues it in a new generation. Durable when it resolves.
  */
 export async function writeInitialState(state: InitialState, deps: LogDeps, signal: AbortSignal): Promise<void> {
   const { stateDir, index, term, member, store } = state;
@@ -36,7 +37,7 @@ export async function writeInitialState(state: InitialState, deps: LogDeps, sign
   const metadata = create(raftpb.SnapshotMetadataSchema, { index, term, confState });
   const membership = create(ClusterSnapshotSchema, { members: [member], removed: [...state.removed] });
   const snapshot = { metadata, membership, store };
-  const hardState = { term, vote: 0n, commit: index };
+  const hardState = { term: nextGenerationTerm(term, deps.clock.nowMs()), vote: 0n, commit: index };
   await writeMemberState(stateDir, { member, snapshot, entries: [], hardState }, deps, signal);
 }
 

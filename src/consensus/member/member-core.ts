@@ -80,10 +80,11 @@ export class MemberCore {
 
   get history(): History {
     const raw = this.#raw;
-    const { term, role, committed } = this.#view;
+    const { term, role, leaderId, committed } = this.#view;
     return {
       term,
       isLeader: role === 'leader',
+      leaderId,
       committed: { index: committed, term: raw.termAt(committed) },
       last: { index: raw.lastIndex, term: raw.termAt(raw.lastIndex) },
       entryAt: (index) => raw.entryAt(index),

@@ -25,6 +25,7 @@ import { ApplyLoop } from './apply-loop.js';
 import { ConfigurationChanges } from './configuration-changes.js';
 import { coreOptions } from './core-options.js';
 import { Durations } from './durations.js';
+import { generationOf } from './generation.js';
 import { HeldAppends } from './held-appends.js';
 import { Histories } from './histories.js';
 import { IncomingSnapshots } from './incoming-snapshots.js';
@@ -147,7 +148,9 @@ export class Member implements CoreOwner, TransportListener {
       log: deps.log,
       own: () => this.core.history,
       isMember: (id) => this.peers.addressOf(id) !== undefined,
+      isAlone: () => this.isAlone,
       joinedCount: () => machine.membership.members.size + machine.membership.removed.size,
+      stop: () => owner.outdated('diverged'),
     });
     this.#sender = new SnapshotSender({
       clock,
@@ -212,6 +215,11 @@ export class Member implements CoreOwner, TransportListener {
   get isAlone(): boolean {
     const [only, ...others] = this.machine.confState.voters;
     return only === this.id && others.length === 0 && this.machine.confState.votersOutgoing.length === 0;
+  }
+
+  /** See {@link GroupStatus.outsiders}. */
+  get outsiders(): readonly string[] {
+    return this.histories.outsiders.map((id) => this.#deps.transport.callerAddr?.(id) ?? `member ${id.toString(16)}`);
   }
 
   /** The current election timeout, in milliseconds. */
@@ -299,8 +307,6 @@ export class Member implements CoreOwner, TransportListener {
     const { from, to, term } = message;
     if (to !== this.id || from === to || this.machine.membership.removed.has(from)) return true;
     const verdict = this.histories.judge(message);
-    if (verdict === 'outvoted') this.#owner.outdated('diverged');
-    if (verdict === 'set-back') this.#owner.outdated('outdated');
     if (verdict === 'ask') {
       this.#deps.transport.send([newMessage(MessageType.MsgHeartbeatResp, { from: to, to: from, term })]);
     }
@@ -329,7 +335,8 @@ export class Member implements CoreOwner, TransportListener {
 
   /** Another leader can only know such a member if its disk went back, so no comparison of the logs is needed. */
   get #hasAlwaysBeenAlone(): boolean {
-    return this.isLeading && this.isAlone && this.machine.membership.removed.size === 0;
+    const wasForced = generationOf(this.core.view.term) > 0n;
+    return this.isLeading && this.isAlone && this.machine.membership.removed.size === 0 && !wasForced;
   }
 
   #heardLeader(): void {
@@ -349,14 +356,14 @@ export class Member implements CoreOwner, TransportListener {
   tick(): void {
     this.#silentTicks++;
     this.#loss.tick();
-    const { leaderId } = this.core.view;
-    this.histories.tick(leaderId !== NONE && !this.histories.hasDiverged(leaderId));
     this.core.act((raw) => raw.tick());
     // Any other member has campaigned by now. One that has just joined cannot, and would wait for its leader forever.
     if (this.isLeaderSilent && this.#silentTicks >= 2 * this.timing.electionTicks) {
       this.core.act((raw) => raw.forgetLeader());
     }
     this.peers.tick();
+    // Last, because it may end this member.
+    this.histories.tick();
   }
 
   /** Transfers leadership to a member, if it accepts. */

@@ -86,11 +86,12 @@ export class Observers {
 /** The part of the status whose changes are reported. */
 function newsOf(status: GroupStatus): string {
   const { role, isLeading, leaderId, isLeaderSilent, hasLostQuorum, isChanging, members, removed } = status;
+  const others = [...removed, ...(status.outsiders ?? [])];
   const each = members.map(
     ({ raftId, addr, reachable, program, replicationFault }) =>
       `${raftId}@${addr} ${reachable} ${program} ${replicationFault}`,
   );
-  return [role, isLeading, leaderId, isLeaderSilent, hasLostQuorum, isChanging, ...each, ...removed].join(';');
+  return [role, isLeading, leaderId, isLeaderSilent, hasLostQuorum, isChanging, ...each, ...others].join(';');
 }
 
 function hasSameProgress(a: GroupStatus, b: GroupStatus): boolean {

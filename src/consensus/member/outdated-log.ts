@@ -5,10 +5,12 @@ const FILE_MODE = 0o600;
 const OUTDATED = 'outdated-log';
 
 const CAUSES = {
-  outdated: 'has lost entries that this manager had acknowledged, as after the restore of a disk snapshot',
+  outdated:
+    'has lost entries that this manager had acknowledged, as after the restore of a disk snapshot. ' +
+    'A recovery gives up what it alone has accepted since',
   diverged:
-    'has changes that the other managers lack, as after they went back to older disk snapshots. ' +
-    'They have continued without those changes, and a recovery gives them up',
+    'has changes that the other managers lack. The swarm has two histories, as after a forced new cluster or the ' +
+    'restore of disk snapshots, and the other one continues. A recovery gives up the changes of this one',
 };
 
 export type OutdatedCause = keyof typeof CAUSES;

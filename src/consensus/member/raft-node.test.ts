@@ -73,6 +73,7 @@ describe('a new RaftNode', () => {
       hasLostQuorum: false,
       isChanging: false,
       removed: [],
+      outsiders: [],
     });
     expect(memberId).toBeGreaterThan(0n);
     expect(memberId).toBeLessThanOrEqual(2n ** 63n);

@@ -284,7 +284,8 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
 
   /** @inheritdoc */
   logReport(asker: RaftId, theirs: LogReport | undefined): LogReport | undefined {
-    return this.nodeOf(asker) === undefined ? undefined : this.#opened().member.histories.answer(asker, theirs);
+    if (this.#state.kind !== 'open' || asker === NONE) return undefined;
+    return this.#state.member.histories.answer(asker, theirs);
   }
 
   /** The node id of a member; undefined for an unknown member. */

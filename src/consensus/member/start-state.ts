@@ -3,6 +3,7 @@ import { Code, isUnspecifiedHost, Pace, splitHostPort, SwarmError } from '../../
 import { EMPTY_CONF_STATE, type AnyConfChange, type Entry } from '../../raft/index.js';
 import { fromWireConfState } from '../group/index.js';
 import { SegmentLog } from '../log/index.js';
+import { nextGenerationTerm } from './generation.js';
 import { type LoadedState, type LogDeps, loadState, logOptions } from './load-state.js';
 import { ENTRIES_ALONE_MAX, type MemoryLog } from './memory-log.js';
 import type { RaftNodeOptions, RaftStart } from './options.js';
@@ -66,7 +67,8 @@ export async function prepareStart(
     const hasMoved = hasBegun && recorded !== undefined && recorded.addr !== self.addr;
     if (hasMoved && !isRemoved) await options.leaveAddress?.(recorded.addr, signal);
     if (options.forceNewCluster === true && loaded !== undefined && !isRemoved) {
-      const forced = forcedStart(self, parts.machine.membership, segments.lastIndex, segments.hardState);
+      const term = nextGenerationTerm(segments.hardState.term, deps.clock.nowMs());
+      const forced = forcedStart(self, parts.machine.membership, segments.lastIndex, term);
       await segments.append(forced.entries, forced.hardState);
       await replay.to(segments.lastIndex);
       if (isOutdated) await mark.clear();

@@ -21,6 +21,7 @@ export function statusOf(member: Member, hasLostQuorum: boolean): GroupStatus {
     isChanging: member.changes.areUnderWay,
     members: membersOf(member),
     removed: [...machine.membership.removed].sort(compareIds),
+    outsiders: member.outsiders,
   };
 }
 

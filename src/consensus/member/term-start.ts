@@ -34,15 +34,9 @@ export function bootstrap(self: RaftMember): TermStart {
 /**
  * Turns a member's state into a group of one. First records the member at its current address, or adds it if the log
  * does not know it yet. Then removes all others. Everything counts as committed.
+ * @param term the first term of a new generation.
  */
-export function forcedStart(
-  self: RaftMember,
-  { members }: Membership,
-  lastIndex: bigint,
-  before: HardState,
-): TermStart {
-  const term = before.term > 0n ? before.term : 1n;
-  const { vote } = before;
+export function forcedStart(self: RaftMember, { members }: Membership, lastIndex: bigint, term: bigint): TermStart {
   // Entries after the commit index stay, because a lost leader may have acknowledged them. SwarmKit discards them.
   let index = lastIndex;
   const entries: Entry[] = [];
@@ -51,7 +45,7 @@ export function forcedStart(
   for (const other of sortedMembers(members.values())) {
     if (other.raftId !== self.raftId) entries.push(removalEntry(other.raftId, term, ++index));
   }
-  return { entries, hardState: { term, vote, commit: index } };
+  return { entries, hardState: { term, vote: 0n, commit: index } };
 }
 
 /** The change that adds or updates a member. */

@@ -1,5 +1,5 @@
 import { Control, NodeRole, RaftMembership, RaftMemberStatus_Reachability } from '../../api/index.js';
-import { Code, errorText, sleep, SwarmError } from '../../base/index.js';
+import { Code, errorText, isSwarmError, sleep, SwarmError } from '../../base/index.js';
 import { createClient, dialManager, type RpcChannel } from '../../rpc/index.js';
 import { RAFT_TEXTS } from '../group/index.js';
 import type { JoinGroupDeps } from './join-group.js';
@@ -12,10 +12,14 @@ const LEAVE_TIMEOUT_MS = 25_000;
 const ASK_MS = 5_000;
 const RETRY_PAUSE_MS = 1_000;
 
+/** Value of an error's `details.kind`. */
+const UNKNOWN_NODE = 'unknown-node';
+
 /**
  * Has the leader remove the member of this node, which must not be running. Needs no log, and only SwarmKit's own
  * calls. Resolves when the removal is committed, or the leader knows no such member.
- * @throws SwarmError Unavailable with the last answer of each manager; PermissionDenied if the node was removed.
+ * @throws SwarmError Unavailable with the last answer of each manager; PermissionDenied if the node was removed;
+ * FailedPrecondition if the swarm does not know the node.
  */
 export async function leaveGroup(
   known: readonly string[],
@@ -36,7 +40,7 @@ export async function leaveGroup(
         if (leader === addr) return await leave(channel, nodeId, signal);
         addrs.add(leader);
       } catch (error) {
-        if (signal.aborted || saysRemoved(error, nodeId) === 'node') throw error;
+        if (signal.aborted || saysRemoved(error, nodeId) === 'node' || isUnknownNode(error)) throw error;
         answers.push(`${addr}: ${errorText(error).replace(RAFT_TEXTS.lostLeadership, 'it does not lead')}`);
       }
     }
@@ -64,6 +68,23 @@ async function leaderWithQuorum(channel: RpcChannel, nodeId: string, signal: Abo
 
 async function leave(leader: RpcChannel, nodeId: string, signal: AbortSignal): Promise<void> {
   const call = { signal, timeoutMs: ASK_MS };
-  const raftId = (await createClient(Control, leader).getNode({ nodeId }, call)).node?.managerStatus?.raftId;
+  const { node } = await createClient(Control, leader)
+    .getNode({ nodeId }, call)
+    .catch((error: unknown) => {
+      throw isSwarmError(error, Code.NOT_FOUND) ? unknownNode(error) : error;
+    });
+  const raftId = node?.managerStatus?.raftId;
   if (raftId !== undefined) await createClient(RaftMembership, leader).leave({ node: { raftId, nodeId } }, call);
+}
+
+function unknownNode(cause: unknown): SwarmError {
+  const text =
+    'the other managers do not know this node, because it has joined only in the history that has stopped. Nothing ' +
+    'was changed. Run "docker swarm leave --force" here, which gives up that history and ends the tasks of this node, ' +
+    'and join again';
+  return new SwarmError(Code.FAILED_PRECONDITION, text, { details: { kind: UNKNOWN_NODE }, cause });
+}
+
+function isUnknownNode(error: unknown): boolean {
+  return isSwarmError(error) && error.details['kind'] === UNKNOWN_NODE;
 }

@@ -52,6 +52,8 @@ export class PeerLink {
     try {
       const reply = await createClient(RaftStream, this.#channel).hello(request, this.#inTime(signal));
       if (reply.raftId !== 0n && reply.raftId !== this.#id) {
+        // It may be the expected manager with an earlier disk, on which it has another id.
+        this.#deps.reports?.answered(reply.raftId, reply.log, false);
         const text = `the manager at this address is member ${reply.raftId}, not ${this.#id}`;
         throw new SwarmError(Code.FAILED_PRECONDITION, text);
       }

@@ -122,6 +122,10 @@ export class PeerTransport implements RaftTransport {
     return this.#unknownMembers.reported;
   }
 
+  callerAddr(id: RaftId): string | undefined {
+    return this.#unknownMembers.reportedAddr(id);
+  }
+
   /**
    * Handles a report of a member's current address. Connects to it there if its known address does not answer: only a
    * leader can change the record, and the group may need this member to elect one.

@@ -52,6 +52,10 @@ export class UnknownMembers {
     return [...this.#reported.values()];
   }
 
+  reportedAddr(id: RaftId): string | undefined {
+    return this.#reported.get(id);
+  }
+
   /** Sends the message, or keeps it until the address is known. Keeps only the newest one. */
   send(message: Message): void {
     const member = this.#use(message.to);

@@ -496,7 +496,8 @@ export class LocalNode {
     if (!forceNewCluster) throw alreadyInSwarm(runner);
     if (runner.status().state === 'locked') throw new ApiError('unavailable', TEXTS.locked);
     const { refusal, logFault } = runner.view() ?? {};
-    if (refusal !== undefined && logFault !== 'outdated') throw this.#notManager();
+    const hasIntactLog = logFault === 'outdated' || logFault === 'diverged';
+    if (refusal !== undefined && !hasIntactLog) throw this.#notManager();
     if (!(await this.#isManagerNode(runner))) throw new ApiError('unavailable', TEXTS.worker);
   }
 

@@ -13,7 +13,7 @@ import { runMigrations } from '../mistakes/migrations/scenario.js';
 import { runMistakes } from '../mistakes/scenario.js';
 import { runNetworks } from '../networks/scenario.js';
 import { runQuorumScenario } from '../quorum/quorum-scenario.js';
-import { runOldSnapshots } from '../quorum/quorum-old-snapshots.js';
+import { runTwoHistories } from '../quorum/two-histories.js';
 import { runQuorumSnapshots } from '../quorum/quorum-snapshots.js';
 import { runRollout } from '../tasks/rollout.js';
 import { runScenario } from '../tasks/scenario.js';
@@ -33,7 +33,7 @@ export type Simulator = (options: SeedOptions) => Promise<{ readonly trace: read
 export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   quorum: (options) => runQuorumScenario({ ...options, ...VERBOSE }),
   snapshots: runQuorumSnapshots,
-  'old-snapshots': runOldSnapshots,
+  histories: runTwoHistories,
   scenario: runScenario,
   upgrades: (options) => runQuorumScenario({ ...options, ...VERBOSE, earlier: (earlier ??= earlierProgram('0.1.0')) }),
   rollouts: runRollout,

@@ -5,8 +5,7 @@ import type { Diagnosis, ManagerReport } from './diagnosis.js';
 
 const LOG_FAULTS: Readonly<Record<string, string>> = {
   outdated: 'its log has lost entries that it had acknowledged, as after the restore of a disk snapshot',
-  diverged:
-    'it has changes that the others lack, as after they went back to older disk snapshots; a recovery gives those changes up',
+  diverged: 'it has changes that the others lack, as after a forced new cluster or the restore of disk snapshots',
 };
 
 /** The finding for a manager that has moved, stores no changes, or waits for the recovery of its log. */
@@ -48,6 +47,11 @@ function needsRecovery({ name }: ManagerReport, fault: string, isLocked: boolean
     subject: name,
     what: `manager ${name} has stopped, because ${cause}`,
     why: 'it neither votes nor stores changes until it has the state from the other managers; its tasks keep running',
-    ...remedy('run on that machine:', isLocked ? argv`swarmd recover --unlock-key-file FILE` : argv`swarmd recover`),
+    ...remedy(
+      fault in LOG_FAULTS
+        ? 'give up the changes that only it has, by running on that machine:'
+        : 'run on that machine:',
+      isLocked ? argv`swarmd recover --unlock-key-file FILE` : argv`swarmd recover`,
+    ),
   };
 }

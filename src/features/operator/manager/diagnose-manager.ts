@@ -50,6 +50,7 @@ export function diagnoseManager(examination: Examination, context: ManagerContex
     ...disk(examination, context),
     ...loop(examination, context),
     ...lock(examination, context),
+    ...otherHistory(examination, context),
   ];
   return drafts.map((draft) => ({ ...draft, subject: context.name }));
 }
@@ -164,6 +165,23 @@ function lock(examination: Examination, { name }: ManagerContext): readonly Draf
         ? 'anyone who can read its disk can read every secret'
         : 'its next start asks for a key that may be lost',
       ...remedy('it follows within seconds; if it does not, look for "re-encrypted" in its log'),
+    },
+  ];
+}
+
+function otherHistory({ outsiders }: Examination, { name }: ManagerContext): readonly Draft[] {
+  if (outsiders.length === 0) return [];
+  return [
+    {
+      severity: 'warning',
+      code: 'manager-diverged',
+      what: `manager ${name} is in contact with managers that have another history of this swarm: ${outsiders.join(', ')}`,
+      why: 'as after a forced new cluster or the restore of a disk snapshot, each side lacks the changes of the other',
+      ...remedy(
+        'start all managers, so that one side stops by itself',
+        'if none does, stop the managers of one side, which gives up its changes. If the other side has no leader, run there:',
+        argv`docker swarm init --force-new-cluster`,
+      ),
     },
   ];
 }

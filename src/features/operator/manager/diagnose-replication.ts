@@ -27,17 +27,20 @@ function diverged({ name, nodeId }: ManagerReport, hasLeader: boolean): Diagnosi
     severity: 'warning',
     code: 'manager-diverged',
     subject: name,
-    what: `manager ${name} has changes that ${hasLeader ? 'the leader' : 'this manager'} lacks, as after the restore of disk snapshots of different times`,
+    what: `manager ${name} has changes that ${hasLeader ? 'the leader' : 'this manager'} lacks, as after the restore of disk snapshots`,
     why: 'the two logs cannot be merged, so these managers cannot form a quorum together',
     ...(hasLeader
       ? remedy(
           'once it has stopped by itself, give up its changes by running on that machine:',
           argv`swarmd recover`,
-          rejoin('a stock or older manager does not stop, so instead:', nodeId),
+          rejoin(
+            'a stock or older manager does not stop, nor one that knows newer managers, so give them up with:',
+            nodeId,
+          ),
         )
       : remedy(
           'start all managers, so that those with the same log can elect a leader',
-          'if too few are left, restart the one whose changes you want to keep, this once, with --force-new-cluster added',
+          'if too few are left, restart the one whose changes you want to keep, this once, with --force-new-cluster added; that gives up the changes of the others',
         )),
   };
 }

@@ -116,6 +116,7 @@ function raftState(
     lastIndex,
     snapshotIndex,
     lostQuorum: status.hasLostQuorum,
+    outsiders: [...(status.outsiders ?? [])],
     seen: status.members.map(({ raftId, nodeId, addr, reachable, program, matchIndex, replicationFault }) => ({
       raftId,
       nodeId,
