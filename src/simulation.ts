@@ -5,6 +5,7 @@ export { create } from '@bufbuild/protobuf';
 export * from './api/index.js';
 export * from './base/host-port.js';
 export * from './base/ip.js';
+export { simulatedClient } from './client/simulated-client.js';
 export * from './gossip/bootstrap-keys.js';
 export * from './rpc/index.js';
 export * from './sim/cluster.js';

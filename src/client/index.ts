@@ -3,18 +3,65 @@ import { errorText } from '../base/index.js';
 import { nodeVersionProblem } from '../base/node-version.js';
 import { isContextName } from '../features/machines/client/ssh-target.js';
 import { DEFAULT_SOCKET } from '../features/manager-address.js';
+import { SystemClock } from '../platform/clock.js';
+import { dialContext } from '../platform/docker-command/dial-context.js';
+import { dialControlSocket } from '../platform/rpc/index.js';
 import { socketProblem } from '../platform/storage/user-paths.js';
 import { checkOptions } from './options.js';
 import { SwarmClient } from './swarm-client.js';
 import { ClientError, type Client, type ConnectOptions } from './types.js';
 
 export { ClientError } from './types.js';
-export type * from './types.js';
+export type {
+  ChangeOptions,
+  Client,
+  ComposeProject,
+  ConnectOptions,
+  Deployment,
+  DeployOptions,
+  ErrorCode,
+  Finding,
+  FollowOptions,
+  Plan,
+  PlanStep,
+  RollbackOptions,
+  ServiceProgress,
+  StackFiles,
+  StackSource,
+} from './types.js';
+export type { Change, WatchEvent } from './objects/calls.js';
+export type {
+  ClusterSpec,
+  ConfigSpec,
+  ContainerSpec,
+  NetworkSpec,
+  NodeSpec,
+  ResourceSpec,
+  SecretSpec,
+  ServiceSpec,
+  TaskSpec,
+  VolumeSpec,
+} from './objects/specs.js';
+export type {
+  Cluster,
+  Config,
+  Extension,
+  LogMessage,
+  Network,
+  Node,
+  NodeUsage,
+  Resource,
+  Secret,
+  Service,
+  Task,
+  TaskState,
+  Volume,
+} from './objects/types.js';
 
 /** Connects to a manager, and checks that it answers. */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   checkOptions('connect', options);
-  const { context, socket = DEFAULT_SOCKET } = options;
+  const { context, socket = DEFAULT_SOCKET, onNote = () => undefined } = options;
   const tooOld = nodeVersionProblem('the client');
   if (tooOld !== undefined) throw new ClientError('refused', tooOld);
   if (context !== undefined && options.socket !== undefined) {
@@ -32,7 +79,10 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
   if (problem !== undefined) {
     throw new ClientError('unreachable', `no manager listens at ${path} (${problem.cause}): ${remedy}`);
   }
-  const client = new SwarmClient({ ...options, socket: path });
+  const clock = new SystemClock();
+  const channel =
+    context === undefined ? dialControlSocket(path, { clock }) : dialContext(context, process.env, clock, onNote);
+  const client = new SwarmClient(channel, { ...options, socket: path, clock });
   try {
     await client.check();
     return client;

@@ -1,12 +1,18 @@
 import { isObject } from '../base/index.js';
 import { ClientError } from './types.js';
 
+import type * as calls from './objects/calls.js';
 import type * as types from './types.js';
 
 const KINDS = {
   'a text': (value: unknown) => typeof value === 'string',
   'a list of strings': (value: unknown) => Array.isArray(value) && value.every((item) => typeof item === 'string'),
   'a number of 0 or more': (value: unknown) => typeof value === 'number' && value >= 0,
+  'a number above 0': (value: unknown) => typeof value === 'number' && value > 0,
+  'a whole number of 0 or more': (value: unknown) => Number.isSafeInteger(value) && (value as number) >= 0,
+  'an object of strings': (value: unknown) =>
+    isObject(value) && !(value instanceof Map) && Object.values(value).every((item) => typeof item === 'string'),
+  'a Date': (value: unknown) => value instanceof Date && !Number.isNaN(value.getTime()),
   'true or false': (value: unknown) => typeof value === 'boolean',
   'a function': (value: unknown) => typeof value === 'function',
   'an AbortSignal': (value: unknown) => value instanceof AbortSignal,
@@ -16,6 +22,7 @@ type Fields<T> = Readonly<Record<keyof T, keyof typeof KINDS>>;
 
 const FOLLOW: Fields<types.FollowOptions> = { onProgress: 'a function', timeoutMs: 'a number of 0 or more' };
 const CHANGE: Fields<types.ChangeOptions> = { ...FOLLOW, confirm: 'a function', detach: 'true or false' };
+const FILTER: Fields<calls.Filter> = { name: 'a text', namePrefix: 'a text', labels: 'an object of strings' };
 
 const FIELDS: {
   readonly connect: Fields<types.ConnectOptions>;
@@ -23,6 +30,14 @@ const FIELDS: {
   readonly deploy: Fields<types.DeployOptions>;
   readonly follow: Fields<types.FollowOptions>;
   readonly rollBack: Fields<types.RollbackOptions>;
+  readonly filter: Fields<calls.Filter>;
+  readonly 'filter of tasks': Fields<calls.TaskFilter>;
+  readonly 'filter of nodes': Fields<calls.NodeFilter>;
+  readonly watch: Fields<calls.WatchOptions>;
+  readonly logs: Fields<calls.LogOptions>;
+  readonly update: Fields<{ edit: unknown }>;
+  readonly remove: Fields<{ force: unknown }>;
+  readonly sleep: Fields<{ ms: unknown; signal: unknown }>;
 } = {
   connect: { socket: 'a text', context: 'a text', signal: 'an AbortSignal', onNote: 'a function' },
   source: {
@@ -37,6 +52,22 @@ const FIELDS: {
   deploy: { ...CHANGE, takeOver: 'true or false' },
   follow: FOLLOW,
   rollBack: { ...CHANGE, revision: 'a number of 0 or more', prune: 'true or false' },
+  filter: FILTER,
+  'filter of tasks': { service: 'a text', node: 'a text', desiredState: 'a text' },
+  'filter of nodes': { ...FILTER, role: 'a text' },
+  watch: { periodMs: 'a number above 0', signal: 'an AbortSignal' },
+  logs: {
+    service: 'a text',
+    task: 'a text',
+    node: 'a text',
+    follow: 'true or false',
+    tail: 'a whole number of 0 or more',
+    since: 'a Date',
+    signal: 'an AbortSignal',
+  },
+  update: { edit: 'a function' },
+  remove: { force: 'true or false' },
+  sleep: { ms: 'a number of 0 or more', signal: 'an AbortSignal' },
 };
 
 /** JavaScript checks no types, and a mistyped option would deploy other files, or to another swarm. */

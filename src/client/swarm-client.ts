@@ -1,5 +1,14 @@
 import { create, DeclaredStackSchema, Deployment_State, shownNodeName, STOCK_OR_OLDER } from '../api/index.js';
-import { Code, errorText, isSwarmError, LinkedController, NEVER, oneLine, printable } from '../base/index.js';
+import {
+  Code,
+  errorText,
+  isSwarmError,
+  LinkedController,
+  NEVER,
+  oneLine,
+  printable,
+  type Clock,
+} from '../base/index.js';
 import { readyProject, type Review } from '../features/compose/client/deploy-project.js';
 import { openToolchain } from '../features/compose/client/toolchain.js';
 import { Connection } from '../features/connection.js';
@@ -22,13 +31,13 @@ import { rolledBackIds } from '../features/deployments/client/roll-back.js';
 import { newOrder } from '../features/deployments/client/submit.js';
 import { readStack, rollbackTarget, type RollbackChanges } from '../features/deployments/manager/index.js';
 import { readFindings } from '../features/findings/manager/index.js';
-import { swarmctlFor, withContextFlag, type ManagerAddress } from '../features/manager-address.js';
-import { SystemClock } from '../platform/clock.js';
+import { DEFAULT_SOCKET, swarmctlFor, withContextFlag, type ManagerAddress } from '../features/manager-address.js';
 import { deployTools } from '../platform/client/deploy-tools.js';
-import { dialContext } from '../platform/docker-command/dial-context.js';
-import { dialControlSocket } from '../platform/rpc/index.js';
 import { readFileUpTo } from '../platform/storage/user-paths.js';
 import type { RpcChannel } from '../rpc/index.js';
+import type { ObjectCalls } from './objects/calls.js';
+import { Manager } from './objects/manager.js';
+import { objectCalls } from './objects/object-calls.js';
 import { checkOptions } from './options.js';
 import { readStackFile } from './stack-file/read-stack-file.js';
 import { composeNotes } from './text/compose-notes.js';
@@ -53,7 +62,30 @@ import { clientErrorOf, deploymentOf, findingOf, planOf, rollbackPlanOf } from '
 
 type Ready = Pick<Submission, 'order' | 'agree'>;
 
+/** `socket` and `context` only tell the docker command of a deployment where the manager is. */
+export interface ClientDeps extends ConnectOptions {
+  readonly clock: Clock;
+}
+
+/** A client that uses this channel, and closes it in the end. */
+export function clientOn(channel: RpcChannel, deps: ClientDeps): Client {
+  return new SwarmClient(channel, deps);
+}
+
 export class SwarmClient implements Client {
+  declare readonly services: ObjectCalls['services'];
+  declare readonly tasks: ObjectCalls['tasks'];
+  declare readonly nodes: ObjectCalls['nodes'];
+  declare readonly networks: ObjectCalls['networks'];
+  declare readonly secrets: ObjectCalls['secrets'];
+  declare readonly configs: ObjectCalls['configs'];
+  declare readonly volumes: ObjectCalls['volumes'];
+  declare readonly cluster: ObjectCalls['cluster'];
+  declare readonly extensions: ObjectCalls['extensions'];
+  declare readonly resources: ObjectCalls['resources'];
+  declare readonly logs: ObjectCalls['logs'];
+  declare readonly usage: ObjectCalls['usage'];
+  declare readonly clock: ObjectCalls['clock'];
   readonly #machine = { ...deployTools(), environment: process.env, readFile: readFileUpTo, readInput };
   readonly #life: LinkedController;
   readonly #channel: RpcChannel;
@@ -61,16 +93,11 @@ export class SwarmClient implements Client {
   readonly #manager: ManagerAddress;
   readonly #writer: NoteWriter & PushWriter;
 
-  constructor({
-    socket,
-    context,
-    signal = NEVER,
-    onNote = () => undefined,
-  }: ConnectOptions & { readonly socket: string }) {
-    const clock = new SystemClock();
+  constructor(channel: RpcChannel, deps: ClientDeps) {
+    const { clock, socket = DEFAULT_SOCKET, context, signal = NEVER, onNote = () => undefined } = deps;
     this.#life = new LinkedController(signal);
-    this.#channel =
-      context === undefined ? dialControlSocket(socket, { clock }) : dialContext(context, process.env, clock, onNote);
+    this.#channel = channel;
+    Object.assign(this, objectCalls(new Manager(channel, { clock, signal: this.#life.signal, onNote })));
     this.#connection = new Connection(this.#channel, clock, this.#life.signal);
     this.#manager = { socket, context };
     const note = async (text: string): Promise<void> => onNote(withContextFlag(text, this.#manager).trimEnd());

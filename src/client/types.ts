@@ -1,4 +1,6 @@
-// All that `swarmkit-ts/client` promises. Later releases may add fields, and members of unions. Texts may change.
+// What `swarmkit-ts/client` promises, with objects/calls.ts. Later releases may add fields, and members of unions.
+// Texts may change.
+import type { ObjectCalls } from './objects/calls.js';
 
 /** Without `socket` and `context`, the client uses /var/run/swarmd.sock. */
 export interface ConnectOptions {
@@ -12,7 +14,8 @@ export interface ConnectOptions {
   readonly onNote?: ((text: string) => void) | undefined;
 }
 
-export interface Client extends Disposable {
+/** A connection to a swarm: SwarmKit's objects, and whole stacks. */
+export interface Client extends ObjectCalls, Disposable {
   /** What a deployment would do. It builds and changes nothing. */
   plan(source: StackSource): Promise<Plan>;
   /** Builds, deploys, and waits until the deployment has succeeded. */
@@ -23,9 +26,11 @@ export interface Client extends Disposable {
   rollBack(stack: string, options?: RollbackOptions): Promise<Deployment>;
   /** What is wrong with the swarm, most severe first. */
   findings(): Promise<readonly Finding[]>;
+  /** Ends the connection, and makes all calls and watches on it fail. */
   close(): void;
 }
 
+/** The files of a stack. */
 export type StackSource = ComposeProject | StackFiles;
 
 /** As for `swarmctl stack deploy`. */
@@ -50,6 +55,7 @@ export interface StackFiles {
   readonly prune?: boolean;
 }
 
+/** How to wait for a deployment. */
 export interface FollowOptions {
   /** Is called whenever the deployment has moved on. */
   readonly onProgress?: (deployment: Deployment) => void;
@@ -57,6 +63,7 @@ export interface FollowOptions {
   readonly timeoutMs?: number;
 }
 
+/** What `deploy` and `rollBack` both take. */
 export interface ChangeOptions extends FollowOptions {
   /** Decides about the plan. If the stack changes before the swarm accepts it, it gets the new plan too. */
   readonly confirm?: (plan: Plan) => boolean | Promise<boolean>;
@@ -64,11 +71,13 @@ export interface ChangeOptions extends FollowOptions {
   readonly detach?: boolean;
 }
 
+/** The options of `deploy`. */
 export interface DeployOptions extends ChangeOptions {
   /** Replaces a deployment of the stack that still runs, instead of waiting for it. */
   readonly takeOver?: boolean;
 }
 
+/** The options of `rollBack`. */
 export interface RollbackOptions extends ChangeOptions {
   /** By default, the newest good revision before the current one. */
   readonly revision?: number;
@@ -76,6 +85,7 @@ export interface RollbackOptions extends ChangeOptions {
   readonly prune?: boolean;
 }
 
+/** What a deployment or a rollback would do. */
 export interface Plan {
   readonly steps: readonly PlanStep[];
   /** Such as that a service would change to another volume. */
@@ -84,6 +94,7 @@ export interface Plan {
   readonly text: string;
 }
 
+/** What a plan does with one object. */
 export interface PlanStep {
   readonly kind: 'service' | 'network' | 'secret' | 'config';
   readonly name: string;
@@ -91,6 +102,7 @@ export interface PlanStep {
   readonly action: 'none' | 'create' | 'update' | 'remove' | 'keep';
 }
 
+/** One deployment or rollback of a stack, as it was last seen. */
 export interface Deployment {
   readonly stack: string;
   /** `overtaken`: somebody changed its services before it ended. */
@@ -102,6 +114,7 @@ export interface Deployment {
   readonly services: readonly ServiceProgress[];
 }
 
+/** How far a deployment has got with one service. */
 export interface ServiceProgress {
   readonly name: string;
   readonly state: 'running' | 'succeeded' | 'failed' | 'overtaken';
@@ -109,6 +122,7 @@ export interface ServiceProgress {
   readonly text: string;
 }
 
+/** Something that is wrong with the swarm, with its cause and remedy. */
 export interface Finding {
   /** The same for as long as the problem lasts. */
   readonly id: string;
@@ -127,7 +141,9 @@ export interface Finding {
 /**
  * - `unreachable`: no manager or leader has answered. A deployment that was being sent may have arrived.
  * - `denied`: the user's role does not allow it.
- * - `refused`: an option, a file, a build or the plan is wrong, or the leader is too old.
+ * - `exists`: the name is taken.
+ * - `conflict`: others kept changing the object, or did so while the answer to an update was lost.
+ * - `refused`: an option, a spec, a file, a build or the plan is wrong, or the leader is too old.
  * - `declined`: `confirm` has returned false.
  * - `timeout`: the time is up. The swarm continues with a deployment that it has accepted.
  * - `failed`, `overtaken`: so the deployment has ended.
@@ -136,12 +152,15 @@ export type ErrorCode =
   | 'unreachable'
   | 'denied'
   | 'not-found'
+  | 'exists'
+  | 'conflict'
   | 'refused'
   | 'declined'
   | 'timeout'
   | 'failed'
   | 'overtaken';
 
+/** How every call fails. Tell errors apart by `code`: messages may change. */
 export class ClientError extends Error {
   override readonly name = 'ClientError';
 

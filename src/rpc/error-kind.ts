@@ -9,6 +9,10 @@ const KINDS = {
     /swarm does not have a leader|no elected cluster leader|lost leader status|leader of the swarm does not answer/,
   redirected: /more than one redirect to leader/,
   'joiner-unreachable': /could not connect to prospective new cluster member/,
+  'stale-version': /update out of sequence/,
+  'name-taken': /name conflicts with an existing object/,
+  'undeclared-kind': /^Kind .* is not registered/,
+  'version-ahead': /versions are out of order/,
   unsupported: undefined,
   unavailable: undefined,
 };

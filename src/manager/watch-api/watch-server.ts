@@ -98,8 +98,9 @@ export class WatchServer {
     // The subscription delivers everything newer than this.
     const upTo = store.version;
     const history = resumeFrom === undefined ? undefined : this.#changesSince(resumeFrom.index);
-    // Tells the caller that the stream is established: it gets every change from now on.
-    yield {};
+    // Tells the caller that the stream is established: it gets every change from now on. Unlike SwarmKit, it also
+    // tells a new caller where that is, so that one who has seen no change yet can resume too.
+    yield resumeFrom === undefined ? { version: { index: upTo } } : {};
     let sent = resumeFrom?.index ?? upTo;
     if (history !== undefined) {
       for await (const { index, actions } of until(history, upTo)) {
