@@ -56,3 +56,11 @@ test.each([
   expect(textMask(spec, spec)(given)).toBe(shown);
   expect(textMask(spec, spec)(shown)).toBe(shown);
 });
+
+test('shows the name of a volume that a backup job has in a variable', () => {
+  const mounts = [{ type: Mount_Type.VOLUME, source: 'shop_spool' }];
+  const spec = specOf({ image: 'restic', env: ['BACKUP_VOLUME=shop_spool', 'KEY=of-the-shop'], mounts });
+  expect(textMask(spec, spec)('its volume shop_spool is down: of-the-shop')).toBe(
+    'its volume shop_spool is down: (hidden)',
+  );
+});

@@ -86,11 +86,14 @@ export function valueMask(
   const containers = specs.flatMap((spec) => containerOfSpec(spec) ?? []);
   // The engine quotes a program that it cannot find, and that may be a whole command line.
   for (const { command, args } of containers) note((command[0] ?? args[0] ?? '').replace(/^\S*\s*/, ''));
-  const known = [...values].filter((value) => !containers.some(({ image }) => image.includes(value)));
-  const volumes = containers
+  const mounted = containers
     .flatMap(({ mounts }) => mounts)
-    .flatMap(({ type, source }) => (type === Mount_Type.VOLUME && source !== '' ? source : []))
-    .filter((volume) => !known.some((value) => value.includes(volume)));
+    .flatMap(({ type, source }) => (type === Mount_Type.VOLUME && source !== '' ? source : []));
+  // A backup job has the name of its volume in a variable.
+  const isName = (value: string): boolean =>
+    mounted.includes(value) || containers.some(({ image }) => image.includes(value));
+  const known = [...values].filter((value) => !isName(value));
+  const volumes = mounted.filter((volume) => !known.some((value) => value.includes(volume)));
   // A name within a value would keep the value from being recognized.
   const others = (more.names ?? []).filter((name) => !known.some((value) => value !== name && value.includes(name)));
   const names = [...volumes, ...others];

@@ -113,9 +113,12 @@ export function cutAt(text: string, separator: string): readonly [before: string
 /** Characters that move the cursor, change colours or change the writing direction. */
 export const CONTROL_CHARACTERS = /[\p{Control}\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]+/gu;
 
+/** A whole escape sequence that sets a colour or a style. */
+const STYLE_SEQUENCE = /\p{Control}\[[\d;:]*m/gu;
+
 /** One line that is safe to write to a terminal. */
 export function printable(line: string): string {
-  return line.replace(CONTROL_CHARACTERS, ' ');
+  return line.replace(STYLE_SEQUENCE, '').replace(CONTROL_CHARACTERS, ' ');
 }
 
 /** The text on one line, without control characters: it may come from any node. */

@@ -45,6 +45,10 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
       return `note: not built, so source changes are not included: ${event.services.join(', ')}`;
     case 'build-unchanged':
       return `note: the sources of ${event.services.join(', ')} are unchanged, so the deployed image stays: to replace it, add --no-cache`;
+    case 'build-unknown':
+      return oneLine(
+        `note: without the build cache, each deployment replaces the tasks of ${event.service}, because ${event.reason}`,
+      );
     case 'building':
       return `building on ${event.manager === undefined ? 'this machine' : `${event.manager}, the manager of context ${event.context}`}`;
     case 'pulling':

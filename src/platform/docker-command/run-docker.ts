@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 
 import { Code, SwarmError } from '../../base/index.js';
 import type { Router } from '../../engine-api/index.js';
@@ -43,11 +44,11 @@ export const runDocker: RunDocker = async (engine, args, signal, input) => {
 /** Without `input` the command has our standard input, from which a compose file may come. */
 export function spawnDocker(
   args: readonly string[],
-  { env, input, isShown = false }: RunOptions & { readonly env: NodeJS.ProcessEnv },
+  { env, input, isShown = false, mask }: RunOptions & { readonly env: NodeJS.ProcessEnv },
   signal: AbortSignal,
 ): Promise<DockerResult> {
   return new Promise((resolve, reject) => {
-    const output = isShown ? process.stderr.fd : 'pipe';
+    const output = isShown && mask === undefined ? process.stderr.fd : 'pipe';
     const child = spawn('docker', args, {
       env,
       signal,
@@ -55,12 +56,17 @@ export function spawnDocker(
     });
     let out = '';
     let err = '';
-    child.stdout?.setEncoding('utf8').on('data', (text: string) => {
-      out += text;
-    });
-    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      err = (err + text).slice(-ERROR_CHARACTERS_MAX);
-    });
+    if (isShown && mask !== undefined) {
+      for (const stream of [child.stdout, child.stderr])
+        if (stream) createInterface(stream).on('line', (line) => process.stderr.write(`${mask(line)}\n`));
+    } else {
+      child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+        out += text;
+      });
+      child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+        err = (err + text).slice(-ERROR_CHARACTERS_MAX);
+      });
+    }
     // A command that fails early does not read its input.
     child.stdin?.on('error', () => undefined).end(input);
     child.on('error', (error) => reject(startError(error)));

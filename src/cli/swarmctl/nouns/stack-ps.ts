@@ -1,6 +1,7 @@
 import { createdMs, nameOf, type Service, type Task } from '../../../api/index.js';
 import { counted, shellWord } from '../../../base/index.js';
 import { backedUpBy } from '../../../features/backups/model/index.js';
+import { HiddenValues } from '../../../features/deployments/client/hidden-values.js';
 import { cronRun } from '../../../features/jobs/manager/index.js';
 import { isOfStack } from '../../../features/stacks/model/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
@@ -23,7 +24,8 @@ const COLUMNS: readonly Column[] = [
 export async function listTasks(session: Session, stack: string, all: readonly Service[], flags: ListFlags) {
   const services = all.filter(({ spec }) => isOfStack(stack, spec?.annotations, all));
   const serviceIds = services.map(({ id }) => id);
-  const { tasks } = await session.control.listTasks({ filters: { serviceIds } }, session.call);
+  const listed = await session.control.listTasks({ filters: { serviceIds } }, session.call);
+  const tasks = await new HiddenValues(stack).tasks(session, services, listed.tasks);
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
   const present = (service: Service) => presentTasks(service, byService.get(service.id) ?? []);
   if (flags.all === true) return listedTasks(session, tasks, flags);

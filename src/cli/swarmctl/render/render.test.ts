@@ -69,7 +69,7 @@ describe('tables', () => {
 
   test('contain no terminal control characters', () => {
     const hostile = '\u001b[31mred\u0007\nnext\u202eline';
-    expect(renderTable([{ title: 'X', weight: 1 }], [[hostile]], undefined)).toBe('X\n[31mred next line\n');
+    expect(renderTable([{ title: 'X', weight: 1 }], [[hostile]], undefined)).toBe('X\nred next line\n');
   });
 });
 

@@ -128,6 +128,15 @@ describe('at a terminal', () => {
     expect(Math.max(...rows.map((row) => row.length))).toBe(79);
   });
 
+  test('a redraw goes back over the rows that a narrower terminal has made of a line', async () => {
+    const { terminal, report } = setUp({ columns: 160 });
+    await report.step({ label: 'web', state: 'running', detail: '𠮷'.repeat(100) });
+    expect(terminal.err.match(/𠮷/gu)?.length).toBeLessThan(80);
+    Object.assign(terminal, { errorColumns: 80, err: '' });
+    await report.step({ label: 'web', state: 'done' });
+    expect(terminal.err).toContain('\u001b[2A');
+  });
+
   test('marks have a colour', async () => {
     const { terminal, report } = setUp({ columns: 80 });
     await report.step({ label: 'web', state: 'done' });
@@ -159,4 +168,16 @@ test('a quoted key of a Compose file stays on one line', () => {
   for (let width = 20; width < sentence.length; width++) {
     expect(wrapSentence(sentence, width).join('\n')).toContain('"name: back_2"');
   }
+});
+
+test('the flags that name Compose files stay on one line', () => {
+  const flags = "--file compose.yml --file 'for prod.yml'";
+  for (let width = 20; width < 80; width++)
+    expect(wrapSentence(`Compose has used other files, so deploy with ${flags}`, width).join('\n')).toContain(flags);
+});
+
+test('a coloured log line loses its whole sequences', async () => {
+  const { terminal, report } = setUp();
+  await report.failure(new Failure('failed', { logs: [{ of: 'web', lines: ['\u001b[31mERROR\u001b[0m no'] }] }));
+  expect(terminal.err).toContain('\n  ERROR no\n');
 });

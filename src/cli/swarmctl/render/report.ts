@@ -6,6 +6,7 @@ import type { Terminal } from '../terminal.js';
 import { copyProgress } from './copy-progress.js';
 import { redraw } from './redraw.js';
 import { hasEnded, isWorthLine, stepLine, stepLines, type Step, type TimedStep } from './steps.js';
+import { displayWidth } from './text.js';
 import { wrapSentence } from './wrap.js';
 
 const PIPE_WIDTH = 120;
@@ -68,7 +69,8 @@ export class Reporter {
   readonly #warnings = new Map<string, Promise<void>>();
   /** What is known about an error that is on its way to the end of the command. */
   #explanation: FailureParts = {};
-  #drawnRows = 0;
+  /** The width of each line of the steps that the terminal shows. */
+  #drawnWidths: readonly number[] = [];
   #timer: Timer | undefined;
 
   constructor(
@@ -214,7 +216,7 @@ export class Reporter {
       return write();
     }
     if ([...this.#steps.values()].every(hasEnded)) this.#forgetSteps();
-    if (this.#drawnRows === 0) return write();
+    if (this.#drawnWidths.length === 0) return write();
     // No await between the three, or the timer could draw in between.
     await Promise.all([this.#draw(0), write(), this.#draw()]);
   }
@@ -231,14 +233,17 @@ export class Reporter {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#steps.clear();
-    this.#drawnRows = 0;
+    this.#drawnWidths = [];
   }
 
   #draw(rowsMax = Math.max(2, (this.terminal.size?.rows || 24) - 4)): Promise<void> {
     const steps = [...this.#steps.values()].filter((step) => isWorthLine(step, NOTICED_MS));
     const lines = rowsMax === 0 ? [] : stepLines(steps, rowsMax, this.clock.monotonicMs());
-    const text = redraw(this.#drawnRows, [], 0) + this.#coloured(redraw(0, lines, this.terminal.errorColumns));
-    this.#drawnRows = lines.length;
+    const columns = this.terminal.errorColumns ?? Infinity;
+    // A terminal that has shrunk has wrapped the lines.
+    const drawnRows = this.#drawnWidths.reduce((rows, width) => rows + Math.max(1, Math.ceil(width / columns)), 0);
+    const text = redraw(drawnRows, [], 0) + this.#coloured(redraw(0, lines, columns));
+    this.#drawnWidths = lines.map((line) => Math.min(displayWidth(line), columns - 1));
     this.#repeat(REDRAW_PERIOD_MS, () => this.#draw());
     return this.terminal.writeError(text);
   }

@@ -5,7 +5,9 @@ const PROGRAM = String.raw`swarmctl|swarmd(?= --)|docker(?= (?:--|compose|contex
 const ARGUMENT = String.raw` (?!(?:and|or|if|in|on|to|which|shows|lists|failed) |\()(?:'[^']*'|[^\s;,]*[^\s;,.:])`;
 /** A line to copy into a Compose file, such as `"name: shop_pg"`. */
 const QUOTED_KEY = String.raw`"[\w.-]+: [^\s"]+"`;
-const UNBROKEN = new RegExp(String.raw`(?:${PROGRAM})(?:${ARGUMENT})+\S*|${QUOTED_KEY}\S*|\S+`, 'g');
+/** Flags to add to a command. */
+const FILE_FLAGS = String.raw`--file (?:'[^']*'|\S+)(?: --file (?:'[^']*'|\S+))*`;
+const UNBROKEN = new RegExp(String.raw`(?:${PROGRAM})(?:${ARGUMENT})+\S*|${FILE_FLAGS}\S*|${QUOTED_KEY}\S*|\S+`, 'g');
 
 /** The colon before one of these belongs to a key of a Compose file. */
 const VALUE = String.raw`(?:always|never|build|host|true|false|start-first|["{\d])`;

@@ -4,9 +4,12 @@ import {
   DeployedService_State,
   isOnNode,
   Logs,
+  nameOf,
   ProjectReportSchema,
+  stackOf,
   Takeover_LogSchema,
   Takeover_State,
+  valueMask,
   type Deployment,
   type ProjectReport,
   type Takeover,
@@ -36,6 +39,8 @@ const LOG_TIMEOUT_MS = 5 * SECOND_MS;
 /** Limits on the logs of failed services that a takeover's record keeps, because that record is in the Raft log. */
 const LOGS_MAX = 5;
 const LINE_LENGTH_MAX = 1_000;
+
+type Mask = (text: string) => string;
 
 export interface StepDeps extends ProjectNodeDeps {
   readonly log: FeatureLog;
@@ -78,20 +83,30 @@ export class TakeoverSteps {
       const found = verdictOn(takeover, deployment, { waitedMs: nowMs - startMs, stalledMs: nowMs - lastNotStalledMs });
       return found && { ...found, deployment };
     });
-    const logs = verdict?.state === REVERTING ? await this.#logs(verdict.deployment) : [];
+    const mask = store.view((tx) => this.#maskOf(tx, takeover));
+    const logs = verdict?.state === REVERTING ? await this.#logs(verdict.deployment, mask) : [];
+    const reason = mask(verdict?.reason ?? '');
     const jobs = store.view((tx) => jobsOf(tx, verdict?.deployment));
-    return this.#put({ ...withoutVariables(takeover), ...verdict, ...jobs, logs }, (tx) => {
+    return this.#put({ ...withoutVariables(takeover), ...verdict, ...jobs, reason, logs }, (tx) => {
       if (verdict?.state !== Takeover_State.FINISHING) return;
       const variables = merged(takeover.request?.variables ?? [], storedVariables(tx, this.stack));
       putVariables(tx, this.deps.random, this.stack, variables);
     });
   }
 
+  /** A revert removes the services, so a later reader of the record could no longer know which values to hide. */
+  #maskOf(tx: ReadTransaction, { request }: Takeover): Mask {
+    const services = tx.find('service', by.all()).filter(({ spec }) => stackOf(spec) === this.stack);
+    const values = [...(request?.variables ?? []), ...storedVariables(tx, this.stack)].map(({ value }) => value);
+    const specs = services.flatMap(({ spec }) => spec?.task ?? []);
+    return valueMask(services, specs, { values, names: services.map(nameOf) });
+  }
+
   /**
    * Reads the last log lines of the services that have not come up, before the revert removes them with their tasks. It
    * reads several logs, because one service often fails because of another.
    */
-  #logs(deployment: Deployment | undefined): Promise<Takeover_Log[]> {
+  #logs(deployment: Deployment | undefined, mask: Mask): Promise<Takeover_Log[]> {
     const { FAILED, STALLED, WORKING } = DeployedService_State;
     const services = deployment?.services ?? [];
     const culprits = [FAILED, STALLED, WORKING]
@@ -101,14 +116,14 @@ export class TakeoverSteps {
         const task = failedTaskOf(one, tasks) ?? tasks.find(isOnNode);
         return task === undefined ? [] : { service: one.name, task };
       });
-    return Promise.all(culprits.slice(0, LOGS_MAX).map(({ service, task }) => this.#logOf(service, task)));
+    return Promise.all(culprits.slice(0, LOGS_MAX).map(({ service, task }) => this.#logOf(service, task, mask)));
   }
 
-  async #logOf(service: string, task: Task): Promise<Takeover_Log> {
+  async #logOf(service: string, task: Task, mask: Mask): Promise<Takeover_Log> {
     const { clock, connect } = this.deps;
     const read = (signal: AbortSignal) => endOfLog(createClient(Logs, connect()), task.id, signal);
     const log = await within(clock, LOG_TIMEOUT_MS, this.signal, read).catch(() => undefined);
-    const lastLines = log?.lastLines.map((line) => line.slice(0, LINE_LENGTH_MAX)) ?? [];
+    const lastLines = log?.lastLines.map((line) => mask(line).slice(0, LINE_LENGTH_MAX)) ?? [];
     return create(Takeover_LogSchema, { service, lastLines });
   }
 

@@ -1,14 +1,15 @@
 import { createHash } from 'node:crypto';
-import { isAbsolute, join, resolve } from 'node:path';
+import { isAbsolute, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
-import { Pace } from '../../../base/index.js';
+import { Pace, refusal } from '../../../base/index.js';
 import { findImage } from '../../images/client/push.js';
 import { imageFingerprint, type ImageInspect } from '../../images/model/image-fingerprint.js';
 import { plainName, referenceIn } from '../../images/model/image-names.js';
 import { contextFiles, type BuildContext } from '../model/build-context.js';
 import { builtNamesOf } from '../model/builds.js';
 import { dockerfileInputs, WHOLE_CONTEXT, type BaseImage } from '../model/dockerfile.js';
+import { readIgnoreList } from '../model/ignore-list.js';
 import type { LocalFile } from '../model/project-disk.js';
 import type { Project, ProjectService } from '../model/project.js';
 import { swarmName } from '../model/swarm-names.js';
@@ -89,6 +90,7 @@ export class BuildInputs {
   readonly #bases = new Map<string, Promise<ImageInspect | undefined>>();
   /** Each context that was hashed. The text `stamp` summarises the sizes and times that its files had then. */
   readonly #hashed: { readonly context: BuildContext; readonly stamp: string }[] = [];
+  readonly #whyUnknown = new Map<string, string>();
   #defaultPlatform: Promise<string> | undefined;
 
   constructor(deps: ProjectDeps, project: Project, runId: string, flags: BuildFlags) {
@@ -112,6 +114,11 @@ export class BuildInputs {
     const { digest, onlyBase } = inputs;
     if (onlyBase === undefined) await digest;
     return async (built) => (onlyBase === undefined || isBuiltOn(built, await onlyBase) ? digest : undefined);
+  }
+
+  /** Why a service's inputs cannot be known, to follow the word "because". Undefined if they can. */
+  whyUnknown(name: string): string | undefined {
+    return this.#whyUnknown.get(name);
   }
 
   /**
@@ -138,15 +145,21 @@ export class BuildInputs {
    */
   async #readInputs(name: string, dependents: readonly string[]): Promise<StartedInputs | undefined> {
     const { build, platform } = this.#project.services[name] ?? {};
-    if (build === undefined || dependents.includes(name) || !this.#isUnderstood(build)) return undefined;
+    if (build === undefined || dependents.includes(name)) return undefined;
+    const unknown = (reason: string): undefined => void this.#whyUnknown.set(dependents[0] ?? name, reason);
     const { context: directory = '', dockerfile_inline: inline, additional_contexts: named = {} } = build;
+    if (!isAbsolute(directory)) return unknown('its context is not on this machine');
     const path = resolve(directory, build.dockerfile ?? 'Dockerfile');
-    const dockerfile = inline ?? (await this.#readText(path));
-    const inputs = dockerfile === undefined ? undefined : dockerfileInputs(dockerfile, build);
-    const ignoreList = await this.#ignoreList(directory, inline === undefined ? path : undefined);
-    if (inputs === undefined || ignoreList === undefined) return undefined;
+    const list = await readIgnoreList(directory, inline === undefined ? path : undefined, (one) => this.#read(one));
+    if (list.problem !== undefined) throw refusal(`services.${name}.build: ${list.problem}`);
+    const obstacle = this.#obstacleOf(build);
+    if (obstacle !== undefined) return unknown(obstacle);
+    const dockerfile = inline ?? new TextDecoder().decode(await this.#read(path));
+    const inputs = dockerfileInputs(dockerfile, build);
+    if ('unknown' in inputs) return unknown(inputs.unknown);
+    const ignoreList = list.text;
     const files = await this.#contextDigest({ directory, ignoreList, sources: inputs.sources });
-    if (files === undefined) return undefined;
+    if (files === undefined) return unknown('its context is too large to compare, or has a file that cannot be read');
 
     const contextNames = Object.keys(named).sort();
     const bases = inputs.images.filter((image) => !contextNames.map(plainName).includes(plainName(image.name)));
@@ -154,13 +167,15 @@ export class BuildInputs {
     const alwaysPulls = build.pull === true;
     const imageDigest = async (image: BaseImage): Promise<Digest> => {
       const found = await Promise.all(platforms.map((one) => this.#baseImage(image, one, alwaysPulls)));
+      if (found.includes(undefined))
+        return unknown(`its base image ${image.name} has ONBUILD, is built here, or was not found`);
       return combinedDigest(found.map((one) => one && imageFingerprint({ ...one, Created: '', Manifests: [] })));
     };
     const namedDigest = async (source = ''): Promise<Digest> => {
       const [, kind, rest = ''] = /^(service:|docker-image:\/\/)(.*)$/.exec(source) ?? [];
       if (kind === 'service:') return (await this.#readInputs(swarmName(rest), [...dependents, name]))?.digest;
       if (kind !== undefined) return imageDigest({ name: rest });
-      if (!isAbsolute(source)) return undefined;
+      if (!isAbsolute(source)) return unknown('one of its additional_contexts is not on this machine');
       return this.#contextDigest({ directory: source, ignoreList: '', sources: [WHOLE_CONTEXT] });
     };
     const options = HASHED_KEYS.map((key) => build[key as keyof Build]);
@@ -177,34 +192,17 @@ export class BuildInputs {
     return { digest, onlyBase };
   }
 
-  /**
-   * Whether this class can find all inputs of the build. It cannot for unknown keys, for a remote context, or under the
-   * legacy builder, which reads Dockerfiles and `.dockerignore` differently from BuildKit.
-   */
-  #isUnderstood(build: Build): boolean {
-    const usesLegacyBuilder = /^(0|f|false)$/i.test(this.#deps.machine.environment['DOCKER_BUILDKIT'] ?? '');
-    const hasKnownKeys = Object.keys(build).every((key) => HASHED_KEYS.includes(key) || UNHASHED_KEYS.includes(key));
-    return !usesLegacyBuilder && hasKnownKeys && isAbsolute(build.context ?? '');
+  /** The legacy builder reads Dockerfiles and `.dockerignore` differently from BuildKit. */
+  #obstacleOf(build: Build): string | undefined {
+    if (/^(0|f|false)$/i.test(this.#deps.machine.environment['DOCKER_BUILDKIT'] ?? '')) return 'DOCKER_BUILDKIT is off';
+    const other = Object.keys(build).find((key) => !HASHED_KEYS.includes(key) && !UNHASHED_KEYS.includes(key));
+    return other === undefined ? undefined : `it has the key ${other}`;
   }
 
-  /**
-   * The text of the build's `.dockerignore`. A file `DOCKERFILE.dockerignore` takes precedence over that in the
-   * context.
-   */
-  async #ignoreList(directory: string, dockerfile: string | undefined): Promise<string | undefined> {
-    const candidates = [...(dockerfile ? [`${dockerfile}.dockerignore`] : []), join(directory, '.dockerignore')];
-    const path = candidates.find((one) => this.#deps.docker.exists(one));
-    return path === undefined ? '' : this.#readText(path);
-  }
-
-  async #readText(path: string): Promise<string | undefined> {
+  /** A file that cannot be read counts as missing. A missing list of ignored files only makes the hash cover more. */
+  async #read(path: string): Promise<Uint8Array | undefined> {
     const { docker, machine } = this.#deps;
-    if (!docker.exists(path)) return undefined;
-    try {
-      return new TextDecoder('utf-8', { fatal: true }).decode(await machine.readFile(path, TEXT_BYTES_MAX));
-    } catch {
-      return undefined;
-    }
+    return docker.exists(path) ? machine.readFile(path, TEXT_BYTES_MAX).catch(() => undefined) : undefined;
   }
 
   /**

@@ -1,5 +1,5 @@
 import { delimiter, dirname, join, resolve } from 'node:path';
-import { HIDDEN, type StackVariable } from '../../../api/index.js';
+import { valueMask, type StackVariable } from '../../../api/index.js';
 import { decodeText, invalid } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
 import type { KnownVariables } from '../../variables/client/stored-variables.js';
@@ -57,12 +57,6 @@ const OVERRIDE_FILES = [
   'docker-compose.override.yml',
   'docker-compose.override.yaml',
 ];
-
-/**
- * The values of stored variables are hidden in Compose's errors if they have at least this length. Hiding shorter
- * values would garble the text.
- */
-const HIDDEN_LENGTH_MIN = 6;
 
 /**
  * The character that replaces `{` in stored variables when `#withStoredBraces` reads the project a second time. Compose
@@ -334,6 +328,11 @@ export class ComposeCli {
     return (await this.#values([name]))[name] ?? '';
   }
 
+  /** The name that a service has in the Compose files. */
+  writtenName(name: string): string {
+    return this.#writtenNames.get(name) ?? name;
+  }
+
   /**
    * Runs `docker compose build`, shows or reports its output, and returns whether it succeeded.
    * @param override a Compose file that is merged last.
@@ -343,7 +342,7 @@ export class ComposeCli {
     override: { readonly services: Named<object> },
     { pull, cache }: BuildFlags,
   ): Promise<boolean> {
-    const written = (name: string): string => this.#writtenNames.get(name) ?? name;
+    const written = (name: string): string => this.writtenName(name);
     const last = this.deps.docker.temporaryFile(
       JSON.stringify({ ...override, services: withKeys(override.services, written) }),
     );
@@ -352,10 +351,16 @@ export class ComposeCli {
     const { report, hidesBuild = false } = this.deps;
     const event = { kind: 'build-output', services: services.map(written) } as const;
     if (hidesBuild) await report({ ...event, state: 'running', output: '' });
-    const { code, out, err } = await this.#runWith([...(await this.#envOverrides()), last], words, {
-      isShown: !hidesBuild,
-    });
-    if (hidesBuild) await report({ ...event, state: code === 0 ? 'done' : 'failed', output: `${out}\n${err}` });
+    // BuildKit fills the values of arguments into the titles of its steps.
+    const mask = await this.#mask();
+    const options = { isShown: !hidesBuild, mask };
+    const { code, out, err } = await this.#runWith([...(await this.#envOverrides()), last], words, options);
+    if (hidesBuild)
+      await report({
+        ...event,
+        state: code === 0 ? 'done' : 'failed',
+        output: `${out}\n${err}`.split('\n').map(mask).join('\n'),
+      });
     return code === 0;
   }
 
@@ -586,15 +591,15 @@ export class ComposeCli {
     return printed.services['s'] ?? {};
   }
 
+  /** Hides the stored values, and whatever looks like a credential, in a line that Compose has printed. */
+  async #mask(): Promise<(line: string) => string> {
+    return valueMask([], [], { values: (await this.known()).variables.map(({ value }) => value) });
+  }
+
   /** Parses the output of `docker compose config`, or throws its error with the stored values hidden. */
   async #parsed({ code, out, err }: DockerResult): Promise<{ printed: Project; warnings: string[] }> {
     const warnings = [...new Set(err.split('\n').filter(Boolean).map(messageOf))];
-    if (code !== 0) {
-      const values = (await this.known()).variables.flatMap(({ value }) => value.split('\n'));
-      const hidden = values.filter(({ length }) => length >= HIDDEN_LENGTH_MIN).sort((a, b) => b.length - a.length);
-      const message = hidden.reduce((text, value) => text.replaceAll(value, HIDDEN), warnings.join('; '));
-      throw invalid(failureText(message, this.invocation));
-    }
+    if (code !== 0) throw invalid(failureText((await this.#mask())(warnings.join('; ')), this.invocation));
     // Compose doubles every `$` in its output, also in keys. That is undone here.
     return { printed: JSON.parse(out.replaceAll('$$', '$')) as Project, warnings };
   }

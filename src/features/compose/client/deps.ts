@@ -65,6 +65,8 @@ export type ComposeEvent =
   | { readonly kind: 'not-built'; readonly services: readonly string[] }
   /** These services keep their deployed image, because the new build had the same inputs. */
   | { readonly kind: 'build-unchanged'; readonly services: readonly string[] }
+  /** Only the build cache can tell whether this service's build has changed. `reason` follows "because". */
+  | { readonly kind: 'build-unknown'; readonly service: string; readonly reason: string }
   /** A build starts on the manager with this hostname, or on the user's machine if `manager` is undefined. */
   | { readonly kind: 'building'; readonly manager: string | undefined; readonly context: string | undefined }
   | { readonly kind: 'pulling' | 'pulled' | 'sending' | 'partly-sent'; readonly image: string }

@@ -35,6 +35,8 @@ export interface RunOptions {
   readonly variables?: Environment;
   /** If set, all output goes to the user's standard error, and the result has none. */
   readonly isShown?: boolean;
+  /** With `isShown`: what to show in place of each line. */
+  readonly mask?: (line: string) => string;
 }
 
 /** The exit code, standard output and standard error of one run of the docker command. */

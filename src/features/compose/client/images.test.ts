@@ -22,6 +22,9 @@ import type { RunOptions } from './docker-command.js';
 
 const [OLD, NEW] = ['1', '2'].map((digit) => `sha256:${digit.repeat(64)}`) as [string, string];
 
+/** What that release records for the first build of 'a build without a cache', under Compose 2.40. */
+const INPUTS_OF_0_14 = 'd9f69995512d3b15341cc4ddcc9c735050d5622df5f808600850fc46074f6e2e';
+
 let world: TestWorld;
 let services: Named<ProjectService>;
 /** The engine's images by name, and the registry's digests or errors. */
@@ -40,7 +43,8 @@ let calls: (RunOptions & { readonly line: string })[];
 let answers: Named<OfferedNode_Answer>;
 
 function imageOf(layer: string, compose = '2.40.3', Architecture = 'amd64'): ImageInspect {
-  const Config = { Labels: { 'com.docker.compose.version': compose } };
+  const names = { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'web' };
+  const Config = { Labels: compose === '2.38.2' ? {} : { ...names, 'com.docker.compose.version': compose } };
   return { Id: `${layer}-${compose}-${Architecture}`, Architecture, Config, RootFS: { Layers: [layer] } };
 }
 
@@ -253,10 +257,10 @@ describe('a build without a cache', () => {
   });
 
   /** Each build yields other layers. Returns whether the service has got that image. */
-  async function isReplaced(flags = ''): Promise<boolean> {
+  async function isReplaced(flags = '', compose?: string): Promise<boolean> {
     const before = deployedImage();
     result = {
-      ...imageOf(`build ${calls.length}`),
+      ...imageOf(`build ${calls.length}`, compose),
       RootFS: { Layers: [...(base.RootFS?.Layers ?? []), `build ${calls.length}`] },
     };
     expect(await deploy(`--yes --detach --take-over ${flags}`.trim())).toMatchObject({ code: 0 });
@@ -270,6 +274,42 @@ describe('a build without a cache', () => {
     expect(world.service().spec).toEqual(spec);
     expect((await deploy('--plan')).out).toContain('shop_web: stays');
     expect([await isReplaced('--no-cache'), await isReplaced()]).toEqual([true, false]);
+  });
+
+  it('keeps the deployed image under each version of Compose', async () => {
+    await deploy();
+    for (const compose of ['2.38.2', '5.5.1', '2.38.2']) expect(await isReplaced('', compose)).toBe(false);
+  });
+
+  it('keeps an image whose inputs release 0.14.0 has recorded', async () => {
+    await deploy();
+    await world.run(`service update shop_web --label-add com.docker.stack.image.inputs=${INPUTS_OF_0_14} --detach`);
+    expect([await isReplaced('', '2.38.2'), await isReplaced()]).toEqual([false, false]);
+  });
+
+  it('lets each service of a shared build keep its image after only one was forced', async () => {
+    services = { api: { build }, web: { build } };
+    const all = () => world.store.view((tx) => tx.find('service', by.all())).map(({ spec }) => imageOfSpec(spec?.task));
+    await deploy();
+    await isReplaced('web --no-cache');
+    const forced = all();
+    expect(new Set(forced).size).toBe(2);
+    await isReplaced();
+    expect(all()).toEqual(forced);
+  });
+
+  it('says why it replaces the tasks if its inputs are unknown, and nothing if it keeps them', async () => {
+    services = { web: { build: { ...build, dockerfile_inline: 'FROM base\nADD https://example.org/x /' } } };
+    const note = 'replaces the tasks of web, because an ADD may download';
+    expect((await deploy()).err).toContain(note);
+    expect((await deploy('--yes --detach --take-over')).err).not.toContain(note);
+  });
+
+  it('is refused with a list of ignored files that Docker cannot read', async () => {
+    files = ['/app/.dockerignore'];
+    world.terminal.files.set('/app/.dockerignore', Buffer.from('\ufeff.env\r\n', 'utf16le'));
+    expect(await deploy()).toMatchObject({ code: 1, err: expect.stringContaining('save it as UTF-8') });
+    expect(count('build')).toBe(0);
   });
 
   it.each<[string, () => unknown]>([

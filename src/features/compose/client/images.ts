@@ -19,12 +19,12 @@ import { managersHave } from '../model/defaults.js';
 import { deployedImage, type DeployTarget } from '../model/placement.js';
 import { BuildInputs, combinedDigest, type PendingDigest } from './build-inputs.js';
 import type { BuildFlags, ProjectDeps } from './compose-cli.js';
-import { contentTag, earlierTags, settingsDigest, type WholeImage } from './content-name.js';
+import { contentTag, earlierTags, settingsDigests, type BuiltFor, type WholeImage } from './content-name.js';
 import { dockerCommandError } from './environment-checks.js';
 import type { ImageFinder } from './image-finder.js';
 import { canCopy } from './image-sources.js';
 import type { Prepared } from './prepare.js';
-import { unchangedImage } from './unchanged-image.js';
+import { isBuiltFrom, unchangedImage } from './unchanged-image.js';
 
 /** Timeout for removing the temporary tags of a build, which also happens after Ctrl-C. */
 const CLEAN_UP_MS = 20_000;
@@ -64,13 +64,18 @@ export async function buildImages(
     for (const one of local) {
       const source = own.get(one.builder ?? '')?.image ?? one.name;
       const whole = await wholeImage(deps, await localImage(deps.engine, source, deps.connection.signal));
-      const digest = combinedDigest([await digests.get(one.builder)?.(whole.image), settingsDigest(whole.image)]);
-      const image = await nameImage(deps, one, deployTarget, {
-        whole,
-        inputs: digest,
-        isForced: flags.cache === false,
-      });
-      for (const user of one.users) images.set(user.name, image);
+      const digest = await digests.get(one.builder)?.(whole.image);
+      const hashes = settingsDigests(whole.image, builtFor(deps, one)).flatMap(
+        (settings) => combinedDigest([digest, settings]) ?? [],
+      );
+      const result = { whole, inputs: hashes, isForced: flags.cache === false };
+      for (const [name, image] of await nameImages(deps, one, deployTarget, result)) images.set(name, image);
+      const reason = inputs.whyUnknown(one.builder ?? '');
+      const isNew = one.users.some(
+        (user) => images.get(user.name)?.name !== deployedImage(user, deployTarget).split('@')[0],
+      );
+      if (reason !== undefined && isNew)
+        await deps.report({ kind: 'build-unknown', service: one.builder ?? '', reason });
     }
     return images;
   } finally {
@@ -82,9 +87,35 @@ export async function buildImages(
 
 interface BuildResult {
   readonly whole: WholeImage;
-  readonly inputs: string | undefined;
+  /** The hash of the inputs, and then the forms that earlier releases gave it. Empty if the inputs are unknown. */
+  readonly inputs: readonly string[];
   /** Set by `--no-cache`: the new image is deployed even if the build's inputs are unchanged. */
   readonly isForced: boolean;
+}
+
+/**
+ * The image of each service that shares a build. After `--no-cache` for only some of them, they run different images of
+ * the same inputs, and each keeps its own.
+ */
+async function nameImages(
+  deps: ProjectDeps,
+  local: LocalImage,
+  deployTarget: DeployTarget,
+  result: BuildResult,
+): Promise<BuiltImages> {
+  const unchanged = result.isForced ? [] : local.users.filter((user) => isBuiltFrom(user, deployTarget, result.inputs));
+  const [, ...others] = Map.groupBy(unchanged, (user) => deployedImage(user, deployTarget)).values();
+  const rest = local.users.filter((user) => !others.flat().includes(user));
+  const images = new Map<string, BuiltImage>();
+  for (const users of [rest, ...others]) {
+    const image = await nameImage(deps, { ...local, users }, deployTarget, result);
+    for (const { name } of users) images.set(name, image);
+  }
+  return images;
+}
+
+function builtFor({ compose }: ProjectDeps, { builder = '' }: LocalImage): BuiltFor {
+  return { project: compose.invocation.stack, service: compose.writtenName(builder) };
 }
 
 /**
@@ -98,9 +129,8 @@ async function nameImage(
   deployTarget: DeployTarget,
   { whole, inputs, isForced }: BuildResult,
 ): Promise<BuiltImage> {
-  const facts = { architectures: imageArchitectures(whole.image), inputs };
-  const deployed =
-    inputs === undefined || isForced ? undefined : await unchangedImage(deps, local, deployTarget, inputs);
+  const facts = { architectures: imageArchitectures(whole.image), inputs: inputs[0] };
+  const deployed = isForced ? undefined : await unchangedImage(deps, local, deployTarget, inputs);
   const isSameContent = deployed?.name.startsWith(`${local.repository}:${contentTag(whole)}`) === true;
   if (deployed === undefined || isSameContent)
     return { ...facts, name: await tagByContent(deps, local, deployTarget, whole) };
@@ -184,7 +214,11 @@ async function tagByContent(
   const plain = `${repository}:${tag}`;
   const ofStack = inStack(`${repository}:${tag}`, compose.invocation.stack);
   const fresh = (isAdmin && deployTarget.isPreview !== true) || !isSwarmImage(plain) ? plain : ofStack;
-  const sameContent = [plain, ofStack, ...earlierTags(built).map((one) => `${repository}:${one}`)];
+  const sameContent = [
+    plain,
+    ofStack,
+    ...earlierTags(built, builtFor(deps, local)).map((one) => `${repository}:${one}`),
+  ];
   const tagAs = async (name: string, { Id }: ImageInspect): Promise<string> => {
     const { code, err } = await docker.run(['tag', Id, name], {}, connection.signal);
     if (code !== 0) throw dockerCommandError(machine, `docker tag ${local.name}: ${err}`);

@@ -2,9 +2,9 @@ import { expect, it } from 'vitest';
 import { Remarks } from '../model/remarks.js';
 import { checkKeysInBuilds } from './keys-in-builds.js';
 
-async function verdict(files: Readonly<Record<string, string>>, context = '/p'): Promise<string> {
+async function verdict(files: Readonly<Record<string, string | Buffer>>, context = '/p'): Promise<string> {
   const remarks = new Remarks();
-  const all: Readonly<Record<string, string>> = {
+  const all: typeof files = {
     '/p/Dockerfile': 'FROM x\r\nCOPY --chown=a \\\r\n . /w\r\n',
     ...files,
   };
@@ -13,7 +13,7 @@ async function verdict(files: Readonly<Record<string, string>>, context = '/p'):
   return [...remarks.obstacles, ...remarks.notes].join();
 }
 
-it.each(['', '.env', '# restic.env', '*.env\n!restic.*', 'sub/restic.env', '[(+'])(
+it.each(['', '.env', '# restic.env', '*.env\n!restic.*', 'sub/restic.env', '[(+', 'a\n\ufeffrestic.env'])(
   'refuses to copy the keys with the list %j',
   async (list) => {
     expect(await verdict({ '/p/.dockerignore': list })).toMatch(
@@ -28,6 +28,11 @@ it.each(['\ufeffrestic.env\r\n', '/restic.env ', '*.env', '**/*.en[vw]', '*\n!sr
     expect(await verdict({ '/p/.dockerignore': list })).toBe('');
   },
 );
+
+it('does not count on a list in UTF-16', async () => {
+  const list = Buffer.from('\ufeffrestic.env\r\n', 'utf16le');
+  expect(await verdict({ '/p/.dockerignore': list })).toMatch(/would copy.*save it as UTF-8/);
+});
 
 it("takes a Dockerfile's own list in place of the context's", async () => {
   const files = { '/p/.dockerignore': 'restic.env', '/p/Dockerfile.dockerignore': '' };

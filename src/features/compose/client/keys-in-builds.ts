@@ -1,6 +1,6 @@
 import { relative, resolve } from 'node:path';
-import { encodingOf } from '../../../base/index.js';
 import { SECRET_FILE } from '../../backups/model/index.js';
+import { covers, isIgnored, readIgnoreList } from '../model/ignore-list.js';
 import { isWithin } from '../model/mounts.js';
 import type { Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
@@ -19,35 +19,21 @@ export async function checkKeysInBuilds(
   read: ReadFile,
   remarks: Remarks,
 ): Promise<void> {
-  const textOf = async (path: string): Promise<string | undefined> => {
-    const bytes = await read(path);
-    return bytes && new TextDecoder(encodingOf(bytes)).decode(bytes);
-  };
   for (const [name, { build }] of Object.entries(project.services)) {
     const { context, dockerfile = 'Dockerfile', dockerfile_inline: inline } = build ?? {};
     if (context === undefined || !isWithin(file, context)) continue;
     const path = relative(context, file);
     const recipe = resolve(context, dockerfile);
-    const ownList = await textOf(`${recipe}.dockerignore`);
-    const list = ownList === undefined ? resolve(context, '.dockerignore') : `${recipe}.dockerignore`;
-    if (isIgnored(path, ownList ?? (await textOf(list)) ?? '')) continue;
+    const list = await readIgnoreList(context, inline === undefined ? recipe : undefined, read);
+    if (isIgnored(path, list.text)) continue;
     const key = `services.${name}.build`;
-    const remedy = `add the line ${path} to ${list}`;
-    if (sourcesIn(inline ?? (await textOf(recipe)) ?? '').some((source) => covers(source, path))) {
+    const remedy = list.problem ?? `add the line ${path} to ${list.path}`;
+    if (sourcesIn(inline ?? new TextDecoder().decode(await read(recipe))).some((source) => covers(source, path))) {
       remarks.refuse(key, `it would copy ${SECRET_FILE} into the image, with the keys of your backups: ${remedy}`);
     } else {
       remarks.note('private-file', key, `its context holds ${SECRET_FILE}, with the keys of your backups`, { remedy });
     }
   }
-}
-
-/**
- * Whether a `.dockerignore` excludes the path. The last matching line decides. Source: Docker's manual on build
- * contexts.
- */
-function isIgnored(path: string, list: string): boolean {
-  const lines = list.split(/\r?\n/).flatMap((line) => (line.startsWith('#') ? [] : line.trim() || []));
-  return lines.findLast((line) => line !== '.' && covers(line.replace(/^!\s*/, ''), path))?.startsWith('!') === false;
 }
 
 /** The source patterns of the Dockerfile's `COPY` and `ADD` instructions that read from the build context. */
@@ -62,15 +48,4 @@ function sourcesIn(dockerfile: string): readonly string[] {
         .split(/\s+/)
         .slice(1, -1),
     );
-}
-
-/** Whether the pattern names the file, or a folder above it. */
-function covers(pattern: string, path: string): boolean {
-  const parts = resolve('/', pattern).split('/').filter(Boolean);
-  const wild: Readonly<Record<string, string>> = { '*': '[^/]*', '?': '[^/]' };
-  const escape = (piece: string): string => wild[piece] ?? (piece.length > 1 ? piece : `[\\${piece}]`);
-  const expressions = parts.map((part) =>
-    part === '**' ? '(/.+)?' : `/${part.replace(/\[\^?[\w.]+\]|[^\w-]/g, escape)}`,
-  );
-  return new RegExp(`^${expressions.join('')}(/|$)`).test(`/${path}`);
 }

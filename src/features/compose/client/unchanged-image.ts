@@ -12,7 +12,7 @@ import type { Connection } from '../../connection.js';
 import { findImage } from '../../images/client/push.js';
 import type { BuiltImages, LocalImage } from '../model/builds.js';
 import { deployedAs, deployedImage, type DeployTarget } from '../model/placement.js';
-import { mapValues, type Project } from '../model/project.js';
+import { mapValues, type NamedService, type Project } from '../model/project.js';
 import type { StackFile } from '../model/stack-file.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { isInRegistry } from './image-sources.js';
@@ -20,16 +20,16 @@ import { isInRegistry } from './image-sources.js';
 /**
  * Returns the image that the stack already runs, if it was built from the same inputs, and nodes can still get it.
  * `isHere` says whether the engine that builds has the image too.
- * @param inputs the hash of the inputs of the new build.
+ * @param inputs the hashes that a service may have recorded for the inputs of the new build.
  */
 export async function unchangedImage(
   deps: ProjectDeps,
   { repository, users }: LocalImage,
   deployTarget: DeployTarget,
-  inputs: string,
+  inputs: readonly string[],
 ): Promise<{ readonly name: string; readonly isHere: boolean } | undefined> {
   const name = users
-    .filter((user) => recordedInputs(deployedAs(user, deployTarget)) === inputs)
+    .filter((user) => isBuiltFrom(user, deployTarget, inputs))
     .map((user) => deployedImage(user, deployTarget))
     .find((image) => image.startsWith(`${repository}:`));
   if (name === undefined) return undefined;
@@ -57,6 +57,10 @@ export function withInputLabels(
     return { ...service, deploy: { ...service.deploy, labels: { ...service.deploy.labels, [INPUTS_LABEL]: inputs } } };
   });
   return { ...file, services };
+}
+
+export function isBuiltFrom(user: NamedService, deployTarget: DeployTarget, inputs: readonly string[]): boolean {
+  return inputs.includes(recordedInputs(deployedAs(user, deployTarget)) ?? '');
 }
 
 function recordedInputs(service: Service | undefined): string | undefined {

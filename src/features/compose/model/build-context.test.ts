@@ -30,6 +30,7 @@ it.each([
   ['*\n!**/d', 'b/c/d'],
   ['b\n!b/c\nb', 'a.log b/c/d logs'],
   ['logs/**\n.\nA.LOG\n../b', 'a.log b/a.log b/c/d logs'],
+  ['a.log\n\ufefflogs', 'b/a.log b/c/d logs'],
   ['?.lo[gx]', 'b/a.log b/c/d logs'],
   ['[^x].log\n**.log', 'a.log b/a.log b/c/d logs'],
   ['*\n![^x].log', 'a.log b/a.log b/c/d logs'],

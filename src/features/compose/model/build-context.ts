@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { rulesOf } from './ignore-list.js';
 import type { LocalFile, ProjectDisk } from './project-disk.js';
 
 /** The limits for hashing a build context. A larger context would take too much time or memory in every deployment. */
@@ -69,15 +70,11 @@ export function contextFiles(
  * builders differ in how later lines override it.
  */
 function ignoreRules(list: string): (path: string) => Match {
-  const lines = list
-    .replace(/^\uFEFF/, '')
-    .split('\n')
-    .filter((line) => !line.startsWith('#'))
-    .map((line) => line.trim());
-  const exceptions = lines.filter((line) => line.startsWith('!')).map((line) => patternOf(line.slice(1).trim()) ?? []);
-  const exclusions = lines
-    .filter((line) => !line.startsWith('!'))
-    .map((line) => patternOf(line) ?? [])
+  const rules = rulesOf(list);
+  const exceptions = rules.filter(({ isException }) => isException).map(({ pattern }) => patternOf(pattern) ?? []);
+  const exclusions = rules
+    .filter(({ isException }) => !isException)
+    .map(({ pattern }) => patternOf(pattern) ?? [])
     .filter((pattern) => pattern.length > 0);
   return (path) => (bestMatch(exclusions, path) === 'covered' ? bestMatch(exceptions, path) : 'covered');
 }

@@ -4,16 +4,18 @@ import { dockerfileInputs } from './dockerfile.js';
 /** The images, and then the sources. */
 function inputsOf(dockerfile: string, build = {}): string | undefined {
   const inputs = dockerfileInputs(dockerfile, build);
-  const images = inputs?.images.map(({ name, platform }) => (platform ? `${name}(${platform})` : name));
-  return inputs && `${images?.join(' ')} | ${inputs.sources.join(' ')}`;
+  if ('unknown' in inputs) return undefined;
+  const images = inputs.images.map(({ name, platform }) => (platform ? `${name}(${platform})` : name));
+  return `${images.join(' ')} | ${inputs.sources.join(' ')}`;
 }
 
 it.each([
   ['FROM a\nFROM b\nCOPY --from=0 /x /', 'b'],
   ['FROM a AS one\nFROM b AS two\nFROM one\nCOPY --from=two /x /', 'a'],
   ['FROM a\nFROM scratch\nCOPY --from=0 /x /', undefined],
+  ['FROM a AS on-amd64\nFROM b AS on-arm64\nFROM on-$TARGETARCH', undefined],
 ])('finds the image whose layers the result of %j has', (dockerfile, name) => {
-  expect(dockerfileInputs(dockerfile, {})?.finalBase?.name).toBe(name);
+  expect(dockerfileInputs(dockerfile, {})).toMatchObject({ finalBase: name && { name } });
 });
 
 it.each([
@@ -31,6 +33,11 @@ it.each([
   ['ARG V="24" OS\nARG BASE=node:${V}\nFROM --platform=$BUILDPLATFORM $BASE', 'node:24($BUILDPLATFORM) | '],
   ['FROM a\nRUN python3 <<"END"\nfrom os import path\nEND\nCOPY x /', 'a | x'],
   ['FROM a\nADD --checksum=sha256:1 https://example.org/x /', 'a | https://example.org/x'],
+  ['FROM a\nRUN cat << EOF >/x\nhello\nEOF\nCOPY x /', 'a | x'],
+  ['FROM a\nCOPY --chown="app:app" x /\nRUN --mount=type=cache,target="/a b" --mount=src=\'y\' make', 'a | x y'],
+  ["ARG V='1'\nFROM a:$V", 'a:1 | '],
+  ['FROM a AS on-amd64\nCOPY x /\nFROM b AS on-arm64\nFROM c AS test\nFROM on-${TARGETARCH}', 'a b | x'],
+  ['FROM a\nADD app-$V.tgz /', 'a | .'],
 ])('finds what %j reads', (dockerfile, wanted) => {
   expect(inputsOf(dockerfile)).toBe(wanted);
 });
@@ -48,7 +55,9 @@ it.each([
   'FROM a\nADD $URL /',
   'FROM a\nRUN --mount=type=secret,id=key make',
   'FROM a\nRUN --mount=type=ssh make',
-  'FROM a\nRUN --mount="type=bind, source=x" make',
+  'FROM a\nRUN --mount=type=bind,source=\\"x make',
+  'FROM a\nADD http$REST /',
+  'FROM a\nADD "x" $URL /',
   'FROM a AS b\nONBUILD COPY . /\nFROM b',
   'FROM a:$TARGETARCH',
   'FROM a\nCOPY --from=$STAGE /x /',

@@ -13,6 +13,12 @@ export interface DockerfileInputs {
   readonly finalBase: BaseImage | undefined;
 }
 
+/** Why the inputs of a build cannot be known. */
+export interface UnknownInputs {
+  /** Follows the word "because". */
+  readonly unknown: string;
+}
+
 /** An image or a named context that a Dockerfile refers to. */
 export interface BaseImage {
   readonly name: string;
@@ -36,7 +42,7 @@ interface Stage {
 }
 
 /** What one instruction reads. `from` is a stage, an image or a named context. */
-type Read = { readonly from: string } | { readonly source: string };
+type Read = { readonly from: string } | { readonly source: string } | UnknownInputs;
 
 /** The source pattern that stands for all files of the build context. */
 export const WHOLE_CONTEXT = '.';
@@ -47,10 +53,16 @@ export const WHOLE_CONTEXT = '.';
  */
 const OTHER_SYNTAX = /^\s*(#|\/\/)\s*(escape\s*=|syntax\s*=(?!\s*(docker\.io\/)?docker\/dockerfile[:@\s]))/im;
 
-const HEREDOC = /(?<=\s)\d*<<-?(["']?)([\w.-]+)\1(?=\s|$)/g;
+const HEREDOC = /(?<=\s)\d*<<-?[ \t]*(["']?)([\w.-]+)\1(?=\s|$)/g;
+/** The flags at the start of an instruction's arguments. Quotes may hold spaces. */
+const FLAG = /\s*--((?:"[^"]*"|'[^']*'|\S)*)/gy;
 const VARIABLE = /\$(?:(\w+)|\{(\w+)(?::-([^${}]*))?\})/g;
 const NEEDS_EXPANSION = /["'\\$]/;
 const REMOTE_SOURCE = /:\/\/|^[\w.-]+@[\w.-]+:/;
+const REMOTE_PREFIXES = ['http://', 'https://', 'git://', 'ssh://', 'git@', 'github.com/'];
+
+/** Matches the variables for the parts of a platform, with which a Dockerfile chooses among its stages. */
+const PLATFORM_PART = /\$\{?(?:BUILD|TARGET)(?:ARCH|OS|VARIANT)\b\}?/g;
 
 /**
  * Matches the platform variables that the builder sets itself. `FROM --platform` may use them, and they are then left
@@ -59,21 +71,24 @@ const REMOTE_SOURCE = /:\/\/|^[\w.-]+@[\w.-]+:/;
 const PLATFORM_VARIABLE = /^\$\{?(BUILD|TARGET)PLATFORM\}?$/;
 
 /**
- * Finds the images and files that the target stage reads, including those of the stages that it depends on. Returns
- * undefined if the inputs cannot be known: the build takes a secret, an ssh agent or a URL, or has syntax that this
- * parser does not understand. Source: the Dockerfile reference.
+ * Finds the images and files that the target stage reads, including those of the stages that it depends on. They cannot
+ * be known if the build takes a secret, an ssh agent or a URL, or has syntax that this parser does not understand.
+ * Source: the Dockerfile reference.
  */
 export function dockerfileInputs(
   dockerfile: string,
   { args = {}, target }: { readonly args?: Named<string | null>; readonly target?: string },
-): DockerfileInputs | undefined {
-  const hasOtherSyntax = OTHER_SYNTAX.test(dockerfile) || 'BUILDKIT_SYNTAX' in args;
-  const instructions = hasOtherSyntax ? undefined : instructionsIn(dockerfile);
-  if (instructions === undefined) return undefined;
+): DockerfileInputs | UnknownInputs {
+  if (OTHER_SYNTAX.test(dockerfile) || 'BUILDKIT_SYNTAX' in args)
+    return { unknown: 'its Dockerfile has another syntax or escape character' };
+  const instructions = instructionsIn(dockerfile);
+  if (instructions === undefined)
+    return { unknown: 'its Dockerfile has a << or a backslash that builders read in different ways' };
   const stages = stagesOf(instructions);
   const variables = globalArguments(instructions, args);
   const last = target ? stages.find(({ name }) => name === target.toLowerCase()) : stages.at(-1);
-  if (last === undefined || variables === undefined) return undefined;
+  if (last === undefined) return { unknown: 'its Dockerfile lacks the target stage' };
+  if (variables === undefined) return { unknown: 'its Dockerfile has an unusual ARG' };
 
   const images: BaseImage[] = [];
   const sources: string[] = [];
@@ -83,21 +98,22 @@ export function dockerfileInputs(
   let finalAncestor = last;
   let finalBase: BaseImage | undefined;
   for (const stage of needed) {
-    const base = baseOf(stage.from, variables);
-    if (base === undefined) return undefined;
-    const parent = stageNamed(base.name, stages.slice(0, stages.indexOf(stage)));
-    if (parent !== undefined) needed.add(parent);
-    else if (base.name !== 'scratch') images.push(base);
-    if (stage === finalAncestor && parent !== undefined) finalAncestor = parent;
-    else if (stage === finalAncestor && base.name !== 'scratch') finalBase = base;
+    const parents = parentsOf(stage, stages, variables);
+    for (const parent of parents) needed.add(parent);
+    if (parents.length === 0) {
+      const base = baseOf(stage.from, variables);
+      if (base === undefined) return { unknown: 'a FROM has a variable whose value only the builder knows' };
+      if (base.name !== 'scratch') images.push(base);
+      if (base.name !== 'scratch' && stage === finalAncestor) finalBase = base;
+    } else if (parents.length === 1 && stage === finalAncestor) finalAncestor = parents[0] ?? stage;
 
     for (const read of stage.steps.flatMap((step) => readsOf(step))) {
-      if (read === undefined) return undefined;
+      if ('unknown' in read) return read;
       if ('source' in read) {
         sources.push(NEEDS_EXPANSION.test(read.source) ? WHOLE_CONTEXT : read.source);
         continue;
       }
-      if (read.from === '' || NEEDS_EXPANSION.test(read.from)) return undefined;
+      if (read.from === '' || NEEDS_EXPANSION.test(read.from)) return { unknown: 'a --from has a variable' };
       const other = /^\d+$/.test(read.from) ? stages[Number(read.from)] : stageNamed(read.from, stages);
       if (other !== undefined) needed.add(other);
       else images.push({ name: read.from });
@@ -145,11 +161,9 @@ function skipHeredocs(instruction: string, lines: string[]): boolean {
 }
 
 function parseInstruction(line: string): Instruction {
-  const [keyword = '', ...words] = line.trim().split(/\s+/);
-  const firstArgument = words.findIndex((word) => !word.startsWith('--'));
-  const flags = words.slice(0, firstArgument < 0 ? undefined : firstArgument).map((word) => word.slice(2));
-  const text = line.replace(/^\s*\S+(\s+--\S*)*/, '').trim();
-  return { keyword: keyword.toUpperCase(), flags, text };
+  const [, keyword = '', rest = ''] = /^\s*(\S*)(.*)$/s.exec(line) ?? [];
+  const flags = [...rest.matchAll(FLAG)].map(([, flag = '']) => flag.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2'));
+  return { keyword: keyword.toUpperCase(), flags, text: rest.replaceAll(FLAG, '').trim() };
 }
 
 function stagesOf(instructions: readonly Instruction[]): readonly Stage[] {
@@ -169,6 +183,25 @@ function stageNamed(wanted: string, stages: readonly Stage[]): Stage | undefined
   return stages.findLast(({ name }) => name === wanted.toLowerCase());
 }
 
+/**
+ * The earlier stage on which a stage is built. If the platform chooses it, as in `FROM build-$TARGETARCH`, each stage
+ * that it may choose. Empty if the stage is built on an image.
+ */
+function parentsOf(
+  stage: Stage,
+  stages: readonly Stage[],
+  variables: ReadonlyMap<string, string | undefined>,
+): readonly Stage[] {
+  const earlier = stages.slice(0, stages.indexOf(stage));
+  const written = stage.from.text.split(/\s+/)[0] ?? '';
+  const name = expanded(written, variables);
+  if (name !== undefined) return earlier.filter((one) => name !== '' && one === stageNamed(name, earlier));
+  const parts = written.split(PLATFORM_PART).map((part) => expanded(part, variables));
+  if (!parts.every((part) => part !== undefined && /^[\w.-]*$/.test(part))) return [];
+  const pattern = new RegExp(`^${parts.join('\\w*').replaceAll('.', '\\.')}$`, 'i');
+  return earlier.filter((one) => one.name !== '' && pattern.test(one.name));
+}
+
 /** The values of the `ARG`s before the first stage. Only these variables can be used in `FROM`. */
 function globalArguments(
   instructions: readonly Instruction[],
@@ -180,7 +213,8 @@ function globalArguments(
     for (const word of text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []) {
       const [, name, written] = /^(\w+)(?:=(.*))?$/.exec(word) ?? [];
       if (name === undefined) return undefined;
-      const byDefault = written === undefined ? undefined : expanded(written.replace(/^"(.*)"$/, '$1'), variables);
+      const unquoted = written?.replace(/^"(.*)"$|^'([^$]*)'$/, '$1$2');
+      const byDefault = unquoted === undefined ? undefined : expanded(unquoted, variables);
       variables.set(name, given[name] ?? byDefault);
     }
   }
@@ -208,28 +242,38 @@ function baseOf(from: Instruction, variables: ReadonlyMap<string, string | undef
   return platform === undefined ? undefined : { name, platform };
 }
 
-/** What an instruction reads. An undefined entry stands for an input that cannot be known. */
-function readsOf({ keyword, flags, text }: Instruction): readonly (Read | undefined)[] {
-  if (keyword === 'ONBUILD') return [undefined];
+function readsOf({ keyword, flags, text }: Instruction): readonly Read[] {
+  if (keyword === 'ONBUILD') return [{ unknown: 'its Dockerfile has ONBUILD' }];
   if (keyword !== 'RUN' && keyword !== 'COPY' && keyword !== 'ADD') return [];
-  // A quoted flag may hold spaces, at which the parser has split it wrongly. So the inputs count as unknown.
-  if (flags.some((flag) => /["'\\]/.test(flag))) return [undefined];
+  if (flags.some((flag) => /["'\\]/.test(flag)))
+    return [{ unknown: `a flag of ${keyword} has an escape or nested quotes` }];
   if (keyword === 'RUN') return flags.flatMap((flag) => (flag.startsWith('mount=') ? mountReads(flag) : []));
 
   const from = valueOf('from', flags);
   if (from !== undefined) return [{ from }];
   const paths = pathsIn(text);
   const sources = paths?.slice(0, -1) ?? [text];
-  const mayDownload = keyword === 'ADD' && sources.some((source) => REMOTE_SOURCE.test(source) || source.includes('$'));
-  if (mayDownload && valueOf('checksum', flags) === undefined) return [undefined];
+  const mayDownload =
+    keyword === 'ADD' &&
+    (paths === undefined ? REMOTE_SOURCE.test(text) || text.includes('$') : sources.some(mayBeRemote));
+  if (mayDownload && valueOf('checksum', flags) === undefined)
+    return [{ unknown: 'an ADD may download, and has no --checksum' }];
   return sources.map((source) => ({ source }));
 }
 
-function mountReads(flag: string): readonly (Read | undefined)[] {
+/** A variable may stand for a URL, unless the text before it begins none. */
+function mayBeRemote(source: string): boolean {
+  if (REMOTE_SOURCE.test(source)) return true;
+  if (!source.includes('$')) return false;
+  const [start = ''] = source.split(NEEDS_EXPANSION);
+  return REMOTE_PREFIXES.some((prefix) => prefix.startsWith(start) || start.startsWith(prefix));
+}
+
+function mountReads(flag: string): readonly Read[] {
   const fields = flag.slice('mount='.length).split(',');
   const type = valueOf('type', fields) ?? 'bind';
   const from = valueOf('from', fields);
-  if (!['bind', 'cache', 'tmpfs'].includes(type)) return [undefined];
+  if (!['bind', 'cache', 'tmpfs'].includes(type)) return [{ unknown: `a RUN has a mount of the type ${type}` }];
   if (from !== undefined) return [{ from }];
   if (type !== 'bind') return [];
   return [{ source: valueOf('source', fields) ?? valueOf('src', fields) ?? WHOLE_CONTEXT }];

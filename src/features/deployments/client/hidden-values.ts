@@ -1,4 +1,4 @@
-import { NAMESPACE_LABEL, nameOf, valueMask, type Deployment, type Service } from '../../../api/index.js';
+import { NAMESPACE_LABEL, nameOf, valueMask, type Deployment, type Service, type Task } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
 import { withRetries, type Connection } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
@@ -39,6 +39,17 @@ export class HiddenValues {
   /** Masks the texts that say why the tasks of a service do not run. */
   async reasons(connection: Connection, service: Service, reasons: readonly string[]): Promise<readonly string[]> {
     return reasons.length === 0 ? [] : reasons.map(await this.#maskOf(connection, [service]));
+  }
+
+  /** Masks the errors of tasks. An old task may have values that its service no longer has. */
+  async tasks(connection: Connection, services: readonly Service[], tasks: readonly Task[]): Promise<readonly Task[]> {
+    if (connection.showsValues || !tasks.some(({ status }) => status?.err)) return tasks;
+    const mask = await this.#maskOf(connection, services);
+    return tasks.map((task) => {
+      if (!task.status?.err) return task;
+      const ownMask = valueMask(task, task.spec === undefined ? [] : [task.spec], { names: services.map(nameOf) });
+      return { ...task, status: { ...task.status, err: ownMask(mask(task.status.err)) } };
+    });
   }
 
   /** Masks lines of a task's log. */
