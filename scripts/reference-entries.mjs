@@ -176,6 +176,7 @@ export const LABELS = {
     'nodes',
     '`damaged`, `outdated` or `diverged`: the manager waits for [`swarmd recover`](recovery.md)',
   ],
+  'join-failure': ['engine', 'nodes', 'why a promoted node cannot join the managers'],
   'disk.free': ['engine', 'nodes', 'roughly how much space is left, while the disk counts as full'],
   'keep-images': [
     'cluster',

@@ -25,7 +25,7 @@ export type FindingCode =
   | 'nodes-not-ready' | 'node-copied' | 'node-disk-full' | 'network-problem' | 'more-network-problems'
   | 'crashed' | 'feature-failed' | 'check-failed' | 'history-damaged' | 'history-unwritten'
   | 'no-leader' | 'quorum-lost' | 'manager-unreachable' | 'no-margin' | 'even-number' | 'too-many-managers'
-  | 'manager-moved' | 'manager-needs-recovery' | 'manager-diverged' | 'manager-stuck'
+  | 'manager-moved' | 'manager-needs-recovery' | 'manager-diverged' | 'manager-stuck' | 'manager-cannot-join'
   | 'one-sided' | 'hears-no-leader' | 'different-leaders' | 'behind' | 'disk-full' | 'slow-disk' | 'held-up'
   | 'single-manager' | 'stock-managers' | 'older-managers' | 'different-versions' | 'clock-difference'
   | 'certificate-expires' | 'certificate-expired' | 'certificates-not-signed' | 'locked' | 'lock-differs'

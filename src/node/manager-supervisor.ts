@@ -32,6 +32,8 @@ export interface SupervisorDeps {
   readonly createManager: () => Promise<Manager>;
   /** Called with the manager when it starts, and with undefined when it has ended. */
   readonly onManager: (manager: Manager | undefined) => void;
+  /** Called with the reason after each failed join, and with undefined when the node has joined or is a worker. */
+  readonly onJoinFailure?: (text: string | undefined) => void;
   /** Waits until an operator has fixed what ended the manager. Rejects if the node must end instead. */
   readonly awaitRecovery: (error: unknown, signal: AbortSignal) => Promise<void>;
   /** Erases this node's membership in the Raft group. */
@@ -101,6 +103,7 @@ export class ManagerSupervisor implements Component {
   #becomeReady(): void {
     this.#isReady = true;
     this.#ready.resolve();
+    this.#deps.onJoinFailure?.(undefined);
   }
 
   get #role(): PeerRole {
@@ -132,6 +135,8 @@ export class ManagerSupervisor implements Component {
       // The error must reach the user if this is a new node. Otherwise the agent continues while the manager retries.
       if (kind === NOT_JOINED && (this.#isReady || this.#deps.isKnown)) {
         this.#deps.log.warn({ error: errorText(error) }, 'cannot join the other managers, will retry');
+        // The cause is the leader's answer.
+        this.#deps.onJoinFailure?.(errorText((error as Error).cause ?? error));
         return 'not joined';
       }
       if (kind !== REMOVED) return await this.#awaitRecovery(error, life.signal);

@@ -11,6 +11,7 @@ import {
 import {
   create,
   PeerSchema,
+  shortenReported,
   type Cluster,
   type Peer,
   type RootCA,
@@ -31,7 +32,7 @@ import {
 } from '../base/index.js';
 import { CertificateClient, KeyFiles, TlsRenewer, type CaConnector, type SecurityConfig } from '../ca/index.js';
 import type { LogStore } from '../features/logs/model/log-store.js';
-import { LOG_FAULT_LABEL, type LogFault } from '../features/operator/model/labels.js';
+import { JOIN_FAILURE_LABEL, LOG_FAULT_LABEL, type LogFault } from '../features/operator/model/labels.js';
 import type { ManagerUsers } from '../features/users/manager/index.js';
 import { NO_CLUSTER, saysRemoved, type HostDeps, type Manager, type RaftGroup } from '../manager/index.js';
 import type { Reading } from '../manager/metrics/index.js';
@@ -84,6 +85,7 @@ interface Life {
   manager: Manager | undefined;
   refusal?: string | undefined;
   logFault?: LogFault | undefined;
+  joinFailure?: string | undefined;
 }
 
 /** One machine in a swarm. An instance runs only once. */
@@ -310,7 +312,10 @@ export class Node implements SwarmNode {
         },
         catchUpWithRoot: (signal) => client.catchUpWithRoot(security, signal),
         otherNodes: () => this.store()?.view((tx) => addressesOfOthers(tx, security.peer.nodeId)) ?? [],
-        labels: () => (life.logFault === undefined ? {} : { [LOG_FAULT_LABEL]: life.logFault }),
+        labels: () => ({
+          ...(life.logFault && { [LOG_FAULT_LABEL]: life.logFault }),
+          ...(life.joinFailure && { [JOIN_FAILURE_LABEL]: shortenReported(life.joinFailure) }),
+        }),
         tlsInfo: () => security.tlsInfo,
       },
     );
@@ -394,6 +399,11 @@ export class Node implements SwarmNode {
       onManager: (manager) => {
         life.manager = manager;
         this.#changed();
+      },
+      onJoinFailure: (text) => {
+        if (text === life.joinFailure) return;
+        life.joinFailure = text;
+        life.agent.checkDescription();
       },
       awaitRecovery: (error, signal) => awaitRecovery(error, this.#options, recovery, signal),
       forgetMembership: () => forgetMembership(this.#options.stateDir, { disk, keyFiles: this.#keyFiles }),

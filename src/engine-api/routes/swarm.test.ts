@@ -202,6 +202,18 @@ describe('update', () => {
     });
   });
 
+  test('keeps the hold, unless it sets the labels', async () => {
+    const world = await new RoutesWorld().withCluster();
+    const labelsAfter = async (body: object): Promise<unknown> => {
+      await world.post(`/swarm/update?version=${world.fixture.get('cluster', 'c1')?.meta?.version?.index}`, body);
+      return world.fixture.get('cluster', 'c1')?.spec?.annotations?.labels;
+    };
+    const held = { 'com.swarmkit.hold': '2026-01-01T00:00:00Z' };
+    expect(await labelsAfter({ Labels: held })).toEqual(held);
+    expect(await labelsAfter({})).toEqual(held);
+    expect(await labelsAfter({ Labels: {} })).toEqual({});
+  });
+
   test('rotates what it is told to', async () => {
     const world = await new RoutesWorld().withCluster();
     const before = world.fixture.get('cluster', 'c1')?.rootCa?.joinTokens;

@@ -1,5 +1,6 @@
 import type { Cluster, ClusterSpec } from '../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../base/index.js';
+import { HOLD_LABEL } from '../../features/automation/model/labels.js';
 import { formatUnlockKey, wantedRoot } from '../../ca/index.js';
 import { TEXTS } from '../cluster/index.js';
 import { clusterSpecFromJson, swarmToJson } from '../convert/index.js';
@@ -143,7 +144,10 @@ async function updateSwarm(context: RouteContext, request: HttpRequest): Promise
   const given = clusterSpecFromJson(body);
   const name = given.annotations?.name ?? '';
   if (name !== '' && name !== 'default') throw wrongName();
-  const annotations = given.annotations === undefined ? undefined : { ...given.annotations, name: 'default' };
+  // SDKs send only what their caller has set. Unless that includes the labels, the hold stays.
+  const hold = body.has('Labels') ? undefined : cluster.spec?.annotations?.labels[HOLD_LABEL];
+  const labels = { ...given.annotations?.labels, ...(hold !== undefined && { [HOLD_LABEL]: hold }) };
+  const annotations = given.annotations === undefined ? undefined : { ...given.annotations, name: 'default', labels };
   const { control, options } = managerCall(context, request);
   await control.updateCluster(
     {

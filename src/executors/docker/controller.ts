@@ -432,7 +432,8 @@ export class DockerController implements Controller {
   async #tryPull(): Promise<string | undefined> {
     const container = containerSpec(this.#task);
     try {
-      await pullImage(this.#engine, container, this.#life.signal);
+      const { serviceId, specVersion } = this.#task;
+      await pullImage(this.#engine, container, this.#life.signal, `${serviceId} ${specVersion?.index}`);
       return undefined;
     } catch (error) {
       if (error instanceof TemporaryError) {

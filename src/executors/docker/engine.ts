@@ -11,7 +11,9 @@ import {
   type EngineRequest,
 } from '../../platform/docker-client/index.js';
 import { ATTACHMENT_EVENTS, CHANGE_EVENTS, EventHub, NETWORK_EVENTS, PLUGIN_EVENTS, TASK_EVENTS } from './event-hub.js';
+import { RefusedLogins } from './refused-logins.js';
 import { Unsignalled } from './signals.js';
+import { StalledPulls, type PullMessage } from './stalled-pulls.js';
 
 /**
  * Prefixes under which this process may find the engine's files. The second works in a container that shares the host's
@@ -39,6 +41,9 @@ export class Engine {
   /** Events that outdate cached answers: `daemon` and `container`. */
   readonly changeEvents: EventHub;
 
+  readonly stalledPulls: StalledPulls;
+  readonly refusedLogins: RefusedLogins;
+
   /** Tasks that share a folder fill it one after the other. */
   readonly folderTurns = new OneAtATime();
 
@@ -57,6 +62,8 @@ export class Engine {
     readonly clock: Clock,
     readonly log: Logger,
   ) {
+    this.stalledPulls = new StalledPulls(clock);
+    this.refusedLogins = new RefusedLogins(clock);
     this.events = new EventHub(client, clock, log, TASK_EVENTS, this.#unsignalled);
     this.pluginEvents = new EventHub(client, clock, log, PLUGIN_EVENTS);
     this.attachmentEvents = new EventHub(client, clock, log, ATTACHMENT_EVENTS);
@@ -101,15 +108,21 @@ export class Engine {
   }
 
   /** Makes a call that reports its progress, and returns its lines of text. Throws if the engine reports an error. */
-  async progress(request: EngineRequest, signal: AbortSignal): Promise<readonly string[]> {
+  async progress(
+    request: EngineRequest,
+    signal: AbortSignal,
+    onMessage?: (message: PullMessage) => void,
+  ): Promise<readonly string[]> {
     try {
       const lines: string[] = [];
-      const messages = jsonMessages<{ readonly error?: string; readonly stream?: string }>(
+      const messages = jsonMessages<PullMessage & { readonly error?: string; readonly stream?: string }>(
         this.client.stream(request, signal),
       );
-      for await (const { error, stream } of messages) {
+      for await (const message of messages) {
+        const { error, stream } = message;
         if (error !== undefined) throw new SwarmError(Code.UNKNOWN, error);
         if (stream !== undefined) lines.push(stream.trim());
+        onMessage?.(message);
       }
       return lines;
     } catch (error) {

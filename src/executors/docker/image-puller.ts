@@ -4,9 +4,18 @@ import { refusal } from '../../base/index.js';
 import { imageName, isImageId } from './container-config.js';
 import type { Engine } from './engine.js';
 import { inspectImage, isUsable } from './image-fitness.js';
+import type { WatchedPull } from './stalled-pulls.js';
 
-/** Pulls a task's image. Skips images given by id, the swarm's own, and those with a digest that the engine already has. */
-export async function pullImage(engine: Engine, container: ContainerSpec, signal: AbortSignal): Promise<void> {
+/**
+ * Pulls a task's image. Skips images given by id, the swarm's own, and those with a digest that the engine already has.
+ * @param version of the task's service. Within one, a refused login is tried less and less often.
+ */
+export async function pullImage(
+  engine: Engine,
+  container: ContainerSpec,
+  signal: AbortSignal,
+  version?: string,
+): Promise<void> {
   const { image } = container;
   if (isImageId(image) || isSwarmImage(image)) return;
   const { domain, path, tag, digest } = parseImageReference(image);
@@ -19,7 +28,14 @@ export async function pullImage(engine: Engine, container: ContainerSpec, signal
     query: { fromImage: `${domain}/${path}`, tag: digest ?? tag ?? 'latest' },
     ...(auth === '' ? {} : { headers: { 'X-Registry-Auth': auth } }),
   } as const;
-  await engine.aroundPull(imageName(image), async () => void (await engine.progress(request, signal)), signal);
+  const watched: WatchedPull = {
+    run: (onMessage, inner) => engine.progress(request, inner, onMessage),
+    hasLocalCopy: async (inner) => (await inspectImage(engine, imageName(image), inner)) !== undefined,
+  };
+  const pull = (): Promise<void> =>
+    engine.aroundPull(imageName(image), () => engine.stalledPulls.watch(watched, signal), signal);
+  if (auth === '' || version === undefined) await pull();
+  else await engine.refusedLogins.attempt(`${version} ${image} ${auth}`, pull);
 }
 
 export async function registryDigest(

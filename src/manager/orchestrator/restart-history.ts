@@ -1,5 +1,7 @@
 import {
   effectiveRestart,
+  hasFailed,
+  isComplete,
   msFromDuration,
   RestartPolicy_RestartCondition,
   type Service,
@@ -70,7 +72,7 @@ export class RestartHistory {
   shouldRestart(service: Service, task: Task): boolean {
     const policy = effectiveRestart(task.spec?.restart);
     if (policy.condition === RestartPolicy_RestartCondition.NONE || staysComplete(service, task)) return false;
-    if (policy.maxAttempts === 0n) return true;
+    if (policy.maxAttempts === 0n || !usesAttempt(task)) return true;
     const history = this.#services.get(task.serviceId)?.get(slotKey(service, task));
     if (history === undefined) return true;
     if (task.specVersion !== undefined && task.specVersion.index !== history.specVersion) return true;
@@ -84,6 +86,11 @@ export class RestartHistory {
     const before = history.recent.filter(({ atMs }) => atMs < endedAtMs);
     return BigInt(restartsWithin(before, windowMs, endedAtMs).length);
   }
+}
+
+/** Whether replacing this task counts as a restart. One that only lost its node, or was drained, has not failed. */
+export function usesAttempt(task: Task): boolean {
+  return hasFailed(task) || isComplete(task);
 }
 
 /**

@@ -29,7 +29,7 @@ import { DelayedStarts, type StoppingTask } from './delayed-starts.js';
 import type { PortWaitRule, StartGate } from './deps.js';
 import { isPerNode, jobIteration } from './mode.js';
 import { RestartBackOff } from './restart-back-off.js';
-import { RestartHistory } from './restart-history.js';
+import { RestartHistory, usesAttempt } from './restart-history.js';
 import { incumbentFor, isUnprepared, standbyFor, standingBy, standingByAgain } from './standby.js';
 import { addTask } from './successors.js';
 import {
@@ -103,7 +103,7 @@ export class RestartSupervisor {
     };
     const made = this.#replacement(tx, service, task, context);
     const replacement = keepsVersion ? asCopyOf(task, made, service) : made;
-    if (!isBlameless) this.history.record(service, replacement, { nowMs: context.nowMs, delayMs: hold.delayMs });
+    if (usesAttempt(task)) this.history.record(service, replacement, { nowMs: context.nowMs, delayMs: hold.delayMs });
     this.createHeld(
       tx,
       incumbent === undefined ? replacement : standingBy(replacement, incumbent),

@@ -3,6 +3,7 @@ import { monotonicAt, type Instant, type Pace } from '../../base/index.js';
 import { followsData, movedFrom } from '../../specs/labels.js';
 import { hasWaitLabel } from '../../specs/waits.js';
 import type { Batch } from '../../store/index.js';
+import { usesAttempt } from './restart-history.js';
 import { restartDelayMs, startNow, stoppingOf, type RestartSupervisor } from './restart-supervisor.js';
 import { groupTasks, type Slot } from './slot.js';
 import { createdAtMs, slotKey, statusTimestampMs } from './task.js';
@@ -80,7 +81,7 @@ function resumeDelay(task: Task, slot: Slot, context: InitializationContext): vo
 }
 
 /**
- * The restarts since the slot got its current version, oldest first: all tasks created since then, except the first.
+ * The restarts since the slot got its current version, oldest first: the tasks that follow one that has ended by itself.
  * After a rollback, the current version is not the highest. A task that the rebalancer moved does not count, as the old
  * one did not fail.
  */
@@ -91,5 +92,12 @@ function restartedTasks(slot: Slot): readonly Task[] {
     .sort((left, right) => (createdAtMs(left) ?? 0) - (createdAtMs(right) ?? 0));
   const version = tasks.at(-1)?.specVersion?.index;
   const first = tasks.findLastIndex((task) => task.specVersion?.index !== version || task.wasHalted === true) + 1;
-  return tasks.slice(first + 1).filter((task) => movedFrom(task) === undefined && !followsData(task));
+  const isRestart = (task: Task, at: number): boolean =>
+    at > first && followsAttempt(task, tasks[at - 1] as Task) && movedFrom(task) === undefined && !followsData(task);
+  return tasks.filter(isRestart);
+}
+
+/** A node that returns after a power cut reports its tasks as failed, long after they were replaced. */
+function followsAttempt(task: Task, before: Task): boolean {
+  return usesAttempt(before) && (statusTimestampMs(before) ?? 0) <= (createdAtMs(task) ?? Infinity);
 }

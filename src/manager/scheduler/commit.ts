@@ -18,6 +18,7 @@ import type { Random } from '../../base/index.js';
 import type { WriteTransaction } from '../../store/index.js';
 import { claimNode } from './affinities.js';
 import type { Assignment, Decision } from './place-tasks.js';
+import { isAttachment } from './requirements.js';
 
 /**
  * Result of writing a decision. `stale`: something that it depends on has changed. `too-large`: the log will not accept
@@ -78,7 +79,7 @@ function commitAssignment(
 ): CommitOutcome {
   if (!isRunnable(task)) return 'stale';
   const node = tx.get('node', decision.nodeId);
-  if (node === undefined || !acceptsTasks(node)) return 'stale';
+  if (node === undefined || !(acceptsTasks(node) || isAttachment(task))) return 'stale';
   if (!claimNode(tx, task, node.id, random)) return 'stale';
   if (decision.volumes.length > 0) {
     const volumes = decision.volumes.map((attachment) => tx.get('volume', attachment.id));

@@ -65,7 +65,7 @@ const mates: Filter = {
 
 const ready: Filter = {
   name: 'ready',
-  applies: () => true,
+  applies: (required) => required.isAttachment !== true,
   passes: (_required, info) => acceptsTasks(info.node),
   explain: (nodes) => `${counted(nodes, 'node')} not available for new tasks`,
   detail: (_required, info) => notReadyWords(info.node),

@@ -49,6 +49,8 @@ interface SpecRequirements {
 /** What a task requires of a node. */
 export interface Requirements extends SpecRequirements {
   readonly serviceId: string;
+  /** See {@link isAttachment}. */
+  readonly isAttachment?: boolean;
   readonly networkPlugins: readonly string[];
   /** As `protocol/port`. */
   readonly hostPorts: readonly string[];
@@ -94,9 +96,15 @@ export function requirementsOf(task: Task, hasMesh = true): Requirements {
   return {
     ...ofSpec(task.spec),
     serviceId: task.serviceId,
+    isAttachment: isAttachment(task),
     networkPlugins: networkPluginsOf(task, hasMesh),
     hostPorts: hostPortsOf(task),
   };
+}
+
+/** Whether the task only gives a network to a plain container. A node's availability does not concern those. */
+export function isAttachment({ spec }: Task): boolean {
+  return spec?.runtime.case === 'attachment';
 }
 
 /**

@@ -14,6 +14,7 @@ const SCRIPTS: Readonly<Record<string, SimScript>> = {
   missing: { prepareError: 'no such image' },
   rare: { runMs: 360_000, exitCode: 6 },
   stuck: { startMs: 3_600_000 },
+  hangs: { prepareMs: 3_600_000 },
   slow: { startMs: 20_000 },
 };
 

@@ -13,6 +13,10 @@ describe('the findings of a service', () => {
     ['--image ends', 'critical: web does not run: it ended with exit code 0'],
     ['--image crash --restart-condition none', 'critical: web does not run: it ended with exit code 3'],
     ['--image crash --restart-condition none --mode global', 'critical: web does not run: it ended with exit code 3'],
+    [
+      '--image crash --restart-max-attempts 2',
+      'critical: web does not run: it ended with exit code 3; its restart attempts are used up (at most 2)',
+    ],
     ['--image seldom', 'warning: tasks of web keep failing: it ended with exit code 5'],
     [`--image sound ${NOWHERE}`, `critical: web does not run: ${NO_NODE}`],
     [`--image sound ${NOWHERE} --mode global`, 'warning: web runs on no node: no active node meets its constraints'],

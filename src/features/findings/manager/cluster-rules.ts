@@ -4,6 +4,7 @@ import {
   nodeName,
   NodeRole,
   NodeStatus_State,
+  shortenReported,
   TaskState,
   taskState,
   updatedMs,
@@ -18,6 +19,7 @@ import { olderManagersWords } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { HOLD_LABEL } from '../../automation/model/index.js';
 import { loginLosses } from '../../logins/model/index.js';
+import { JOIN_FAILURE_LABEL } from '../../operator/model/labels.js';
 
 /** After an election, the state of every node is unknown until it has found the new leader. */
 const UNKNOWN_MS = 10_000;
@@ -69,7 +71,7 @@ export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readon
 
 export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): readonly Finding[] {
   const state = node.status?.state ?? NodeStatus_State.UNKNOWN;
-  if (state === NodeStatus_State.READY) return [];
+  if (state === NodeStatus_State.READY) return joinFindings(node);
   const sinceMs = updatedMs(node);
   if (state === NodeStatus_State.UNKNOWN && nowMs - sinceMs < UNKNOWN_MS) return [];
   const leader = tx.find('node', by.role(NodeRole.MANAGER)).find((one) => one.managerStatus?.leader)?.managerStatus;
@@ -95,6 +97,29 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
         argv`swarmctl node rm --force ${node.id}`,
       ),
       sinceMs,
+      nodeId: node.id,
+    },
+  ];
+}
+
+function joinFindings(node: Node): readonly Finding[] {
+  const failure = node.description?.engine?.labels[JOIN_FAILURE_LABEL];
+  if (failure === undefined || node.spec?.desiredRole !== NodeRole.MANAGER) return [];
+  const subject = nodeName(node);
+  return [
+    {
+      id: `join:${node.id}`,
+      severity: 'warning',
+      code: 'manager-cannot-join',
+      subject,
+      what: `node ${subject} should be a manager, but cannot join the other managers`,
+      why: shortenReported(failure),
+      ...remedy(
+        'let the managers reach its advertised address, by default on TCP port 2377; it then joins by itself',
+        'or keep it as a worker:',
+        argv`swarmctl node demote ${node.id}`,
+      ),
+      sinceMs: updatedMs(node),
       nodeId: node.id,
     },
   ];

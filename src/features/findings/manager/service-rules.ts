@@ -53,6 +53,7 @@ import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 import { previewsInTheWay } from '../../previews/model/in-the-way.js';
 import { currentTasks, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
 import { lostNodeRemedy } from './lost-node.js';
+import { preparationCause, usedAttemptsCause } from './replica-waits.js';
 import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
 /** How long a service may lack replicas, because starting takes time. */
@@ -158,7 +159,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
     (isRunnable(task) || hasCurrentSpec(task, facts)) && taskReason(task) !== '';
   const task = tasks.find(hasReason) ?? tasks.find(isRunnable) ?? tasks[0];
   const name = nameOf(service);
-  const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, facts), facts), facts) };
+  const cause = { sinceMs, ...withWait(withUpdate(withReplica(causeIn(task, facts), idle, facts), facts), facts) };
   return isDown
     ? { ...cause, severity: 'critical', code: 'service-down', what: `${name} does not run` }
     : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
@@ -325,6 +326,17 @@ function unplaced({ tasks, nowMs }: ServiceFacts): Task | undefined {
   return tasks.find(
     (task) => taskState(task) < TaskState.ASSIGNED && isRunnable(task) && nowMs - createdMs(task) >= LACK_MS,
   );
+}
+
+/** Adds why a replica does not come back: the reason with which its last task ended says nothing about that. */
+function withReplica(cause: Cause, idle: readonly (Replica | undefined)[], facts: ServiceFacts): Cause {
+  const replica = idle.find((one) => one?.tasks.some(({ id }) => id === cause.taskId));
+  if (replica === undefined) return cause;
+  const preparation = preparationCause(replica, facts);
+  if (preparation !== undefined) return { ...cause, ...preparation, why: joinReasons(cause.why, preparation.why) };
+  const attempts = usedAttemptsCause(replica, facts);
+  if (attempts === undefined) return cause;
+  return { ...cause, why: joinReasons(cause.why, attempts.why), ...remedy(cause, attempts) };
 }
 
 /** Adds an unfinished update to the cause. It is the likely reason, and may have been automatic. */

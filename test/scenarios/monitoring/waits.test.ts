@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest';
+
+import { create, NetworkSpecSchema, ResourceAllocator, TaskState, taskState } from '../../../src/api/index.js';
+import { NEVER } from '../../../src/base/index.js';
+import { createClient } from '../../../src/rpc/index.js';
+import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
+import { swarm } from '../harness/operated-swarm.js';
+
+const CALL = { signal: NEVER };
+
+it('names the address at which the leader cannot reach a promoted node, until it joins', async () => {
+  const { cluster, run, findings } = await swarm();
+  // Nothing listens on the advertised port, as behind a firewall.
+  const worker = cluster.addWorker({ advertiseRemoteApi: '10.0.0.2:2399' });
+  await cluster.wait(worker.life?.node.ready ?? Promise.resolve());
+  await run(`node promote ${worker.nodeId}`);
+  await cluster.step(30_000);
+  expect(await findings()).toMatchObject([
+    { code: 'manager-cannot-join', why: expect.stringContaining('10.0.0.2:2399') },
+  ]);
+  await run(`node demote ${worker.nodeId}`);
+  await cluster.step(30_000);
+  expect(await findings()).toEqual([]);
+
+  await run(`node promote ${worker.nodeId}`);
+  await cluster.step(30_000);
+  await cluster.stop(worker);
+  cluster.start(worker, { advertiseRemoteApi: worker.addr });
+  await cluster.step(30_000);
+  expect((await findings()).map(({ code }) => code)).not.toContain('manager-cannot-join');
+});
+
+it('names the pull for which a service waits', async () => {
+  const { cluster, service, after, findings } = await swarm();
+  await service('create --name web --image hangs');
+  await after(150);
+  expect(await findings()).toMatchObject([{ code: 'service-down', why: expect.stringMatching(/m1 .* pull of hangs/) }]);
+  expect(cluster.errors).toEqual([]);
+});
+
+it.each(['pause', 'drain'])('attaches a container on a node with the availability %s', async (availability) => {
+  const { cluster, run } = await swarm();
+  const { manager } = cluster;
+  const spec = create(NetworkSpecSchema, { annotations: { name: 'shared' }, attachable: true });
+  await cluster.wait(cluster.control().createNetwork({ spec }, CALL));
+  expect(await run(`node ${availability} ${manager.nodeId}`)).toMatchObject({ code: 0 });
+  const allocator = createClient(ResourceAllocator, cluster.network.host(manager.host).dialSocket(CONTROL_SOCKET));
+  const request = { containerId: 'box', config: { target: 'shared' } };
+  const { attachmentId } = await cluster.wait(allocator.attachNetwork(request, CALL));
+  const isAssigned = (): boolean => manager.given.has(attachmentId);
+  await cluster.until(isAssigned, 5_000, 'the assignment');
+  await cluster.step(5_000);
+  const task = cluster.view((tx) => tx.get('task', attachmentId));
+  expect([task && taskState(task), task?.desiredState]).toEqual([TaskState.RUNNING, TaskState.RUNNING]);
+});
